@@ -104,6 +104,12 @@ Result<> Member::start_server() {
   if (server->level() == server::CompatLevel::k34) {
     client_listeners->set_grpc_dialect(net::GrpcDialect::kGo126);
   }
+  if (server->level() >= server::CompatLevel::k37) {
+    for (net::Server* const listeners :
+         {peer_listeners.get(), client_listeners.get(), metrics_listeners.get()}) {
+      listeners->set_redirect_status(307);
+    }
+  }
   options.api.peer_metrics = [this] { return peers.peer_metrics(); };
   api = std::make_unique<api::Api>(*server, runtime, logger, options.api);
   peers.install(*peer_listeners);

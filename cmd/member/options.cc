@@ -53,6 +53,7 @@ void set_api(const Settings& s, Options& out) {
   out.net.max_concurrent_streams = static_cast<std::uint32_t>(
       std::min<std::uint64_t>(s.number("max-concurrent-streams"), UINT32_MAX));
   out.net.keepalive_min_time = Duration(s.duration("grpc-keepalive-min-time"));
+  out.net.any_pings_by_https = true;
   out.net.keepalive_interval = Duration(s.duration("grpc-keepalive-interval"));
   out.net.keepalive_timeout = Duration(s.duration("grpc-keepalive-timeout"));
 }

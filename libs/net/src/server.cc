@@ -260,6 +260,8 @@ void Server::add_http(HttpRoute route) {
 
 void Server::set_grpc_dialect(GrpcDialect dialect) { impl_->options.grpc_dialect = dialect; }
 
+void Server::set_redirect_status(int status) { impl_->table.set_redirect_status(status); }
+
 void Server::set_http_filter(HttpFilter filter) {
   TRUSS_CHECK(!impl_->started);
   impl_->table.set_filter(std::move(filter));

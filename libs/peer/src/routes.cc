@@ -4,17 +4,6 @@
 #include "truss/peer/text.h"
 
 namespace truss::peer {
-namespace {
-
-void redirect_to_subtree(net::Server& server, const std::string& path) {
-  server.add_http(
-      {.path = path, .handler = [path](const net::HttpRequest&, net::HttpReply reply) {
-         reply.send(301, {{"Content-Type", "text/html; charset=utf-8"}, {"Location", path + "/"}},
-                    "<a href=\"" + path + "/\">Moved Permanently</a>.\n\n");
-       }});
-}
-
-}  // namespace
 
 void refuse(net::HttpReply reply, int status, std::string_view text, net::Metadata headers) {
   headers.emplace_back("Content-Type", "text/plain; charset=utf-8");
@@ -68,8 +57,6 @@ void install_routes(net::Server& server, const ImplPtr& impl) {
   install_snapshot_route(server, impl);
   install_snapshot_chunks_route(server, impl);
   install_member_routes(server, impl);
-  redirect_to_subtree(server, "/raft/stream");
-  redirect_to_subtree(server, "/members/promote");
   server.add_http({.path = "/", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
                      refuse(std::move(reply), 404, "404 page not found");
                    }});

@@ -44,31 +44,17 @@ std::string_view host_name(std::string_view host) {
   return host;
 }
 
-// Without empty, `.` and `..` parts; a trailing slash stays.
-std::string clean_path(std::string_view path) {
-  std::vector<std::string_view> parts;
-  const bool slash = path.ends_with('/') || path.ends_with("/.") || path.ends_with("/..");
-  while (!path.empty()) {
-    const auto next = path.find('/');
-    const std::string_view part = path.substr(0, next);
-    path.remove_prefix(next == std::string_view::npos ? path.size() : next + 1);
-    if (part == "..") {
-      if (!parts.empty()) parts.pop_back();
-    } else if (!part.empty() && part != ".") {
-      parts.push_back(part);
+/// Of a list as `deflate, gzip;q=1.0`. A weight of zero means "not this one" (RFC 9110, 12.5.3).
+bool takes_gzip(std::string_view field) {
+  std::string bare = net::to_lower(field);
+  std::erase_if(bare, [](char c) { return c == ' ' || c == '\t'; });
+  constexpr std::string_view kWeighted = "gzip;q=";
+  for (std::string_view rest = bare; !rest.empty();) {
+    const std::string_view one = rest.substr(0, rest.find(','));
+    rest.remove_prefix(std::min(rest.size(), one.size() + 1));
+    if (one.starts_with(kWeighted)) {
+      return one.find_first_not_of("0.", kWeighted.size()) != std::string_view::npos;
     }
-  }
-  std::string out;
-  for (const auto part : parts) out += "/" + std::string(part);
-  return slash || out.empty() ? out + "/" : out;
-}
-
-/// Of a list as `deflate, gzip;q=1.0`.
-bool takes_gzip(std::string_view accepted) {
-  while (!accepted.empty()) {
-    std::string_view one = accepted.substr(0, accepted.find(','));
-    accepted.remove_prefix(std::min(accepted.size(), one.size() + 1));
-    while (one.starts_with(' ')) one.remove_prefix(1);
     if (one == "gzip" || one.starts_with("gzip;")) return true;
   }
   return false;
@@ -131,8 +117,8 @@ void HttpEndpoints::install(net::Server& net) {
                 }});
   net.add_http({.path = "/debug/vars",
                 .handler = [this](net::HttpRequest, net::HttpReply reply) { debug_vars(reply); }});
-  net.add_http({.path = "/", .handler = [this](net::HttpRequest r, net::HttpReply reply) {
-                  not_found(r, reply);
+  net.add_http({.path = "/", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
+                  http_error(reply, 404, "404 page not found");
                 }});
   install_metrics(net);
 }
@@ -149,16 +135,6 @@ void HttpEndpoints::install_metrics(net::Server& net) {
                     if (allow_method(r, reply, "GET")) run_probe(context_, r, std::move(reply));
                   }});
   }
-}
-
-// Go's ServeMux sends `/a//b/../c` to `/a/c`, and `/v3` to its subtree.
-void HttpEndpoints::not_found(const net::HttpRequest& request, net::HttpReply& reply) {
-  std::string path = clean_path(request.path);
-  const bool subtree = context_.options.grpc_gateway && (path == "/v3" || path == "/v3beta");
-  if (subtree) path += '/';
-  if (path == request.path) return http_error(reply, 404, "404 page not found");
-  reply.send(301, {{"Content-Type", "text/html; charset=utf-8"}, {"Location", path}},
-             "<a href=\"" + net::html_escaped(path) + "\">Moved Permanently</a>.\n\n");
 }
 
 void HttpEndpoints::metrics(const net::HttpRequest& request, net::HttpReply& reply) {

@@ -19,7 +19,6 @@ class HttpEndpoints {
  private:
   bool would_mistake_user(const net::HttpRequest& request) const;
   bool filter(const net::HttpRequest& request, net::HttpReply& reply, net::Metadata& extra);
-  void not_found(const net::HttpRequest& request, net::HttpReply& reply);
   void metrics(const net::HttpRequest& request, net::HttpReply& reply);
   void version(net::HttpReply& reply);
   void health(const net::HttpRequest& request, net::HttpReply reply);

@@ -8,6 +8,7 @@
 #include "gateway/gateway_socket.h"
 #include "gateway/gateway_stream.h"
 #include "gateway/gateway_timeout.h"
+#include "gateway/single_call.h"
 
 namespace truss::api {
 namespace {
@@ -196,7 +197,7 @@ void Gateway::add_route(net::Server& net, const std::string& path, const Method&
   route.stream_body = method.streaming();
   route.handler = [this, &method](net::HttpRequest request, net::HttpReply reply) {
     const CompatLevel level = context_.level();
-    const bool socket = method.streaming() && net::asks_for_websocket(request);
+    const bool socket = net::asks_for_websocket(request);
     if (request.method != "POST" && !socket) return refuse_method(request, reply, level);
     const auto timeout = gateway_timeout(request.header("grpc-timeout"));
     if (!timeout) return reply_error(reply, timeout.error(), level, false);
@@ -227,19 +228,17 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
   const TimerId timer = answer_at(deadline, reply);
   Done respond = [this, &method, reply, timer](Result<SharedBytes> answer) mutable {
     context_.reads.cancel(timer);
-    // Off the server's threads: JSON costs far more than the answer itself.
-    const bool large = answer && answer->size() > kLargeAnswer;
-    (large ? context_.bulk : context_.reads)
-        .post([this, &method, reply, answer = std::move(answer)]() mutable {
-          const CompatLevel now = context_.level();
-          if (!answer) return reply_error(reply, answer.error(), now, true);
-          auto json = response_json(method, answer->view(), dialect_of(now));
-          if (!json) return reply_error(reply, json.error(), now, true);
-          reply.send(200,
-                     {{"Content-Type", "application/json"},
-                      {"Grpc-Metadata-Content-Type", "application/grpc"}},
-                     *std::move(json));
-        });
+    Executor& writer = json_writer(answer);
+    writer.post([this, &method, reply, answer = std::move(answer)]() mutable {
+      const CompatLevel now = context_.level();
+      if (!answer) return reply_error(reply, answer.error(), now, true);
+      auto json = response_json(method, answer->view(), dialect_of(now));
+      if (!json) return reply_error(reply, json.error(), now, true);
+      reply.send(200,
+                 {{"Content-Type", "application/json"},
+                  {"Grpc-Metadata-Content-Type", "application/grpc"}},
+                 *std::move(json));
+    });
   };
   const CallInfo info = info_of(request, level);
   if (method.unary) return dispatcher_.call(method, info, *std::move(body), std::move(respond));
@@ -248,6 +247,30 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
   if (handler == nullptr) return;
   handler->on_message(*std::move(body));
   end_with(reply, handler);
+}
+
+/// Off the server's threads: JSON costs far more than the answer itself.
+Executor& Gateway::json_writer(const Result<SharedBytes>& answer) {
+  return answer && answer->size() > kLargeAnswer ? context_.bulk : context_.reads;
+}
+
+/// As Dispatcher::open, also of a unary method.
+std::shared_ptr<net::StreamHandler> Gateway::open_call(const Method& method, const CallInfo& info,
+                                                       const std::shared_ptr<StreamPort>& port) {
+  if (!method.unary) return dispatcher_.open(method, info, port);
+  const auto respond = [this, port](Result<SharedBytes> answer) {
+    if (!answer) return port->finish(std::move(answer).error());
+    json_writer(answer).post([port, message = *answer] {
+      port->send(message);
+      port->finish({Code::kOk, {}});
+    });
+  };
+  return std::make_shared<SingleCall>([this, &method, info, respond](SharedBytes request) {
+    if (request.size() > max_message_bytes(context_)) {
+      return respond(Unexpected(too_large(request.size())));
+    }
+    dispatcher_.call(method, info, std::move(request), respond);
+  });
 }
 
 /// A call that waits for others ends with its answer, whoever gave it: what the exchange keeps goes
@@ -302,7 +325,7 @@ std::shared_ptr<GatewayStream> Gateway::open_stream(const Method& method,
   const CompatLevel level = context_.level();
   if (deadline <= context_.clock.now()) return sink->refuse(time_is_up(), level), nullptr;
   auto port = std::make_shared<JsonLines>(method, std::move(sink), level);
-  auto handler = dispatcher_.open(method, info_of(request, level), port);
+  auto handler = open_call(method, info_of(request, level), port);
   if (handler == nullptr) return nullptr;
   auto call = std::make_shared<GatewayStream>(
       method, port, std::move(handler),

@@ -28,6 +28,9 @@ class Gateway {
   std::shared_ptr<GatewayStream> open_stream(const Method& method, const net::HttpRequest& request,
                                              net::HttpReply& reply, std::shared_ptr<LineSink> sink,
                                              MonoTime deadline);
+  std::shared_ptr<net::StreamHandler> open_call(const Method& method, const CallInfo& info,
+                                                const std::shared_ptr<StreamPort>& port);
+  Executor& json_writer(const Result<SharedBytes>& answer);
   static void end_with(net::HttpReply& reply, const std::shared_ptr<net::StreamHandler>& handler);
   TimerId answer_at(MonoTime deadline, net::HttpReply reply);
   Error too_large(std::size_t bytes) const;

@@ -6,6 +6,17 @@
 #include "truss/net/http_text.h"
 
 namespace truss::api {
+namespace {
+
+/// A 401 must have this field, and some HTTP clients throw without it. grpc-gateway puts the
+/// error's message there.
+void add_challenge(net::Metadata& headers, const Error& error) {
+  if (error.code != Code::kUnauthenticated) return;
+  headers.emplace_back("Www-Authenticate",
+                       net::is_http_field_value(error.message) ? error.message : "Bearer");
+}
+
+}  // namespace
 
 std::string error_body(const Error& error, server::CompatLevel level) {
   const std::string code = std::to_string(static_cast<int>(error.code));
@@ -31,6 +42,7 @@ void reply_error(net::HttpReply& reply, const Error& error, server::CompatLevel 
   const std::string body = error_body(error, level);
   net::Metadata headers = {{"Content-Type", "application/json"}};
   if (errors::is_passing(error)) headers.emplace_back("Retry-After", "1");
+  add_challenge(headers, error);
   if (!from_call || level != server::CompatLevel::k34) {
     return reply.send(status, std::move(headers), body);
   }
@@ -58,13 +70,14 @@ Result<std::string> response_json(const Method& method, ByteView encoded, JsonDi
   return out;
 }
 
-void JsonLines::begin(int status) {
+void JsonLines::begin(const Error& status) {
   if (begun_.exchange(true)) return;
   net::Metadata headers = {{"Content-Type", "application/json"}};
-  if (status == 200) {
+  if (status.code == Code::kOk) {
     headers.emplace_back("Grpc-Metadata-Content-Type", "application/grpc");
   }
-  sink_->begin(status, std::move(headers));
+  add_challenge(headers, status);
+  sink_->begin(http_status(status.code, level_), std::move(headers));
 }
 
 std::size_t JsonLines::send(SharedBytes message) {
@@ -73,8 +86,8 @@ std::size_t JsonLines::send(SharedBytes message) {
     finish(std::move(json).error());
     return 0;
   }
-  begin(200);
-  queued_ = sink_->write("{\"result\":" + *json + "}\n");
+  begin({Code::kOk, {}});
+  queued_ = sink_->write(method_.streaming() ? "{\"result\":" + *json + "}\n" : *std::move(json));
   return queued_;
 }
 
@@ -82,8 +95,9 @@ void JsonLines::finish(Error status) {
   if (finished_.exchange(true)) return;
   ended_with_ = status.code;
   if (status.code != Code::kOk) {
-    begin(http_status(status.code, level_));
-    sink_->write(stream_error_line(status, level_));
+    begin(status);
+    sink_->write(method_.streaming() ? stream_error_line(status, level_)
+                                     : error_body(status, level_));
   } else if (!begun_.exchange(true)) {  // nothing was sent, so no header of a call either
     const bool typed = dialect_of(level_) == JsonDialect::kV1;
     sink_->begin(200,

@@ -60,6 +60,7 @@ class HttpLines final : public LineSink {
 };
 
 /// Sends a stream's messages as lines `{"result":…}`. The HTTP answer begins with the first.
+/// The answer of a single call goes bare.
 /// Thread: as StreamPort.
 class JsonLines final : public StreamPort {
  public:
@@ -78,7 +79,7 @@ class JsonLines final : public StreamPort {
   Code ended_with() const { return ended_with_; }
 
  private:
-  void begin(int status);
+  void begin(const Error& status);
 
   const Method& method_;
   const std::shared_ptr<LineSink> sink_;

@@ -1,5 +1,7 @@
 #include "services/cluster_service.h"
 
+#include <algorithm>
+
 #include "codec/proto_bytes.h"
 #include "codec/proto_header.h"
 #include "truss/api/urls.h"
@@ -87,10 +89,16 @@ void ClusterService::remove(const CallInfo& /*info*/, SharedBytes request, Done 
 
 void ClusterService::update(const CallInfo& info, SharedBytes request, Done done) {
   const auto r = parse<pb::MemberUpdateRequest>(request.view());
-  auto urls = peer_urls_of(r);
-  if (!urls) return done(Unexpected(std::move(urls).error()));
   if (auto fine = admitted(info); !fine) {
     return done(Unexpected(std::move(fine).error()));
+  }
+  auto urls = peer_urls_of(r);
+  if (!urls) {
+    // etcd doesn't judge these URLs, so what it does refuse comes first.
+    const auto members = context_.server.members();
+    const bool known = std::any_of(members->begin(), members->end(),
+                                   [&](const auto& member) { return member.id.value() == r.id(); });
+    return done(Unexpected(known ? std::move(urls).error() : server::errors::member_not_found()));
   }
   context_.server.update_member(raft::NodeId{r.id()}, *std::move(urls),
                                 answer_list<pb::MemberUpdateResponse>(std::move(done)));

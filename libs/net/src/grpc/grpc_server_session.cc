@@ -103,6 +103,7 @@ void GrpcServerSession::on_ping(bool ack, std::uint64_t opaque) {
     if (draining_ && opaque == kShutdownOpaque) http2_.goaway(Http2Code::kNoError, {});
     return;
   }
+  if (options_.any_pings_by_https && remote_->secure && web_ != WebRequests::kNone) return;
   if (!ping_policy_.accept_ping(now_, http2_.stream_count() > 0)) {
     http2_.goaway(Http2Code::kEnhanceYourCalm, "too_many_pings");
   }

@@ -16,12 +16,12 @@ void not_found(HttpReply reply) {
              "404 page not found\n");
 }
 
-void moved(HttpReply reply, const HttpRequest& request, std::string_view path) {
+void moved(HttpReply reply, const HttpRequest& request, std::string_view path, int status) {
   const std::string location = location_of(path, request.query);
   Metadata fields = {{"Location", location}};
   const bool shows = request.method == "GET" || request.method == "HEAD";
   if (shows) fields.insert(fields.begin(), {"Content-Type", "text/html; charset=utf-8"});
-  reply.send(301, std::move(fields), shows ? moved_page(location) : std::string());
+  reply.send(status, std::move(fields), shows ? moved_page(location, status) : std::string());
 }
 
 }  // namespace
@@ -37,7 +37,9 @@ void dispatch(const ServiceTable& table, const HttpTarget& target, HttpRequest r
               HttpReply reply, Metadata& extra_headers) {
   const HttpFilter& filter = table.filter();
   if (filter && filter(request, reply, extra_headers)) return;
-  if (!target.moved_to.empty()) return moved(reply, request, target.moved_to);
+  if (!target.moved_to.empty()) {
+    return moved(reply, request, target.moved_to, table.redirect_status());
+  }
   if (target.route == nullptr) return not_found(reply);
   target.route->handler(std::move(request), reply);
 }

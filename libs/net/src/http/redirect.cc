@@ -45,8 +45,9 @@ std::string location_of(std::string_view path, std::string_view query) {
   return out;
 }
 
-std::string moved_page(std::string_view location) {
-  return "<a href=\"" + html_escaped(location) + "\">Moved Permanently</a>.\n\n";
+std::string moved_page(std::string_view location, int status) {
+  return "<a href=\"" + html_escaped(location) + "\">" + std::string(reason_of(status)) +
+         "</a>.\n\n";
 }
 
 }  // namespace truss::net

@@ -27,6 +27,7 @@ class ServiceTable {
   void add_method(std::string path, Method method);
   void add_route(HttpRoute route);
   void set_filter(HttpFilter filter) { filter_ = std::move(filter); }
+  void set_redirect_status(int status) { redirect_status_ = status; }
 
   /// Null if there is no such method; then unknown_method_text says why.
   const Method* find_method(std::string_view path) const;
@@ -38,6 +39,7 @@ class ServiceTable {
   /// Where Go's mux sends a path that is not clean, or is a subtree's without its last slash; empty
   /// if it stays.
   std::string moved_path(std::string_view path) const;
+  int redirect_status() const { return redirect_status_; }
   const HttpFilter& filter() const { return filter_; }
 
  private:
@@ -45,6 +47,7 @@ class ServiceTable {
   absl::flat_hash_set<std::string> services_;
   std::vector<HttpRoute> routes_;  ///< longest path first
   HttpFilter filter_;
+  int redirect_status_ = 301;
 };
 
 }  // namespace truss::net

@@ -30,6 +30,8 @@ struct Tracing {
   std::string service_name = "etcd";
   std::string instance_id = {};            ///< empty: none
   std::uint64_t sampling_per_million = 0;  ///< of calls whose client doesn't decide
+  net::Metadata headers = {};              ///< sent with each export; names in lower case
+  net::Metadata resource_attributes = {};  ///< of all spans; the two names above win over these
 };
 
 /// So much of a stream may wait unsent while memory is short. A net::Server that serves with a

@@ -94,6 +94,9 @@ struct ServerOptions {
   /// HTTP/2 receive windows: of one stream, of one connection.
   std::uint32_t stream_window_bytes = 1u << 20;
   std::uint32_t connection_window_bytes = 16u << 20;
+  /// Take any number of pings on TLS ports that serve plain HTTP, as an etcd member does: there its
+  /// connections belong to Go's HTTP server, which has no ping policy.
+  bool any_pings_by_https = false;
 };
 
 /// gRPC over HTTP/2 and HTTP/1.1 on the same ports.
@@ -122,6 +125,9 @@ class Server {
   void set_http_filter(HttpFilter filter);
   /// Instead of ServerOptions::grpc_dialect, for who learns it late. Before start().
   void set_grpc_dialect(GrpcDialect dialect);
+  /// Status that sends `/a//b` to `/a/b` and `/tree` to `/tree/`: 301 (default) or 307. Before
+  /// start().
+  void set_redirect_status(int status);
 
   /// Binds and listens, so that a taken port shows before any data is touched; nothing is accepted
   /// before start(). An address that it listens on already is taken for the same port: once in
