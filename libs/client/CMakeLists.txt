@@ -1,4 +1,4 @@
 truss_library(client
-  SOURCES src/client.cc
+  SOURCES src/client.cc src/endpoint.cc
   PUBLIC common net
   PRIVATE proto)

@@ -2,19 +2,14 @@
 
 #include <algorithm>
 
+#include "truss/common/spelling.h"
+
 namespace truss::api {
 namespace {
 
 Unexpected bad(std::string text) { return fail(Code::kInvalidArgument, std::move(text)); }
 
 bool is_unix(std::string_view scheme) { return scheme == "unix" || scheme == "unixs"; }
-
-std::string_view trim(std::string_view text) {
-  const auto space = [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; };
-  while (!text.empty() && space(text.front())) text.remove_prefix(1);
-  while (!text.empty() && space(text.back())) text.remove_suffix(1);
-  return text;
-}
 
 bool has_port(std::string_view host) {
   const auto colon = host.rfind(':');
@@ -41,6 +36,7 @@ Result<Url> parse_url(std::string_view text) {
         return bad(quoted_text + "first path segment in URL cannot contain colon");
       }
       url.scheme = text.substr(0, first);
+      if (is_unix(url.scheme)) url.host = text.substr(first + 1);  // `unix:/path`
     }
     return url;
   }
@@ -59,7 +55,7 @@ Result<Url> parse_url(std::string_view text) {
 Result<std::vector<std::string>> normalize_urls(std::vector<std::string> urls) {
   if (urls.empty()) return bad("no valid URLs given");
   for (std::string& text : urls) {
-    text = std::string(trim(text));
+    text = tidy_url(text);
     TRUSS_ASSIGN(const Url url, parse_url(text));
     if (url.scheme != "http" && url.scheme != "https" && !is_unix(url.scheme)) {
       return bad("URL scheme must be http, https, unix, or unixs: " + text);

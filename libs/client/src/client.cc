@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 
+#include "truss/client/endpoint.h"
 #include "truss/common/check.h"
 #include "truss/common/field_reader.h"
 #include "truss/net/io_thread.h"
@@ -51,11 +52,6 @@ Result<Message> decode(std::string_view method, ByteView bytes) {
 
 Header header_of(const pb::ResponseHeader& header) {
   return {header.cluster_id(), header.member_id(), header.revision(), header.raft_term()};
-}
-
-std::string without_scheme(const std::string& endpoint) {
-  const std::size_t end = endpoint.find("://");
-  return end == std::string::npos ? endpoint : endpoint.substr(end + 3);
 }
 
 KeyValue key_value(const mvccpb::KeyValue& kv) {
@@ -129,7 +125,7 @@ struct Client::Impl {
         options(std::move(client_options)),
         token(options.token),
         thread("client", clock),
-        channel(thread, clock, without_scheme(endpoint), options.channel) {
+        channel(thread, clock, dial_address(endpoint), options.channel) {
     TRUSS_CHECK(!endpoint.starts_with("https://") || options.channel.tls != nullptr);
   }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "truss/common/spelling.h"
+
 namespace truss::cluster {
 namespace {
 
@@ -19,9 +21,10 @@ std::optional<InitialCluster> parse_initial_cluster(std::string_view text) {
   InitialCluster out;
   while (!text.empty()) {
     std::string_view url = take_part(text, ',');
+    if (trim_space(url).empty()) continue;
     const std::size_t sign = url.find('=');
     if (sign == std::string_view::npos || sign == 0 || sign + 1 == url.size()) return std::nullopt;
-    out[std::string(url.substr(0, sign))].emplace_back(url.substr(sign + 1));
+    out[std::string(url.substr(0, sign))].push_back(tidy_url(url.substr(sign + 1)));
   }
   return out;
 }

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "truss/common/spelling.h"
+
 namespace truss::peer {
 
 /// The URLs of one peer: all its channels use the same one until it fails.
@@ -27,6 +29,7 @@ class PeerUrls {
     urls_ = std::move(urls);
     picked_ = 0;
     for (std::string& url : urls_) {
+      url = tidy_url(url);
       while (url.ends_with('/')) url.pop_back();
     }
   }

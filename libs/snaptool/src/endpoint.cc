@@ -5,10 +5,12 @@
 #include <sstream>
 #include <vector>
 
+#include "truss/client/endpoint.h"
+
 namespace truss::snaptool {
 
 bool names_endpoint(const std::string& text) {
-  if (text.starts_with("http://") || text.starts_with("https://") || text.starts_with("unix:")) {
+  if (client::scheme_wants_tls(text).has_value() || text.starts_with("unix:")) {
     return true;
   }
   const std::size_t colon = text.rfind(':');
@@ -34,8 +36,8 @@ std::vector<std::string> parts(const std::string& list) {
 
 /// As etcd's client: the scheme decides, and without one any option of TLS.
 bool wants_tls(const Endpoint& endpoint, const std::string& address) {
-  if (address.starts_with("https://")) return true;
-  if (address.starts_with("http://") || address.starts_with("unix:")) return false;
+  if (const auto wanted = client::scheme_wants_tls(address)) return *wanted;
+  if (address.starts_with("unix:")) return false;
   return !endpoint.tls.empty() || !endpoint.insecure_transport;
 }
 

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "truss/cluster/member.h"
+#include "truss/common/spelling.h"
 #include "truss/snaptool/restore.h"
 #include "truss/tool/next.h"
 
@@ -54,12 +55,13 @@ using Cluster = std::map<std::string, std::vector<std::string>>;
 Result<Cluster> parse_cluster(const std::string& text) {
   Cluster out;
   for (const std::string& part : split(text, ',')) {
+    if (trim_space(part).empty()) continue;
     const std::size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {
       return fail(Code::kInvalidArgument,
                   "--initial-cluster: " + quoted(part) + " is not of the form NAME=URL");
     }
-    const std::string url = part.substr(equals + 1);
+    const std::string url = tidy_url(part.substr(equals + 1));
     TRUSS_TRY(check_url(url));
     out[part.substr(0, equals)].push_back(url);
   }
@@ -76,6 +78,7 @@ Result<Cluster> parse_cluster(const std::string& text) {
 
 Result<> check_advertised(const RestoreOptions& options, const std::vector<std::string>& own) {
   std::vector<std::string> advertised = split(options.advertise_peer_urls, ',');
+  for (std::string& url : advertised) url = tidy_url(url);
   for (const std::string& url : advertised) TRUSS_TRY(check_url(url));
   std::sort(advertised.begin(), advertised.end());
   if (advertised == own) return {};

@@ -100,7 +100,9 @@ void ClusterService::update(const CallInfo& info, SharedBytes request, Done done
                                    [&](const auto& member) { return member.id.value() == r.id(); });
     return done(Unexpected(known ? std::move(urls).error() : server::errors::member_not_found()));
   }
-  context_.server.update_member(raft::NodeId{r.id()}, *std::move(urls),
+  // Unlike those of a new member, etcd keeps them in the order and spelling given.
+  std::vector<std::string> given(r.peerurls().begin(), r.peerurls().end());
+  context_.server.update_member(raft::NodeId{r.id()}, std::move(given),
                                 answer_list<pb::MemberUpdateResponse>(std::move(done)));
 }
 

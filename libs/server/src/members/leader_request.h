@@ -9,6 +9,7 @@
 
 #include "members/this_member.h"
 #include "requests/once_callback.h"
+#include "truss/common/spelling.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -52,6 +53,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
     had_leader_ = true;
     if (member_.status.is_leader) return question_.here(answer_to(question_.final_here, {}));
     auto urls = leader_urls();
+    for (std::string& url : urls) url = tidy_url(url);
     had_leader_ = !urls.empty();
     if (!had_leader_) return again(member_.config.election_timeout);
     ask(std::move(urls));

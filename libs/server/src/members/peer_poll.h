@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "truss/common/error.h"
+#include "truss/common/spelling.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::server {
@@ -42,7 +43,8 @@ class PeerPoll final : public std::enable_shared_from_this<PeerPoll<T>> {
   void ask(std::size_t member, std::size_t url) {
     const auto& urls = members_[member].peer_urls;
     if (url == urls.size()) return settle();
-    question_(urls[url], [self = this->shared_from_this(), member, url](Result<T> answer) {
+    const std::string where = tidy_url(urls[url]);
+    question_(where, [self = this->shared_from_this(), member, url](Result<T> answer) {
       const bool again = !answer && answer.error().code != Code::kCanceled;
       {
         std::lock_guard lock(self->mutex_);

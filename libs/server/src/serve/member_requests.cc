@@ -72,7 +72,6 @@ void MemberRequests::remove(raft::NodeId id, ApplyCallback done) {
 void MemberRequests::update(raft::NodeId id, std::vector<std::string> peer_urls,
                             ApplyCallback done) {
   if (peer_urls.empty()) return done(tl::unexpected(errors::member_bad_urls()));
-  std::sort(peer_urls.begin(), peer_urls.end());
   Member member{.id = id, .peer_urls = std::move(peer_urls)};
   p_.proposer.propose(
       {0, raft::ConfChangeType::kUpdateNode, id, SharedBytes::copy(cluster::member_json(member))},

@@ -1,15 +1,20 @@
 #include "start/cluster_inquiry.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
 #include <future>
 
 #include "members/version_poll.h"
 #include "truss/common/await.h"
+#include "truss/common/spelling.h"
 
 namespace truss::server {
 namespace {
 
 constexpr Duration kResolveLimit = std::chrono::seconds(30);
+constexpr Duration kBetweenResolves = std::chrono::seconds(1);
 
 /// Calls `ask` with a callback and waits until it was called.
 template <class T, class Ask>
@@ -18,6 +23,37 @@ T wait_for(Executor& executor, Ask ask) {
   auto future = promise.get_future();
   ask([promise = std::move(promise)](T answer) mutable { promise.set_value(std::move(answer)); });
   return await(executor, std::move(future));
+}
+
+/// `[::1]` for `[0:0::0001]`, `10.0.0.1` for `[::ffff:10.0.0.1]`; names in lower case.
+std::string canonical_host(const std::string& host) {
+  in6_addr address{};
+  if (!host.starts_with('[') ||
+      ::inet_pton(AF_INET6, host.substr(1, host.size() - 2).c_str(), &address) != 1) {
+    return ascii_lower(host);
+  }
+  std::array<char, INET6_ADDRSTRLEN> buffer{};
+  const std::string text = ::inet_ntop(AF_INET6, &address, buffer.data(), INET6_ADDRSTRLEN);
+  const bool ipv4 = text.starts_with("::ffff:") && text.find('.') != std::string::npos;
+  return ipv4 ? text.substr(text.rfind(':') + 1) : "[" + text + "]";
+}
+
+/// One text for all spellings of a URL. For comparing alone: ids are made of what was written.
+std::string canonical_url(const std::string& written) {
+  std::string url = tidy_url(written);
+  if (!url.starts_with("http://") && !url.starts_with("https://")) return url;
+  const std::size_t host = url.find("://") + 3;
+  const std::size_t colon = url.rfind(':');
+  if (colon < host) return url;
+  const std::size_t port = std::min(url.find_first_not_of('0', colon + 1), url.size());
+  return url.substr(0, host) + canonical_host(url.substr(host, colon - host)) + ":" +
+         url.substr(port);
+}
+
+std::vector<std::string> canonical_urls(std::vector<std::string> urls) {
+  for (std::string& url : urls) url = canonical_url(url);
+  std::sort(urls.begin(), urls.end());
+  return urls;
 }
 
 }  // namespace
@@ -55,37 +91,67 @@ std::vector<PeerHash> ClusterInquiry::hashes(const std::vector<Member>& members,
 bool ClusterInquiry::downgrade_enabled(const std::vector<Member>& members, Duration timeout) {
   for (const Member& member : members) {
     for (const std::string& url : member.peer_urls) {
-      const auto answer = wait_for<Result<bool>>(
-          executor_, [&](auto done) { queries_.downgrade_enabled(url, timeout, std::move(done)); });
+      const auto answer = wait_for<Result<bool>>(executor_, [&](auto done) {
+        queries_.downgrade_enabled(tidy_url(url), timeout, std::move(done));
+      });
       if (answer) return *answer;
     }
   }
   return false;
 }
 
-bool ClusterInquiry::same_urls(std::vector<std::string> a, std::vector<std::string> b) {
+InitialCluster::const_iterator ClusterInquiry::find_by_urls(const InitialCluster& cluster,
+                                                            const std::vector<std::string>& urls) {
+  auto found = std::find_if(cluster.begin(), cluster.end(), [&](const auto& member) {
+    return canonical_urls(member.second) == canonical_urls(urls);
+  });
+  if (found != cluster.end()) return found;
+  do {
+    name_unknown_ = false;
+    found = std::find_if(cluster.begin(), cluster.end(),
+                         [&](const auto& member) { return resolve_alike(urls, member.second); });
+  } while (found == cluster.end() && name_unknown_ && pause_for_names());
+  return found;
+}
+
+bool ClusterInquiry::same_urls(const std::vector<std::string>& a,
+                               const std::vector<std::string>& b) {
+  InitialCluster alone;
+  alone.emplace("", b);
+  return find_by_urls(alone, a) != alone.cend();
+}
+
+bool ClusterInquiry::resolve_alike(std::vector<std::string> a, std::vector<std::string> b) {
   if (a.size() != b.size()) return false;
-  std::sort(a.begin(), a.end());
-  std::sort(b.begin(), b.end());
-  if (a == b) return true;
   for (std::vector<std::string>* urls : {&a, &b}) {
     for (std::string& url : *urls) {
-      auto resolved = resolve(url);
+      auto resolved = resolve(tidy_url(url));
       if (!resolved) return false;
       url = *std::move(resolved);
     }
-    std::sort(urls->begin(), urls->end());
   }
-  return a == b;
+  return canonical_urls(std::move(a)) == canonical_urls(std::move(b));
+}
+
+/// False if the member is to stop instead.
+bool ClusterInquiry::pause_for_names() {
+  if (told_to_stop_ && told_to_stop_()) return false;
+  return wait_for<bool>(executor_, [&](auto done) {
+    executor_.post_at(clock_.now() + kBetweenResolves,
+                      [wake = std::move(done)]() mutable { wake(true); });
+  });
 }
 
 std::optional<std::string> ClusterInquiry::resolve(const std::string& url) {
+  if (url.starts_with("unix")) return url;
   const MonoTime now = clock_.now();
   if (!resolve_until_) resolve_until_ = now + kResolveLimit;
   if (now >= *resolve_until_) return std::nullopt;
   auto answer = wait_for<Result<std::string>>(
       executor_, [&](auto done) { queries_.resolve(url, *resolve_until_ - now, std::move(done)); });
   if (answer) return *std::move(answer);
+  const Code why = answer.error().code;
+  if (why != Code::kInvalidArgument && why != Code::kCanceled) name_unknown_ = true;
   logger_.warn("failed to resolve URL Host", {{"url", url}, {"error", answer.error().message}});
   return std::nullopt;
 }

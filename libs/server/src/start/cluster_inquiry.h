@@ -1,7 +1,9 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "members/corruption.h"
@@ -16,8 +18,13 @@ namespace truss::server {
 /// Thread: the one that starts the server; `executor` is only what it waits by.
 class ClusterInquiry {
  public:
-  ClusterInquiry(PeerQueries& queries, Executor& executor, Clock& clock, Logger& logger)
-      : queries_(queries), executor_(executor), clock_(clock), logger_(logger) {}
+  ClusterInquiry(PeerQueries& queries, Executor& executor, Clock& clock, Logger& logger,
+                 std::function<bool()> told_to_stop = nullptr)
+      : queries_(queries),
+        executor_(executor),
+        clock_(clock),
+        logger_(logger),
+        told_to_stop_(std::move(told_to_stop)) {}
 
   /// The answer of the first URL that gives a readable one. `quiet`: failures are expected.
   /// Errors: nobody answered, or the list is empty. Source: etcdserver.getClusterFromRemotePeers.
@@ -31,18 +38,26 @@ class ClusterInquiry {
                                std::int64_t revision, Duration timeout);
   /// Whether a downgrade is under way, by the first member that knows; false if none does.
   bool downgrade_enabled(const std::vector<Member>& members, Duration timeout);
-  /// Whether two sets of URLs are the same: by their texts, else by what their hosts resolve to.
-  /// All resolving of one inquiry shares 30 s.
-  bool same_urls(std::vector<std::string> a, std::vector<std::string> b);
+  /// The member of `cluster` that has these URLs, or its end: by their texts, else by what their
+  /// hosts resolve to. Records of a pod's name come after the pod, so while nobody matches and a
+  /// name is unknown, DNS is asked again each second. All resolving of one inquiry shares 30 s.
+  InitialCluster::const_iterator find_by_urls(const InitialCluster& cluster,
+                                              const std::vector<std::string>& urls);
+  /// Whether two sets of URLs are the same, in that sense.
+  bool same_urls(const std::vector<std::string>& a, const std::vector<std::string>& b);
 
  private:
+  bool resolve_alike(std::vector<std::string> a, std::vector<std::string> b);
+  bool pause_for_names();
   std::optional<std::string> resolve(const std::string& url);
 
   PeerQueries& queries_;
   Executor& executor_;
   Clock& clock_;
   Logger& logger_;
+  const std::function<bool()> told_to_stop_;
   std::optional<MonoTime> resolve_until_;
+  bool name_unknown_ = false;  ///< a look-up has failed since the last pause
 };
 
 }  // namespace truss::server

@@ -70,9 +70,7 @@ Result<raft::NodeId> match_members(const Config& config, const PeerMembers& clus
   }
   raft::NodeId self = raft::kNoNode;
   for (const Member& member : cluster.members) {
-    const auto partner = std::find_if(
-        config.initial_cluster.begin(), config.initial_cluster.end(),
-        [&](const auto& local) { return inquiry.same_urls(member.peer_urls, local.second); });
+    const auto partner = inquiry.find_by_urls(config.initial_cluster, member.peer_urls);
     if (partner == config.initial_cluster.end()) {
       return mismatch("PeerURLs: no match found for existing member (" + id_text(member.id) + ", " +
                       list_text(member.peer_urls) + ")");

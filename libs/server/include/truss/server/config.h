@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -85,6 +86,8 @@ struct Config {
   Duration downgrade_check_time = std::chrono::seconds(5);
   unsigned processors = 1;  ///< of the machine; so many threads share a start's reading
   Sabotage sabotage;
+  /// Asked each second while a start waits for DNS to know a name; true ends the wait. May be null.
+  std::function<bool()> told_to_stop = nullptr;
 
   /// Ticks without a leader before a follower stands for election.
   std::uint32_t election_ticks() const {
