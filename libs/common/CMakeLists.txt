@@ -11,6 +11,7 @@ truss_library(common
     src/executor.cc
     src/file_system.cc
     src/go_duration.cc
+    src/go_sort.cc
     src/gzip_file.cc
     src/journal_sink.cc
     src/log.cc

@@ -5,6 +5,7 @@ truss_test(common
     error_test.cc
     file_system_test.cc
     go_duration_test.cc
+    go_sort_test.cc
     log_outputs_test.cc
     log_test.cc
     memory_ceiling_test.cc

@@ -1,0 +1,195 @@
+#include "truss/common/go_sort.h"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <numeric>
+#include <span>
+
+/// Orson Peters' pattern-defeating quicksort.
+/// Caution: every threshold, sample and swap decides where equal items end up, so none is free to
+/// be tuned, nor to be left to the standard library.
+namespace truss {
+namespace {
+
+class GoOrder {
+ public:
+  using Part = std::span<std::size_t>;
+  using Place = Part::iterator;
+
+  GoOrder(Part all, const LessByPosition& less, GoRelease go) : all_(all), less_(less), go_(go) {}
+
+  /// Parts are independent of each other, so they wait on a stack.
+  void run() {
+    todo_.push_back({all_, static_cast<int>(std::bit_width(all_.size()))});
+    while (!todo_.empty()) {
+      const Job job = todo_.back();
+      todo_.pop_back();
+      if (job.part.size() <= kShort) {
+        for (auto it = job.part.begin(); it != job.part.end(); ++it) sink(job.part.begin(), it);
+      } else {
+        job.shuffles_left == 0 ? sort_by_heap(job.part) : divide(job);
+      }
+    }
+  }
+
+ private:
+  static constexpr std::size_t kShort = 12;
+  static constexpr std::size_t kLong = 50;
+  static constexpr int kMostRepairs = 5;
+  static constexpr int kAllInverted = 12;  // three comparisons for each of four medians
+
+  /// The flags tell of the partition whose larger side this is.
+  struct Job {
+    Part part;
+    int shuffles_left = 0;
+    bool lopsided = false;
+    bool disturbed = false;
+  };
+  struct Sample {
+    Place median;
+    int inversions = 0;
+  };
+  struct Border {
+    Place at;
+    bool swapped = false;
+  };
+
+  void divide(Job job) {
+    const Part part = job.part;
+    if (job.lopsided) {
+      shuffle(part);
+      --job.shuffles_left;
+    }
+    Sample pivot = sample(part);
+    if (pivot.inversions == kAllInverted) {
+      std::reverse(part.begin(), part.end());
+      pivot = {part.end() - 1 - (pivot.median - part.begin())};
+    }
+    if (pivot.inversions == 0 && !job.lopsided && !job.disturbed && repair(part)) return;
+    std::iter_swap(part.begin(), pivot.median);
+    const bool is_least = part.data() != all_.data() && !less_(*(part.data() - 1), part.front());
+    is_least ? skip_equal(job) : split(job);
+  }
+
+  /// The pivot, in front, equals the item before the part: all its like are in place once gathered.
+  void skip_equal(Job job) {
+    const auto equal = [&](std::size_t item) { return !less_(job.part.front(), item); };
+    job.part = {gather(job.part.subspan(1), equal).at, job.part.end()};
+    todo_.push_back(job);
+  }
+
+  void split(const Job& job) {
+    const Part part = job.part;
+    const auto smaller = [&](std::size_t item) { return less_(item, part.front()); };
+    const Border border = gather(part.subspan(1), smaller);
+    std::iter_swap(part.begin(), border.at - 1);
+    const Part low(part.begin(), border.at - 1);
+    const Part high(border.at, part.end());
+    // The pivot weighs on the high side.
+    const bool lopsided = std::min(low.size(), high.size() + 1) < part.size() / 8;
+    const bool high_is_larger = low.size() <= high.size();
+    todo_.push_back({high_is_larger ? high : low, job.shuffles_left, lopsided, border.swapped});
+    todo_.push_back({high_is_larger ? low : high, job.shuffles_left});
+  }
+
+  /// Hoare's partition: the wanted items come first.
+  template <class Wanted>
+  static Border gather(Part part, Wanted wanted) {
+    Border border{part.begin()};
+    for (Place end = part.end();; border.swapped = true) {
+      border.at = std::find_if_not(border.at, end, wanted);
+      while (border.at != end && !wanted(end[-1])) --end;
+      if (border.at == end) return border;
+      std::iter_swap(border.at++, --end);
+    }
+  }
+
+  /// The median of the three quartiles; in a long part each stands for its neighbours too.
+  Sample sample(Part part) const {
+    Sample out;
+    const auto median = [&](std::array<Place, 3> three) {
+      for (const std::size_t i : {0U, 1U, 0U}) {
+        if (!less_(*three[i + 1], *three[i])) continue;
+        std::swap(three[i], three[i + 1]);
+        ++out.inversions;
+      }
+      return three[1];
+    };
+    const auto quartile = [&](std::ptrdiff_t n) {
+      const Place at = part.begin() + std::ssize(part) / 4 * n;
+      return part.size() < kLong ? at : median({at - 1, at, at + 1});
+    };
+    out.median = median({quartile(1), quartile(2), quartile(3)});
+    return out;
+  }
+
+  /// Puts a few stray items of a long part right. True if the part was then seen to be sorted.
+  bool repair(Part part) const {
+    Place stray = part.begin() + 1;
+    for (int repairs = 0; repairs < kMostRepairs; ++repairs) {
+      stray = std::is_sorted_until(stray - 1, part.end(), std::cref(less_));
+      if (stray == part.end()) return true;
+      if (part.size() < kLong) break;
+      sink(part.begin(), stray);
+      const auto stays = [&](std::size_t item) { return !less_(item, *stray); };
+      std::rotate(stray, stray + 1, std::find_if(stray + 1, part.end(), stays));
+    }
+    return false;
+  }
+
+  /// Moves an item down past all greater ones right before it.
+  void sink(Place first, Place item) const {
+    Place to = item;
+    while (to != first && less_(*item, to[-1])) --to;
+    std::rotate(to, item, item + 1);
+  }
+
+  /// Trades the three items in the middle for others, drawn by Marsaglia's xorshift.
+  void shuffle(Part part) const {
+    const bool old = go_ == GoRelease::k119;
+    std::uint64_t state = part.size();
+    for (std::size_t& item : part.subspan(part.size() / 4 * 2 - 1, 3)) {
+      state ^= state << 13;
+      state ^= state >> (old ? 17 : 7);
+      state ^= state << (old ? 5 : 17);
+      std::swap(item, part[state % (2 * std::bit_floor(part.size())) % part.size()]);
+    }
+  }
+
+  void sort_by_heap(Part heap) const {
+    for (std::size_t node = heap.size() / 2; node-- > 0;) settle(heap, node);
+    while (heap.size() > 1) {
+      std::swap(heap.front(), heap.back());
+      heap = heap.first(heap.size() - 1);
+      settle(heap, 0);
+    }
+  }
+
+  void settle(Part heap, std::size_t node) const {
+    std::size_t greatest = node;
+    for (const std::size_t child : {2 * node + 1, 2 * node + 2}) {
+      if (child < heap.size() && less_(heap[greatest], heap[child])) greatest = child;
+    }
+    if (greatest == node) return;
+    std::swap(heap[node], heap[greatest]);
+    settle(heap, greatest);
+  }
+
+  const Part all_;
+  const LessByPosition& less_;
+  const GoRelease go_;
+  std::vector<Job> todo_;
+};
+
+}  // namespace
+
+std::vector<std::size_t> go_sort_order(std::size_t count, const LessByPosition& less,
+                                       GoRelease go) {
+  std::vector<std::size_t> order(count);
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  GoOrder(order, less, go).run();
+  return order;
+}
+
+}  // namespace truss
