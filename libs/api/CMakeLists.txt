@@ -44,5 +44,6 @@ truss_library(api
     src/services/waiting_call.cc
     src/services/watch_service.cc
     src/codec/wire_scan.cc
+    src/codec/kv_rewrite.cc
   PUBLIC server net
   PRIVATE proto mvcc OpenSSL::Crypto)

@@ -16,4 +16,4 @@ truss_library(auth
     src/store.cc
     src/store_changes.cc
   PUBLIC common schema
-  PRIVATE crypt OpenSSL::Crypto)
+  PRIVATE PkgConfig::nettle OpenSSL::Crypto)

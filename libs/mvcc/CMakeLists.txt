@@ -24,6 +24,7 @@ truss_library(mvcc
     src/store/store.cc
     src/store/txn.cc
     src/store/txn_check.cc
+    src/store/txn_flatten.cc
     src/store/write_txn.cc
     src/watch/watch_broadcast.cc
     src/watch/watch_hub.cc

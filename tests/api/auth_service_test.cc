@@ -50,7 +50,7 @@ struct Users {
   }
 
   SimApi api;
-  std::string token;
+  std::optional<std::string> token;
 };
 
 }  // namespace

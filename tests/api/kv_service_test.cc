@@ -303,3 +303,39 @@ TEST_CASE("kv: a range of many keys that nobody waits for any more is not read")
   CHECK(refused.error() == errors::client_left());
   CHECK(api.server->store().counters().ranges == ranges);
 }
+
+TEST_CASE("kv: a range_end that is sent empty has no end up to 3.6, unless it is logged") {
+  for (const auto level : {server::CompatLevel::k36, server::CompatLevel::k37}) {
+    SimApi api(level);
+    for (const char* key : {"a", "b", "c"}) REQUIRE(api.put(key, "v"));
+    const std::string range("\x0a\x01\x62\x12\x00", 5);
+    const auto ask = [&](const std::string& method, const std::string& bytes) {
+      return api.call_bytes("/etcdserverpb.KV/" + method, SharedBytes::copy(bytes)).value();
+    };
+    const int found = level == server::CompatLevel::k36 ? 2 : 1;
+    CHECK(parse<pb::RangeResponse>(ask("Range", range).view()).count() == found);
+    const auto txn = parse<pb::TxnResponse>(ask("Txn", "\x12\x07\x0a\x05" + range).view());
+    CHECK(txn.responses(0).response_range().count() == found);
+    CHECK(parse<pb::DeleteRangeResponse>(ask("DeleteRange", range).view()).deleted() == 1);
+  }
+}
+
+TEST_CASE("kv: a txn that writes and reads an old revision is done whole or not at all") {
+  SimApi api(server::CompatLevel::k36);
+  REQUIRE(api.put("a", "old"));
+  REQUIRE(api.put("a", "new"));
+  pb::TxnRequest txn;
+  txn.add_success()->mutable_request_put()->set_key("b");
+  pb::RangeRequest& range = *txn.add_success()->mutable_request_range();
+  range.set_key("a");
+  range.set_revision(2);
+  const auto done = api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn);
+  CHECK(done.value().responses(1).response_range().kvs(0).value() == "old");
+
+  // The compaction is on its way through the log when the txn comes.
+  pb::CompactionRequest compaction;
+  compaction.set_revision(3);
+  api.server->propose(server::Op::kCompaction, serialize(compaction).view(), [](const auto&) {});
+  CHECK(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn).error().code == Code::kOutOfRange);
+  CHECK(api.server->store().current_revision() == 4);
+}

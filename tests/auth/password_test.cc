@@ -37,7 +37,13 @@ TEST_CASE("passwords that bcrypt can't tell apart are refused") {
   CHECK(hash_password(std::string(72, 'x'), 4));
   CHECK(hash_password(std::string(73, 'x'), 4).error().message ==
         "bcrypt: password length exceeds 72 bytes");
-  CHECK_FALSE(hash_password(std::string("a\0b", 3), 4));
+}
+
+TEST_CASE("a zero byte is part of a password") {
+  const std::string hash = hash_password(std::string("a\0b", 3), 4).value();
+  CHECK(password_matches(hash, std::string("a\0b", 3)));
+  CHECK_FALSE(password_matches(hash, std::string("a\0c", 3)));
+  CHECK_FALSE(password_matches(hash, "a"));
 }
 
 TEST_CASE("a cost below the least becomes the default") {

@@ -305,9 +305,8 @@ TEST_CASE("an entry of 3.4 holds the password itself") {
   CHECK(has_password("upgrading", "other"));
   REQUIRE(f.store.user_add({.name = "empty"}));
   CHECK(has_password("empty", ""));
-  // Go hashes it, libcrypt doesn't; that there is such a user, all must agree on
   REQUIRE(f.store.user_add({.name = "zero", .password = std::string("a\0b", 3)}));
-  CHECK(f.store.password_check("zero")->hash.empty());
+  CHECK(has_password("zero", std::string("a\0b", 3)));
   REQUIRE(f.store.user_change_password({.name = "root", .password = "new"}));
   CHECK(f.store.password_check("root")->refusal == errors::no_password_user());
   CHECK(f.backend.at(BucketId::kAuthUsers, "root").find("$2a$") != std::string::npos);
@@ -366,4 +365,11 @@ TEST_CASE("records are those of etcd 3.4.23 after the same changes") {
   CHECK(alice ==
         "\n\x05"
         "alice\x12<\x1a\areaders\x1a\awriters\"\0"s);
+}
+
+TEST_CASE("a logged name that no bolt file can hold is refused") {
+  Fixture f(Level::k36);
+  CHECK(f.store.role_add({std::string(32768, 'r')}));
+  CHECK(f.store.role_add({std::string(32769, 'r')}).error().code == Code::kInvalidArgument);
+  CHECK(f.store.user_add({.name = std::string(32769, 'u')}).error().code == Code::kInvalidArgument);
 }

@@ -46,5 +46,6 @@ set_property(TEST cluster-rolling-secure APPEND PROPERTY ENVIRONMENT TRUSS_SECUR
 cluster_test(corruption corruption.sh)
 cluster_test(users users.sh)
 cluster_test(entries entries.sh)
+cluster_test(agreement agreement.sh)
 cluster_test(versions ../interop/versions/versions.sh quick)
 set_tests_properties(cluster-versions PROPERTIES LABELS "interop;long" TIMEOUT 1800)

@@ -113,7 +113,7 @@ TEST_CASE("compactions asked for together run one after the other") {
   CHECK(f.revisions().size() == 22);
 }
 
-TEST_CASE("a record without a key, left by a restore with bumped revision, is tolerated") {
+TEST_CASE("a record without a key, left by a restore with bumped revision, stays for ever") {
   Fixture f;
   f.put("k", "v");
   f.backend->put_revision({1000, 0}, false, SharedBytes());
@@ -123,5 +123,9 @@ TEST_CASE("a record without a key, left by a restore with bumped revision, is to
   CHECK(f.store->current_revision() == 1000);
   CHECK(f.store->compact_revision() == 1000);
   f.world.run_for(std::chrono::seconds(5));
-  CHECK(f.revisions() == std::vector<std::string>{"2/0"});
+  CHECK(f.revisions() == std::vector<std::string>{"2/0", "1000/0"});
+  CHECK(f.del(kAll, kAll) == 1);
+  f.compact(f.put("l", "v"));
+  CHECK(f.revisions() == std::vector<std::string>{"1000/0", "1002/0"});
+  CHECK(f.get({.key = kAll, .range_end = kAll, .count_only = true}).count == 1);
 }

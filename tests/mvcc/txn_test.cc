@@ -1,4 +1,5 @@
 #include "fixture.h"
+#include "truss/common/coding.h"
 #include "truss/lease/lessor.h"
 
 using namespace truss;
@@ -169,4 +170,63 @@ TEST_CASE("a read-only txn answers at one revision") {
   CHECK(
       errors::is(read_txn(*f.store, {{}, {{RangeRequest{.key = "a", .revision = 9}}}, {}}).error(),
                  errors::future_revision()));
+}
+
+TEST_CASE("a put that keeps the value of a key deleted before it is refused, and nothing done") {
+  Fixture f;
+  f.put("k", "v");
+  const RequestOp del{DeleteRangeRequest{.key = "j", .range_end = kAll}};
+  const RequestOp keep{PutRequest{.key = "k", .ignore_value = true}};
+  const RequestOp nested_del{TxnRequest{{}, {del}, {}}};
+  for (const TxnRequest& txn :
+       {TxnRequest{{}, {del, keep}, {}}, TxnRequest{{}, {nested_del, keep}, {}}}) {
+    CHECK(errors::is(check_txn(txn, 128, true).error(), errors::key_not_found()));
+    CHECK(errors::is(apply_txn(*f.store, txn).error(), errors::key_not_found()));
+    CHECK(f.store->current_revision() == 2);
+  }
+  CHECK(check_txn({{}, {keep, del}, {}}, 128, true));
+  CHECK(check_txn({{}, {del}, {keep}}, 128, true));
+}
+
+TEST_CASE("of several reasons to refuse a txn each release names its own") {
+  using enum cluster::CompatLevel;
+  const RequestOp future{RangeRequest{.key = "k", .revision = 99}};
+  const RequestOp lost{PutRequest{.key = "k", .lease = LeaseId{9}, .ignore_value = true}};
+  for (const auto level : {k35, k36, k37}) {
+    Fixture f({.level = level});
+    lease::Lessor lessor(*f.backend, f.world.clock(), {});
+    f.store->set_lease_links(&lessor);
+    CHECK(errors::is(apply_txn(*f.store, {{}, {future, lost}, {}}).error(),
+                     level == k35 ? errors::key_not_found() : errors::future_revision()));
+    CHECK(errors::is(apply_txn(*f.store, {{}, {lost, future}, {}}).error(),
+                     level == k37 ? errors::lease_not_found() : errors::key_not_found()));
+  }
+}
+
+TEST_CASE("a txn of any depth is flattened to the ops that run, in their order") {
+  const auto field = [](std::uint32_t number, const std::string& content) {
+    std::string out;
+    PbWriter(out).put_bytes(number, content);
+    return out;
+  };
+  const auto put_op = [&](const std::string& key) { return field(2, field(1, key)); };
+  Fixture f;
+  f.put("there", "v");
+  std::string txn = field(2, put_op("core"));
+  for (int depth = 0; depth < 3000; ++depth) {
+    const bool holds = depth % 2 == 0;  // the compare is "version = 0"
+    const std::uint32_t taken = holds ? 2 : 3;
+    txn = field(1, field(3, holds ? "absent" : "there")) + field(taken, field(4, txn)) +
+          field(taken, put_op("k" + std::to_string(depth))) + field(5 - taken, put_op("never"));
+  }
+  const auto flat = flatten_txn(*f.store, txn);
+  REQUIRE(flat);
+  const auto& inner = std::get<TxnRequest>(flat->failure.front().op);
+  CHECK(std::get<PutRequest>(inner.success.front().op).key == "core");
+  CHECK(std::get<PutRequest>(inner.success.back().op).key == "k2998");
+  CHECK(inner.failure.size() == 2 * 2999);
+  REQUIRE(apply_txn(*f.store, *flat));
+  CHECK(f.get({.key = "k", .range_end = "l"}).count == 3000);
+  CHECK(f.get({.key = "never"}).count == 0);
+  CHECK_FALSE(flatten_txn(*f.store, ByteView(txn).substr(0, txn.size() - 1)));
 }

@@ -253,7 +253,10 @@ TEST_CASE("a start below the compacted revision is cancelled, at it is fine") {
   Watching w(f);
   w.stream->create({.key = "a", .start_revision = 4});
   CHECK(w.all() == Strings{"0: created r7", "0: canceled compacted 5 r0"});
-  CHECK(w.stream->size() == 0);
+  CHECK(f.store->watch_stats().watchers == 0);
+  w.stream->request_progress();
+  CHECK(w.stream->cancel(0));
+  CHECK(w.all() == Strings{"0: canceled r7"});
   w.stream->create({.key = "a", .start_revision = 5});
   CHECK(w.all() == Strings{"1: created r7", "1: put a=3@5 put a=4@6 put a=5@7 r7"});
   w.stream->create({.key = "a", .start_revision = -3});
@@ -282,6 +285,23 @@ TEST_CASE("prev_kv is the value before, nothing for a creation or past a compact
   response->events = std::move(bare);
   w.stream->fill_prev_kv(*response);
   CHECK_FALSE(response->events[1].prev_kv);
+}
+
+TEST_CASE("prev_kv of a live event outlives a compaction, and goes only to who asked for it") {
+  Fixture f;
+  f.put("a", "1");
+  Watching w(f);
+  w.stream->create({.key = "a", .prev_kv = true});
+  w.stream->create({.key = "a"});
+  w.all();
+  CHECK(f.store->watches_previous());
+  f.compact(f.put("a", "2"));
+  auto response = w.next().value();
+  w.stream->fill_prev_kv(response);
+  CHECK(response.events[0].prev_kv.value()->value == "1");
+  CHECK_FALSE(w.next().value().events[0].prev_kv);
+  w.stream->cancel(0);
+  CHECK_FALSE(f.store->watches_previous());
 }
 
 TEST_CASE("progress: one answer for the stream if all its watches are synced") {
@@ -345,7 +365,7 @@ TEST_CASE("watches that get the same share it: live, held back and replayed") {
   const auto with_previous = w.queue->take();
   REQUIRE(with_previous);
   CHECK(with_previous->watch_id == 3);
-  CHECK(with_previous->events.shares(live->events));
+  CHECK(with_previous->events[0].kv.record.data() == live->events[0].kv.record.data());
   std::map<std::int64_t, std::int64_t> last = {{0, 2}, {1, 2}, {2, 2}, {3, 2}};
   for (int round = 0; round < 20; ++round) {
     f.world.run_for(std::chrono::milliseconds(11));

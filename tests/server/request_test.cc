@@ -76,14 +76,14 @@ TEST_CASE("wrong wire types and cut bytes never pass for an operation") {
   }
 }
 
-TEST_CASE("deep nesting is refused, not followed") {
+TEST_CASE("deep nesting is left encoded, not followed") {
   std::string txn;
   for (int i = 0; i < 4000; ++i) txn = message({{2, message({{4, txn}})}});
   CHECK(!decode_txn_request(txn));
   // The bytes of a txn would do for a v2 request as well.
   const auto entry = decode_log_request(message({{6, txn}}));
-  REQUIRE(!entry);
-  CHECK(entry.error().message.find("too deeply") != std::string::npos);
+  REQUIRE(entry);
+  CHECK(std::get<DeepTxn>(entry->op).encoded.size() == txn.size());
   std::string allowed;
   for (int i = 0; i < 128; ++i) allowed = message({{2, message({{4, allowed}})}});
   CHECK(decode_txn_request(allowed));

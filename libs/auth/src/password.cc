@@ -1,70 +1,61 @@
 #include "truss/auth/password.h"
 
-#include <crypt.h>
+#include <nettle/blowfish.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 
 #include <array>
-#include <memory>
+#include <cstdint>
 
 namespace truss::auth {
 namespace {
 
-constexpr std::size_t kSaltBytes = 16;
 constexpr std::size_t kHashLength = 60;
 constexpr std::size_t kSettingLength = 29;  // $2b$10$ and 22 characters of salt
-// Go's `$2a$` is what libcrypt calls `$2b$`: its own `$2a$` goes another way for some bytes above
+// Go's `$2a$` is what Nettle calls `$2b$`: its own `$2a$` goes another way for some bytes above
 // 127.
-constexpr char kLibcryptVersion = 'b';
+constexpr char kNettleVersion = 'b';
 constexpr char kGoVersion = 'a';
 
-// The hash by a setting in libcrypt's spelling; empty if libcrypt takes the setting for wrong.
-std::string crypt_with(const std::string& setting, std::string_view password) {
-  auto work = std::make_unique<crypt_data>();
-  const std::string text(password.substr(0, kMaxPasswordBytes));
-  const char* hash = crypt_r(text.c_str(), setting.c_str(), work.get());
-  std::string result = hash != nullptr && hash[0] == '$' ? hash : "";
-  OPENSSL_cleanse(work.get(), sizeof(crypt_data));
-  return result;
+// Cost -1 and no salt: those of the setting. Empty if Nettle takes the setting for wrong.
+std::string bcrypt(std::string_view password, std::string_view setting, int cost,
+                   const std::uint8_t* salt) {
+  std::array<std::uint8_t, kMaxPasswordBytes + 1> key{};  // the zero at its end is hashed too
+  const std::size_t size = password.copy(reinterpret_cast<char*>(key.data()), kMaxPasswordBytes);
+  std::array<std::uint8_t, BLOWFISH_BCRYPT_HASH_SIZE> hash{};
+  const int done =
+      blowfish_bcrypt_hash(hash.data(), size, key.data(), setting.size(),
+                           reinterpret_cast<const std::uint8_t*>(setting.data()), cost, salt);
+  OPENSSL_cleanse(key.data(), key.size());
+  return done != 0 ? std::string(hash.begin(), hash.begin() + kHashLength) : std::string();
 }
-
-bool has_zero_byte(std::string_view password) { return password.find('\0') != password.npos; }
 
 }  // namespace
 
 Result<> check_password(std::string_view password) {
-  if (password.size() > kMaxPasswordBytes) {
-    return fail(Code::kUnknown, "bcrypt: password length exceeds 72 bytes");
-  }
-  if (has_zero_byte(password)) {
-    return fail(Code::kInvalidArgument, "bcrypt: password contains a zero byte");
-  }
-  return {};
+  if (password.size() <= kMaxPasswordBytes) return {};
+  return fail(Code::kUnknown, "bcrypt: password length exceeds 72 bytes");
 }
 
 Result<std::string> hash_password(std::string_view password, int cost) {
   TRUSS_TRY(check_password(password));
   if (cost < kMinBcryptCost) cost = kDefaultBcryptCost;
-  std::array<char, kSaltBytes> salt{};
-  std::array<char, CRYPT_GENSALT_OUTPUT_SIZE> setting{};
-  if (RAND_bytes(reinterpret_cast<unsigned char*>(salt.data()), kSaltBytes) != 1 ||
-      crypt_gensalt_rn("$2b$", static_cast<unsigned long>(cost), salt.data(), kSaltBytes,
-                       setting.data(), static_cast<int>(setting.size())) == nullptr) {
-    return fail(Code::kInternal, "bcrypt: no salt for cost " + std::to_string(cost));
+  std::array<std::uint8_t, BLOWFISH_BCRYPT_BINSALT_SIZE> salt{};
+  if (RAND_bytes(salt.data(), static_cast<int>(salt.size())) != 1) {
+    return fail(Code::kInternal, "bcrypt: no random numbers for a salt");
   }
-  std::string hash = crypt_with(setting.data(), password);
-  if (hash.size() != kHashLength) return fail(Code::kInternal, "bcrypt: libcrypt refused to hash");
+  std::string hash = bcrypt(password, "2b", cost, salt.data());
+  if (hash.empty()) return fail(Code::kInternal, "bcrypt: no hash at cost " + std::to_string(cost));
   hash[2] = kGoVersion;
   return hash;
 }
 
 bool password_matches(std::string_view hash, std::string_view password) {
-  if (hash.size() != kHashLength || !hash.starts_with("$2") || has_zero_byte(password))
-    return false;
+  if (hash.size() != kHashLength || !hash.starts_with("$2")) return false;
   std::string setting(hash.substr(0, kSettingLength));
-  setting[2] = kLibcryptVersion;
-  const std::string found = crypt_with(setting, password);
-  return found.size() == kHashLength &&
+  setting[2] = kNettleVersion;
+  const std::string found = bcrypt(password, setting, -1, nullptr);
+  return !found.empty() &&
          CRYPTO_memcmp(found.data() + kSettingLength, hash.data() + kSettingLength,
                        kHashLength - kSettingLength) == 0;
 }

@@ -96,4 +96,12 @@ std::uint32_t field_of(const Request& request) {
   return std::visit([]<class T>(const T& /*request*/) { return T::kField; }, request);
 }
 
+Result<> check_name(std::string_view name) {
+  constexpr std::size_t kMaxNameBytes = 32768;
+  if (name.size() <= kMaxNameBytes) return {};
+  return fail(Code::kInvalidArgument, "etcdserver: name of " + std::to_string(name.size()) +
+                                          " bytes is too long: a user or role may have " +
+                                          std::to_string(kMaxNameBytes));
+}
+
 }  // namespace truss::auth

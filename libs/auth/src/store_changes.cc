@@ -5,6 +5,7 @@
 #include "truss/auth/errors.h"
 #include "truss/auth/password.h"
 #include "truss/common/base64.h"
+#include "truss/common/go_sort.h"
 
 /// Every member applies these in log order, and must come to the same records and answers as etcd
 /// does. Source: server/auth/store.go.
@@ -68,8 +69,7 @@ Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
 // --- Users -----------------------------------------------------------------------------------
 
 /// What becomes of a password by its entry: 3.4 writes it in plain, and each member hashes as much
-/// of it as bcrypt looks at; later releases write the hash. Go hashes zero bytes too, libcrypt
-/// doesn't: such a user is there as on other members, but can't log in here.
+/// of it as bcrypt looks at; later releases write the hash.
 Result<std::string> AuthStore::choose_password(const std::string& plain,
                                                const std::string& hashed) const {
   const bool old = options_.level == Level::k34;
@@ -85,6 +85,7 @@ Result<std::string> AuthStore::choose_password(const std::string& plain,
 
 Result<> AuthStore::user_add(const UserAddRequest& request) {
   if (request.name.empty()) return refuse(errors::user_empty());
+  TRUSS_TRY(check_name(request.name));
   Picture next = *picture();
   if (next.user(request.name) != nullptr) return refuse(errors::user_already_exist());
   schema::AuthUser user{.name = request.name, .no_password = request.no_password};
@@ -162,6 +163,7 @@ Result<> AuthStore::user_revoke_role(const UserRevokeRoleRequest& request) {
 
 Result<> AuthStore::role_add(const RoleAddRequest& request) {
   if (request.name.empty()) return refuse(errors::role_empty());
+  TRUSS_TRY(check_name(request.name));
   Picture next = *picture();
   if (next.role(request.name) != nullptr) return refuse(errors::role_already_exist());
   put_role(next, {request.name, {}});
@@ -185,7 +187,8 @@ Result<> AuthStore::role_delete(const RoleDeleteRequest& request) {
   return {};
 }
 
-/// Of several permissions for one key, only the first is looked at for one to replace.
+/// Of several permissions for one key, only the first is looked at for one to replace. So their
+/// order decides what the role may do, and has to be that of the other members.
 Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& request) {
   if (!request.permission) return refuse(errors::permission_not_given());
   const schema::Permission& given = *request.permission;
@@ -196,13 +199,14 @@ Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& requ
   const schema::AuthRole* found = next.role(request.role);
   if (found == nullptr) return refuse(errors::role_not_found());
   schema::AuthRole role = *found;
-  const auto [first, last] =
-      std::equal_range(role.permissions.begin(), role.permissions.end(), given,
-                       [](const auto& a, const auto& b) { return a.key < b.key; });
-  if (first != last && first->range_end == given.range_end) {
+  auto& all = role.permissions;
+  const auto by_key = [](const auto& a, const auto& b) { return a.key < b.key; };
+  const auto first = std::lower_bound(all.begin(), all.end(), given, by_key);
+  if (first != all.end() && first->key == given.key && first->range_end == given.range_end) {
     first->type = given.type;
   } else {
-    role.permissions.insert(last, given);
+    all.push_back(given);
+    go_sort(all, by_key, options_.level == Level::k34 ? GoRelease::k119 : GoRelease::kCurrent);
   }
   put_role(next, std::move(role));
   commit(std::move(next));

@@ -17,11 +17,10 @@ constexpr Duration kSecond = std::chrono::seconds(1);
 constexpr std::int64_t kExpiriesPerSecond = 750;
 constexpr std::size_t kSpreadFrom = 1000;  // leases
 
-Duration seconds(std::int64_t count) {
-  // A TTL may be up to 9e9 s; past 2^63 ns (292 years) it is as good as forever.
-  constexpr std::int64_t kMost = INT64_MAX / 1'000'000'000 / 2;
-  return std::chrono::seconds(std::min(count, kMost));
-}
+/// The longest TTL nearly fills the clock's range; the rest is room for spread().
+constexpr MonoTime kLatest = kNever - std::chrono::hours(24 * 365);
+
+Duration seconds(std::int64_t count) { return std::chrono::seconds(std::min(count, kMaxTtl)); }
 
 std::int64_t floor_seconds(Duration d) { return d / kSecond; }
 std::int64_t ceil_seconds(Duration d) { return (d + kSecond - Duration(1)) / kSecond; }
@@ -74,7 +73,7 @@ Lessor::Lessor(mvcc::Backend& backend, Clock& clock, LessorOptions options)
 Lessor::~Lessor() = default;
 
 void Lessor::Impl::start(LeaseId id, Lease& lease, MonoTime from) {
-  lease.expiry = from + seconds(lease.full());
+  lease.expiry = from + std::min(seconds(lease.full()), kLatest - from);
   expiries.set_at_latest(id, lease.expiry);
 }
 

@@ -207,4 +207,19 @@ void read(TxnRequest& out, ByteView bytes, FieldReader& outer) {
   }
 }
 
+void read(TxnLevel& out, ByteView bytes, FieldReader& outer) {
+  FieldReader in(bytes, outer);
+  const auto read_op = [&](RequestOp& op, std::vector<ByteView>& nested) {
+    FieldReader member(in.bytes(), in);
+    if (!member.next() || member.field() != 4) return read(op, in.bytes(), in);
+    op.op = TxnRequest{};
+    nested.push_back(member.bytes());
+  };
+  while (in.next()) {
+    if (in.field() == 1) read(out.txn.compare.emplace_back(), in.bytes(), in);
+    if (in.field() == 2) read_op(out.txn.success.emplace_back(), out.in_success);
+    if (in.field() == 3) read_op(out.txn.failure.emplace_back(), out.in_failure);
+  }
+}
+
 }  // namespace truss::mvcc

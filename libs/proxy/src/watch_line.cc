@@ -86,6 +86,7 @@ void WatchLine::on_message(SharedBytes message) {
   const std::shared_ptr<Broadcast> source = it->second;
   if (!news.canceled) return hub_.told(source, news);
   sources_.erase(it);
+  if (news.compact_revision > 0) cancel_id(news.id);  // until then the line hears of no progress
   hub_.canceled(source, news);
   close_if_idle();
 }

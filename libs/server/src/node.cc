@@ -38,6 +38,7 @@ mvcc::StoreOptions store_options(const Config& config, CompatLevel level) {
   mvcc::StoreOptions options;
   options.compaction_batch_limit = config.compaction_batch_limit;
   options.compaction_pause = config.compaction_sleep_interval;
+  options.level = level;
   options.keep_hashes = level >= CompatLevel::k35;
   options.restore_threads = config.processors;
   return options;

@@ -37,7 +37,6 @@ class KeepSet {
 
  private:
   Result<bool> add(const Record& r, std::int64_t compact) {
-    if (r.value.empty()) return true;
     TRUSS_ASSIGN(const auto kv, decode(r));
     const Fingerprint key = fingerprint(kv.key);
     if (r.revision.main <= compact && !r.tombstone) {

@@ -17,7 +17,7 @@ void IndexCheck::add(const Record& record) {
   ++out_.records;
   out_.tombstones += record.tombstone ? 1 : 0;
   if (record.value.empty()) {
-    if (record.revision.main != out_.compact_revision) say(record, "empty record");
+    if (record.revision.main > out_.compact_revision) say(record, "empty record");
     return;  // left by a bumped revision, marked as compacted
   }
   auto kv = decode(record);

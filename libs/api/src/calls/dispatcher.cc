@@ -5,6 +5,7 @@
 #include "calls/api_errors.h"
 #include "calls/slow_calls.h"
 #include "calls/tracer.h"
+#include "codec/kv_rewrite.h"
 #include "codec/proto_bytes.h"
 #include "truss/common/text.h"
 
@@ -93,7 +94,8 @@ class CheckedStream final : public net::StreamHandler {
 
 }  // namespace
 
-Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes) {
+Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes,
+                                      server::CompatLevel level) {
   TRUSS_ASSIGN(const bool canonical, method.schema->scan(bytes.view()));
   if (canonical) return bytes;
   const auto message = new_message(*method.request);
@@ -101,16 +103,20 @@ Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes) {
     return fail(Code::kInternal, "proto: cannot parse invalid wire-format data");
   }
   message->DiscardUnknownFields();
+  if (level < server::CompatLevel::k37) open_empty_range_ends(*message, bytes.view());
   return serialize(*message);
+}
+
+std::string_view bare_token(std::string_view field, server::CompatLevel level) {
+  return level >= server::CompatLevel::k35 && field.starts_with("Bearer ") ? field.substr(7)
+                                                                           : field;
 }
 
 CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
   CallInfo info;
   info.call = call;
-  std::string_view token = call.metadata("token");
-  if (token.empty()) token = call.metadata("authorization");
-  if (level >= server::CompatLevel::k35 && token.starts_with("Bearer ")) token.remove_prefix(7);
-  info.token = token;
+  const std::string_view field = call.has_metadata("token") ? "token" : "authorization";
+  if (call.has_metadata(field)) info.token = bare_token(call.metadata(field), level);
   info.client_api_version = call.metadata("client-api-version");
   info.require_leader = call.metadata("hasleader") == "true";
   return info;
@@ -181,7 +187,7 @@ void Dispatcher::call(const Method& method, const CallInfo& info, SharedBytes re
     note_answer(method, call, request.view(), start, result);
     done(std::move(result));
   };
-  auto canonical = canonical_request(method, std::move(request));
+  auto canonical = canonical_request(method, std::move(request), context_.level());
   if (!canonical) {
     Error error = std::move(canonical).error();
     error.message.insert(0, "grpc: error unmarshalling request: ");

@@ -56,9 +56,13 @@ class Dispatcher {
 };
 
 /// The canonical encoding of a request: `bytes` themselves where they already are, else decoded and
-/// encoded again without unknown fields.
+/// encoded again without unknown fields. `level` matters to Range and Txn alone.
 /// Errors: kInternal with the decoder's text alone.
-Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes);
+Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes,
+                                      server::CompatLevel level = server::CompatLevel::k37);
+
+/// The token in the value of a field `token` or `authorization`.
+std::string_view bare_token(std::string_view field, server::CompatLevel level);
 
 /// What etcd's gRPC layer makes of metadata.
 CallInfo call_info(const net::CallContext& call, server::CompatLevel level);

@@ -25,8 +25,8 @@ namespace truss::api {
 
 /// What a service may know of a call, whether it came as gRPC or through the gateway.
 struct CallInfo {
-  std::string token;               ///< of the auth service; empty: none given
-  std::string client_api_version;  ///< of the client, for metrics; empty: not given
+  std::optional<std::string> token;  ///< of the auth service; an empty one is a wrong one
+  std::string client_api_version;    ///< of the client, for metrics; empty: not given
   std::optional<net::CallContext> call = std::nullopt;  ///< for the log; the gateway's have none
   bool require_leader = false;
   bool from_gateway = false;

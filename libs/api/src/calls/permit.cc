@@ -23,8 +23,8 @@ std::uint64_t index_of(std::string_view token) {
 Result<auth::AuthInfo> identify(const Context& context, const CallInfo& info) {
   const auth::AuthStore& users = context.server.auth_store();
   if (!users.enabled()) return auth::AuthInfo{};
-  if (!info.token.empty()) {
-    auto found = users.info_from_token(info.token);
+  if (info.token) {
+    auto found = users.info_from_token(*info.token);
     if (!found) return Unexpected(auth::errors::invalid_auth_token());
     return *std::move(found);
   }
@@ -41,9 +41,10 @@ Result<> permit(const Context& context, Need need, const auth::AuthInfo& by) {
 }
 
 bool is_token_ahead(const Context& context, const CallInfo& info) {
-  const std::uint64_t index = index_of(info.token);
-  return index != 0 && context.server.auth_store().enabled() &&
-         index > context.server.status().applied.value();
+  const std::uint64_t index = info.token ? index_of(*info.token) : 0;
+  if (index == 0 || !context.server.auth_store().enabled()) return false;
+  // The login is the entry at that index or the next. It may have been applied just now.
+  return index >= context.server.status().applied.value() || identify(context, info).has_value();
 }
 
 void when_identified(const Context& context, const CallInfo& info,

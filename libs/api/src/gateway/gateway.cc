@@ -106,10 +106,11 @@ class OneAnswer final : public StreamPort {
 
 CallInfo info_of(const net::HttpRequest& request, CompatLevel level) {
   CallInfo info;
-  std::string_view token = request.header("grpc-metadata-token");
-  if (token.empty()) token = request.header("authorization");
-  if (level >= CompatLevel::k35 && token.starts_with("Bearer ")) token.remove_prefix(7);
-  info.token = token;
+  for (const std::string_view field : {"grpc-metadata-token", "authorization"}) {
+    for (const auto& [name, value] : request.headers) {
+      if (name == field && !info.token) info.token = bare_token(value, level);
+    }
+  }
   info.client_api_version = request.header("grpc-metadata-client-api-version");
   info.require_leader = request.header("grpc-metadata-hasleader") == "true";
   info.from_gateway = true;

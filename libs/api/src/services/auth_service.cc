@@ -75,7 +75,7 @@ void AuthService::register_methods(MethodTable& table) {
                                      Op::kAuthUserGrantRole);
   add<pb::AuthUserRevokeRoleResponse>(table, "/etcdserverpb.Auth/UserRevokeRole",
                                       Op::kAuthUserRevokeRole);
-  add<pb::AuthRoleAddResponse>(table, "/etcdserverpb.Auth/RoleAdd", Op::kAuthRoleAdd);
+  table.add_unary("/etcdserverpb.Auth/RoleAdd", bind(&AuthService::role_add));
   add<pb::AuthRoleDeleteResponse>(table, "/etcdserverpb.Auth/RoleDelete", Op::kAuthRoleDelete);
   table.add_unary("/etcdserverpb.Auth/RoleGrantPermission",
                   bind(&AuthService::role_grant_permission));
@@ -127,8 +127,17 @@ void AuthService::role_grant_permission(const CallInfo& info, ByteView bytes, Do
                                                std::move(done));
 }
 
+/// A name that is too long must not reach the log: members of etcd die of it at each start.
+void AuthService::role_add(const CallInfo& info, ByteView bytes, Done done) {
+  const auto fits = auth::check_name(parse<pb::AuthRoleAddRequest>(bytes).name());
+  if (!fits) return done(Unexpected(fits.error()));
+  propose<pb::AuthRoleAddResponse>(Op::kAuthRoleAdd, info, bytes, kNothing, std::move(done));
+}
+
 void AuthService::user_add(const CallInfo& info, ByteView bytes, Done done) {
   auto request = parse<pb::AuthUserAddRequest>(bytes);
+  if (const auto fits = auth::check_name(request.name()); !fits)
+    return done(Unexpected(fits.error()));
   const bool takes_password = !request.options().no_password();
   const Result<> fine = takes_password && !request.name().empty()
                             ? auth::check_password(request.password())

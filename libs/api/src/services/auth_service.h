@@ -21,6 +21,7 @@ class AuthService {
   template <class Response, class Fill>
   void propose(server::Op op, const CallInfo& info, ByteView request, Fill fill, Done done);
   /// Since 3.5 a password's hash goes into the log, and never the password.
+  void role_add(const CallInfo& info, ByteView bytes, Done done);
   void user_add(const CallInfo& info, ByteView request, Done done);
   void user_change_password(const CallInfo& info, ByteView request, Done done);
   void role_grant_permission(const CallInfo& info, ByteView request, Done done);

@@ -4,6 +4,7 @@
 
 #include "calls/api_errors.h"
 #include "calls/permit.h"
+#include "codec/kv_rewrite.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/txn.h"
 
@@ -175,17 +176,49 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
     if (auto fine = check_room(context_, "request", request.size()); failed(fine, done)) return;
     // Caution: 3.4 and 3.5 let an unknown sort target into the log and then die of it, on every
     // restart; what we log must be fit for them.
-    if (auto fine = mvcc::check_txn(*decoded, max_ops, true); failed(fine, done)) return;
-    if (context_.level() == server::CompatLevel::k34) {
-      if (auto fine = permissions().check(info.by, *decoded); failed(fine, done)) return;
+    if (!strict_sort()) {
+      if (auto fine = mvcc::check_txn(*decoded, max_ops, true); failed(fine, done)) return;
     }
-    return propose(server::Op::kTxn, std::move(request), info.by, std::move(done));
+    return write_txn(info, std::move(request), *std::move(decoded), std::move(done));
   }
   const Wanted wanted{mvcc::is_serializable(*decoded),
                       takes_long(context_.server.store(), *decoded)};
   when_readable(wanted, info, std::move(done),
                 [this, request = std::move(request), txn = *std::move(decoded)](
                     const auth::AuthInfo& by, Done& answer) { read_txn(by, txn, answer); });
+}
+
+/// Caution: up to 3.6, members of etcd drop the top-level ranges of a txn that another member has
+/// proposed, and so write what that one refuses for a range. Nothing is logged that could be
+/// refused so: permissions are checked here, revisions as propose_txn() says.
+void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
+                          Done done) {
+  if (info.by.revision <= context_.server.auth_store().revision() &&
+      permissions().check(info.by, txn)) {
+    return propose_txn(info.by, std::move(request), std::move(txn), std::move(done));
+  }
+  // This member may not have applied the latest grant yet.
+  when_readable({.serializable = false, .takes_long = false}, info, std::move(done),
+                [this, request = std::move(request), txn = std::move(txn)](const auth::AuthInfo& by,
+                                                                           Done& answer) {
+                  if (auto fine = permissions().check(by, txn); failed(fine, answer)) return;
+                  propose_txn(by, request, txn, std::move(answer));
+                });
+}
+
+/// A revision that is fine now may be compacted before the entry is applied. So a range that names
+/// one is logged inside a nested txn, where every member of every release judges it.
+void KvService::propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc::TxnRequest txn,
+                            Done done) {
+  if (!has_dated_range(txn))
+    return propose(server::Op::kTxn, std::move(request), by, std::move(done));
+  context_.server.propose(server::Op::kTxn, nest_dated_ranges(request.view()).view(), by,
+                          [this, request, txn = std::move(txn),
+                           done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
+                            if (failed(applied, done)) return;
+                            unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
+                            done(encode_applied(context_, *applied));
+                          });
 }
 
 void KvService::read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done) {

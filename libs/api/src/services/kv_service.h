@@ -31,6 +31,9 @@ class KvService {
   void when_readable(Wanted wanted, const CallInfo& info, Done done, Read read);
   void read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& range, Done& done);
   void read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done);
+  /// `txn` is decoded from `request`.
+  void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
+  void propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose(server::Op op, SharedBytes body, const auth::AuthInfo& by, Done done);
   /// What is asked of this member is judged as the latest release does, even while the log's
   /// entries have to be judged as an older one did.

@@ -19,7 +19,9 @@ constexpr std::size_t kPauseAt = 1u << 20;  // bytes that wait for the client
 
 /// What one Range can say and a stream of them can't.
 Result<> check(const pb::RangeRequest& r) {
-  if (r.key().empty()) return {};  // KV/Range says what is wrong
+  const bool known = pb::RangeRequest::SortOrder_IsValid(r.sort_order()) &&
+                     pb::RangeRequest::SortTarget_IsValid(r.sort_target());
+  if (r.key().empty() || !known) return {};  // KV/Range says what is wrong
   const bool natural =
       r.sort_order() == pb::RangeRequest::NONE ||
       (r.sort_target() == pb::RangeRequest::KEY && r.sort_order() == pb::RangeRequest::ASCEND);

@@ -117,8 +117,8 @@ bool ReceivedIndex::Impl::note_pair(ByteView key, ByteView value) {
   }
   const auto facts = read_facts(key, value);
   if (!facts) return false;
-  notes.back().push_back({facts->key.empty() ? nullptr : entry_of(facts->key), facts->revision.main,
-                          facts->created, facts->version, facts->lease,
+  notes.back().push_back({entry_of(facts->key), facts->revision.main, facts->created,
+                          facts->version, facts->lease,
                           static_cast<std::uint32_t>(facts->revision.sub), facts->tombstone});
   return true;
 }

@@ -14,7 +14,7 @@ namespace truss::mvcc {
 struct RecordFacts {
   Revision revision;
   bool tombstone = false;
-  ByteView key;  ///< empty: a record without a key
+  ByteView key;  ///< empty in the record of a bumped revision
   std::int64_t created = 0;
   std::int64_t version = 0;
   std::int64_t lease = 0;
@@ -32,20 +32,18 @@ struct ReceivedIndex::Impl final : bolt::KnownLeaves {
   /// All keys that have a history by now; the rest is dropped. Once.
   KeyTree take_keys();
 
-  /// Calls visit(entry, facts), a Result<>, for each record of the page in order; the entry is null
-  /// for a record without a key. False if the page isn't known.
+  /// Calls visit(entry, facts), a Result<>, for each record of the page in order. False if the page
+  /// isn't known.
   template <class Visit>
   Result<bool> visit(std::uint64_t page, Visit&& visit) const {
     if (pages(page) == 0) return false;
     const Page& at = pages_[page];
     for (std::uint32_t i = 0; i < at.count; ++i) {
       const Note& n = notes[at.block][at.first + i];
-      TRUSS_TRY(visit(n.entry, RecordFacts{{n.main, n.sub},
-                                           n.tombstone,
-                                           n.entry ? n.entry->key() : ByteView(),
-                                           n.created,
-                                           n.version,
-                                           n.lease}));
+      TRUSS_TRY(
+          visit(n.entry,
+                RecordFacts{
+                    {n.main, n.sub}, n.tombstone, n.entry->key(), n.created, n.version, n.lease}));
     }
     return true;
   }

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "store/store_impl.h"
+#include "truss/common/go_sort.h"
 
 /// Range: look-up in the index, values from a view, then filters, sort and cut in etcd's order.
 namespace truss::mvcc {
@@ -81,53 +82,56 @@ bool passes(const RangeRequest& r, const schema::KeyValueView& kv) {
          (r.max_create_revision == 0 || kv.create_revision <= r.max_create_revision);
 }
 
-template <class Field>
-void sort_by(std::vector<KeyValue>& kvs, bool descend, Field field) {
-  std::stable_sort(kvs.begin(), kvs.end(), [&](const KeyValue& a, const KeyValue& b) {
-    return descend ? field(b.kv) < field(a.kv) : field(a.kv) < field(b.kv);
-  });
-}
-
-void sort(const RangeRequest& r, std::vector<KeyValue>& kvs) {
+void sort(const RangeRequest& r, GoRelease go, std::vector<KeyValue>& kvs) {
   SortOrder order = r.sort_order;
   // etcd: another target without an order means ascending.
   if (order == SortOrder::kNone && r.sort_target != SortTarget::kKey) order = SortOrder::kAscend;
   if (order != SortOrder::kAscend && order != SortOrder::kDescend) return;
   const bool descend = order == SortOrder::kDescend;
+  const auto sort_by = [&](auto field) {
+    const auto less = [&](const KeyValue& a, const KeyValue& b) {
+      return descend ? b.kv.*field < a.kv.*field : a.kv.*field < b.kv.*field;
+    };
+    go_sort(kvs, less, go);
+  };
   using View = schema::KeyValueView;
   switch (r.sort_target) {
     case SortTarget::kKey:
       if (descend) std::reverse(kvs.begin(), kvs.end());  // found in key order
       return;
     case SortTarget::kVersion:
-      return sort_by(kvs, descend, [](const View& kv) { return kv.version; });
+      return sort_by(&View::version);
     case SortTarget::kCreate:
-      return sort_by(kvs, descend, [](const View& kv) { return kv.create_revision; });
+      return sort_by(&View::create_revision);
     case SortTarget::kMod:
-      return sort_by(kvs, descend, [](const View& kv) { return kv.mod_revision; });
+      return sort_by(&View::mod_revision);
     case SortTarget::kValue:
-      return sort_by(kvs, descend, [](const View& kv) { return kv.value; });
+      return sort_by(&View::value);
   }
 }
 
-void strip_values(std::vector<KeyValue>& kvs) {
+void strip_values(std::vector<KeyValue>& kvs, bool leases_too) {
   for (KeyValue& kv : kvs) {
-    if (kv->value.empty()) continue;
+    if (kv->value.empty() && !leases_too) continue;
     schema::KeyValueView bare = kv.kv;
     bare.value = {};
+    if (leases_too) bare.lease = 0;
     kv = KeyValue::encode(bare);
   }
 }
 
-void finish(const RangeRequest& request, RangeResult& result) {
+void finish(const RangeRequest& request, cluster::CompatLevel level, RangeResult& result) {
+  using enum cluster::CompatLevel;
   if (has_filter(request))
     std::erase_if(result.kvs, [&](const KeyValue& kv) { return !passes(request, kv.kv); });
-  sort(request, result.kvs);
+  sort(request, level == k34 ? GoRelease::k119 : GoRelease::kCurrent, result.kvs);
   if (request.limit > 0 && result.kvs.size() > static_cast<std::size_t>(request.limit)) {
     result.kvs.resize(static_cast<std::size_t>(request.limit));
     result.more = true;
   }
-  if (request.keys_only) strip_values(result.kvs);
+  // 3.7 answers from its index, which knows no leases, unless it has to sort by value.
+  const bool from_index = level >= k37 && request.sort_target != SortTarget::kValue;
+  if (request.keys_only) strip_values(result.kvs, from_index);
 }
 
 }  // namespace
@@ -161,7 +165,7 @@ Result<RangeResult> Store::Impl::range(const RangeRequest& request, std::int64_t
   } else {
     TRUSS_TRY(view.fetch(revisions, result.kvs));
   }
-  finish(request, result);
+  finish(request, options.level, result);
   return result;
 }
 

@@ -9,6 +9,9 @@
 #include "truss/schema/revision.h"
 
 /// The key index, rebuilt from the db at start and when another db takes its place.
+/// Format: a restore with a bumped revision leaves an empty record. As in etcd it is a put of the
+/// key
+/// "", which no client can name: it outlives every compaction and counts in every HashKV.
 namespace truss::mvcc {
 namespace {
 
@@ -46,7 +49,6 @@ Result<> PartReader::pair(const bolt::KeyValue& pair) {
   if (record.revision <= last_) return out_of_order(record.revision, record.tombstone);
   last_ = record.revision;
   if (!first_) first_ = last_;
-  if (record.key.empty()) return {};  // left by a restore with bumped revision
   KeyEntry::Ptr entry = KeyEntry::make(record.key);
   entry->restore(record.revision, record.tombstone, record.created, record.version);
   if (items_.size() == kMany) items_.reserve(kMostUnsorted);
@@ -65,13 +67,13 @@ class ReceivedIndexReader final : public bolt::LeafReader {
   }
   Result<> pair(const bolt::KeyValue& pair) override {
     TRUSS_ASSIGN(const RecordFacts facts, read_facts(pair.key, pair.value));
-    return add(facts.key.empty() ? nullptr : noted_.entry_of(facts.key), facts);
+    return add(noted_.entry_of(facts.key), facts);
   }
   std::int64_t newest() const { return last_.main; }
   BytesMap<LeaseId> take_leases() { return std::move(leases_); }
 
  private:
-  /// `entry` is that of the record's key; null without one.
+  /// `entry` is that of the record's key.
   Result<> add(KeyEntry* entry, const RecordFacts& record);
 
   ReceivedIndex::Impl& noted_;
@@ -82,7 +84,6 @@ class ReceivedIndexReader final : public bolt::LeafReader {
 Result<> ReceivedIndexReader::add(KeyEntry* entry, const RecordFacts& record) {
   if (record.revision <= last_) return out_of_order(record.revision, record.tombstone);
   last_ = record.revision;
-  if (entry == nullptr) return {};  // left by a restore with bumped revision; compaction removes it
   entry->restore(record.revision, record.tombstone, record.created, record.version);
   if (record.lease != 0)
     leases_.insert_or_assign(std::string(record.key), LeaseId{record.lease});

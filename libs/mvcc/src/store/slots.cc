@@ -79,7 +79,7 @@ Result<std::vector<Revision>> Store::Impl::find_slot_keys(std::int64_t at,
     TRUSS_TRY(check_readable(at));
     from = index.walk(*from, kKeysUnderLock, [&](const KeyEntry& entry) {
       const KeyEntry::Item* item = entry.live_at(at);
-      if (item == nullptr || out.more) return;
+      if (item == nullptr || out.more || entry.key().empty()) return;
       const std::uint32_t hash = crc32c(entry.key());
       if (!wanted[hash % cluster::kSlots]) return;
       out.more = out.keys.size() == most;

@@ -14,6 +14,7 @@ namespace truss::mvcc {
 /// Adds the record of a live key; they come in order of revision.
 inline void add_record(cluster::SlotHashes& hashes, ByteView key, ByteView record_key,
                        ByteView value) {
+  if (key.empty()) return;  // of a bumped revision, which members of 0.2.0 leave out too
   std::uint32_t& slot = hashes.slots[crc32c(key) % cluster::kSlots];
   slot = crc32c(value, crc32c(record_key, slot));
 }

@@ -38,6 +38,7 @@ void Store::set_lease_links(LeaseLinks* links) {
 }
 LeaseLinks* Store::lease_links() const { return impl_->links; }
 
+cluster::CompatLevel Store::level() const { return impl_->options.level; }
 std::int64_t Store::current_revision() const { return impl_->current_revision(); }
 std::int64_t Store::compact_revision() const { return impl_->compact_revision(); }
 
@@ -58,6 +59,7 @@ std::unique_ptr<WatchStream> Store::watch_stream(std::shared_ptr<WatchSink> sink
   return impl_->hub->open_stream(std::move(sink));
 }
 WatchStats Store::watch_stats() const { return impl_->hub->stats(); }
+bool Store::watches_previous() const { return impl_->hub->wants_previous(); }
 
 Result<ReadView> Store::Impl::view(Revision oldest) {
   std::shared_lock lock(mutex);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "store/deleted_keys.h"
+
 /// Execution of put, delete and txn as etcd's apply does it.
 namespace truss::mvcc {
 namespace {
@@ -91,13 +93,18 @@ Result<> walk_path(const TxnRequest& request, const Path& path, std::size_t& at,
   return {};
 }
 
-Result<> check_put_now(const Store& store, const WriteTxn& txn, const PutRequest& put) {
-  if ((put.ignore_value || put.ignore_lease) && !txn.contains(put.key))
-    return tl::unexpected(errors::key_not_found());
+Result<> check_lease_exists(const Store& store, LeaseId lease) {
   const LeaseLinks* links = store.lease_links();
-  if (put.lease != kNoLease && links && !links->contains(put.lease))
-    return tl::unexpected(errors::lease_not_found());
-  return {};
+  if (lease == kNoLease || !links || links->contains(lease)) return {};
+  return Unexpected(errors::lease_not_found());
+}
+
+Result<> check_put_now(const Store& store, const WriteTxn& txn, const PutRequest& put) {
+  Result<> lease = check_lease_exists(store, put.lease);
+  if (!lease && store.level() >= cluster::CompatLevel::k37) return lease;
+  if ((put.ignore_value || put.ignore_lease) && !txn.contains(put.key))
+    return Unexpected(errors::key_not_found());
+  return lease;
 }
 
 Result<> check_revision(const RangeRequest& range, std::int64_t now, std::int64_t compacted) {
@@ -107,20 +114,25 @@ Result<> check_revision(const RangeRequest& range, std::int64_t now, std::int64_
   return {};
 }
 
+/// All that could fail halfway. Of several reasons to refuse, 3.6 and later name the first; earlier
+/// releases that of a put before that of a range.
 Result<> check_path(const Store& store, const WriteTxn& txn, const TxnRequest& request,
                     const Path& path) {
-  std::size_t at = 0;
-  const auto check_op_put = [&](const RequestOp& op) -> Result<> {
-    const auto* put = std::get_if<PutRequest>(&op.op);
-    return put ? check_put_now(store, txn, *put) : Result<>();
+  const bool puts_first = store.level() < cluster::CompatLevel::k36;
+  Result<> ranges;
+  DeletedKeys deleted;
+  const auto check = [&](const RequestOp& op) -> Result<> {
+    if (const auto* put = std::get_if<PutRequest>(&op.op))
+      TRUSS_TRY(check_put_now(store, txn, *put));
+    if (const auto* range = std::get_if<RangeRequest>(&op.op); range && ranges) {
+      ranges = check_revision(*range, txn.begin_revision(), txn.compact_revision());
+      if (!puts_first) return ranges;
+    }
+    return deleted.follow(op);
   };
-  TRUSS_TRY(walk_path(request, path, at, check_op_put));
-  at = 0;
-  return walk_path(request, path, at, [&](const RequestOp& op) -> Result<> {
-    const auto* range = std::get_if<RangeRequest>(&op.op);
-    return range ? check_revision(*range, txn.begin_revision(), txn.compact_revision())
-                 : Result<>();
-  });
+  std::size_t at = 0;
+  TRUSS_TRY(walk_path(request, path, at, check));
+  return ranges;
 }
 
 Result<PutResult> put_in(WriteTxn& txn, const PutRequest& request) {
@@ -189,9 +201,7 @@ Result<TxnResult> execute(WriteTxn& txn, const TxnRequest& request, const Path& 
 }  // namespace
 
 Result<PutResult> apply_put(Store& store, const PutRequest& request) {
-  const LeaseLinks* links = store.lease_links();
-  if (request.lease != kNoLease && links && !links->contains(request.lease))
-    return tl::unexpected(errors::lease_not_found());
+  TRUSS_TRY(check_lease_exists(store, request.lease));
   WriteTxn txn = store.write();
   return put_in(txn, request);
 }
@@ -225,6 +235,7 @@ Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
   for (const RequestOp& op : branch_of(request, result.succeeded)) {
     const auto* range = std::get_if<RangeRequest>(&op.op);
     if (!range) return fail(Code::kInvalidArgument, "read_txn: the txn has an op that is no range");
+    TRUSS_TRY(check_revision(*range, txn.revision(), txn.compact_revision()));
     TRUSS_ASSIGN(RangeResult found, txn.range(*range));
     result.responses.emplace_back().op = std::move(found);
   }

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "index/key_index.h"
+#include "store/deleted_keys.h"
 #include "truss/mvcc/txn.h"
 
 /// What can be said of a request without looking at the store.
@@ -105,6 +106,22 @@ Result<Touched> touched_by(const std::vector<RequestOp>& branch) {
   return out;
 }
 
+/// Follows both branches from what was deleted `before`; returns what either may have deleted.
+Result<DeletedKeys> follow_deletions(const TxnRequest& request, const DeletedKeys& before) {
+  DeletedKeys either;
+  for (const auto* branch : {&request.success, &request.failure}) {
+    DeletedKeys deleted = before;
+    for (const RequestOp& op : *branch) {
+      if (const auto* nested = std::get_if<TxnRequest>(&op.op)) {
+        TRUSS_ASSIGN(deleted, follow_deletions(*nested, deleted));
+      }
+      TRUSS_TRY(deleted.follow(op));
+    }
+    either.add(deleted);
+  }
+  return either;
+}
+
 }  // namespace
 
 Result<> check_range(const RangeRequest& request, bool strict_sort) {
@@ -131,6 +148,7 @@ Result<> check_txn(const TxnRequest& request, std::uint64_t max_ops, bool strict
   TRUSS_TRY(check_tree(request, max_ops, strict_sort));
   TRUSS_TRY(touched_by(request.success));
   TRUSS_TRY(touched_by(request.failure));
+  TRUSS_TRY(follow_deletions(request, {}));
   return {};
 }
 
@@ -140,6 +158,15 @@ bool is_read_only(const TxnRequest& request) {
   };
   return std::all_of(request.success.begin(), request.success.end(), is_range) &&
          std::all_of(request.failure.begin(), request.failure.end(), is_range);
+}
+
+std::optional<TxnRequest> without_ranges(const TxnRequest& request) {
+  const auto is_range = [](const RequestOp& op) {
+    return std::holds_alternative<RangeRequest>(op.op);
+  };
+  TxnRequest out = request;
+  if (std::erase_if(out.success, is_range) + std::erase_if(out.failure, is_range) == 0) return {};
+  return out;
 }
 
 bool is_serializable(const TxnRequest& request) {

@@ -13,6 +13,11 @@ constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchS
 
 constexpr ByteView kZero{"\0", 1};
 
+/// Old values of so many events of one revision are read while writers wait; the rest when sent.
+constexpr std::size_t kMostPreviousAtOnce = 1000;
+
+bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
+
 ByteView watched_key(const WatchRequest& request) {
   return request.key.empty() ? kZero : request.key;
 }
@@ -83,6 +88,7 @@ Watcher& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& req
   w.progress_notify = request.progress_notify;
   stream.watchers.emplace(id, std::move(watcher));
   watchers_.emplace(w.serial, &w);
+  if (w.prev_kv) ++want_previous_;
   return w;
 }
 
@@ -139,7 +145,7 @@ void WatchHub::forget(Watcher& watcher) {
   synced_.remove(watcher);
   unsynced_.erase(watcher.serial);
   victims_.erase(watcher.serial);
-  watchers_.erase(watcher.serial);
+  if (watchers_.erase(watcher.serial) > 0 && watcher.prev_kv) --want_previous_;
 }
 
 void WatchHub::add_unsynced(Watcher& watcher) {
@@ -172,11 +178,15 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
   return stream.sink->offer(response, false);
 }
 
+void WatchHub::look_up_previous(Event& event) {
+  if (lacks_previous(event))
+    event.prev_kv = source_->value_at(event.kv->key, event.kv->mod_revision - 1);
+}
+
 void WatchHub::fill_prev_kv(WatchResponse& response) {
+  if (std::none_of(response.events.begin(), response.events.end(), lacks_previous)) return;
   std::vector<Event> events = response.events.copy();
-  for (Event& event : events)
-    if (!event.is_create())
-      event.prev_kv = source_->value_at(event.kv->key, event.kv->mod_revision - 1);
+  for (Event& event : events) look_up_previous(event);
   response.events = std::move(events);
 }
 
@@ -212,20 +222,27 @@ std::vector<WatchHub::Hit> WatchHub::hits(const std::vector<Event>& events,
   return out;
 }
 
-void WatchHub::notify(const std::vector<Event>& events, std::int64_t revision) {
+/// Old values are read here, once for all watchers: the next entry may be a compaction.
+void WatchHub::notify(std::vector<Event> events, std::int64_t revision) {
   const std::vector<Hit> all = hits(events, revision);
   EventList list;  // of the last broadcast, most often that of the next as well
   std::vector<std::size_t> chosen;
   std::vector<std::size_t> wanted;
+  bool with_previous = false;
   for (auto hit = all.begin(); hit != all.end();) {
     WatchBroadcast& broadcast = *hit->broadcast;
     wanted.clear();
     for (; hit != all.end() && hit->broadcast == &broadcast; ++hit) wanted.push_back(hit->event);
-    if (wanted != chosen) {
+    if (wanted != chosen || broadcast.front().prev_kv != with_previous) {
+      with_previous = broadcast.front().prev_kv;
       chosen = wanted;
       std::vector<Event> own;
       own.reserve(chosen.size());
-      for (const std::size_t i : chosen) own.push_back(events[i]);
+      for (const std::size_t i : chosen) {
+        if (with_previous && i < kMostPreviousAtOnce) look_up_previous(events[i]);
+        own.push_back(
+            {events[i].type, events[i].kv, with_previous ? events[i].prev_kv : std::nullopt});
+      }
       list = std::move(own);
     }
     offer(broadcast, list, revision);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -49,6 +50,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   /// The store goes away: nothing is offered any more.
   void shut_down();
   WatchStats stats() const;
+  bool wants_previous() const { return want_previous_.load(std::memory_order_relaxed) > 0; }
 
   // For WatchStream.
   void close_stream(std::uint64_t stream);
@@ -72,7 +74,8 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void hold(Watcher& watcher, const EventList& events, std::int64_t revision);
   struct Hit;
   std::vector<Hit> hits(const std::vector<Event>& events, std::int64_t revision) const;
-  void notify(const std::vector<Event>& events, std::int64_t revision);
+  void notify(std::vector<Event> events, std::int64_t revision);
+  void look_up_previous(Event& event);
   void offer(WatchBroadcast& broadcast, const EventList& events, std::int64_t revision);
   void add_unsynced(Watcher& watcher);
   void arm_victims();
@@ -110,6 +113,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::uint64_t next_serial_ = 1;
   std::uint64_t resume_after_ = 0;  // serial of the unsynced watcher last picked
   std::uint64_t events_total_ = 0;
+  std::atomic<std::size_t> want_previous_{0};  // of watchers_, those with prev_kv
   bool sync_scheduled_ = false;
   bool victims_armed_ = false;
   bool down_ = false;

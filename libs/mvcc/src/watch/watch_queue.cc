@@ -5,7 +5,10 @@ namespace {
 
 std::size_t bytes_of(const EventList& events) {
   std::size_t bytes = 0;
-  for (const Event& event : events) bytes += sizeof(Event) + event.kv.record.size();
+  for (const Event& event : events) {
+    bytes += sizeof(Event) + event.kv.record.size();
+    if (event.prev_kv) bytes += event.prev_kv->record.size();
+  }
   return bytes;
 }
 

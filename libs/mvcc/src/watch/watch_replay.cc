@@ -147,8 +147,7 @@ bool WatchHub::cancel_compacted(Watcher& watcher, std::int64_t compacted) {
   response.canceled = true;
   response.compact_revision = compacted;
   if (!watcher.stream->sink->offer(response, false)) return false;
-  forget(watcher);
-  watcher.stream->watchers.erase(watcher.id);
+  forget(watcher);  // as in etcd its id stays taken until the client cancels it
   return true;
 }
 

@@ -14,7 +14,7 @@ namespace truss::mvcc {
 struct WatchStreamState;
 
 /// One watch. It is in exactly one of three places: the synced set, the unsynced list, or (with
-/// events its sink had no room for) the victims.
+/// events its sink had no room for) the victims. One that a compaction has ended is in none.
 struct Watcher {
   WatchStreamState* stream = nullptr;
   std::uint64_t serial = 0;  ///< never used again, unlike the address

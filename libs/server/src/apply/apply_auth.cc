@@ -90,7 +90,8 @@ struct Execution {
 
 ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const auth::Request& request) {
   if (!for_all(request, level_)) TRUSS_TRY(p_.auth_store.is_admin_permitted(by));
-  const std::uint64_t index = p_.backend.consistent_index();
+  // A simple token ends with the index of its entry; from 3.5 on with that of the entry before.
+  const std::uint64_t index = p_.backend.consistent_index() - (level_ >= CompatLevel::k35 ? 1 : 0);
   TRUSS_ASSIGN(AuthResult result, std::visit(Execution{p_.auth_store, by, index}, request));
   return ApplyResponse{p_.store.current_revision(), std::move(result)};
 }

@@ -73,8 +73,8 @@ ApplyLoop::ApplyLoop(Parts parts)
 }
 
 void ApplyLoop::apply(ApplyJob job) {
-  const bool light =
-      brief_.load(std::memory_order_relaxed) && is_light(job, p_.auth_store.enabled());
+  const bool light = brief_.load(std::memory_order_relaxed) && !p_.store.watches_previous() &&
+                     is_light(job, p_.auth_store.enabled());
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(std::move(job));

@@ -115,6 +115,10 @@ class ApplyLoop final : public StateMachine {
   Answer execute(const auth::AuthInfo& by, const mvcc::PutRequest& request);
   Answer execute(const auth::AuthInfo& by, const mvcc::DeleteRangeRequest& request);
   Answer execute(const auth::AuthInfo& by, const mvcc::TxnRequest& request);
+  Answer execute(const auth::AuthInfo& by, const DeepTxn& request);
+  Answer run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request);
+  Error write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                           Error refusal);
   Answer execute(const auth::AuthInfo& by, const LeaseRevokeRequest& request);
   Answer execute(const auth::AuthInfo& by, const auth::Request& request);
   Answer execute(const LeaseGrantRequest& request);

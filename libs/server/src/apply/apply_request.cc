@@ -62,13 +62,39 @@ ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by,
 ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
   const std::int64_t cost = Quota::cost(request, level_);
   TRUSS_TRY(check_alarms(cost > 0));
-  TRUSS_TRY(permissions_.check(by, request));
   const bool fits = p_.quota.available(cost);
-  return settle(mvcc::apply_txn(p_.store, request).map([](mvcc::TxnResult&& result) {
-    const std::int64_t revision = result.revision;
-    return ApplyResponse{revision, std::move(result)};
-  }),
-                fits);
+  Answer done = run_txn(by, request);
+  if (done || level_ >= CompatLevel::k37) return settle(std::move(done), fits);
+  return Unexpected(write_all_the_same(by, request, std::move(done).error()));
+}
+
+ApplyLoop::Answer ApplyLoop::run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
+  TRUSS_TRY(permissions_.check(by, request));
+  auto result = mvcc::apply_txn(p_.store, request);
+  if (!result) return settle(Unexpected(std::move(result).error()), true);
+  const std::int64_t revision = result->revision;
+  return ApplyResponse{revision, *std::move(result)};
+}
+
+/// Up to 3.6, members of etcd where no client waits drop a txn's top-level ranges before they judge
+/// it. So they write what is refused for such a range alone, and they are the majority. Our own
+/// API logs no such txn (KvService::write_txn). Returns what to tell a client that waits here.
+Error ApplyLoop::write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                                    Error refusal) {
+  const std::int64_t before = p_.store.current_revision();
+  const auto writes = mvcc::without_ranges(request);
+  if (!writes || !run_txn(by, *writes) || p_.store.current_revision() == before) return refusal;
+  logger_.warn(
+      "applied a transaction without its refused range; an etcd that answered its client has not, "
+      "and holds other data: compare `etcdctl endpoint hashkv --cluster`",
+      {{"revision", before + 1}, {"refusal", refusal.message}});
+  return {Code::kUnknown,
+          "etcdserver: the transaction has written, but can't read: " + refusal.message};
+}
+
+ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const DeepTxn& request) {
+  const auto flat = mvcc::flatten_txn(p_.store, request.encoded);
+  return flat ? execute(by, *flat) : settle(Unexpected(flat.error()), true);
 }
 
 ApplyLoop::Answer ApplyLoop::execute(const LeaseGrantRequest& request) {

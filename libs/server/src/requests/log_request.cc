@@ -212,12 +212,18 @@ void read_field(LogRequest& out, std::uint64_t& bare_id, FieldReader& in) {
   }
 }
 
-Result<LogRequest> decode_internal(ByteView data) {
+Result<LogRequest> decode_internal(ByteView data, bool deep = false) {
   LogRequest out;
   std::uint64_t bare_id = 0;
   FieldReader in(data);
-  while (in.next()) read_field(out, bare_id, in);
-  if (in.too_deep()) return fail(Code::kOutOfRange, "log entry: nested too deeply");
+  while (in.next()) {
+    if (deep && in.field() == static_cast<std::uint32_t>(Op::kTxn)) {
+      out.op = DeepTxn{in.bytes()};
+    } else {
+      read_field(out, bare_id, in);
+    }
+  }
+  if (in.too_deep() && !deep) return decode_internal(data, true);
   if (!in.ok()) return fail(Code::kCorruption, "log entry: malformed InternalRaftRequest");
   if (out.id == 0) out.id = bare_id;
   if (const auto* legacy = std::get_if<LegacyRequest>(&out.op); legacy != nullptr) {
@@ -239,8 +245,7 @@ Result<T> decode_body(ByteView body, std::string_view what) {
 
 Result<LogRequest> decode_log_request(ByteView data) {
   Result<LogRequest> internal = decode_internal(data);
-  // What can't be read to its end must not pass for something else.
-  if (internal || internal.error().code == Code::kOutOfRange) return internal;
+  if (internal) return internal;
   FieldReader root(ByteView{});
   LegacyRequest legacy;
   read(legacy, data, root);

@@ -58,19 +58,24 @@ struct NoChange {
   std::uint32_t field = 0;  ///< of InternalRaftRequest
 };
 
+/// A txn nested too deeply to be decoded as a tree; etcd takes such with a high `--max-txn-ops`.
+struct DeepTxn {
+  ByteView encoded;
+};
+
 struct LogRequest {
   std::uint64_t id = 0;  ///< finds the waiter
   auth::AuthInfo by;     ///< who asked; nobody while authentication is off
   std::variant<std::monostate, mvcc::PutRequest, mvcc::DeleteRangeRequest, mvcc::TxnRequest,
                CompactionRequest, LeaseGrantRequest, LeaseRevokeRequest, LeaseCheckpointRequest,
                AlarmRequest, ClusterVersionSet, MemberAttributesSet, DowngradeInfoSet,
-               LegacyRequest, NoChange, auth::Request>
+               LegacyRequest, NoChange, auth::Request, DeepTxn>
       op;
 };
 
 /// Decodes an entry's data as etcd does: strictly as an InternalRaftRequest (every nested message
 /// eagerly), and if that fails as a bare legacy Request.
-/// Errors: kCorruption if it is neither; kOutOfRange if it is nested too deeply to tell.
+/// Errors: kCorruption if it is neither.
 Result<LogRequest> decode_log_request(ByteView data);
 
 /// Whether the data begins with a put that needs nothing of the db, so it waits for no disk: a

@@ -49,7 +49,10 @@ Status MaintenanceRequests::status() const {
   s.quota_bytes = p_.quota.limit_bytes();
   if (s.leader == raft::kNoNode) s.errors.push_back(errors::no_leader().message);
   if (member_.status.disk_dead) s.errors.push_back(errors::disk_dead().message);
-  for (const AlarmMember& alarm : p_.alarms.list()) s.errors.push_back(alarm_text(alarm));
+  for (const AlarmMember& alarm : p_.alarms.list()) {
+    std::string& text = s.errors.emplace_back(alarm_text(alarm));
+    if (p_.member.level >= CompatLevel::k37 && text.ends_with(' ')) text.pop_back();
+  }
   return s;
 }
 

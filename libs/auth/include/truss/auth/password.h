@@ -13,8 +13,7 @@ inline constexpr int kDefaultBcryptCost = 10;
 /// bcrypt looks at no more.
 inline constexpr std::size_t kMaxPasswordBytes = 72;
 
-/// Whether a password can be hashed. *Errors:* Go's own, for one above 72 bytes; one with a zero
-/// byte inside.
+/// Whether a password can be hashed. *Errors:* Go's own, for one above 72 bytes.
 Result<> check_password(std::string_view password);
 
 /// The bcrypt hash of a password, 60 characters as Go writes them: `$2a$`, cost, salt, digest. The

@@ -108,4 +108,8 @@ void read(Request& out, ByteView bytes, FieldReader& outer);
 /// Its field of InternalRaftRequest.
 std::uint32_t field_of(const Request& request);
 
+/// Whether a user or role of this name can be stored. *Errors:* kInvalidArgument above 32 768
+/// bytes, the longest key of a bolt file.
+Result<> check_name(std::string_view name);
+
 }  // namespace truss::auth

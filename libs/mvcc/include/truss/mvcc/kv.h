@@ -38,7 +38,7 @@ struct Event {
   enum class Type : std::uint8_t { kPut = 0, kDelete = 1 };
   Type type = Type::kPut;
   KeyValue kv;                      ///< of a delete: key and mod_revision only
-  std::optional<KeyValue> prev_kv;  ///< filled by WatchStream::fill_prev_kv only
+  std::optional<KeyValue> prev_kv;  ///< complete after WatchStream::fill_prev_kv
 
   /// True for the put that made the key.
   bool is_create() const { return type == Type::kPut && kv->create_revision == kv->mod_revision; }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <vector>
 
 #include "truss/common/field_reader.h"
 #include "truss/mvcc/requests.h"
@@ -17,6 +18,14 @@ void read(RangeRequest& out, ByteView bytes, FieldReader& outer);
 void read(PutRequest& out, ByteView bytes, FieldReader& outer);
 void read(DeleteRangeRequest& out, ByteView bytes, FieldReader& outer);
 void read(TxnRequest& out, ByteView bytes, FieldReader& outer);
+
+/// The top level of a txn.
+struct TxnLevel {
+  TxnRequest txn;  ///< the txns nested in it are empty
+  /// Their encodings, by branch and in order.
+  std::vector<ByteView> in_success, in_failure;
+};
+void read(TxnLevel& out, ByteView bytes, FieldReader& outer);
 
 /// A whole message of one of these types; nullopt if it is malformed.
 template <class Request>

@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "truss/cluster/release.h"
 #include "truss/cluster/slots.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
@@ -42,6 +43,8 @@ struct StoreOptions {
   Duration watch_victim_retry = std::chrono::milliseconds(10);
   unsigned restore_threads = 1;       ///< to build the key index of a large database
   std::size_t lookup_slice = 10'000;  ///< keys looked up before writers are let in
+  /// The release whose answers it gives where releases differ.
+  cluster::CompatLevel level = cluster::kDefaultLevel;
 };
 
 /// Counts since open, for metrics.
@@ -140,6 +143,7 @@ class Store {
   void set_lease_links(LeaseLinks* links);
   LeaseLinks* lease_links() const;
 
+  cluster::CompatLevel level() const;
   std::int64_t current_revision() const;
   /// -1: never compacted. The revision last asked for, even if its slices still run.
   std::int64_t compact_revision() const;
@@ -197,6 +201,8 @@ class Store {
 
   std::unique_ptr<WatchStream> watch_stream(std::shared_ptr<WatchSink> sink);
   WatchStats watch_stats() const;
+  /// Some watch wants `prev_kv`, so a write may read the db. Takes no lock.
+  bool watches_previous() const;
   StoreCounters counters() const;
   /// Lives as long as the store.
   const StoreMetrics& metrics() const;

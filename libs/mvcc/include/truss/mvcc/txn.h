@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "truss/common/error.h"
 #include "truss/mvcc/requests.h"
@@ -15,13 +16,16 @@ namespace truss::mvcc {
 Result<> check_range(const RangeRequest& request, bool strict_sort);
 Result<> check_put(const PutRequest& request);
 Result<> check_delete_range(const DeleteRangeRequest& request);
-/// Counts, every op of the whole tree, then duplicate keys of success and of failure.
+/// Counts, every op of the whole tree, then duplicate keys of success and of failure; last a put
+/// that keeps the value or lease of a key deleted before it, of which etcd's members die.
 Result<> check_txn(const TxnRequest& request, std::uint64_t max_ops, bool strict_sort);
 
 /// True if every op of both branches is a range (no nested txn): such a txn is not proposed.
 bool is_read_only(const TxnRequest& request);
 /// True if, besides, every range is serializable (vacuously so for an empty txn).
 bool is_serializable(const TxnRequest& request);
+/// The txn without the ranges of its top level; nullopt if it has none.
+std::optional<TxnRequest> without_ranges(const TxnRequest& request);
 
 // --- Quota. etcd's estimate of the bytes an op may add.
 std::int64_t put_cost(const PutRequest& request);
@@ -42,5 +46,9 @@ Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequ
 Result<TxnResult> apply_txn(Store& store, const TxnRequest& request);
 /// A read-only txn at one revision.
 Result<TxnResult> read_txn(Store& store, const TxnRequest& request);
+/// For an encoded txn nested deeper than a stack bears: one of two levels that changes the same in
+/// the store as it is now, and names the same keys to who checks permissions. Its answers have
+/// another shape. Views point into `encoded`. Errors: kCorruption.
+Result<TxnRequest> flatten_txn(Store& store, ByteView encoded);
 
 }  // namespace truss::mvcc

@@ -138,7 +138,8 @@ class WatchStream {
 
   /// Sends the `created` response and then events. Returns the watch id; after a refusal (range
   /// empty, id in use) -1: then the response also has `canceled` and etcd's reason. A start below
-  /// the compact revision is answered by a second response with `canceled`, `compact_revision`.
+  /// the compact revision is answered by a second response with `canceled`, `compact_revision`;
+  /// such a watch keeps its id, and the stream from progress, until cancel().
   std::int64_t create(const WatchRequest& request);
   /// Forgets the watch and sends `canceled`. False, and nothing sent, for an unknown id.
   bool cancel(std::int64_t watch_id);
@@ -148,8 +149,8 @@ class WatchStream {
   /// Sends an empty response for that watch if it is synced (the periodic progress_notify).
   /// Returns whether it was sent.
   bool request_progress(std::int64_t watch_id);
-  /// Looks up prev_kv of every event (not of creations; absent if compacted). Reads bolt: call it
-  /// where the response is encoded.
+  /// Looks up prev_kv of every event that lacks it (not of creations; absent if compacted). Reads
+  /// bolt: call it where the response is encoded.
   void fill_prev_kv(WatchResponse& response);
   std::size_t size() const;
 

@@ -1,0 +1,79 @@
+#include "codec/kv_rewrite.h"
+
+#include <algorithm>
+#include <string>
+
+#include "codec/proto_bytes.h"
+#include "truss/mvcc/request_codec.h"
+#include "truss/mvcc/txn.h"
+#include "truss/proto/rpc.pb.h"
+
+namespace truss::api {
+namespace {
+
+/// The view of a field that was not sent points nowhere.
+template <class Message>
+void open_if_empty(Message& message, ByteView sent_end) {
+  if (sent_end.empty() && sent_end.data() != nullptr) message.set_range_end(std::string(1, '\0'));
+}
+
+template <class Ops>
+void open_branch(Ops& ops, const std::vector<mvcc::RequestOp>& sent) {
+  for (int i = 0; i < ops.size() && i < std::ssize(sent); ++i) {
+    open_if_empty(*ops[i].mutable_request_range(),
+                  std::get<mvcc::RangeRequest>(sent[i].op).range_end);
+  }
+}
+
+void open_txn(etcdserverpb::TxnRequest& txn, const mvcc::TxnRequest& sent) {
+  if (!mvcc::is_read_only(sent)) return;
+  for (int i = 0; i < txn.compare_size() && i < std::ssize(sent.compare); ++i) {
+    open_if_empty(*txn.mutable_compare(i), sent.compare[i].range_end);
+  }
+  open_branch(*txn.mutable_success(), sent.success);
+  open_branch(*txn.mutable_failure(), sent.failure);
+}
+
+bool is_dated_range(const mvcc::RequestOp& op) {
+  const auto* range = std::get_if<mvcc::RangeRequest>(&op.op);
+  return range != nullptr && range->revision != 0;
+}
+
+}  // namespace
+
+void open_empty_range_ends(google::protobuf::Message& request, ByteView sent) {
+  if (auto* range = dynamic_cast<etcdserverpb::RangeRequest*>(&request)) {
+    if (const auto seen = mvcc::decode<mvcc::RangeRequest>(sent))
+      open_if_empty(*range, seen->range_end);
+  } else if (auto* txn = dynamic_cast<etcdserverpb::TxnRequest*>(&request)) {
+    if (const auto seen = mvcc::decode<mvcc::TxnRequest>(sent)) open_txn(*txn, *seen);
+  }
+}
+
+bool has_dated_range(const mvcc::TxnRequest& txn) {
+  return std::any_of(txn.success.begin(), txn.success.end(), is_dated_range) ||
+         std::any_of(txn.failure.begin(), txn.failure.end(), is_dated_range);
+}
+
+SharedBytes nest_dated_ranges(ByteView txn) {
+  auto message = parse<etcdserverpb::TxnRequest>(txn);
+  for (auto* branch : {message.mutable_success(), message.mutable_failure()}) {
+    for (etcdserverpb::RequestOp& op : *branch) {
+      if (op.request_range().revision() == 0) continue;
+      const etcdserverpb::RequestOp range = op;
+      *op.mutable_request_txn()->add_success() = range;
+    }
+  }
+  return serialize(message);
+}
+
+void unnest_dated_ranges(const mvcc::TxnRequest& asked, mvcc::TxnResult& result) {
+  const auto& branch = result.succeeded ? asked.success : asked.failure;
+  for (std::size_t i = 0; i < branch.size(); ++i) {
+    if (!is_dated_range(branch[i])) continue;
+    auto nested = std::get<mvcc::TxnResult>(std::move(result.responses[i].op));
+    result.responses[i] = std::move(nested.responses.front());
+  }
+}
+
+}  // namespace truss::api
