@@ -13,6 +13,15 @@
 
 namespace truss::member {
 
+/// Whether a member that lost its data replaces itself, and as which client it asks for that.
+struct RejoinOptions {
+  bool wanted = false;
+  std::string user;  ///< empty: no login
+  std::string password_file;
+  std::string cert_file;  ///< empty: the one that is shown to peers
+  std::string key_file;
+};
+
 /// Everything a member is started with.
 struct Options {
   server::Config server;
@@ -20,6 +29,7 @@ struct Options {
   net::ServerOptions net;
   net::TlsOptions client_tls;  ///< of https URLs for clients and metrics
   TlsSettings tls;
+  RejoinOptions rejoin;
   std::uint64_t snapshot_send_rate = 0;             ///< bytes a second to one peer; 0: no limit
   Duration peer_timeout = std::chrono::seconds(5);  ///< longest silence of a peer
   Duration peer_write_timeout = std::chrono::seconds(5);  ///< ... while it takes nothing

@@ -311,6 +311,29 @@ Result<std::vector<Member>> Client::members() {
   return out;
 }
 
+Result<std::uint64_t> Client::add_member(const std::vector<std::string>& peer_urls, bool learner) {
+  pb::MemberAddRequest request;
+  for (const std::string& url : peer_urls) request.add_peerurls(url);
+  request.set_islearner(learner);
+  TRUSS_ASSIGN(const auto answer,
+               impl_->call<pb::MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", request));
+  return answer.member().id();
+}
+
+Result<void> Client::remove_member(std::uint64_t id) {
+  pb::MemberRemoveRequest request;
+  request.set_id(id);
+  TRUSS_TRY(impl_->call<pb::MemberRemoveResponse>("/etcdserverpb.Cluster/MemberRemove", request));
+  return {};
+}
+
+Result<void> Client::promote_member(std::uint64_t id) {
+  pb::MemberPromoteRequest request;
+  request.set_id(id);
+  TRUSS_TRY(impl_->call<pb::MemberPromoteResponse>("/etcdserverpb.Cluster/MemberPromote", request));
+  return {};
+}
+
 Result<void> Client::defragment() {
   TRUSS_TRY(impl_->call<pb::DefragmentResponse>("/etcdserverpb.Maintenance/Defragment",
                                                 pb::DefragmentRequest()));

@@ -1,6 +1,7 @@
 #include "truss/net/server.h"
 
 #include <absl/container/flat_hash_set.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -37,6 +38,14 @@ std::unique_ptr<ByteStream> open_stream(int fd, const ListenAddress& port) {
   std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(fd);
   if (port.tls) stream = std::make_unique<TlsStream>(port.tls(), std::move(stream));
   return stream;
+}
+
+/// The kernel hands out the lowest free number. So the highest ones stay free if no connection may
+/// keep them, however many servers and files the process has.
+bool is_reserved(int fd, std::size_t reserved) {
+  rlimit limit{};
+  return reserved > 0 && ::getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
+         static_cast<rlim_t>(fd) + reserved >= limit.rlim_cur;
 }
 
 /// Port 0 is another one each time.
@@ -141,6 +150,14 @@ void Server::Impl::run_on(Worker& worker, Body body) {
 
 void Server::Impl::accepted(int fd, const Asked& port) {
   if (options.max_connections > 0 && connection_count.load() >= options.max_connections) {
+    ::close(fd);
+    return;
+  }
+  if (is_reserved(fd, options.reserved_descriptors)) {
+    rejections->add(port->rejection, peer_name(fd),
+                    {"too many open files",
+                     "the last descriptors are reserved; close idle connections, or raise the "
+                     "limit (ulimit -n, LimitNOFILE=)"});
     ::close(fd);
     return;
   }

@@ -19,6 +19,13 @@ struct LiveStatus {
   std::atomic<bool> is_leader{false};
   /// An append has waited for the disk of the log for two election time-outs or more.
   std::atomic<bool> disk_dead{false};
+  std::atomic<bool> disk_low{false};   ///< see DiskSpace
+  std::atomic<bool> disk_full{false};  ///< see DiskSpace
+  std::atomic<std::uint64_t> disk_free_bytes{0};
+  /// Entries from other members are dropped, for want of space; raft sends them again.
+  std::atomic<bool> appends_paused{false};
+  /// A snapshot is to be saved with the next entry, so that old log segments can go.
+  std::atomic<bool> snapshot_wanted{false};
   /// Leader and only voter: nobody else can have been elected, so no round is needed to read.
   std::atomic<bool> alone{false};
   std::atomic<std::int64_t> leader_elected_at{0};  ///< MonoTime ticks; 0: never

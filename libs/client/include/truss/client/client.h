@@ -119,6 +119,11 @@ class Client {
   Result<Status> status();
   Result<HashKv> hash_kv(std::int64_t revision = 0);
   Result<std::vector<Member>> members();
+  /// Returns: the new member's id.
+  Result<std::uint64_t> add_member(const std::vector<std::string>& peer_urls, bool learner);
+  Result<void> remove_member(std::uint64_t id);
+  /// Makes a voter of a learner that has caught up.
+  Result<void> promote_member(std::uint64_t id);
   Result<void> defragment();
 
   /// One piece of a snapshot, in order; the last ends with 32 bytes of SHA-256 of all before.

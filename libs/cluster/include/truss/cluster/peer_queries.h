@@ -26,6 +26,7 @@ struct PeerVersions {
   std::string cluster;  ///< `3.4.0`; empty: not decided
   /// `3.6.0`, from level 3.6 on; empty: unknown. nullopt: the field isn't there.
   std::optional<std::string> storage;
+  bool disk_full = false;  ///< it lives on its reserve of disk space; etcd never says so
 };
 
 /// Answer of `POST /leases/internal`.

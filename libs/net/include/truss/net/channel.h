@@ -2,6 +2,7 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -74,6 +75,11 @@ class ClientStream {
   std::shared_ptr<ClientCall> call_;
 };
 
+/// Whether a call failed before there was a connection, so that another server may be asked.
+inline bool never_sent(const Error& error) {
+  return error.sys_errno == ECONNREFUSED || error.sys_errno == EDESTADDRREQ;
+}
+
 /// One HTTP/2 connection to one address, with any number of calls at a time. Connects on the first
 /// call and again on the first call after it broke; never retries a call by itself.
 ///
@@ -88,9 +94,8 @@ class Channel {
   Channel& operator=(const Channel&) = delete;
 
   /// Gets the response message, or the status as error: what the server sent, kUnavailable when
-  /// the connection failed (also for a certificate that isn't trusted; with the errno, so that
-  /// after ECONNREFUSED the request surely was not sent), kDeadlineExceeded. Called once, on the
-  /// net thread.
+  /// the connection failed (also for a certificate that isn't trusted; see never_sent()),
+  /// kDeadlineExceeded. Called once, on the net thread.
   using Done = absl::AnyInvocable<void(Result<SharedBytes>)>;
   /// `path`: `/etcdserverpb.KV/Put`; must stay valid until `done` (literals do).
   void unary(std::string_view path, SharedBytes request, Done done,

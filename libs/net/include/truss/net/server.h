@@ -97,6 +97,8 @@ struct ServerOptions {
   /// Take any number of pings on TLS ports that serve plain HTTP, as an etcd member does: there its
   /// connections belong to Go's HTTP server, which has no ping policy.
   bool any_pings_by_https = false;
+  /// Connections that would take one of the process' last so many descriptors are closed on accept.
+  std::size_t reserved_descriptors = 0;
 };
 
 /// gRPC over HTTP/2 and HTTP/1.1 on the same ports.

@@ -86,6 +86,10 @@ struct Config {
   Duration downgrade_check_time = std::chrono::seconds(5);
   unsigned processors = 1;  ///< of the machine; so many threads share a start's reading
   Sabotage sabotage;
+
+  /// Disk space to set aside in Environment::reserve; negative: by sizes of db and disk; 0: none.
+  std::int64_t disk_reserve_bytes = -1;
+  bool auto_disarm = false;  ///< end this member's NOSPACE once its db is well below the quota
   /// Asked each second while a start waits for DNS to know a name; true ends the wait. May be null.
   std::function<bool()> told_to_stop = nullptr;
 

@@ -22,6 +22,13 @@ class DbWatcher;
 
 namespace truss::server {
 
+/// Room on the disks of log and db.
+enum class DiskSpace : std::uint8_t {
+  kAmple,
+  kLow,   ///< soon full
+  kFull,  ///< only the reserve is left: this member refuses puts
+};
+
 /// The member at one moment, for Status RPCs, /health and metrics.
 struct Status {
   raft::NodeId leader;  ///< raft::kNoNode when there is none
@@ -38,6 +45,8 @@ struct Status {
   std::int64_t db_in_use_bytes = 0;
   std::int64_t quota_bytes = 0;     ///< as in effect: default filled in, negative when off
   std::vector<std::string> errors;  ///< `etcdserver: no leader`, text forms of alarms
+  DiskSpace disk_space = DiskSpace::kAmple;
+  std::uint64_t disk_free_bytes = 0;  ///< beside the reserve; meaningful unless kAmple
 };
 
 /// How many keys a member has stored otherwise than most members; kNoNode: no majority agrees.

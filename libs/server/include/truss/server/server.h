@@ -22,6 +22,8 @@
 
 namespace truss::server {
 
+class DiskReserve;
+
 /// Everything outside that a member touches. All must outlive it.
 struct Environment {
   Runtime& runtime;
@@ -32,6 +34,7 @@ struct Environment {
   Transport& transport;
   PeerQueries& queries = NullPeerQueries::instance();
   auth::TokenProvider& tokens = auth::NopTokens::instance();
+  DiskReserve* reserve = nullptr;  ///< what `files` draw on; null: a full disk ends the member
 };
 
 /// One node of the cluster: proposes, agrees, makes durable, applies, answers. What it can be asked
