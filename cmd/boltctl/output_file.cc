@@ -77,7 +77,8 @@ Result<Written> write_output(
     if (locked.error().code != Code::kUnavailable) return tl::unexpected(locked.error());
     if (out.in_place) {
       return fail(Code::kUnavailable, "bolt " + path + ": in use" + tool::held_by(path) +
-                                          ": stop that first, or write to another file: --to FILE");
+                                          ": stop that first, or write to another file: --to FILE" +
+                                          tool::next_line_to_stop(tool::held_by(path)));
     }
   }
   if (out.in_place && !out.discard) written.original = path + kOriginal;

@@ -26,6 +26,7 @@ struct Commands::Impl {
       : session{{environment.files, environment.clock},
                 environment.processors,
                 std::move(environment.wait)} {
+    session.names = environment.names;
     root.describe(
         "Works on snapshots of real etcd 3.4 to 3.7 and of ours, on copies of a db file, and on "
         "the "

@@ -7,6 +7,7 @@
 #include "truss/common/clock.h"
 #include "truss/common/file_system.h"
 #include "truss/tool/command.h"
+#include "truss/tool/names.h"
 
 namespace truss::snapctl {
 
@@ -17,6 +18,7 @@ struct Environment {
   unsigned processors;                 ///< so many threads walk over whole files
   std::function<void(Duration)> wait;  ///< returns that much later
   Variables variables{};               ///< those of etcdctl are understood; null: there are none
+  tool::Names* names = nullptr;  ///< for the owner of what is restored; null: it is the caller
 };
 
 /// The description of snapctl's command line, ready for tool::run_tool().

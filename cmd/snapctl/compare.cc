@@ -5,7 +5,6 @@
 #include "session.h"
 #include "truss/snaptool/diff.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/lock_holder.h"
 #include "truss/tool/report.h"
 
 namespace truss::snapctl {
@@ -147,14 +146,21 @@ class DiffPrinter {
 Result<snaptool::DbFile> open_file(Session& session, const CompareArguments& args,
                                    const std::string& name, tool::Console& console) {
   auto opened = snaptool::DbFile::open(session.files, name);
-  if (!opened && opened.error().code == Code::kUnavailable)
-    opened.error().message += tool::held_by(*snaptool::db_path_of(session.files, name));
-  TRUSS_ASSIGN(snaptool::DbFile file, std::move(opened));
+  if (!opened)
+    return Unexpected(
+        about_file(opened.error(), snaptool::db_path_of(session.files, name).value_or(name)));
+  snaptool::DbFile file = *std::move(opened);
   if (args.skip_hash_check) return file;
   TRUSS_TRY(snaptool::carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
   Bar bar(session, console, "checking " + name);
   TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
   return file;
+}
+
+/// Ends a command whose file has moved on: what it has printed may mix two states.
+Result<> stood_still(const snaptool::DbFile& file) {
+  return file.unchanged().map_error(
+      [&](const Error& error) { return about_file(error, file.path()); });
 }
 
 /// One side of a diff: a file or a member.
@@ -216,7 +222,10 @@ Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& 
     if (console.out_is_tty) bar.reset();  // or they would share a line
     return printer.show(d);
   };
-  return compare(args, range, a, b, show, progress);
+  auto counts = compare(args, range, a, b, show, progress);
+  if (a.file) TRUSS_TRY(stood_still(*a.file));
+  if (b.file) TRUSS_TRY(stood_still(*b.file));
+  return counts;
 }
 
 int diff(Session& session, const CompareArguments& args, tool::Console& console) {
@@ -246,14 +255,9 @@ void print_key(const Session& session, const CompareArguments& args, const schem
   }
 }
 
-Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args,
-                                  tool::Console& console) {
-  std::ostream& out = console.out;
-  TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
-  if (args.value_only && args.range.key.empty()) {
-    return fail(Code::kInvalidArgument, "--value-only needs --only");
-  }
-  TRUSS_ASSIGN(snaptool::DbFile file, open_file(session, args, args.file, console));
+Result<std::uint64_t> print_keys(const Session& session, const CompareArguments& args,
+                                 snaptool::DbFile& file, const snaptool::KeyRange& range,
+                                 std::ostream& out) {
   TRUSS_ASSIGN(const auto keys, snaptool::file_keys(file, range, args.revision));
   tool::Table table({{"KEY", "key"},
                      {"VALUE", "value"},
@@ -268,6 +272,18 @@ Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args
     TRUSS_ASSIGN(kv, keys->next());
   }
   if (table.rows() > 0) out << table.box();
+  return count;
+}
+
+Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args,
+                                  tool::Console& console) {
+  TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
+  if (args.value_only && args.range.key.empty()) {
+    return fail(Code::kInvalidArgument, "--value-only needs --only");
+  }
+  TRUSS_ASSIGN(snaptool::DbFile file, open_file(session, args, args.file, console));
+  auto count = print_keys(session, args, file, range, console.out);
+  TRUSS_TRY(stood_still(file));
   return count;
 }
 

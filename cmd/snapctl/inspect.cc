@@ -8,6 +8,7 @@
 #include "truss/snaptool/status.h"
 #include "truss/snaptool/verify.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/file_kind.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 
@@ -101,7 +102,7 @@ Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& arg
   if (hashed && !args.skip_hash_check) {
     TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), true, bar.sink()));
   }
-  return snaptool::hash_kv(file.tx(), args.revision);
+  return file.if_unchanged(snaptool::hash_kv(file.tx(), args.revision));
 }
 
 int hash_kv(Session& session, const InspectArguments& args, tool::Console& console) {
@@ -124,7 +125,7 @@ struct Fault {
 };
 
 void write_json(std::ostream& out, const snaptool::Inventory& found,
-                const std::vector<Fault>& faults, const std::vector<std::string>& next) {
+                const std::vector<Fault>& faults, const std::string& next) {
   out << json_line([&](tool::JsonWriter& json) {
     json.field("sound", found.faults == 0)
         .field("faults", found.faults)
@@ -143,18 +144,18 @@ void write_json(std::ostream& out, const snaptool::Inventory& found,
     for (const Fault& fault : faults) {
       json.begin_object().field("place", fault.place).field("what", fault.what).end_object();
     }
-    json.end_array().field("next", tool::command_line(next));
+    json.end_array().field("next", next);
   });
 }
 
 void write_text(std::ostream& out, tool::Format format, const snaptool::Inventory& found,
-                const std::vector<Fault>& faults) {
+                const std::vector<Fault>& faults, const char* bad_verdict) {
   for (const Fault& fault : faults) out << fault.place << ": " << fault.what << "\n";
   if (found.faults > faults.size()) {
     out << "... and " << found.faults - faults.size() << " more\n";
   }
   tool::Record record;
-  record.add("verdict", "sound", found.faults == 0 ? "sound" : "damaged")
+  record.add("verdict", "sound", found.faults == 0 ? "sound" : bad_verdict)
       .add("faults", "faults", found.faults)
       .add("sha256", "hashChecked", found.hashed ? "right" : "not checked, wrong or missing")
       .add("image", "imageBytes", tool::human_bytes(found.image_bytes))
@@ -168,11 +169,20 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
   out << (format == tool::Format::kTable ? record.box() : record.text());
 }
 
+/// What the file is if it never was a db of etcd.
+std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::string& path) {
+  auto file = snaptool::DbFile::open(session.files, path);
+  if (!file) return tool::other_file(session.files, path);
+  if (!snaptool::is_another_programs(*file)) return std::nullopt;
+  return tool::OtherFile{"is another program's bolt file, not a db of etcd",
+                         tool::command_line({"boltctl", "check", path})};
+}
+
 int verify(Session& session, const InspectArguments& args, tool::Console& console) {
   constexpr std::size_t kShown = 100;
   std::vector<Fault> faults;
   Bar bar(session, console, "checking");
-  const auto found = snaptool::verify(
+  auto found = snaptool::verify(
       session.files, args.file, args.skip_hash_check,
       [&](std::string_view place, const std::string& what) {
         if (faults.size() < kShown)
@@ -181,13 +191,20 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
       bar.sink());
   if (!found) return report(console, found.error(), db_of(session, args.file));
   const std::string db = db_of(session, args.file);
-  std::vector<std::string> next;
-  if (found->faults > 0) next = {"boltctl", "salvage", db, "--to", tool::beside(db, ".salvaged")};
+  std::string next;
+  if (found->faults > 0)
+    next = tool::command_line({"boltctl", "salvage", db, "--to", tool::beside(db, ".salvaged")});
+  const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;
+  if (other) {
+    faults = {{db, other->what}};
+    found->faults = 1;
+    next = other->next;
+  }
   if (session.json()) {
     write_json(console.out, *found, faults, next);
   } else {
-    write_text(console.out, session.format(), *found, faults);
-    if (!next.empty()) console.out << "next: " << tool::command_line(next) << "\n";
+    write_text(console.out, session.format(), *found, faults, other ? "no snapshot" : "damaged");
+    if (!next.empty()) console.out << "next: " << next << "\n";
   }
   return found->faults == 0 ? tool::kFine : tool::kFoundWrong;
 }

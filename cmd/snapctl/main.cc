@@ -22,9 +22,10 @@ int main(int argc, char** argv) {
   tool::end_on_bus_error("snapctl");
   tool::Console console = tool::system_console();
   PosixFileSystem files;
+  tool::PosixNames names;
   SystemClock clock;
   const unsigned processors = std::clamp(std::thread::hardware_concurrency(), 1U, kMaxThreads);
   const auto wait = [](Duration time) { std::this_thread::sleep_for(time); };
-  const snapctl::Commands commands({files, clock, processors, wait, variable});
+  const snapctl::Commands commands({files, clock, processors, wait, variable, &names});
   return tool::run_tool(commands.root(), {argv + 1, argv + argc}, console);
 }

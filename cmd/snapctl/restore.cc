@@ -7,6 +7,7 @@
 #include "truss/cluster/member.h"
 #include "truss/common/log.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/next.h"
 #include "truss/tool/report.h"
 
 namespace truss::snapctl {
@@ -36,6 +37,15 @@ void print(Session& session, const snaptool::Restored& made, bool dry_run, std::
   }
   record.add("made", "made", !dry_run);
   out << record.render(session.format());
+}
+
+void warn_of_owner(const snaptool::Restored& made, tool::Console& console) {
+  if (made.owner_not_kept.empty()) return;
+  const std::string& dir = made.plan.data_dir;
+  console.err << "snapctl: the files are yours, the directory is another's: " << made.owner_not_kept
+              << tool::next_line({"sudo", "chown", "-R", "--reference", dir,
+                                  join_path(dir, "member"), made.plan.wal_dir})
+              << "\n";
 }
 
 /// Waits for a process that writes to the file, if told to. All else that is wrong with the file is
@@ -69,7 +79,9 @@ int restore(Session& session, const RestoreArguments& args, tool::Console& conso
     const std::string& from = args.options.snapshot;
     return report(console, made.error(), snaptool::db_path_of(session.files, from).value_or(from));
   }
+  warn_of_lost_meta(session, console, args.options.snapshot);
   print(session, *made, false, console.out);
+  warn_of_owner(*made, console);
   return tool::kFine;
 }
 
@@ -79,11 +91,15 @@ Holder add_restore_command(tool::Command& root, Session& session) {
   auto args = std::make_shared<RestoreArguments>();
   snaptool::RestoreOptions& to = args->options;
   to.threads = session.processors;
+  to.names = session.names;
   root.command("restore", "make a member's data directory from a snapshot")
       .describe(
           "Founds a new cluster that begins with the snapshot's keys. Run it once for each member, "
           "with the same file, --initial-cluster and token, and start the members then. The "
           "directory is made under another name and moved into place when it is whole and on disk.")
+      .describe(
+          "The files get the owner of the directory, or of the nearest one above it that is there. "
+          "It may be the top of a volume: lost+found doesn't count as content.")
       .argument("FILE", "snapshot, db file or data directory", &to.snapshot, tool::Hint::kFile)
       .option("--data-dir", "DIR", "directory to make; NAME.etcd if not given", &to.data_dir,
               tool::Hint::kFolder)

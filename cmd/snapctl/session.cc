@@ -4,13 +4,14 @@
 #include <cmath>
 #include <cstdio>
 
+#include "truss/bolt/meta_pages.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 
 namespace truss::snapctl {
 
-int report(tool::Console& console, Error error, const std::string& path) {
+Error about_file(Error error, const std::string& path) {
   const bool in_use = error.code == Code::kUnavailable && !path.empty();
   if (in_use) error.message += tool::held_by(path);
   const bool told = error.message.find("\nnext: ") != std::string::npos;
@@ -21,7 +22,22 @@ int report(tool::Console& console, Error error, const std::string& path) {
   if (damaged && tool::next_after(error).empty())
     error.message +=
         tool::next_line({"boltctl", "salvage", path, "--to", tool::beside(path, ".salvaged")});
-  return tool::report_error(console, "snapctl", error);
+  return error;
+}
+
+void warn_of_lost_meta(Session& session, tool::Console& console, const std::string& path) {
+  const std::string db = snaptool::db_path_of(session.files, path).value_or(path);
+  const auto file = session.files.open(db, {});
+  if (!file) return;
+  const auto choice = bolt::choose_meta(bolt::read_head(**file).value_or(""), db);
+  if (!choice || choice->other_valid) return;
+  console.err << "snapctl: " << db << ": meta page " << 1 - choice->slot
+              << " is damaged: what was read is the state of transaction " << choice->meta.txid
+              << ", perhaps not the last\n";
+}
+
+int report(tool::Console& console, Error error, const std::string& path) {
+  return tool::report_error(console, "snapctl", about_file(std::move(error), path));
 }
 
 Bar::Bar(const Session& session, tool::Console& console, std::string what)

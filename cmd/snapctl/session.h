@@ -10,6 +10,7 @@
 #include "truss/snaptool/key_source.h"
 #include "truss/tool/command.h"
 #include "truss/tool/json_writer.h"
+#include "truss/tool/names.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/session.h"
 
@@ -20,10 +21,17 @@ struct Session : tool::Session {
   unsigned processors;                 ///< threads for walks over whole files
   std::function<void(Duration)> wait;  ///< returns that much later
   MemberOptions member{};
+  tool::Names* names = nullptr;
 };
 
-/// Prints the error, for a locked file with the process that holds it, and what to do about `path`,
-/// the db or snapshot that was read. Returns the exit code.
+/// The error with what to do about `path`, the db or snapshot that was read; of a file in use, with
+/// the process that holds it.
+Error about_file(Error error, const std::string& path);
+
+/// Says on stderr if a meta page of the db is damaged: its last transaction may be missing then.
+void warn_of_lost_meta(Session& session, tool::Console& console, const std::string& path);
+
+/// Prints about_file(). Returns the exit code.
 int report(tool::Console& console, Error error, const std::string& path = "");
 
 /// A progress bar that takes its total from the first report. Reports may come from another thread,

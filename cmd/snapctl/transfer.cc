@@ -68,6 +68,7 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
                        tool::next_line(tool::typed_with({"--in-use"}));
     return report(console, error, error.code == Code::kUnavailable ? "" : db);
   }
+  warn_of_lost_meta(session, console, args.source);
   tool::Record record;
   record.add("made", "path", args.path)
       .add("from", "source", args.source)

@@ -116,12 +116,11 @@ Result<snaptool::UndeleteCounts> run_undelete(Session& session, const UndeleteAr
   if (args.range.prefix.empty() && args.range.key.empty()) {
     return fail(Code::kInvalidArgument, "say which keys: --prefix or --only");
   }
-  TRUSS_ASSIGN(const std::string db, snaptool::db_path_of(session.files, args.from));
+  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
   {
     Bar bar(session, console, "checking");
-    TRUSS_TRY(snaptool::check_trailer(session.files, db, false, bar.sink()));
+    TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
   }
-  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
   TRUSS_ASSIGN(const snaptool::Endpoint to, session.member.endpoint(session.member.endpoints()));
   TRUSS_ASSIGN(const auto member, snaptool::connect(session.files, session.clock, to));
   const snaptool::UndeleteOptions options{range, args.revision, policy(args.if_changed),

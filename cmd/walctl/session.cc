@@ -84,7 +84,9 @@ void Session::tell_holder(const waltool::DataDir& where, tool::Console& console)
 }
 
 Error Session::with_holder(Error error, const waltool::DataDir& where) {
-  if (error.code == Code::kUnavailable) error.message += holder_of(files, where.wal);
+  if (error.code != Code::kUnavailable) return error;
+  const std::string holder = holder_of(files, where.wal);
+  error.message += holder + tool::next_line_to_stop(holder);
   return error;
 }
 

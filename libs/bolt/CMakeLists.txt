@@ -3,6 +3,7 @@ truss_library(bolt
     src/page.cc
     src/page_checksum.cc
     src/meta.cc
+    src/meta_pages.cc
     src/arena.cc
     src/free_spans.cc
     src/freelist.cc

@@ -8,6 +8,7 @@ truss_library(tool
     src/console.cc
     src/documents.cc
     src/exit_code.cc
+    src/file_kind.cc
     src/json_writer.cc
     src/lock_holder.cc
     src/man_page.cc

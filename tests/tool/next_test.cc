@@ -37,14 +37,16 @@ TEST_CASE("the next command is what was typed, with the flag that the refusal na
         std::string::npos);
 }
 
-TEST_CASE("the next command is the one that the error brings, and the end of who has the file") {
+TEST_CASE("the next command is the one that the error brings, and a stop only if it asks for one") {
   const Error brought{Code::kCorruption,
                       "db is damaged" + tool::next_line({"walctl", "fsck", "it's here"})};
   CHECK(said(brought, {"plot", "db"}) ==
         "boltctl: db is damaged\nnext: walctl fsck 'it'\\''s here'\n");
-  const Error held{Code::kUnavailable, "db: in use, held by process 999999999 (etcd)"};
+  Error held{Code::kUnavailable, "db: in use, held by process 999999999 (etcd)"};
+  CHECK(said(held, {"plot", "db"}).ends_with("\nnext: boltctl plot --help\n"));
+  held.message += tool::next_line_to_stop(held.message);
   CHECK(said(held, {"plot", "db"}).ends_with("\nnext: kill 999999999\n"));
-  CHECK(tool::beside("/data/", ".new") == "/data.new");
+  CHECK(tool::beside("/no/data/", ".new") == "/no/data.new");
   const Error odd{Code::kCorruption, "not a plot"};
   CHECK(said(odd, {"plot", "db"}) == "boltctl: not a plot\nnext: boltctl plot --help\n");
 }

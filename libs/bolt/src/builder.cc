@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "page_stream.h"
+#include "truss/bolt/meta_pages.h"
 
 // One level of a tree is a list of items that don't make a page yet. A page is written as soon as
 // it is known to be full; its first key and id go to the level above.
@@ -61,7 +62,8 @@ struct Builder::Impl {
       : file(f),
         path(std::move(p)),
         options(o),
-        threshold(static_cast<std::uint64_t>(std::clamp(o.fill, 0.1, 1.0) * o.page_size)),
+        threshold(static_cast<std::uint64_t>(std::clamp(o.fill, 0.1, 1.0) *
+                                             std::min(o.page_size, kMaxWrittenPageSize))),
         stream(f, o.page_size) {
     open.emplace_back();
     open.back().sequence = o.sequence;

@@ -1,4 +1,5 @@
 #include "database.h"
+#include "truss/bolt/meta_pages.h"
 
 namespace truss::bolt {
 namespace {
@@ -33,6 +34,7 @@ Result<bool> vacant(FileSystem& fs, const std::string& path) {
 
 Result<> lock_file(File& file, const std::string& path, bool exclusive) {
   auto locked = file.try_lock(LockKind::kFlock, exclusive);
+  if (!locked && !exclusive && has_no_locks(locked.error())) return {};
   if (locked || locked.error().code != Code::kUnavailable) return locked;
   return fail("bolt " + path + ": held by another process", std::move(locked).error());
 }

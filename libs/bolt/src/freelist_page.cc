@@ -13,7 +13,10 @@ std::uint64_t freelist_pages(std::uint64_t count, std::uint64_t page_size) {
 }
 
 Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id) {
-  if (id < kFirstDataPage || id >= view.page_limit) return tl::unexpected(view.explain(id));
+  if (id < kFirstDataPage || id >= view.page_limit) {
+    return fail(Code::kCorruption, "bolt " + *view.path + ": freelist page " + std::to_string(id) +
+                                       " is outside [2, " + std::to_string(view.page_limit) + ")");
+  }
   const char* p = view.base + id * view.page_size;
   const std::uint64_t overflow = load_le<std::uint32_t>(p + 12);
   if (load_le<std::uint64_t>(p) != id || load_le<std::uint16_t>(p + 8) != kFreelistFlag ||

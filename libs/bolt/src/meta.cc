@@ -1,5 +1,6 @@
 #include "truss/bolt/meta.h"
 
+#include "truss/bolt/meta_pages.h"
 #include "truss/common/coding.h"
 
 namespace truss::bolt {
@@ -18,19 +19,15 @@ std::uint64_t fnv1a(ByteView bytes) {
 Unexpected bad(std::string what) { return fail(Code::kCorruption, std::move(what)); }
 
 Result<> check_fields(const Meta& m) {
-  if (!valid_page_size(m.page_size)) {
+  if (!readable_page_size(m.page_size)) {
     return bad("page size " + std::to_string(m.page_size) +
-               " is not a power of two in [1024, 65536]");
+               " is not a power of two in [1024, 16777216]");
   }
   if (m.high_water > (std::uint64_t{1} << 62) / m.page_size) {
     return bad("high-water mark " + std::to_string(m.high_water) + " is beyond any file");
   }
   if (m.root < kFirstDataPage || m.root >= m.high_water) {
     return bad("root page " + std::to_string(m.root) + " is outside [2, " +
-               std::to_string(m.high_water) + ")");
-  }
-  if (m.freelist != kNoFreelist && (m.freelist < kFirstDataPage || m.freelist >= m.high_water)) {
-    return bad("freelist page " + std::to_string(m.freelist) + " is outside [2, " +
                std::to_string(m.high_water) + ")");
   }
   return {};
@@ -43,9 +40,9 @@ std::string at_page(const std::string& path, std::uint64_t page, std::uint64_t o
 
 /// The second meta page where page 0 doesn't tell the page size.
 Result<Meta> probe_second(ByteView head) {
-  for (std::uint64_t size = kMinPageSize; size <= kMaxPageSize; size *= 2) {
+  for (std::uint64_t size = kMinPageSize; size <= kMaxReadPageSize; size *= 2) {
     if (head.size() < size + kMetaBytes) break;
-    auto meta = decode_meta(head.substr(size));
+    auto meta = decode_tree_meta(head.substr(size));
     if (meta && meta->page_size == size) return meta;
   }
   return bad("no valid second meta page at any page size");
@@ -53,14 +50,14 @@ Result<Meta> probe_second(ByteView head) {
 
 Result<Meta> second_of_size(ByteView head, std::uint32_t page_size) {
   if (head.size() < page_size + kMetaBytes) return bad("file too short for a second meta page");
-  TRUSS_ASSIGN(Meta meta, decode_meta(head.substr(page_size)));
+  TRUSS_ASSIGN(Meta meta, decode_tree_meta(head.substr(page_size)));
   if (meta.page_size != page_size) return bad("page sizes of the two meta pages differ");
   return meta;
 }
 
 }  // namespace
 
-Result<Meta> decode_meta(ByteView page) {
+Result<Meta> decode_tree_meta(ByteView page) {
   if (page.size() < kMetaBytes) return bad("only " + std::to_string(page.size()) + " bytes");
   const char* p = page.data() + kHeaderBytes;
   if (load_le<std::uint32_t>(p) != kMagic)
@@ -82,6 +79,13 @@ Result<Meta> decode_meta(ByteView page) {
   return m;
 }
 
+Result<Meta> decode_meta(ByteView page) {
+  TRUSS_ASSIGN(const Meta m, decode_tree_meta(page));
+  if (!freelist_out_of_range(m)) return m;
+  return bad("freelist page " + std::to_string(m.freelist) + " is outside [2, " +
+             std::to_string(m.high_water) + ")");
+}
+
 void encode_meta(const Meta& meta, int slot, char* page) {
   store_le(page, static_cast<std::uint64_t>(slot));
   store_le(page + 8, kMetaFlag);
@@ -99,7 +103,7 @@ void encode_meta(const Meta& meta, int slot, char* page) {
 }
 
 Result<MetaChoice> choose_meta(ByteView head, const std::string& path) {
-  auto first = decode_meta(head);
+  auto first = decode_tree_meta(head);
   auto second = first ? second_of_size(head, first->page_size) : probe_second(head);
   if (!first && !second) return fail(at_page(path, 0, 0), std::move(first).error());
   MetaChoice choice;

@@ -4,10 +4,24 @@
 #include "database.h"
 #include "root_difference.h"
 #include "truss/bolt/freelist_page.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/check.h"
 
 namespace truss::bolt {
+namespace {
+
+Result<> prepare_for_writer(MetaChoice& choice, const std::string& path) {
+  // The free pages are found by a walk then. Readers keep the number, so that a check names it.
+  for (Meta* meta : {&choice.meta, &choice.other})
+    if (freelist_out_of_range(*meta)) meta->freelist = kNoFreelist;
+  if (choice.meta.page_size <= kMaxWrittenPageSize) return {};
+  return fail(Code::kFailedPrecondition,
+              "bolt " + path + ": pages of " + std::to_string(choice.meta.page_size) +
+                  " bytes can only be read: `boltctl compact --page-size` makes smaller ones");
+}
+
+}  // namespace
 
 unsigned Database::walk_threads(const Meta& meta) const {
   constexpr std::uint64_t kWorthwhile = 4096;
@@ -51,11 +65,10 @@ Result<> Database::choose_state(MetaChoice& choice) const {
 
 Result<> Database::load_state() {
   TRUSS_ASSIGN(file_bytes_, file_->size());
-  std::string head(std::min<std::uint64_t>(file_bytes_, kMaxPageSize + kMetaBytes), '\0');
-  TRUSS_ASSIGN(const std::size_t read, file_->pread(head, 0));
-  head.resize(read);
+  TRUSS_ASSIGN(const std::string head, read_head(*file_));
   TRUSS_ASSIGN(MetaChoice choice, choose_meta(head, path_));
   TRUSS_TRY(choose_state(choice));
+  if (!options_.read_only) TRUSS_TRY(prepare_for_writer(choice, path_));
   page_size_ = choice.meta.page_size;
   damaged_meta_ = !choice.other_valid;
   const std::uint64_t file_pages = file_bytes_ / page_size_;

@@ -2,6 +2,7 @@
 
 #include "truss/schema/meta.h"
 #include "truss/snaptool/records.h"
+#include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::snaptool {
@@ -29,12 +30,7 @@ Result<Cut> copy(FileSystem& fs, DbFile& file, const CutOptions& options,
     return {};
   };
   TRUSS_TRY(file.tx().write_to(write));
-  if (options.in_use) {
-    TRUSS_ASSIGN(DbFile after, DbFile::open(fs, options.source, DbFile::Lock::kNone));
-    if (after.tx().id() != file.tx().id()) {
-      return fail(Code::kAborted, file.path() + ": changed while it was copied");
-    }
-  }
+  TRUSS_TRY(file.unchanged());
   TRUSS_ASSIGN(const snap::ImageInfo info, writer.finish());
   out.image_bytes = info.image_bytes;
   out.hash = info.hash;
@@ -45,29 +41,26 @@ Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock loc
                      const Progress& progress) {
   TRUSS_ASSIGN(DbFile file, DbFile::open(fs, options.source, lock));
   auto out = copy(fs, file, options, progress);
-  if (!out) (void)fs.remove(options.path + ".part");
-  return out;
+  if (out) return out;
+  (void)fs.remove(options.path + ".part");
+  return file.if_unchanged(std::move(out));  // a commit that overtook the copy looks like damage
 }
 
 }  // namespace
 
 Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progress) {
-  CutOptions calm = options;
-  calm.in_use = false;
-  auto out = cut_once(fs, calm, DbFile::Lock::kShared, progress);
+  auto out = cut_once(fs, options, DbFile::Lock::kShared, progress);
   if (out || out.error().code != Code::kUnavailable || !options.in_use) return out;
   for (std::uint64_t i = 1; i <= kTries; ++i) {
     out = cut_once(fs, options, DbFile::Lock::kNone, progress);
     if (out) out->tries = i;
-    // A commit that overtook the copy also shows as damage.
-    if (out || (out.error().code != Code::kAborted && out.error().code != Code::kCorruption)) {
-      return out;
-    }
+    if (out || out.error().code != Code::kUnavailable) return out;
   }
   return fail(Code::kUnavailable, options.source + ": changed during each of " +
                                       std::to_string(kTries) +
                                       " tries to copy it; use `snapctl save` while a member "
-                                      "serves it");
+                                      "serves it" +
+                                      tool::next_line({"snapctl", "save", "--help"}));
 }
 
 }  // namespace truss::snaptool

@@ -2,7 +2,10 @@
 
 #include <optional>
 
+#include "truss/bolt/meta_pages.h"
+#include "truss/schema/buckets.h"
 #include "truss/snap/image.h"
+#include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/unlocked_files.h"
 
@@ -17,6 +20,8 @@ constexpr std::uint32_t kSectorBytes = 512;
 
 struct DbFile::Impl {
   std::unique_ptr<tool::UnlockedFiles> unlocked;
+  std::unique_ptr<File> watched;
+  std::optional<bolt::CommitWatch> watch;
   std::unique_ptr<bolt::DB> db;
   std::optional<bolt::Tx> tx;  // ends before the db
   std::uint64_t file_bytes = 0;
@@ -56,12 +61,14 @@ Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) 
     impl->unlocked = std::make_unique<tool::UnlockedFiles>(fs);
     files = impl->unlocked.get();
   }
-  TRUSS_ASSIGN(const FileInfo info, fs.stat(db_path));
-  impl->file_bytes = info.size;
+  TRUSS_ASSIGN(impl->watched, fs.open(db_path, {}));
+  TRUSS_ASSIGN(impl->watch, bolt::CommitWatch::begin(*impl->watched));
+  TRUSS_ASSIGN(impl->file_bytes, impl->watched->size());
   auto db = bolt::DB::open(*files, db_path, {.read_only = true, .low_memory = true});
   if (!db && db.error().code == Code::kUnavailable)
     return fail(Code::kUnavailable, db_path + ": in use");
-  TRUSS_ASSIGN(impl->db, std::move(db));
+  if (!db) return Unexpected(tool::with_file_kind(fs, db_path, db.error()));
+  impl->db = *std::move(db);
   TRUSS_ASSIGN(impl->tx, impl->db->begin_read());
   return DbFile(std::move(impl));
 }
@@ -70,6 +77,19 @@ const std::string& DbFile::path() const { return impl_->db->path(); }
 std::uint64_t DbFile::file_bytes() const { return impl_->file_bytes; }
 bolt::DB& DbFile::db() { return *impl_->db; }
 bolt::Tx& DbFile::tx() { return *impl_->tx; }
+
+Result<> DbFile::unchanged() const {
+  if (!impl_->watch->moved_on()) return {};
+  return fail(Code::kUnavailable, path() + ": written to while it was read");
+}
+
+bool is_another_programs(DbFile& file) {
+  const auto lacks = [&](schema::BucketId id) {
+    const auto bucket = file.tx().bucket(schema::bucket_name(id));
+    return bucket && !*bucket;
+  };
+  return lacks(schema::BucketId::kKey) && lacks(schema::BucketId::kMembersRemoved);
+}
 
 Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
                        const Progress& progress) {

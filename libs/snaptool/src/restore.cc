@@ -5,8 +5,10 @@
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
+#include "truss/tool/names.h"
 #include "truss/tool/unfinished.h"
 #include "truss/wal/log_reader.h"
+#include "truss/wal/segment.h"
 #include "truss/wal/wal.h"
 
 // A member's directory around a restored db.
@@ -39,15 +41,27 @@ raft::Snapshot founding_snapshot(const RestorePlan& plan) {
   return snapshot;
 }
 
-/// Where things are made before they are moved to where the plan has them.
+/// `path`, or the nearest folder above it that is there.
+std::string nearest_existing(FileSystem& fs, std::string path) {
+  while (!exists(fs, path) && parent_path(path) != path) path = parent_path(path);
+  return path;
+}
+
+/// Where things are made before they are moved to where the plan has them. A directory
+/// that is there may be the top of a volume: it stays, and they are made inside it.
 struct StagingDirs {
-  explicit StagingDirs(const RestorePlan& plan, bool data_dir_exists)
-      : own_wal_dir(plan.wal_dir != join_path(plan.data_dir, "member/wal")),
+  StagingDirs(FileSystem& fs, const RestorePlan& plan)
+      : data_base(nearest_existing(fs, plan.data_dir)),
+        wal_base(nearest_existing(fs, plan.wal_dir)),
+        data_dir_exists(data_base == plan.data_dir),
+        wal_dir_exists(wal_base == plan.wal_dir),
+        own_wal_dir(plan.wal_dir != join_path(plan.data_dir, "member/wal")),
         root(data_dir_exists ? join_path(plan.data_dir, std::string("member") + kPart)
                              : plan.data_dir + kPart),
         member(data_dir_exists ? root : join_path(root, "member")),
         snap(join_path(member, "snap")),
-        wal(own_wal_dir ? plan.wal_dir + kPart : join_path(member, "wal")),
+        wal(own_wal_dir ? plan.wal_dir + (wal_dir_exists ? "/wal" : "") + kPart
+                        : join_path(member, "wal")),
         target(data_dir_exists ? join_path(plan.data_dir, "member") : plan.data_dir) {}
 
   Result<> clear(FileSystem& fs) const {
@@ -55,6 +69,10 @@ struct StagingDirs {
     return own_wal_dir ? remove_all(fs, wal) : Result<>();
   }
 
+  std::string data_base;  ///< what was there of the two paths
+  std::string wal_base;
+  bool data_dir_exists;
+  bool wal_dir_exists;
   bool own_wal_dir;
   std::string root;    ///< renamed to `target` last
   std::string member;  ///< root, or the folder `member` in it
@@ -81,16 +99,41 @@ Result<> write_log(FileSystem& fs, Process& process, Logger& log, const RestoreP
   return {};
 }
 
+/// Gives `folder`, its files and the folders between it and `base` the owner of `like`.
+Result<> hand_over(tool::Names& names, const std::string& like, std::string folder,
+                   const std::string& base) {
+  // Caution: `..` leads to folders that were there before, whose owners stay.
+  const std::size_t above = base == "." && !folder.starts_with("./") ? 0 : base.size();
+  for (; folder.size() > above && folder != "."; folder = parent_path(folder)) {
+    TRUSS_TRY(names.keep_owner(like, folder));
+    if (folder.ends_with(kPart) && folder.find("/../", above) != std::string::npos) break;
+  }
+  return {};
+}
+
+Result<> keep_owners(tool::Names& names, const StagingDirs& staging) {
+  const std::string& owner_of_log = staging.wal_dir_exists ? staging.wal_base : staging.data_base;
+  TRUSS_TRY(hand_over(names, owner_of_log, staging.wal, staging.wal_base));
+  return hand_over(names, staging.data_base, staging.snap, staging.data_base);
+}
+
+Result<> move_log(FileSystem& fs, const RestorePlan& plan, const StagingDirs& staging) {
+  if (!staging.wal_dir_exists) {
+    TRUSS_TRY(fs.rename(staging.wal, plan.wal_dir));
+    return fs.sync_dir(parent_path(plan.wal_dir));
+  }
+  const std::string segment = wal::SegmentName().file_name();  // a new log has only this
+  TRUSS_TRY(fs.rename(join_path(staging.wal, segment), join_path(plan.wal_dir, segment)));
+  TRUSS_TRY(remove_all(fs, staging.wal));
+  return fs.sync_dir(plan.wal_dir);
+}
+
 Result<> move_into_place(FileSystem& fs, const RestorePlan& plan, const StagingDirs& staging) {
   const tool::Undivided steps;
   TRUSS_TRY(fs.sync_dir(staging.snap));
   TRUSS_TRY(fs.sync_dir(staging.member));
   TRUSS_TRY(fs.sync_dir(staging.root));
-  if (staging.own_wal_dir) {
-    if (exists(fs, plan.wal_dir)) TRUSS_TRY(fs.remove(plan.wal_dir));
-    TRUSS_TRY(fs.rename(staging.wal, plan.wal_dir));
-    TRUSS_TRY(fs.sync_dir(parent_path(plan.wal_dir)));
-  }
+  if (staging.own_wal_dir) TRUSS_TRY(move_log(fs, plan, staging));
   TRUSS_TRY(fs.rename(staging.root, staging.target));
   return fs.sync_dir(parent_path(staging.target));
 }
@@ -102,8 +145,12 @@ Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const Rest
   TRUSS_ASSIGN(const bolt::PageSet reached, copy_image(fs, options, db, progress));
   TRUSS_ASSIGN(const EditedDb edited, edit_db(fs, process, options, plan, db, reached));
   TRUSS_TRY(write_log(fs, process, log, plan, staging));
+  // Only root gives files away: whoever else restores below /tmp keeps them, and means to.
+  const Result<> kept =
+      options.names != nullptr ? keep_owners(*options.names, staging) : Result<>();
   TRUSS_TRY(move_into_place(fs, plan, staging));
-  return Restored{std::move(plan), edited.revision, edited.compact_revision};
+  return Restored{std::move(plan), edited.revision, edited.compact_revision,
+                  !kept && staging.data_dir_exists ? kept.error().message : ""};
 }
 
 }  // namespace
@@ -112,7 +159,7 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
                          const RestoreOptions& options, const Progress& progress) {
   TRUSS_ASSIGN(RestorePlan plan, plan_restore(fs, options));
   TRUSS_TRY(db_path_of(fs, options.snapshot));
-  const StagingDirs staging(plan, exists(fs, plan.data_dir));
+  const StagingDirs staging(fs, plan);
   TRUSS_TRY(staging.clear(fs));
   const tool::Unfinished root(staging.root);
   const tool::Unfinished wal(staging.wal);

@@ -104,8 +104,9 @@ Result<> check_is_etcd(bolt::Tx& tx, const std::string& path) {
 
 Result<bolt::PageSet> copy_image(FileSystem& fs, const RestoreOptions& options,
                                  const std::string& target, const Progress& progress) {
-  TRUSS_ASSIGN(DbFile locked, DbFile::open(fs, options.snapshot));  // nobody writes to it meanwhile
+  TRUSS_ASSIGN(DbFile locked, DbFile::open(fs, options.snapshot));
   const std::string& path = locked.path();
+  if (is_another_programs(locked)) TRUSS_TRY(locked.if_unchanged(check_is_etcd(locked.tx(), path)));
   auto hashed = carries_hash(path, locked.file_bytes(), locked.db().page_size());
   if (!hashed && !options.skip_hash_check) return tl::unexpected(hashed.error());
   const bool has_hash = snap::has_image_hash(locked.file_bytes());
@@ -125,7 +126,7 @@ Result<bolt::PageSet> copy_image(FileSystem& fs, const RestoreOptions& options,
   const Result<> copied = copy(*source, *sink, image, path, progress);
   if (options.threads <= 1) walk();
   walker.join();
-  TRUSS_TRY(copied);
+  TRUSS_TRY(locked.if_unchanged(copied));
   if (check) TRUSS_TRY(compare_trailer(*source, image, sink->hasher().finish(), path));
   TRUSS_TRY(pages);
   return reached;

@@ -89,13 +89,18 @@ Result<> check_advertised(const RestoreOptions& options, const std::vector<std::
                   " differs from what --initial-cluster has for " + options.name + ": " + want);
 }
 
+/// What a new volume comes with, and what a restore that was killed leaves.
+bool is_no_content(const std::string& name) {
+  return name == "lost+found" || name == "member.restoring" || name.starts_with("wal.restoring");
+}
+
 Result<> check_vacant(FileSystem& fs, const std::string& flag, const std::string& path) {
   const auto info = fs.stat(path);
   if (!info)
     return info.error().code == Code::kNotFound ? Result<>() : tl::unexpected(info.error());
   if (info->directory) {
     TRUSS_ASSIGN(const auto names, fs.list(path));
-    if (names.empty()) return {};
+    if (std::ranges::all_of(names, is_no_content)) return {};
   }
   return fail(Code::kAlreadyExists,
               flag + " " + path + " exists and is not empty: name another, or move it away" +

@@ -55,11 +55,8 @@ Result<Status> walk_file(DbFile& file, unsigned threads) {
   return out;
 }
 
-}  // namespace
-
-Result<Status> read_status(FileSystem& fs, const std::string& path, const StatusOptions& options,
-                           const Progress& progress) {
-  TRUSS_ASSIGN(DbFile file, DbFile::open(fs, path));
+Result<Status> status_of(FileSystem& fs, DbFile& file, const StatusOptions& options,
+                         const Progress& progress) {
   if (options.any_size) return walk_file(file, options.threads);
   TRUSS_ASSIGN(const bool hashed,
                carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
@@ -69,6 +66,14 @@ Result<Status> read_status(FileSystem& fs, const std::string& path, const Status
   TRUSS_TRY(trailer.wait());  // says more than what the walk ran into
   if (out) out->hashed = true;
   return out;
+}
+
+}  // namespace
+
+Result<Status> read_status(FileSystem& fs, const std::string& path, const StatusOptions& options,
+                           const Progress& progress) {
+  TRUSS_ASSIGN(DbFile file, DbFile::open(fs, path));
+  return file.if_unchanged(status_of(fs, file, options, progress));
 }
 
 Result<std::uint64_t> count_live_keys(bolt::Tx& tx, std::int64_t revision) {

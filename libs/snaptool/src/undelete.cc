@@ -23,8 +23,9 @@ struct Write {
 
 class Undeleter {
  public:
-  Undeleter(Client& to, const UndeleteOptions& options, bool writing, const UndeleteSink& sink)
-      : to_(to), options_(options), writing_(writing), sink_(sink) {}
+  Undeleter(const DbFile& from, Client& to, const UndeleteOptions& options, bool writing,
+            const UndeleteSink& sink)
+      : from_(from), to_(to), options_(options), writing_(writing), sink_(sink) {}
 
   /// A: the file. B: the member.
   Result<> add(const Difference& d) {
@@ -47,6 +48,7 @@ class Undeleter {
     std::vector<Write> batch;
     batch.swap(batch_);
     bytes_ = 0;
+    TRUSS_TRY(from_.unchanged());  // nothing of a page that was written over goes to the cluster
     if (batch.empty()) return {};
     TRUSS_ASSIGN(const bool done, commit(batch));
     if (done || batch.size() == 1) {
@@ -86,6 +88,7 @@ class Undeleter {
     return true;
   }
 
+  const DbFile& from_;
   Client& to_;
   const UndeleteOptions& options_;
   const bool writing_;
@@ -96,12 +99,13 @@ class Undeleter {
 
 Result<UndeleteCounts> pass(DbFile& from, Client& to, const UndeleteOptions& options, bool writing,
                             const UndeleteSink& sink) {
-  TRUSS_ASSIGN(const auto file, file_keys(from, options.range, options.revision));
+  TRUSS_ASSIGN(const auto file,
+               from.if_unchanged(file_keys(from, options.range, options.revision)));
   TRUSS_ASSIGN(const auto member, live_keys(to, options.range, 0));
-  Undeleter undeleter(to, options, writing, sink);
+  Undeleter undeleter(from, to, options, writing, sink);
   undeleter.counts.revision = member->revision();
-  TRUSS_TRY(
-      diff_sources(*file, *member, false, [&](const Difference& d) { return undeleter.add(d); }));
+  TRUSS_TRY(from.if_unchanged(
+      diff_sources(*file, *member, false, [&](const Difference& d) { return undeleter.add(d); })));
   TRUSS_TRY(undeleter.flush());
   return undeleter.counts;
 }

@@ -33,7 +33,7 @@ class Verifier {
     out_.image_bytes = file->tx().size_bytes();
     check_size(*file);
     TRUSS_TRY(pages(*file));
-    TRUSS_TRY(contents(file->tx()));
+    TRUSS_TRY(file->if_unchanged(contents(file->tx())));
     return out_;
   }
 
@@ -47,7 +47,8 @@ class Verifier {
   Result<> judge(std::string_view place, const Result<T>& result) {
     if (result) return {};
     if (result.error().code != Code::kCorruption) return tl::unexpected(result.error());
-    say(place, result.error().message);
+    const std::string& message = result.error().message;
+    say(place, message.substr(0, message.find("\nnext: ")));
     return {};
   }
 

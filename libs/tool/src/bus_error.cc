@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "truss/tool/exit_code.h"
+#include "truss/tool/unfinished.h"
 
 namespace truss::tool {
 namespace {
@@ -19,7 +20,11 @@ void say(std::string_view text) {
 
 void on_bus_error(int) {
   say({name_of_program, std::strlen(name_of_program)});
-  say(": the file could not be read (I/O error, or it was cut short meanwhile: try again)\n");
+  say(": the file could not be read (I/O error, or it was cut short meanwhile: try again)");
+  // The signal comes from a read of the mapping, never from inside the allocator or under the lock
+  // that this takes.
+  give_up("", kIo);
+  say("\n");
   ::_exit(kIo);
 }
 

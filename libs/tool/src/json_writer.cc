@@ -6,6 +6,18 @@
 #include "truss/common/text.h"
 
 namespace truss::tool {
+namespace {
+
+bool is_plain_text(ByteView bytes) {
+  unsigned char bits = 0;
+  for (const char c : bytes) {
+    if (static_cast<unsigned char>(c) < ' ' && c != '\n' && c != '\r' && c != '\t') return false;
+    bits |= static_cast<unsigned char>(c);
+  }
+  return bits < 0x80 || valid_utf8(bytes);
+}
+
+}  // namespace
 
 void JsonWriter::separate() {
   if (!first_) out_ += ',';
@@ -55,13 +67,23 @@ JsonWriter& JsonWriter::value(double number) {
 
 JsonWriter& JsonWriter::bytes(ByteView name, ByteView bytes) {
   field(name, base64_encode(bytes));
-  return field(std::string(name) + "Text", printable(bytes));
+  key(std::string(name) + "Text");
+  return is_plain_text(bytes) ? value(bytes) : value(printable(bytes));
 }
 
 std::string printable(ByteView bytes) {
   std::string out;
-  append_printable(out, bytes);
+  append_unquoted(out, bytes);
   return out;
+}
+
+void append_unquoted(std::string& out, ByteView bytes) {
+  for (std::size_t at = bytes.find('"'); at != ByteView::npos; at = bytes.find('"')) {
+    append_printable(out, bytes.substr(0, at));
+    out += '"';
+    bytes.remove_prefix(at + 1);
+  }
+  append_printable(out, bytes);
 }
 
 }  // namespace truss::tool

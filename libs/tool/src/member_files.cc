@@ -34,11 +34,21 @@ MemberFiles member_files(FileSystem& fs, const std::string& path) {
   return out;
 }
 
+Result<> check_access(FileSystem& fs, const std::string& path) {
+  const std::string member = member_folder(fs, path);
+  const auto info = fs.stat(join_path(member.empty() ? path : member, "snap/db"));
+  if (info || info.error().code != Code::kPermissionDenied) return {};
+  return fail(Code::kPermissionDenied,
+              path + ": no permission to look into it: run this as its owner",
+              info.error().sys_errno);
+}
+
 Result<std::string> db_of(FileSystem& fs, const std::string& path) {
   TRUSS_ASSIGN(const FileInfo info, fs.stat(path));
   if (!info.directory) return path;
   std::string db = member_files(fs, path).db;
   if (!db.empty()) return db;
+  TRUSS_TRY(check_access(fs, path));
   return fail(Code::kNotFound, path +
                                    ": is a directory, but not a data directory: no "
                                    "member/snap/db or snap/db in it");

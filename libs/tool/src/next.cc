@@ -1,9 +1,15 @@
 #include "truss/tool/next.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <fstream>
 
+#include "truss/common/file_system.h"
 #include "truss/tool/exit_code.h"
 #include "typed.h"
 
@@ -58,6 +64,18 @@ std::string end_of_holder(const std::string& message) {
   return service.empty() ? "kill " + pid : command_line({"systemctl", "stop", service});
 }
 
+bool is_top_of_volume(const std::string& path) {
+  struct statx info {};
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_TYPE, &info) != 0 || !S_ISDIR(info.stx_mode))
+    return false;
+  return (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 ||
+         ::access(join_path(path, "lost+found").c_str(), F_OK) == 0;
+}
+
+bool is_read_only(const std::string& folder) {
+  return ::access(folder.c_str(), W_OK) != 0 && errno == EROFS;
+}
+
 }  // namespace
 
 Typed& typed() {
@@ -81,6 +99,8 @@ std::vector<std::string> typed_with(const std::vector<std::string>& more) {
   // An option with its value takes the place of the one that was typed.
   const auto same = more.size() == 2 ? std::ranges::find(out, more.front()) : out.end();
   if (same != out.end()) out.erase(same, std::min(same + 2, out.end()));
+  if (more.size() == 2)
+    std::erase_if(out, [&](const std::string& word) { return word.starts_with(more[0] + "="); });
   out.insert(out.end(), more.begin(), more.end());
   return out;
 }
@@ -88,10 +108,17 @@ std::vector<std::string> typed_with(const std::vector<std::string>& more) {
 std::string next_after(const Error& error) {
   const std::size_t said = error.message.find(kNext);
   if (said != std::string::npos) return error.message.substr(said + kNext.size());
+  if (error.sys_errno == EACCES && ::geteuid() != 0 && !typed().words.empty())
+    return "sudo " + command_line(typed().words);
   const ExitCode code = exit_code_of(error);
   if (code != kRefused && code != kCorruptInput) return {};
   const std::string flag = named_flag(error.message);
-  return flag.empty() ? end_of_holder(error.message) : command_line(typed_with({flag}));
+  return flag.empty() ? "" : command_line(typed_with({flag}));
+}
+
+std::string next_line_to_stop(const std::string& message) {
+  const std::string stop = end_of_holder(message);
+  return stop.empty() ? "" : std::string(kNext) + stop;
 }
 
 std::string next_or_help(const Error& error) {
@@ -102,7 +129,9 @@ std::string next_or_help(const Error& error) {
 
 std::string beside(std::string path, const std::string& ending) {
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
-  return path + ending;
+  const bool inside = ending.starts_with('.') && is_top_of_volume(path);
+  const std::string out = inside ? join_path(path, ending.substr(1)) : path + ending;
+  return is_read_only(parent_path(out)) ? out.substr(out.rfind('/') + 1) : out;
 }
 
 }  // namespace truss::tool

@@ -48,11 +48,25 @@ class DbFile {
   bolt::DB& db();
   bolt::Tx& tx();
 
+  /// Ask this after reading: a lock keeps no writer away that is on another machine, or takes none.
+  /// *Errors:* kUnavailable if the file has moved on since open(); then neither what was read
+  /// counts, nor any damage that was met.
+  Result<> unchanged() const;
+  /// `read`, or the error of unchanged().
+  template <class T>
+  Result<T> if_unchanged(Result<T> read) const {
+    TRUSS_TRY(unchanged());
+    return read;
+  }
+
  private:
   struct Impl;
   explicit DbFile(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
 };
+
+/// True for a bolt file whose top level can be read, and has neither etcd's keys nor its members.
+bool is_another_programs(DbFile& file);
 
 /// Reads the whole file and compares its SHA-256 with the trailer.
 /// *Errors:* kCorruption if they differ, or if there is none and `required`.

@@ -12,6 +12,10 @@
 #include "truss/raft/types.h"
 #include "truss/snaptool/db_file.h"
 
+namespace truss::tool {
+class Names;
+}
+
 namespace truss::snaptool {
 
 /// The flags of `etcdutl snapshot restore`, with its defaults.
@@ -28,6 +32,9 @@ struct RestoreOptions {
   std::uint64_t bump_revision = 0;
   bool mark_compacted = false;  ///< everything up to the bumped revision counts as compacted
   unsigned threads = 1;         ///< that check the db
+  /// Gives what is made the owner of the directory, or of the nearest one above it that is there.
+  /// Null: it stays the caller's.
+  tool::Names* names = nullptr;
 };
 
 /// What a restore is going to make, or has made.
@@ -42,10 +49,13 @@ struct Restored {
   RestorePlan plan;
   std::int64_t revision = 0;  ///< the member starts at, bumped if asked for
   std::int64_t compact_revision = -1;
+  /// Why the files couldn't get the owner of a data directory that was there; empty: they did.
+  std::string owner_not_kept = {};
 };
 
 /// Checks flags and places without touching anything. *Errors:* kInvalidArgument for flags that
-/// contradict each other; kAlreadyExists if a directory to be made is there and not empty.
+/// contradict each other; kAlreadyExists if a directory to be made is there and not empty
+/// (a volume's lost+found doesn't count).
 Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options);
 
 /// Makes a member's data directory from a snapshot: the db with the new membership, a log with the

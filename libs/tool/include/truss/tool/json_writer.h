@@ -39,7 +39,7 @@ class JsonWriter {
   JsonWriter& field(ByteView name, const T& of) {
     return key(name).value(of);
   }
-  /// `"name":"BASE64","nameText":"printable"`; see printable().
+  /// `"name":"BASE64","nameText":"…"`: text as it is, other bytes as printable() has them.
   JsonWriter& bytes(ByteView name, ByteView bytes);
 
  private:
@@ -52,7 +52,9 @@ class JsonWriter {
 };
 
 /// Bytes for people: printable UTF-8 as it is, all else as in Go's %q (`\x00`, `\n`), without
-/// quotes.
+/// quotes around them, and so without a backslash before those inside.
 std::string printable(ByteView bytes);
+/// Appends the same.
+void append_unquoted(std::string& out, ByteView bytes);
 
 }  // namespace truss::tool

@@ -18,8 +18,12 @@ struct MemberFiles {
 /// folders `snap` and `wal` in that, or a file there. All empty for anything else.
 MemberFiles member_files(FileSystem& fs, const std::string& path);
 
+/// Tells a folder that can't be looked into from one that holds nothing.
+/// *Errors:* kPermissionDenied if a member's folders may lie behind one that is closed.
+Result<> check_access(FileSystem& fs, const std::string& path);
+
 /// The db that a path means: the file itself, or that of the member whose folder it is.
-/// *Errors:* kNotFound.
+/// *Errors:* kNotFound, kPermissionDenied.
 Result<std::string> db_of(FileSystem& fs, const std::string& path);
 
 }  // namespace truss::tool

@@ -27,4 +27,25 @@ class UnlockedFiles final : public FileSystem {
   FileSystem& fs_;
 };
 
+/// The same for temporary files that only this process knows: they are written too, also where the
+/// file system has no locks.
+class PrivateFiles final : public FileSystem {
+ public:
+  explicit PrivateFiles(FileSystem& fs) : fs_(fs) {}
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override;
+  Result<FileInfo> stat(const std::string& path) override { return fs_.stat(path); }
+  Result<std::vector<std::string>> list(const std::string& path) override { return fs_.list(path); }
+  Result<> make_dir(const std::string& path, std::uint32_t mode) override {
+    return fs_.make_dir(path, mode);
+  }
+  Result<> rename(const std::string& from, const std::string& to) override {
+    return fs_.rename(from, to);
+  }
+  Result<> remove(const std::string& path) override { return fs_.remove(path); }
+  Result<> sync_dir(const std::string& path) override { return fs_.sync_dir(path); }
+
+ private:
+  FileSystem& fs_;
+};
+
 }  // namespace truss::tool

@@ -1,0 +1,159 @@
+#include "truss/tool/file_kind.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <string_view>
+
+#include "truss/common/coding.h"
+#include "truss/common/zeros.h"
+#include "truss/tool/exit_code.h"
+#include "truss/tool/member_files.h"
+#include "truss/tool/next.h"
+
+namespace truss::tool {
+namespace {
+
+using namespace std::string_view_literals;
+
+struct Signature {
+  std::size_t offset;
+  ByteView bytes;
+  const char* what;
+  const char* command = nullptr;  ///< takes the file as its last word
+  bool unpacks = false;           ///< to standard output
+};
+
+constexpr Signature kSignatures[] = {
+    {0, "\x1f\x8b\x08"sv, "is compressed with gzip", "gzip -dc", true},
+    {0, "\x28\xb5\x2f\xfd"sv, "is compressed with zstd", "zstd -dc", true},
+    {0, "\3757zXZ\0"sv, "is compressed with xz", "xz -dc", true},
+    {0, "BZh"sv, "is compressed with bzip2", "bzip2 -dc", true},
+    {0, "\x04\x22\x4d\x18"sv, "is compressed with lz4", "lz4 -dc", true},
+    {4, "sNaPpY"sv, "is compressed with snappy: unpack it first"},
+    {0, "PK\3\4"sv, "is compressed with zip: unpack it first", "unzip -l"},
+    {0, "7z\xbc\xaf"sv, "is compressed with 7-Zip: unpack it first", "7z l"},
+    {257, "ustar"sv, "is a tar archive: unpack it first", "tar -tvf"},
+    {0, "Salted__"sv, "is encrypted with openssl: decrypt it first"},
+    {0, "age-encryption.org/"sv, "is encrypted with age: decrypt it first"},
+    {0, "SQLite format 3\0"sv, "is a database of SQLite, not a bolt file"},
+    {16, "\xde\xc0\xef\xbe"sv, "is a database of LMDB, not a bolt file"},
+    {0, "\177ELF"sv, "is a program or a core dump, not a bolt file"},
+    {16, "\xed\x0c\xda\xed"sv,
+     "is a bolt file of a machine with the other byte order (big-endian, as s390x): read it on "
+     "such a machine",
+     "bbolt check"},
+};
+
+constexpr std::uint64_t kSmallestPage = 1024;
+constexpr std::uint64_t kLookBytes = 1 << 20;
+
+bool has_at(ByteView bytes, std::size_t offset, ByteView part) {
+  return bytes.size() >= offset && bytes.substr(offset).starts_with(part);
+}
+
+/// Format: a page begins with its own number and its type; a meta page has the magic behind them.
+bool is_bolt_page(ByteView page, std::uint64_t offset) {
+  if (offset == 0) return has_at(page, 16, "\xed\xda\x0c\xed");
+  if (page.size() < 16) return false;
+  const auto id = load_le<std::uint64_t>(page.data());
+  const auto type = load_le<std::uint16_t>(page.data() + 8);
+  if (id == 0 || offset % id != 0 || offset / id < kSmallestPage) return false;
+  return std::has_single_bit(offset / id) && (id == 1 ? type == 4 : type == 1 || type == 2);
+}
+
+bool has_bolt_page(ByteView piece, std::uint64_t offset) {
+  for (std::size_t at = 0; at < piece.size(); at += kSmallestPage)
+    if (is_bolt_page(piece.substr(at), offset + at)) return true;
+  return false;
+}
+
+bool looks_like_text(ByteView head) {
+  if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff")) return true;  // UTF-16
+  return std::ranges::none_of(head, [](char c) {
+    return static_cast<unsigned char>(c) < ' ' && "\t\n\r\f\033"sv.find(c) == ByteView::npos;
+  });
+}
+
+std::string list_neighbours(const std::string& path) {
+  return command_line({"ls", "-l", parent_path(path)});
+}
+
+OtherFile signed_file(const Signature& kind, const std::string& path) {
+  if (kind.command == nullptr) return {kind.what, list_neighbours(path)};
+  const std::string command = std::string(kind.command) + " " + command_line({path});
+  if (!kind.unpacks) return {kind.what, command};
+  return {std::string(kind.what) + ": unpack it first",
+          command + " > " + command_line({beside(path, ".unpacked")})};
+}
+
+std::optional<OtherFile> by_signature(ByteView head, const std::string& path) {
+  for (const Signature& kind : kSignatures)
+    if (has_at(head, kind.offset, kind.bytes)) return signed_file(kind, path);
+  const std::string info = command_line({"walctl", "info", parent_path(path)});
+  // Format: a frame's length, then a record of type CRC.
+  if (has_at(head, 1, "\0\0\0\0\0\0"sv) && has_at(head, 8, "\x08\x04\x10"))
+    return OtherFile{"is a segment of a write-ahead log, not a bolt file", info};
+  if (path.ends_with(".snap") && head.starts_with('\x08'))
+    return OtherFile{"is a .snap file, which holds members and no keys: those are in the db", info};
+  return std::nullopt;
+}
+
+/// bbolt takes any page size. The second meta page, found at that distance, shows that it is meant.
+std::optional<OtherFile> by_page_size(File& file, ByteView head, const std::string& path) {
+  constexpr std::size_t kMagicAt = 16, kSizeAt = 24, kThroughSize = 12;
+  constexpr std::uint64_t kLargestPage = 16 << 20;
+  if (head.size() < kMagicAt + kThroughSize || !is_bolt_page(head, 0)) return std::nullopt;
+  const std::uint64_t size = load_le<std::uint32_t>(head.data() + kSizeAt);
+  if (size == 0 || (std::has_single_bit(size) && size >= kSmallestPage && size <= kLargestPage))
+    return std::nullopt;
+  std::string second(kThroughSize, '\0');
+  if (!file.pread(second, size + kMagicAt) || !has_at(head, kMagicAt, second)) return std::nullopt;
+  return OtherFile{"is a bolt file with pages of " + std::to_string(size) +
+                       " bytes: only powers of two from 1 KiB to 16 MiB are read here",
+                   command_line({"bbolt", "compact", "-o", beside(path, ".new"), path})};
+}
+
+/// Damage may have put anything over the beginning of a bolt file, so all the rest is searched.
+std::optional<OtherFile> by_contents(File& file, ByteView head, const std::string& path) {
+  bool zeros = all_zero(head);
+  std::string room(head.size() < kLookBytes ? 0 : kLookBytes, '\0');
+  for (std::uint64_t at = kLookBytes; !room.empty(); at += kLookBytes) {
+    const auto read = file.pread(room, at);
+    room.resize(read.value_or(0));
+    if (!read || has_bolt_page(room, at)) return std::nullopt;
+    zeros = zeros && all_zero(room);
+  }
+  if (head.empty()) return OtherFile{"is empty: look for another copy", list_neighbours(path)};
+  if (zeros) return OtherFile{"holds only zeros: look for another copy", list_neighbours(path)};
+  if (looks_like_text(head))
+    return OtherFile{"is text, not a bolt file", command_line({"head", "-c", "500", path})};
+  return OtherFile{"is not a bolt file, none of its pages is: another program's, or encrypted",
+                   list_neighbours(path)};
+}
+
+}  // namespace
+
+std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
+  const auto file = fs.open(path, {});
+  if (!file) return std::nullopt;
+  std::string head(std::min((*file)->size().value_or(kLookBytes), kLookBytes), '\0');
+  if (!(*file)->pread(head, 0)) return std::nullopt;
+  if (has_bolt_page(head, 0)) return by_page_size(**file, head, path);
+  if (auto known = by_signature(head, path)) return known;
+  auto other = by_contents(**file, head, path);
+  // Whatever stands in the place of a member's db, its log may still have the keys.
+  const MemberFiles member = member_files(fs, path);
+  if (other && member.db == path && !member.wal.empty())
+    other->next = command_line({"walctl", "fsck", parent_path(member.wal)});
+  return other;
+}
+
+Error with_file_kind(FileSystem& fs, const std::string& path, Error error) {
+  if (exit_code_of(error) != kCorruptInput) return error;
+  if (const auto other = other_file(fs, path))
+    error.message = path + ": " + other->what + "\nnext: " + other->next;
+  return error;
+}
+
+}  // namespace truss::tool
