@@ -28,6 +28,7 @@ if(benchmark_FOUND)
 endif()
 
 add_subdirectory(bolt)
+add_subdirectory(million)
 
 # A fresh member's joining. Run by hand.
 add_executable(truss_join_bench heartbeat_tap.cc join_main.cc)
