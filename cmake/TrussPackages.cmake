@@ -9,6 +9,7 @@ if(TRUSS_CLIENT)
   find_package(Protobuf REQUIRED)
   find_package(OpenSSL REQUIRED)
   pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
+  pkg_check_modules(cares REQUIRED IMPORTED_TARGET libcares)
 
   find_path(TRUSS_HTTP_PARSER_INCLUDE http_parser.h REQUIRED)
   find_library(TRUSS_HTTP_PARSER_LIBRARY http_parser REQUIRED)
