@@ -13,7 +13,8 @@ std::string dial_address(std::string_view endpoint) {
   const std::size_t scheme_end = url.find("://");
   if (scheme_end == std::string::npos) return url;
   url.erase(0, scheme_end + 3);
-  return url.substr(0, url.find('/'));
+  const std::string authority = url.substr(0, url.find('/'));
+  return authority.substr(authority.rfind('@') + 1);
 }
 
 std::optional<bool> scheme_wants_tls(std::string_view endpoint) {

@@ -7,11 +7,13 @@
 #include <utility>
 
 #include "truss/common/file_system.h"
+#include "truss/common/spelling.h"
 
 namespace truss::discovery {
 namespace {
 
 constexpr Duration kPatience = std::chrono::seconds(5);
+constexpr int kMostRedirects = 10;
 
 net::HttpClientOptions client_options(const std::string& proxy) {
   net::HttpClientOptions options;
@@ -55,14 +57,50 @@ Result<rapidjson::Document> node_of(const std::string& body) {
   return fail(Code::kInternal, "discovery: what answers is no discovery service");
 }
 
+/// Without last slashes, and without `user:password@`, which isn't sent and must stay out of the
+/// log.
+std::string service_url(std::string url) {
+  const std::size_t scheme_end = url.find("://");
+  const std::size_t host = scheme_end == std::string::npos ? 0 : scheme_end + 3;
+  const std::size_t at = url.rfind('@', url.find('/', host));
+  if (at != std::string::npos && at >= host) url.erase(host, at + 1 - host);
+  while (url.ends_with('/')) url.pop_back();
+  return url;
+}
+
+/// Where a Location field leads from the URL `from`. Errors: it is empty, or not of HTTP.
+Result<std::string> redirected(const std::string& from, std::string_view location) {
+  std::string to = tidy_url(location);
+  if (to.starts_with("http://") || to.starts_with("https://")) return to;
+  if (to.empty() || to.find(':') < to.find_first_of("/?")) {
+    return fail(Code::kInvalidArgument, "discovery: the service redirects to " +
+                                            truss::quoted(location) + ", which is no HTTP URL");
+  }
+  const std::size_t host = from.find("://") + 3;
+  if (to.starts_with("//")) return from.substr(0, host) + to.substr(2);
+  std::string base = from.substr(0, from.find('?'));
+  if (base.find('/', host) == std::string::npos) base += '/';
+  if (to.starts_with('?')) return base + to;
+  return base.substr(0, to.starts_with('/') ? base.find('/', host) : base.rfind('/') + 1) + to;
+}
+
 }  // namespace
 
 V2Registry::V2Registry(std::string url, const std::string& proxy, Clock& clock)
-    : url_(std::move(url)),
+    : url_(service_url(std::move(url))),
       thread_("discovery", clock),
       client_(thread_, clock, client_options(proxy)) {}
 
 Result<net::HttpResponse> V2Registry::fetch(net::HttpCall call) {
+  for (int redirects = 0; redirects <= kMostRedirects; ++redirects) {
+    auto answer = fetch_once(call);
+    if (!answer || answer->status < 301 || answer->status > 308) return answer;
+    TRUSS_ASSIGN(call.url, redirected(call.url, answer->header("location")));
+  }
+  return fail(Code::kUnavailable, "discovery: too many redirects, the last to " + call.url);
+}
+
+Result<net::HttpResponse> V2Registry::fetch_once(net::HttpCall call) {
   call.times.whole = kPatience;
   std::promise<Result<net::HttpResponse>> done;
   client_.fetch(std::move(call),
@@ -103,6 +141,8 @@ Result<> V2Registry::enter(const std::string& id, const std::string& urls) {
                       .headers = {{"Content-Type", "application/x-www-form-urlencoded"}},
                       .body = "value=" + escaped(urls)}));
   if (answer.status == 200 || answer.status == 201) return {};
+  // The key exists. The id is made of our own URLs, so we made it, and the answer was lost.
+  if (answer.status == 412) return {};
   return fail(Code::kUnavailable, "discovery: registration answered by status " +
                                       std::to_string(answer.status) + ": " + answer.body);
 }

@@ -19,7 +19,9 @@ class V2Registry final : public Registry {
   Result<> enter(const std::string& id, const std::string& urls) override;
 
  private:
+  /// Follows redirects, with the same method and body whatever their status, as etcd does.
   Result<net::HttpResponse> fetch(net::HttpCall call);
+  Result<net::HttpResponse> fetch_once(net::HttpCall call);
 
   const std::string url_;
   net::IoThread thread_;

@@ -1,6 +1,24 @@
 #include "v3_registry.h"
 
+#include "truss/client/endpoint.h"
+
 namespace truss::discovery {
+namespace {
+
+/// The scheme decides on TLS, and without one the options. `https` alone trusts the system's
+/// authorities.
+Result<client::ClientOptions> options_for(const std::string& endpoint,
+                                          client::ClientOptions options) {
+  auto& tls = options.channel.tls;
+  if (!client::scheme_wants_tls(endpoint).value_or(tls != nullptr)) {
+    tls = nullptr;
+  } else if (tls == nullptr) {
+    TRUSS_ASSIGN(tls, net::TlsContext::make({}, {}));
+  }
+  return options;
+}
+
+}  // namespace
 
 V3Registry::V3Registry(const RegistryCluster& where, Clock& clock)
     : where_(where), clock_(clock), prefix_("/_etcd/registry/" + where.token + "/") {}
@@ -10,7 +28,8 @@ auto V3Registry::ask(Work work) -> decltype(work(std::declval<client::Client&>()
   for (std::size_t tried = 1;; ++tried) {
     Result<> ready;
     if (client_ == nullptr) {
-      client_ = std::make_unique<client::Client>(clock_, where_.endpoints[at_], where_.client);
+      TRUSS_ASSIGN(const auto options, options_for(where_.endpoints[at_], where_.client));
+      client_ = std::make_unique<client::Client>(clock_, where_.endpoints[at_], options);
       if (!where_.user.empty()) ready = client_->authenticate(where_.user, where_.password);
     }
     decltype(work(*client_)) done = tl::unexpected(ready ? Error{} : ready.error());
