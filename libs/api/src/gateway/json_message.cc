@@ -7,6 +7,7 @@
 #include <charconv>
 #include <cmath>
 #include <limits>
+#include <vector>
 
 #include "truss/common/base64.h"
 
@@ -193,53 +194,106 @@ bool parse_whole(ByteView text, Int& out) {
   return true;
 }
 
+const FieldDescriptor* field_named(const Descriptor& type, const std::string& name) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    if (name == type.field(i)->json_name() || name == type.field(i)->name()) return type.field(i);
+  }
+  return nullptr;
+}
+
+// `(line 2:7)`, where `token` begins in `whole`; a column is a character, not a byte.
+std::string place_in(ByteView whole, ByteView token) {
+  const ByteView before(whole.data(), token.data());
+  const ByteView line = before.substr(before.rfind('\n') + 1);
+  const auto column =
+      std::count_if(line.begin(), line.end(), [](char c) { return (c & 0xc0) != 0x80; });
+  return "(line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) + ":" +
+         std::to_string(column + 1) + ")";
+}
+
+std::string first_token(const JsonValue& v) {
+  return std::string(v.kind == Kind::kObject || v.kind == Kind::kArray ? v.raw.substr(0, 1)
+                                                                       : v.raw);
+}
+
+// The name of a member as written, with its quotes: it is the only string between two values.
+ByteView key_token(const JsonValue& object, std::size_t member) {
+  const ByteView last =
+      member == 0 ? object.raw.substr(0, 1) : object.members[member - 1].second.raw;
+  ByteView between(last.data() + last.size(), object.members[member].second.raw.data());
+  between.remove_prefix(between.find('"'));
+  return between.substr(0, between.rfind('"') + 1);
+}
+
 class Filler {
  public:
-  explicit Filler(JsonDialect dialect) : v2_(dialect == JsonDialect::kV2) {}
+  /// `whole`: the text of the outermost value.
+  Filler(JsonDialect dialect, ByteView whole) : v2_(dialect == JsonDialect::kV2), whole_(whole) {}
 
   Result<> message(const JsonValue& v, Message& m) {
     if (v.kind == Kind::kNull && !v2_) return {};
     if (v.kind != Kind::kObject) {
-      if (v2_) return invalid("proto: syntax error: unexpected token " + std::string(v.raw));
-      return invalid(wrong_kind(v, "map[string]json.RawMessage"));
+      return v2_ ? unexpected_token(v) : invalid(wrong_kind(v, "map[string]json.RawMessage"));
     }
+    return v2_ ? in_order_written(v, m) : in_order_declared(v, m);
+  }
+
+ private:
+  // jsonpb's way.
+  Result<> in_order_declared(const JsonValue& v, Message& m) {
     const Descriptor& type = *m.GetDescriptor();
     for (int i = 0; i < type.field_count(); ++i) {
       const FieldDescriptor& f = *type.field(i);
-      TRUSS_ASSIGN(const JsonValue* value, find(v, f));
-      if (value == nullptr || value->kind == Kind::kNull) continue;
-      TRUSS_TRY(field(*value, m, f));
+      const JsonValue* const given = find(v, f);
+      if (given != nullptr && given->kind != Kind::kNull) TRUSS_TRY(field(*given, m, f));
     }
     return {};
   }
 
- private:
   // The member of `v` that sets `f`: the last one, the lowerCamel name before the proto name.
-  // protojson refuses repeats, and a second member of a oneof.
-  Result<const JsonValue*> find(const JsonValue& v, const FieldDescriptor& f) {
+  static const JsonValue* find(const JsonValue& v, const FieldDescriptor& f) {
     const JsonValue* by_name = nullptr;
     const JsonValue* by_camel = nullptr;
-    int hits = 0;
     for (const auto& [name, value] : v.members) {
-      if (name == f.json_name()) {
-        by_camel = &value, ++hits;
-      } else if (name == f.name()) {
-        by_name = &value, ++hits;
-      }
+      if (name == f.json_name()) by_camel = &value;
+      if (name == f.name()) by_name = &value;
     }
-    if (v2_ && hits > 1) return invalid("proto: duplicate field \"" + f.name() + "\"");
     return by_camel ? by_camel : by_name;
   }
 
-  Result<> field(const JsonValue& v, Message& m, const FieldDescriptor& f) {
-    const Reflection& r = *m.GetReflection();
-    if (v2_ && f.containing_oneof() && r.HasOneof(m, f.containing_oneof())) {
-      return invalid("proto: error parsing \"" + f.name() + "\", oneof " +
-                     f.containing_oneof()->full_name() + " is already set");
+  // protojson's way, which refuses repeats, and a second member of a oneof.
+  Result<> in_order_written(const JsonValue& v, Message& m) {
+    std::vector<bool> seen(static_cast<std::size_t>(m.GetDescriptor()->field_count()));
+    for (std::size_t i = 0; i < v.members.size(); ++i) {
+      const FieldDescriptor* const f = field_named(*m.GetDescriptor(), v.members[i].first);
+      if (f == nullptr) continue;
+      const auto index = static_cast<std::size_t>(f->index());
+      const ByteView key = key_token(v, i);
+      if (seen[index]) return wrong_at(key, "duplicate field " + std::string(key));
+      seen[index] = true;
+      if (v.members[i].second.kind == Kind::kNull) continue;
+      const auto* const oneof = f->containing_oneof();
+      if (oneof != nullptr && m.GetReflection()->HasOneof(m, oneof)) {
+        return wrong_at(key, "error parsing " + std::string(key) + ", oneof " + oneof->full_name() +
+                                 " is already set");
+      }
+      TRUSS_TRY(field(v.members[i].second, m, *f));
     }
+    return {};
+  }
+
+  Unexpected wrong_at(ByteView token, const std::string& what) const {
+    return invalid("proto: " + place_in(whole_, token) + ": " + what);
+  }
+  Unexpected unexpected_token(const JsonValue& v) const {
+    return invalid("proto: syntax error " + place_in(whole_, v.raw) + ": unexpected token " +
+                   first_token(v));
+  }
+
+  Result<> field(const JsonValue& v, Message& m, const FieldDescriptor& f) {
     if (!f.is_repeated()) return value(v, m, f);
     if (v.kind != Kind::kArray) {
-      if (v2_) return invalid("proto: syntax error: unexpected token " + std::string(v.raw));
+      if (v2_) return unexpected_token(v);
       return invalid(wrong_kind(v, "[]json.RawMessage"));
     }
     for (const JsonValue& item : v.items) TRUSS_TRY(value(item, m, f));
@@ -248,8 +302,8 @@ class Filler {
 
   Unexpected bad(const JsonValue& v, const FieldDescriptor& f) {
     if (v2_) {
-      return invalid("proto: invalid value for " + std::string(proto_type(f)) + " field " +
-                     f.name() + ": " + std::string(v.raw));
+      return wrong_at(v.raw, "invalid value for " + std::string(proto_type(f)) + " field " +
+                                 f.json_name() + ": " + first_token(v));
     }
     return invalid(wrong_kind(v, go_type(f)));
   }
@@ -349,6 +403,7 @@ class Filler {
   }
 
   bool v2_;
+  ByteView whole_;
 };
 
 }  // namespace
@@ -358,7 +413,7 @@ void append_json(std::string& out, const Message& message, JsonDialect dialect) 
 }
 
 Result<> from_json(const JsonValue& value, Message& message, JsonDialect dialect) {
-  return Filler(dialect).message(value, message);
+  return Filler(dialect, value.raw).message(value, message);
 }
 
 }  // namespace truss::api
