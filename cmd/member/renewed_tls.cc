@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "truss/net/certificate_subject.h"
+
 namespace truss::member {
 namespace {
 
@@ -32,6 +34,13 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
     logger_.info("authorities that left their file are trusted until a restart",
                  {{"trusted-ca-file", std::string_view(options_.ca_file)},
                   {"authorities", std::uint64_t{kept}}});
+  }
+  if (const std::string digest = net::weak_signature_digest(fresh.certificate); !digest.empty()) {
+    logger_.warn(
+        "the certificate has a weak signature, which clients that check it refuse; have it signed "
+        "with SHA-256",
+        {{"cert-file", std::string_view(options_.cert_file)},
+         {"digest", std::string_view(digest)}});
   }
   seen_ = fresh;
   used_ = std::move(next);

@@ -90,6 +90,20 @@ Result<> set_rules(SSL_CTX* ssl, const TlsOptions& options) {
   return {};
 }
 
+/// As Go, shows its own certificate however that was signed: the other end judges it. What the
+/// other end shows comes with SSL_SECOP_PEER, and is judged as before.
+void allow_own_weak_signature(TlsContext::Impl& context) {
+  const auto judge = [](const SSL* ssl, const SSL_CTX* rules, int what, int bits, int nid,
+                        void* subject, void* data) {
+    if (what == SSL_SECOP_CA_MD) return 1;
+    return static_cast<TlsContext::Impl*>(data)->usual_security(ssl, rules, what, bits, nid,
+                                                                subject, nullptr);
+  };
+  context.usual_security = SSL_CTX_get_security_callback(context.ssl.get());
+  SSL_CTX_set0_security_ex_data(context.ssl.get(), &context);
+  SSL_CTX_set_security_callback(context.ssl.get(), judge);
+}
+
 Result<> check_pair(const TlsOptions& options) {
   if (options.cert_file.empty() == options.key_file.empty()) return {};
   return fail(Code::kInvalidArgument, options.cert_file.empty()
@@ -112,6 +126,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files
   impl->allowed_common_names = options.allowed_common_names;
   impl->allowed_hosts = options.allowed_hosts;
   TRUSS_TRY(set_rules(impl->ssl.get(), options));
+  allow_own_weak_signature(*impl);
   impl->http1_only = options.http1_only;
   SSL_CTX_set_alpn_select_cb(impl->ssl.get(), choose_protocol, impl.get());
   TRUSS_TRY(set_authorities(impl->ssl.get(), files, options.ca_file));
