@@ -196,6 +196,21 @@ TEST_CASE("log outputs: the journal gets the line, its priority, and long ones w
   CHECK(whole.ends_with(long_text + "\"}\n"));
 }
 
+TEST_CASE("log outputs: the journal's socket is found again when it was made anew") {
+  TempFolder folder;
+  LogOptions options = into("systemd/journal");
+  options.journal = folder / "socket";
+  const auto log = [&] {
+    const Journal first(options.journal);
+    return open_log(options);
+  }();
+  REQUIRE(log);
+  REQUIRE(::unlink(options.journal.c_str()) == 0);
+  Journal second(options.journal);
+  (*log)->warn("again");
+  CHECK(second.next().ends_with("\"msg\":\"again\"}\n"));
+}
+
 TEST_CASE("log text: times and sizes as etcd writes them") {
   const std::pair<std::int64_t, const char*> times[] = {{0, "0s"},
                                                         {1, "1ns"},

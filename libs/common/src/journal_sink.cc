@@ -54,23 +54,27 @@ bool send_entry(int socket, const std::string& entry) {
   return (errno == EMSGSIZE || errno == ENOBUFS) && send_as_file(socket, entry);
 }
 
+bool connect_journal(int socket, const std::string& path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+  return ::connect(socket, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<JournalSink>> JournalSink::open(const std::string& socket,
                                                        std::string identifier) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
   const std::string what = "can't find journal (dial unixgram " + socket + ": connect";
-  if (socket.size() >= sizeof address.sun_path) return fail_as_go(what, ENAMETOOLONG);
-  std::memcpy(address.sun_path, socket.data(), socket.size());
+  if (socket.size() >= sizeof(sockaddr_un::sun_path)) return fail_as_go(what, ENAMETOOLONG);
   const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+  if (!connect_journal(fd, socket)) {
     Unexpected error = fail_as_go(what, errno);
     ::close(fd);
     error.value().message += ")";
     return error;
   }
-  return std::shared_ptr<JournalSink>(new JournalSink(fd, std::move(identifier)));
+  return std::shared_ptr<JournalSink>(new JournalSink(fd, socket, std::move(identifier)));
 }
 
 JournalSink::~JournalSink() { ::close(fd_); }
@@ -81,7 +85,10 @@ void JournalSink::sink_it_(const spdlog::details::log_msg& message) {
   const std::string entry = "PRIORITY=" + std::to_string(priority_of(message.level)) +
                             "\nSYSLOG_IDENTIFIER=" + identifier_ +
                             "\nMESSAGE=" + std::string(line.data(), line.size());
-  if (!send_entry(fd_, entry)) (void)!::write(STDERR_FILENO, line.data(), line.size());
+  if (send_entry(fd_, entry)) return;
+  // A journal that was restarted has a new socket under the old name.
+  if (connect_journal(fd_, socket_) && send_entry(fd_, entry)) return;
+  (void)!::write(STDERR_FILENO, line.data(), line.size());
 }
 
 }  // namespace truss

@@ -46,11 +46,13 @@ class JournalSink final : public spdlog::sinks::base_sink<std::mutex> {
   ~JournalSink() override;
 
  private:
-  JournalSink(int fd, std::string identifier) : fd_(fd), identifier_(std::move(identifier)) {}
+  JournalSink(int fd, std::string socket, std::string identifier)
+      : fd_(fd), socket_(std::move(socket)), identifier_(std::move(identifier)) {}
   void sink_it_(const spdlog::details::log_msg& message) override;
   void flush_() override {}
 
   const int fd_;
+  const std::string socket_;
   const std::string identifier_;
 };
 
