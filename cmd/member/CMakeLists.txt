@@ -2,7 +2,7 @@ find_package(CLI11 REQUIRED)
 
 # Flags apart from the program, so that tests can link them.
 add_library(truss_member_options STATIC
-  command_line.cc config_file.cc feature_gates.cc flag_table.cc go_args.cc help.cc
+  command_line.cc config_file.cc config_keys.cc feature_gates.cc flag_table.cc go_args.cc help.cc
   options.cc settings.cc
   flags/access.cc flags/clustering.cc flags/logging.cc flags/member.cc flags/program.cc flags/tls.cc
   flags/upkeep.cc

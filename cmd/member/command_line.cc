@@ -128,7 +128,7 @@ std::optional<Exit> add_variables(Settings& settings, const std::vector<std::str
     const bool is_later = flag != nullptr && release && *release < flag->first;
     if (flag == nullptr || is_later || flag->name == "version") {
       settings.warnings.push_back(
-          {"unrecognized environment variable", "environment-variable", line});
+          {"unrecognized environment variable", "environment-variable", name});
       continue;
     }
     if (settings.given(flag->name)) {
@@ -152,13 +152,42 @@ std::optional<Exit> add_variables(Settings& settings, const std::vector<std::str
   return refusal("invalid value " + truss::quoted(phase) + " for ETCD_V2_DEPRECATION: " + *why);
 }
 
-std::optional<std::string> config_file_of(const Settings& settings,
-                                          const std::vector<std::string>& environment) {
-  if (settings.given("config-file")) return settings.text("config-file");
-  for (const std::string& line : environment) {
-    if (line.starts_with("ETCD_CONFIG_FILE=")) return line.substr(line.find('=') + 1);
+/// Empty: there is none.
+std::string config_file_of(const Settings& settings, const std::vector<std::string>& environment) {
+  const std::string given = settings.text("config-file");
+  return given.empty() ? variable_value(environment, "ETCD_CONFIG_FILE") : given;
+}
+
+/// Names of the flags and variables that a config file sets aside. Their values may be secrets.
+std::string set_aside(const Settings& flags, const std::vector<std::string>& environment) {
+  std::string names;
+  const auto add = [&](const std::string& name) { names += (names.empty() ? "" : " ") + name; };
+  for (const auto& given : flags.all()) {
+    if (given.first != "config-file") add("--" + given.first);
   }
-  return std::nullopt;
+  for (const std::string& line : environment) {
+    const auto variable = etcd_variable(line);
+    if (!variable || variable->second.empty() || variable->first == "ETCD_CONFIG_FILE") continue;
+    if (flag_of_variable(variable->first) != nullptr) add(variable->first);
+  }
+  return names;
+}
+
+std::variant<Settings, Exit> settings_of_file(FileSystem& files, const std::string& path,
+                                              const std::string& ignored) {
+  Settings settings;
+  if (!ignored.empty()) {
+    settings.warnings.push_back(
+        {"flags and environment variables are ignored beside a config file; put them into it",
+         "ignored", ignored});
+  }
+  if (auto read = read_config_file(files, path, settings); !read)
+    return refusal(read.error().message);
+  std::vector<std::string> names;
+  for (const auto& [name, text] : settings.all()) names.push_back(name);
+  forget_bygone(settings, names);
+  if (auto settled = settle(settings); !settled) return member::refusal(settled.error());
+  return settings;
 }
 
 // A flag that the release named by --compat doesn't know is as unknown as any other.
@@ -202,23 +231,17 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
   }
   if (auto parsed = options.parse(*args); !parsed) return usage_error(parsed.error().message);
   for (const Flag& flag : all_flags()) {
-    if (options.given(flag)) settings.set(flag.name, options.value(flag));
+    if (!options.given(flag)) continue;
+    settings.set(flag.name, options.value(flag));
+    settings.on_command_line.emplace(flag.name);
   }
   if (!args->rest.empty()) return refusal("'" + args->rest.front() + "' is not a valid flag");
   if (settings.flag("version")) {
     const auto level = server::parse_compat_level(settings.text("compat"));
     return Exit{0, version_text(level.value_or(server::kDefaultLevel)), ""};
   }
-  if (const auto file = config_file_of(settings, environment)) {
-    Settings from_file;
-    if (auto read = read_config_file(files, *file, from_file); !read) {
-      return refusal(read.error().message);
-    }
-    std::vector<std::string> names;
-    for (const auto& [name, text] : from_file.all()) names.push_back(name);
-    forget_bygone(from_file, names);
-    if (auto settled = settle(from_file); !settled) return member::refusal(settled.error());
-    return from_file;
+  if (const std::string file = config_file_of(settings, environment); !file.empty()) {
+    return settings_of_file(files, file, set_aside(settings, environment));
   }
   if (auto exit = check_release(settings)) return *std::move(exit);
   if (auto exit = add_variables(settings, environment)) return *std::move(exit);

@@ -8,8 +8,10 @@
 #include <cstdlib>
 #include <optional>
 
+#include "config_keys.h"
 #include "go_args.h"
 #include "truss/common/saved_text.h"
+#include "truss/common/spelling.h"
 #include "truss/common/text.h"
 
 namespace truss::member {
@@ -197,7 +199,8 @@ Result<std::string> duration_words(const std::string& text) {
 
 Result<std::string> checked_words(const Flag& flag, const YAML::Node& node) {
   if (node.IsMap()) return refused("a map where a value is due");
-  if (node.IsSequence() && !is_list(flag.type)) return refused("a list where a value is due");
+  const bool takes_list = is_list(flag.type) || flag.name == "discovery-endpoints";
+  if (node.IsSequence() && !takes_list) return refused("a list where a value is due");
   std::string text = flag_words(flag, node);
   if (text.empty()) return text;
   const auto quoted = [&](Error why) {
@@ -221,15 +224,6 @@ std::string bare(std::string_view key) {
   return out;
 }
 
-/// Keys count in any case, as Go's JSON reader has it.
-const Flag* flag_of_key(std::string key) {
-  std::transform(key.begin(), key.end(), key.begin(),
-                 [](char c) { return static_cast<char>(std::tolower(c)); });
-  if (key == "experimental-snapshot-catch-up-entries")
-    key = "experimental-snapshot-catchup-entries";
-  return find_flag(key);
-}
-
 void warn_of_unknown(const std::string& key, Settings& settings) {
   const auto flags = all_flags();
   const auto like = std::find_if(flags.begin(), flags.end(),
@@ -239,68 +233,117 @@ void warn_of_unknown(const std::string& key, Settings& settings) {
   settings.warnings.push_back({std::move(message), "key", key});
 }
 
-/// etcd's file has no such key at its top: these are flags alone, or lie in a map.
-bool is_for_flags_alone(std::string_view name) {
-  return name.starts_with("discovery-") || name.starts_with("raft-") || name.starts_with("peer-") ||
-         name == "experimental-snapshot-catchup-entries";
-}
-
 class Reader {
  public:
   /// \param release  that the file wants to be read by, if it says so
   Reader(const std::string& path, Settings& settings, std::optional<server::CompatLevel> release)
       : path_(path), settings_(settings), release_(release) {}
 
-  Result<> read_map(const YAML::Node& map) {
-    if (const YAML::Node merged = map["<<"]; merged && merged.IsMap()) TRUSS_TRY(read_map(merged));
-    for (const auto& entry : map) TRUSS_TRY(set_key(entry.first.Scalar(), entry.second));
+  Result<> read(const YAML::Node& root) {
+    TRUSS_TRY(read_map("", root));
+    const Settings in_place = settings_;
+    for (const Misplaced& key : misplaced_) TRUSS_TRY(take_misplaced(key, in_place));
+    // In a file, these two stand for "not given".
+    if (settings_.number("self-signed-cert-validity") == 0)
+      settings_.forget("self-signed-cert-validity");
+    if (settings_.text("initial-cluster") == find_flag("initial-cluster")->default_value) {
+      settings_.forget("initial-cluster");
+    }
     return {};
   }
 
  private:
-  Result<> set_key(const std::string& key, const YAML::Node& node) {
-    if (key == "<<") return {};
-    if (key == "client-transport-security") return set_nested("", node);
-    if (key == "peer-transport-security") return set_nested("peer-", node);
-    if (key == "discovery-config") return set_nested("discovery-", node);
-    return set_flag(key, node, is_for_flags_alone(key));
-  }
+  /// A key that etcd doesn't read where it stands.
+  struct Misplaced {
+    std::string key;
+    const Flag* flag;
+    Result<std::string> text;
+  };
 
-  // `client-transport-security: {cert-file: x}` is --cert-file, in the peers' map --peer-cert-file.
-  Result<> set_nested(const std::string& prefix, const YAML::Node& map) {
+  /// `section`: the keys around it, each followed by a dot.
+  Result<> read_map(const std::string& section, const YAML::Node& map) {
     if (!map.IsMap()) return {};
+    if (++maps_read_ > kMostMaps) return bad_file(path_, "maps are merged (<<) without end");
+    if (const YAML::Node merged = map["<<"]; merged && merged.IsSequence()) {
+      for (std::size_t i = merged.size(); i > 0; --i) TRUSS_TRY(read_map(section, merged[i - 1]));
+    } else if (merged) {
+      TRUSS_TRY(read_map(section, merged));
+    }
     for (const auto& entry : map) {
       const std::string key = entry.first.Scalar();
-      std::string name = prefix + key;
-      if (key == "allowed-cn") name = prefix + "cert-allowed-cn";
-      if (key == "allowed-hostname")
-        name = prefix + (prefix.empty() ? "client-" : "") + "cert-allowed-hostname";
-      TRUSS_TRY(set_flag(name, entry.second, false));
+      if (key.find('.') != std::string::npos) {  // would pass for a path
+        warn_of_unknown(section + key, settings_);
+      } else if (key != "<<") {
+        TRUSS_TRY(set_key(section + key, entry.second));
+      }
     }
     return {};
   }
 
-  /// `lenient`: a value that is no good is passed over, as etcd passes over the key.
-  Result<> set_flag(const std::string& key, const YAML::Node& node, bool lenient) {
-    const Flag* flag = flag_of_key(key);
+  Result<> set_key(const std::string& key, const YAML::Node& node) {
+    const std::string path = ascii_lower(key);  // any case will do for Go's JSON reader
+    if (is_section(path)) return read_map(key + ".", node);
+    if (set_without_flag(path, node)) return {};
+    const Flag* flag = flag_of_key(path);
     const bool is_later = flag != nullptr && release_ && *release_ < flag->first;
     if (flag == nullptr || is_later) return warn_of_unknown(key, settings_), Result<>();
     if (node.IsNull()) return {};
     auto text = checked_words(*flag, node);
-    if (!text && lenient) {
-      settings_.warnings.push_back({"ignored a key of the config file: " + text.error().message +
-                                        "; etcd's file has no such key",
-                                    "key", key});
-      return {};
+    if (text && text->empty()) return {};
+    if (place_of(*flag) != path)
+      return misplaced_.push_back({key, flag, std::move(text)}), Result<>();
+    const bool is_bygone =
+        release_.value_or(server::kDefaultLevel) > flag->last || path == "discovery-fallback";
+    return set_flag(key, *flag, text, is_bygone);
+  }
+
+  /// The keys that have no flag. False: it is none of them.
+  bool set_without_flag(const std::string& path, const YAML::Node& node) {
+    if (node.IsMap() || release_ == server::CompatLevel::k34) return false;
+    if (path == "client-transport-security.allowed-cn") {
+      settings_.client_common_names = split(text_of(node), ',');
+      std::erase(settings_.client_common_names, "");
+      return true;
     }
-    if (!text) return bad_file(path_, "key " + key + ": " + text.error().message);
-    if (!text->empty()) settings_.set(flag->name, *std::move(text));
+    if (path != "discovery-config.client.secure.server-name") return false;
+    settings_.discovery_server_name = text_of(node);
+    return true;
+  }
+
+  /// `lenient`: a value that is no good is passed over, as etcd passes over the key.
+  Result<> set_flag(const std::string& key, const Flag& flag, const Result<std::string>& text,
+                    bool lenient) {
+    if (text) return settings_.set(flag.name, *text), Result<>();
+    if (!lenient) return bad_file(path_, "key " + key + ": " + text.error().message);
+    settings_.warnings.push_back({"ignored a key of the config file: " + text.error().message +
+                                      "; etcd's file has no such key",
+                                  "key", key});
     return {};
   }
+
+  Result<> take_misplaced(const Misplaced& given, const Settings& in_place) {
+    const std::string place = place_of(*given.flag);
+    const std::string advice = place.empty() ? "" : "; it is read as " + place;
+    if (!counts_out_of_place(*given.flag, in_place)) {
+      settings_.warnings.push_back(
+          {"ignored a key of the config file that is out of place" + advice, "key", given.key});
+      return {};
+    }
+    if (given.text) {
+      settings_.warnings.push_back(
+          {"took a key of the config file that etcd passes over" + advice, "key", given.key});
+    }
+    return set_flag(given.key, *given.flag, given.text, !guards_a_door(*given.flag));
+  }
+
+  /// An alias may lead back to the map that it stands in.
+  static constexpr int kMostMaps = 100;
 
   const std::string& path_;
   Settings& settings_;
   const std::optional<server::CompatLevel> release_;
+  std::vector<Misplaced> misplaced_;
+  int maps_read_ = 0;
 };
 
 }  // namespace
@@ -317,7 +360,7 @@ Result<> read_config_file(FileSystem& files, const std::string& path, Settings& 
     if (!root.IsMap()) return bad_file(path, "not a YAML map");
     const YAML::Node compat = root["compat"];
     const std::string release = compat && compat.IsScalar() ? compat.Scalar() : "";
-    return Reader(path, settings, server::parse_compat_level(release)).read_map(root);
+    return Reader(path, settings, server::parse_compat_level(release)).read(root);
   } catch (const YAML::Exception& error) {
     return bad_file(path, trouble(*text, error));
   }

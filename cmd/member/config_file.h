@@ -8,8 +8,8 @@
 namespace truss::member {
 
 /// Reads a YAML file with etcd's keys (the flags' names) into `settings`. Durations are integer
-/// nanoseconds; unknown keys are ignored; the security maps and `discovery-config` are flattened
-/// onto their flags.
+/// nanoseconds; maps are flattened onto their flags. Keys that are unknown or out of place
+/// (config_keys.h) get a warning.
 /// Errors: one line naming the file and what is wrong.
 Result<> read_config_file(FileSystem& files, const std::string& path, Settings& settings);
 

@@ -4,6 +4,7 @@
 
 #include "go_args.h"
 #include "settings.h"
+#include "truss/common/spelling.h"
 
 namespace truss::member {
 namespace {
@@ -83,13 +84,20 @@ Result<FeatureGates> parse_feature_gates(std::string_view text, server::CompatLe
     if (part.empty()) continue;
     const auto equals = part.find('=');
     if (equals == std::string::npos) return refused("missing bool value for " + part);
-    std::string name = part.substr(0, equals);
-    const auto value = parse_go_bool(part.substr(equals + 1));
+    std::string name(trim_space(part.substr(0, equals)));
+    const auto value = parse_go_bool(trim_space(part.substr(equals + 1)));
     if (!value) return refused("invalid value of " + part + ", err: parse error");
     if (!is_known(name, level)) return refused("unrecognized feature gate: " + name);
     out.set(std::move(name), *value);
   }
   return out;
+}
+
+std::string_view gate_of_old_flag(std::string_view flag) {
+  for (const Gate& gate : kGates) {
+    if (gate.old_flag == flag) return gate.name;
+  }
+  return {};
 }
 
 Result<FeatureGates> feature_gates(const Settings& settings) {

@@ -32,6 +32,9 @@ class FeatureGates {
 Result<FeatureGates> parse_feature_gates(std::string_view text,
                                          server::CompatLevel level = server::CompatLevel::k37);
 
+/// The gate that an experimental flag became; empty: none.
+std::string_view gate_of_old_flag(std::string_view flag);
+
 /// The gates, and the experimental flags that became gates.
 /// Errors: both were given for one; a gate is on that this member can't honour and whose absence
 /// would change safety.

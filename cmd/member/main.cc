@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <thread>
 
 #include "command_line.h"
@@ -13,10 +14,12 @@
 #include "options.h"
 #include "options/discovery.h"
 #include "options/log.h"
+#include "options/observation.h"
 #include "options/server.h"
 #include "proxy/run.h"
 #include "signals.h"
 #include "truss/common/crash_log.h"
+#include "truss/common/go_bool.h"
 
 namespace {
 
@@ -26,6 +29,15 @@ int leave(const member::Exit& exit) {
   std::fputs(exit.out.c_str(), stdout);
   std::fputs(exit.err.c_str(), stderr);
   return exit.code;
+}
+
+/// etcd's code 1 stands for wrong settings and for failures alike. A supervisor that restarts after
+/// the latter alone asks for the two to be told apart.
+member::Exit of_settings(member::Exit exit) {
+  const char* const asked = std::getenv("TRUSS_WRONG_SETTING_EXITS_2");
+  if (exit.code == 1 && asked != nullptr && truss::parse_go_bool(asked).value_or(false))
+    exit.code = 2;
+  return exit;
 }
 
 std::vector<std::string> environment() {
@@ -40,7 +52,7 @@ int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   if (!log.on_stderr() && !line.empty()) {
     logger.log(LogLevel::kFatal, "refused to start", {{"error", line.substr(0, line.size() - 1)}});
   }
-  return leave(exit);
+  return leave(of_settings(exit));
 }
 
 Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& discovery,
@@ -88,11 +100,11 @@ int main(int argc, char** argv) {
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
   auto read = member::read_settings(words, environment(), files);
-  if (auto* exit = std::get_if<member::Exit>(&read)) return leave(*exit);
+  if (auto* exit = std::get_if<member::Exit>(&read)) return leave(of_settings(*exit));
   auto& settings = std::get<member::Settings>(read);
   settings.default_host = member::default_host();
   const auto log = member::log_options(settings);
-  if (!log) return leave(member::refusal(log.error()));
+  if (!log) return leave(of_settings(member::refusal(log.error())));
   member::block_stop_signals();  // before the first thread, which may be the log's
   const auto logger = open_log(*log);
   if (!logger) return leave(member::refusal(logger.error()));
@@ -103,6 +115,7 @@ int main(int argc, char** argv) {
   if (auto* exit = std::get_if<member::Exit>(&made)) return refuse(*exit, *log, **logger);
   auto& options = std::get<member::Options>(made);
   options.api.command_line = {argv, argv + argc};
+  member::add_otel_variables(environment(), options);
   options.server.processors = std::max(1U, std::thread::hardware_concurrency());
   return run(*discovery, std::move(options), **logger);
 }

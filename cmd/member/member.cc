@@ -157,7 +157,7 @@ void Member::serve() {
   client_listeners->start();
   logger.info("ready to serve client requests", {});
   log_doors();
-  notify_ready();
+  notify_ready(peer_thread, runtime.clock());
   start_watchdog();
 }
 
@@ -181,8 +181,8 @@ void Member::start_watchdog() {
   const auto probe = [this](std::function<void()> answered) {
     server->raft_status([answered = std::move(answered)](const raft::Status&) { answered(); });
   };
-  watchdog =
-      std::make_unique<Watchdog>(peer_thread, runtime.clock(), interval, probe, notify_alive);
+  watchdog = std::make_unique<Watchdog>(peer_thread, runtime.clock(), interval, probe,
+                                        [this] { notify_alive(peer_thread, runtime.clock()); });
 }
 
 Member::~Member() {

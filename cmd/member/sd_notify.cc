@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
@@ -13,25 +14,38 @@
 #include <mutex>
 #include <string_view>
 
+#include "signals.h"
+
 namespace truss::member {
 namespace {
 
-void notify(std::string_view state) {
+constexpr Duration kBetweenNotifyTries = std::chrono::milliseconds(100);
+
+/// False: it should be tried again. Never blocks.
+bool try_notify(std::string_view state) {
   const char* path = std::getenv("NOTIFY_SOCKET");
-  if (path == nullptr) return;
+  if (path == nullptr) return true;
   const std::string_view name(path);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  if (name.size() < 2 || name.size() >= sizeof address.sun_path) return;
+  if (name.size() < 2 || name.size() >= sizeof address.sun_path) return true;
   std::memcpy(address.sun_path, name.data(), name.size());
   if (name[0] == '@') address.sun_path[0] = '\0';  // abstract name
   const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return;
+  if (fd < 0) return false;
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
-  // Nobody to tell if it fails: systemd then times out and says so.
-  (void)sendto(fd, state.data(), state.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
-               reinterpret_cast<const sockaddr*>(&address), size);
+  const auto sent = sendto(fd, state.data(), state.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
+                           reinterpret_cast<const sockaddr*>(&address), size);
+  const bool full = sent < 0 && (errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM);
   close(fd);
+  return !full;
+}
+
+/// All services share systemd's one queue, which may be full while a machine boots.
+void notify(const char* state, Executor& loop, Clock& clock) {
+  if (try_notify(state)) return;
+  loop.post_at(clock.now() + kBetweenNotifyTries,
+               [state, &loop, &clock] { notify(state, loop, clock); });
 }
 
 /// The variable as a number; 0 if it isn't one.
@@ -44,8 +58,13 @@ std::int64_t number_of(const char* variable) {
 
 }  // namespace
 
-void notify_ready() { notify("READY=1"); }
-void notify_alive() { notify("WATCHDOG=1"); }
+void notify_ready(Executor& loop, Clock& clock) { notify("READY=1", loop, clock); }
+void notify_alive(Executor& loop, Clock& clock) { notify("WATCHDOG=1", loop, clock); }
+
+void notify_ready() {
+  while (!try_notify("READY=1") && sleep_unless_stopped(kBetweenNotifyTries)) {
+  }
+}
 
 Duration watchdog_interval() {
   const std::int64_t pid = number_of("WATCHDOG_PID");

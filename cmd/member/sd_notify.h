@@ -8,10 +8,13 @@
 
 namespace truss::member {
 
-/// Tells systemd, if it asked (`NOTIFY_SOCKET`), that the member serves clients.
+/// Tells systemd, if it asked (`NOTIFY_SOCKET`), that the member serves clients. While its queue is
+/// full, `loop` goes on trying.
+void notify_ready(Executor& loop, Clock& clock);
+/// Likewise for a main thread that has nothing else to do: waits for room, or for a stop signal.
 void notify_ready();
 /// Tells it that the member is alive.
-void notify_alive();
+void notify_alive(Executor& loop, Clock& clock);
 /// How often to say that: a third of the unit's WatchdogSec; zero: never.
 Duration watchdog_interval();
 

@@ -9,6 +9,7 @@
 #include "truss/common/bytes.h"
 #include "truss/common/check.h"
 #include "truss/common/log_text.h"
+#include "truss/common/spelling.h"
 
 namespace truss::member {
 namespace {
@@ -27,7 +28,86 @@ Result<> check_uint32(std::string_view text) {
                  (too_large ? "value out of range" : "invalid syntax"));
 }
 
+/// zap takes its levels in any case.
+std::string log_level_word(std::string_view text) {
+  const std::string word = ascii_lower(text);
+  if (word.empty()) return "info";
+  return word == "warning" ? "warn" : word;
+}
+
+/// Tidy and sorted. etcd drops repeats from flags and variables, but not from a file, and a
+/// member's id shows the difference.
+void settle_urls(Settings& settings, std::string_view name) {
+  auto normal = api::normalize_urls(settings.list(name));
+  if (!normal) return;  // none, or `*`
+  if (!settings.from_file)
+    normal->erase(std::unique(normal->begin(), normal->end()), normal->end());
+  std::string text;
+  for (const std::string& url : *normal) text += (text.empty() ? "" : ",") + url;
+  settings.set(name, std::move(text));
+}
+
+void settle_spelling(Settings& settings) {
+  for (const Flag& flag : all_flags()) {
+    if (!settings.given(flag.name)) continue;
+    if (flag.type == FlagType::kUrls || flag.type == FlagType::kUrlsOrStar) {
+      settle_urls(settings, flag.name);
+    } else if (flag.type == FlagType::kLogLevel) {
+      settings.set(flag.name, log_level_word(settings.text(flag.name)));
+    }
+  }
+}
+
 constexpr std::string_view kExperimental = "experimental-";
+
+enum class Twin : std::uint8_t { kOld, kNew, kRefused };
+
+/// Which counts of a setting that is given under both names. Variables and files made for images
+/// of several releases have both, since 3.5 knows only the old name and 3.7 only the new.
+Twin choose_twin(const Settings& settings, const std::string& old, const Flag& grown) {
+  const auto level = server::parse_compat_level(settings.text("compat"));
+  const bool old_is_flag = settings.on_command_line.contains(old);
+  const bool new_is_flag = settings.on_command_line.contains(grown.name);
+  const bool refused_by_etcd = level == server::CompatLevel::k36 && grown.first == level;
+  if ((old_is_flag && new_is_flag) || refused_by_etcd) return Twin::kRefused;
+  if (old_is_flag || new_is_flag) return old_is_flag ? Twin::kOld : Twin::kNew;
+  return level && *level < grown.first ? Twin::kOld : Twin::kNew;
+}
+
+void warn_of_twin(Settings& settings, std::string_view ignored, std::string_view counted) {
+  settings.warnings.push_back({"ignored a setting that is also given as " + std::string(counted),
+                               "setting", std::string(ignored)});
+}
+
+/// Leaves one of `old` and the flag that it grew into.
+void drop_twin_flag(Settings& settings, const std::string& old) {
+  const Flag* const grown = find_flag(old.substr(kExperimental.size()));
+  if (grown == nullptr || !settings.given(grown->name)) return;
+  const Twin chosen = choose_twin(settings, old, *grown);
+  if (chosen == Twin::kRefused) return;
+  std::string ignored = old;
+  std::string counted(grown->name);
+  if (chosen == Twin::kOld) ignored.swap(counted);
+  warn_of_twin(settings, ignored, counted);
+  settings.forget(ignored);
+}
+
+/// Likewise where it grew into a feature gate.
+void drop_twin_gate(Settings& settings, const std::string& old) {
+  const std::string gate(gate_of_old_flag(old));
+  const std::string text = settings.text("feature-gates");
+  const auto gates = parse_feature_gates(text);
+  if (!gates || !gates->given().contains(gate)) return;
+  const Twin chosen = choose_twin(settings, old, *find_flag("feature-gates"));
+  if (chosen == Twin::kRefused) return;
+  if (chosen == Twin::kOld) {
+    warn_of_twin(settings, gate, old);
+    settings.set("feature-gates", text + "," + gate + "=" + settings.text(old));  // the last counts
+  } else {
+    warn_of_twin(settings, old, gate);
+  }
+  settings.forget(old);
+}
 
 bool uses_tls(const Settings& settings) {
   for (const char* const name :
@@ -96,7 +176,11 @@ Result<> take_grown_names(Settings& settings) {
   for (const auto& [name, text] : settings.all()) {
     if (name.starts_with(kExperimental)) experimental.push_back(name);
   }
-  for (const std::string& name : experimental) TRUSS_TRY(take_grown_name(settings, name));
+  for (const std::string& name : experimental) {
+    drop_twin_flag(settings, name);
+    drop_twin_gate(settings, name);
+    if (settings.given(name)) TRUSS_TRY(take_grown_name(settings, name));
+  }
   return {};
 }
 
@@ -170,8 +254,9 @@ Result<> Settings::check(const Flag& flag, std::string_view text) {
     case FlagType::kNewOrExisting:
     case FlagType::kExitOrProxy:
     case FlagType::kOffReadonlyOn:
-    case FlagType::kLogLevel:
       return one_of(text, choices_of(flag.type));
+    case FlagType::kLogLevel:
+      return one_of(log_level_word(text), choices_of(flag.type));
     case FlagType::kString:
     case FlagType::kList:
       break;
@@ -211,6 +296,7 @@ std::vector<std::string> Settings::list(std::string_view name) const {
 }
 
 Result<> settle(Settings& settings) {
+  settle_spelling(settings);
   TRUSS_TRY(check_intervals(settings));
   TRUSS_TRY(take_grown_names(settings));
   warn_of_ends(settings);
@@ -223,6 +309,13 @@ Result<> settle(Settings& settings) {
 Exit refusal(const Error& error) { return {1, "", "member: " + error.message + "\n"}; }
 
 Unexpected refused(std::string text) { return fail(Code::kInvalidArgument, std::move(text)); }
+
+std::string variable_value(const std::vector<std::string>& environment, const std::string& name) {
+  for (const std::string& line : environment) {
+    if (line.starts_with(name + "=")) return line.substr(name.size() + 1);
+  }
+  return {};
+}
 
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> out;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -55,19 +56,25 @@ class Settings {
   std::vector<Warning> warnings;
   bool from_file = false;    ///< a config file, for which etcd's rules are sometimes others
   std::string default_host;  ///< address by which others reach this machine; empty: unknown
+  std::set<std::string, std::less<>> on_command_line;  ///< names; the others are variables or keys
+  // What only a config file can say.
+  std::vector<std::string> client_common_names;
+  std::string discovery_server_name;
 
  private:
   std::map<std::string, std::string, std::less<>> given_;
 };
 
-/// Makes of the settings what etcd makes of them before it uses any: experimental flags go over to
-/// their grown names, zero becomes the default where it stands for that, and what belongs to a
-/// feature that isn't in use is passed over with a warning.
-/// Errors: etcd's refusals of flags that exclude each other.
+/// Makes of the settings what etcd makes of them before it uses any: URLs get one spelling,
+/// experimental flags go over to their grown names, zero becomes the default where it stands for
+/// that, and what belongs to a feature that isn't in use is passed over with a warning. Errors:
+/// etcd's refusals of flags that exclude each other.
 Result<> settle(Settings& settings);
 
 /// A value that can't be: kInvalidArgument.
 Unexpected refused(std::string text);
 std::vector<std::string> split(std::string_view text, char separator);
+/// Of lines `NAME=value`; empty if the variable isn't set.
+std::string variable_value(const std::vector<std::string>& environment, const std::string& name);
 
 }  // namespace truss::member

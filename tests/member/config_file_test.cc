@@ -144,8 +144,59 @@ TEST_CASE("config file: keys that etcd's file lacks may hold anything, those in 
   REQUIRE(s);
   CHECK_FALSE(s->given("raft-read-timeout"));
   CHECK(s->duration("discovery-dial-timeout") == 3'000'000'000);
-  CHECK(s->warnings.size() == 1);
+  CHECK(s->warnings.size() == 2);
   CHECK_FALSE(read_config("peer-transport-security:\n  client-cert-auth: maybe\n").has_value());
+}
+
+TEST_CASE("config file: keys of TLS out of place count only where no etcd would start") {
+  const std::string misplaced =
+      "cert-file: /top\nclient-cert-auth: true\npeer-trusted-ca-file: /ca\n";
+  const std::string https =
+      "listen-client-urls: https://127.0.0.1:1\nlisten-peer-urls: https://127.0.0.1:2\n";
+  const auto for_etcd =
+      read_config(https +
+                  "Client-Transport-Security: {cert-file: /c, tls-min-version: TLS1.3}\n"
+                  "peer-transport-security: {auto-tls: true}\nclient-crl-file: /revoked\n" +
+                  misplaced);
+  REQUIRE(for_etcd);
+  CHECK(for_etcd->text("cert-file") == "/c");
+  CHECK_FALSE(for_etcd->given("client-cert-auth"));
+  CHECK_FALSE(for_etcd->given("tls-min-version"));
+  CHECK_FALSE(for_etcd->given("peer-trusted-ca-file"));
+  CHECK(for_etcd->text("client-crl-file") == "/revoked");
+  REQUIRE(for_etcd->warnings.size() == 5);
+  CHECK(for_etcd->warnings.back().message.ends_with("peer-transport-security.trusted-ca-file"));
+  CHECK_FALSE(read_config(misplaced)->given("cert-file"));
+
+  const auto for_us = read_config(https + misplaced);
+  REQUIRE(for_us);
+  CHECK(for_us->text("cert-file") == "/top");
+  CHECK(for_us->flag("client-cert-auth"));
+  CHECK(for_us->given("peer-trusted-ca-file"));
+  CHECK_FALSE(read_config(https + "cert-file: /top\nclient-cert-auth: maybe\n").has_value());
+}
+
+TEST_CASE("config file: the maps of sockets and discovery, and keys that have no flag") {
+  const auto s = read_config(
+      "socket-options: {reuse-port: true}\nclient-transport-security: {allowed-cn: [a, b]}\n"
+      "discovery-config:\n  token: t\n  client:\n    endpoints: ['http://a:1', 'http://b:1']\n"
+      "    secure: {cacert: /ca, server-name: n}\n    auth: {username: ann}\n");
+  REQUIRE(s);
+  CHECK(s->warnings.empty());
+  CHECK(s->flag("socket-reuse-port"));
+  CHECK(s->text("discovery-token") == "t");
+  CHECK(s->text("discovery-endpoints") == "http://a:1,http://b:1");
+  CHECK(s->text("discovery-cacert") == "/ca");
+  CHECK(s->text("discovery-user") == "ann");
+  CHECK(s->discovery_server_name == "n");
+  CHECK(std::get<Options>(make_options(*s)).client_tls.allowed_common_names ==
+        std::vector<std::string>{"a", "b"});
+}
+
+TEST_CASE("config file: of merged maps the first counts, and one that holds itself is refused") {
+  CHECK(read_config("<<: [{name: a}, {name: b}]\n")->text("name") == "a");
+  CHECK(read_config("<<: &a {<<: *a}\n").error().message ==
+        "config file FILE: maps are merged (<<) without end");
 }
 
 TEST_CASE("config file: client URLs need no advertised ones beside them") {
@@ -190,6 +241,8 @@ TEST_CASE("config file: it replaces flags and variables") {
     const auto& s = std::get<Settings>(got);
     CHECK(s.text("name") == "from-file");
     CHECK_FALSE(s.given("data-dir"));
+    REQUIRE(s.warnings.size() == 1);
+    CHECK(s.warnings[0].value == (words.empty() ? "ETCD_NAME" : "--data-dir ETCD_NAME"));
   };
   check({"--config-file", file.path(), "--data-dir=/d"}, {"ETCD_NAME=x"});
   check({}, {"ETCD_CONFIG_FILE=" + file.path(), "ETCD_NAME=x"});

@@ -3,7 +3,9 @@
 #include <set>
 
 #include "command_line.h"
+#include "feature_gates.h"
 #include "flag_table.h"
+#include "help.h"
 
 using namespace truss;
 using namespace truss::member;
@@ -157,7 +159,7 @@ TEST_CASE("flags: the last repeat wins; variables fill in; unknown ones are warn
   CHECK(s.text("cors") == "*");
   REQUIRE(s.warnings.size() == 1);
   CHECK(s.warnings[0].message == "unrecognized environment variable");
-  CHECK(s.warnings[0].value == "ETCD_WHAT=1");
+  CHECK(s.warnings[0].value == "ETCD_WHAT");  // its value may be a secret
 }
 
 TEST_CASE("flags: variables that only earlier releases know are passed over") {
@@ -187,6 +189,55 @@ TEST_CASE("flags: an experimental name counts as the one it grew into") {
   const char* name = "compaction-batch-limit";
   CHECK(settings_of({}).integer(name) == 1000);
   CHECK(settings_of({"--experimental-compaction-batch-limit=7"}).integer(name) == 7);
+}
+
+TEST_CASE("flags: every setting may have both its variables, unless the release is 3.6") {
+  PosixFileSystem files;
+  int twins = 0;
+  for (const Flag& grown : all_flags()) {
+    const Flag* const old = find_flag("experimental-" + std::string(grown.name));
+    if (old == nullptr) continue;
+    ++twins;
+    CAPTURE(grown.name);
+    const std::string unit = grown.type == FlagType::kDuration ? "s" : "";
+    const std::string was = "1" + unit;
+    const std::string is = grown.type == FlagType::kBool ? "0" : "2" + unit;
+    const std::string by_old = variable_name(old->name) + "=" + was;
+    const std::string by_new = variable_name(grown.name) + "=" + is;
+    CHECK(settings_of({}, {by_old, by_new}).text(grown.name) == is);
+    CHECK(settings_of({"--compat=3.7"}, {by_old, by_new}).text(grown.name) == is);
+    CHECK(settings_of({}, {by_old, by_new, "ETCD_COMPAT=3.4"}).text(grown.name) == was);
+    CHECK(settings_of({"--" + std::string(old->name) + "=" + was}, {by_new}).text(grown.name) ==
+          was);
+    const bool is_refused =
+        std::holds_alternative<Exit>(read_settings({"--compat=3.6"}, {by_old, by_new}, files));
+    CHECK(is_refused == (grown.first == server::CompatLevel::k36));
+  }
+  CHECK(twins > 15);
+}
+
+TEST_CASE("flags: so may one that became a feature gate") {
+  const auto is_on = [](const std::string& release) {
+    const auto gates = feature_gates(
+        settings_of({}, {"ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true",
+                         "ETCD_FEATURE_GATES=LeaseCheckpoint=true, InitialCorruptCheck = false",
+                         "ETCD_COMPAT=" + release}));
+    REQUIRE(gates);
+    return gates->on("InitialCorruptCheck");
+  };
+  CHECK(is_on("3.5"));
+  CHECK_FALSE(is_on("3.7"));
+  CHECK_FALSE(is_on(""));
+}
+
+TEST_CASE("flags: every list of URLs gets etcd's spelling") {
+  for (const Flag& flag : all_flags()) {
+    if (flag.type != FlagType::kUrls && flag.type != FlagType::kUrlsOrStar) continue;
+    CAPTURE(flag.name);
+    const Settings s =
+        settings_of({"--" + std::string(flag.name), "http://b:1, HTTP://A:1\r\n,http://b:1"});
+    CHECK(s.text(flag.name) == "http://A:1,http://b:1");
+  }
 }
 
 TEST_CASE("flags: the table is sound") {

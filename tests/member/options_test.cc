@@ -43,7 +43,7 @@ TEST_CASE("options: values reach their places") {
   CHECK(o.server.election_ticks() == 5);
   CHECK(o.server.auto_compaction == server::AutoCompaction::kPeriodic);
   CHECK(o.server.auto_compaction_retention == 2LL * 3600 * 1'000'000'000);
-  CHECK(o.api.cors == std::vector<std::string>{"http://b:1", "http://a:1"});
+  CHECK(o.api.cors == std::vector<std::string>{"http://a:1", "http://b:1"});
   CHECK(o.log_level == LogLevel::kDebug);
   CHECK_FALSE(o.server.backend_freelist_map);
   CHECK(o.ui_for_clients);

@@ -49,8 +49,10 @@ class Listener {
 
 TEST_CASE("systemd hears that the member is ready, and then that it is alive") {
   Listener systemd;
-  notify_ready();
-  notify_alive();
+  testing::SimRuntime world(1);
+  const auto loop = world.make_executor("loop");
+  notify_ready(*loop, world.clock());
+  notify_alive(*loop, world.clock());
   CHECK(systemd.next() == "READY=1");
   CHECK(systemd.next() == "WATCHDOG=1");
   CHECK(systemd.next().empty());

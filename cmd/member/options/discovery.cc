@@ -24,6 +24,7 @@ void set_tls(const Settings& s, DiscoveryOptions& out) {
   out.tls.cert_file = s.text("discovery-cert");
   out.tls.key_file = s.text("discovery-key");
   out.tls.ca_file = s.text("discovery-cacert");
+  out.tls.server_name = s.discovery_server_name;
   out.tls.skip_verify = s.flag("discovery-insecure-skip-tls-verify");
   out.secure = !out.tls.empty() || out.tls.skip_verify || !s.flag("discovery-insecure-transport");
 }

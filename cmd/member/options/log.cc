@@ -6,6 +6,7 @@
 #include <deque>
 
 #include "truss/common/log_text.h"
+#include "truss/common/spelling.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::member {
@@ -33,10 +34,18 @@ std::vector<std::string> outputs_of(const Settings& s) {
   return out.empty() ? std::vector<std::string>{"stderr"} : out;
 }
 
+/// Keys count in any case, as Go's JSON reader has it: lumberjack's manual writes `MaxSize`.
+YAML::Node value_in_any_case(const YAML::Node& map, std::string_view key) {
+  for (const auto& entry : map) {
+    if (ascii_lower(entry.first.Scalar()) == key) return entry.second;
+  }
+  return {};
+}
+
 /// One number or bool of the rotation's JSON. Errors: of another type, or negative.
 template <class T>
 Result<> take(const YAML::Node& config, const char* key, T& out) {
-  const YAML::Node node = config[key];
+  const YAML::Node node = value_in_any_case(config, key);
   if (!node || node.IsNull()) return {};
   T value{};
   if (!node.IsScalar() || node.Tag() == "!" || !YAML::convert<T>::decode(node, value)) {
@@ -79,7 +88,7 @@ Result<std::optional<LogRotation>> rotation_of(const Settings& s, const LogOptio
 }
 
 Result<LogFormat> format_of(const std::string& name) {
-  if (name == "json") return LogFormat::kJson;
+  if (name == "json" || name.empty()) return LogFormat::kJson;
   if (name == "console") return LogFormat::kConsole;
   return refused("unknown log format: " + name + ", supported values json, console");
 }

@@ -2,6 +2,9 @@
 
 #include "feature_gates.h"
 #include "options/urls.h"
+#include "truss/common/spelling.h"
+#include "truss/common/text.h"
+#include "truss/net/http_text.h"
 
 namespace truss::member {
 namespace {
@@ -20,7 +23,49 @@ Result<> set_tracing(const Settings& s, api::Options& out) {
   return {};
 }
 
+using OtelCheck = bool (*)(std::string_view key, std::string_view value);
+
+bool is_otel_header(std::string_view key, std::string_view value) {
+  return net::is_http_token(key) && net::is_http_field_value(value);
+}
+
+bool is_otel_attribute(std::string_view key, std::string_view value) {
+  return !key.empty() && valid_utf8(key) && valid_utf8(value);
+}
+
+/// The entries of a variable like `a=1, b=two%20words`.
+net::Metadata otel_entries(const std::vector<std::string>& environment, const std::string& name,
+                           OtelCheck is_good, std::vector<Warning>& warnings) {
+  net::Metadata out;
+  for (const std::string& entry : split(variable_value(environment, name), ',')) {
+    if (trim_space(entry).empty()) continue;
+    const std::size_t sign = entry.find('=');
+    const std::string key(trim_space(entry.substr(0, sign)));
+    const std::string value = percent_decode(trim_space(entry.substr(sign + 1)));
+    if (sign != std::string::npos && is_good(key, value)) {
+      out.emplace_back(key, value);
+    } else {  // not shown, as it may be a secret
+      warnings.push_back(
+          {"ignored an entry that is no valid key=value", "environment-variable", name});
+    }
+  }
+  return out;
+}
+
 }  // namespace
+
+void add_otel_variables(const std::vector<std::string>& environment, Options& out) {
+  if (!out.api.tracing) return;
+  api::Tracing& tracing = *out.api.tracing;
+  tracing.resource_attributes =
+      otel_entries(environment, "OTEL_RESOURCE_ATTRIBUTES", is_otel_attribute, out.warnings);
+  for (const char* const name :
+       {"OTEL_EXPORTER_OTLP_TRACES_HEADERS", "OTEL_EXPORTER_OTLP_HEADERS"}) {
+    tracing.headers = otel_entries(environment, name, is_otel_header, out.warnings);
+    if (!tracing.headers.empty()) break;
+  }
+  for (auto& header : tracing.headers) header.first = ascii_lower(header.first);
+}
 
 Result<> set_observation(const Settings& settings, Options& out) {
   TRUSS_ASSIGN(const FeatureGates gates, feature_gates(settings));

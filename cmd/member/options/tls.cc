@@ -109,6 +109,7 @@ const std::string* first_secure(const std::vector<std::string>& urls) {
 Result<> set_clients(Settings& s, Options& options) {
   net::TlsOptions& tls = options.client_tls;
   options.tls.auto_clients = set_door(s, {"client", "", options.listen_client_urls}, tls);
+  tls.allowed_common_names = s.client_common_names;
   const std::vector<std::string> all = options.all_client_urls();
   const std::string* secure = first_secure(all);
   if (secure == nullptr || options.tls.auto_clients) return {};
