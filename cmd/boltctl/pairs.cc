@@ -102,7 +102,7 @@ class Printer {
 
   PairText raw_text(const bolt::KeyValue& kv) const {
     const bool hidden = shown_ == tool::Values::kHidden;
-    return {quoted(kv.key), hidden ? tool::hidden_value(kv.value) : quoted(kv.value)};
+    return {truss::quoted(kv.key), hidden ? tool::hidden_value(kv.value) : truss::quoted(kv.value)};
   }
 
   void print_json(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {

@@ -59,7 +59,8 @@ Result<std::vector<std::string>> parse_types(const std::string& list) {
     const std::size_t end = std::min(list.find(',', at), list.size());
     out.push_back(list.substr(at, end - at));
     if (std::ranges::find(kEntryTypes, out.back()) == std::end(kEntryTypes))
-      return fail(Code::kInvalidArgument, "--entry-type: no such type: " + quoted(out.back()));
+      return fail(Code::kInvalidArgument,
+                  "--entry-type: no such type: " + truss::quoted(out.back()));
     at = end + 1;
   }
   return out;

@@ -156,7 +156,7 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   for (const std::string& line : judgement.why) out << line << "\n";
   for (const LostKey& key : lost_keys(evidence, judgement))
     out << "entry " << key.index.value() << " seems to be: " << key.operation << " "
-        << quoted(key.key) << "\n";
+        << truss::quoted(key.key) << "\n";
   if (!judgement.cannot_exclude.empty()) out << "\nCan't be excluded:\n";
   for (const std::string& line : judgement.cannot_exclude) out << "  " << line << "\n";
   if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";

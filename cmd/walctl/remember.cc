@@ -44,7 +44,7 @@ Result<> check_url(const std::string& url) {
       host.find('/') == std::string::npos)
     return {};
   return fail(Code::kInvalidArgument,
-              "--members: " + quoted(url) + " is no peer URL like http://host:2380");
+              "--members: " + truss::quoted(url) + " is no peer URL like http://host:2380");
 }
 
 Result<NewCluster> cluster_of(const RememberOptions& options, const std::string& token) {

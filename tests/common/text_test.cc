@@ -36,11 +36,11 @@ TEST_CASE("text: JSON as zap and protojson write it") {
 }
 
 TEST_CASE("text: quoted as Go's %q") {
-  CHECK(quoted("plain") == "\"plain\"");
-  CHECK(quoted(ByteView("k\0\n\"\\", 5)) == "\"k\\x00\\n\\\"\\\\\"");
-  CHECK(quoted("\a\b\f\v\t\x7f") == R"("\a\b\f\v\t\x7f")");
-  CHECK(quoted("\xff\xc3\xa9\xed\xa0\x80") == "\"\\xff\xc3\xa9\\xed\\xa0\\x80\"");
-  CHECK(quoted("\xc2\x85\xc2\xa1\xc2\xad") == "\"\\u0085\xc2\xa1\\u00ad\"");
+  CHECK(truss::quoted("plain") == "\"plain\"");
+  CHECK(truss::quoted(ByteView("k\0\n\"\\", 5)) == "\"k\\x00\\n\\\"\\\\\"");
+  CHECK(truss::quoted("\a\b\f\v\t\x7f") == R"("\a\b\f\v\t\x7f")");
+  CHECK(truss::quoted("\xff\xc3\xa9\xed\xa0\x80") == "\"\\xff\xc3\xa9\\xed\\xa0\\x80\"");
+  CHECK(truss::quoted("\xc2\x85\xc2\xa1\xc2\xad") == "\"\\u0085\xc2\xa1\\u00ad\"");
 }
 
 TEST_CASE("text: UTF-8 both ways") {

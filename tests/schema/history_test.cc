@@ -57,9 +57,9 @@ TEST_CASE("revisions that are gone are named, and keys that lack a version") {
 
 TEST_CASE("keys of bucket key are read as revisions in a message, others stay") {
   const std::string raw(RevisionKey({248, 3}).view());
-  CHECK(with_revisions("keys from " + quoted(raw) + " below \"a\\\"b\"") ==
+  CHECK(with_revisions("keys from " + truss::quoted(raw) + " below \"a\\\"b\"") ==
         "keys from 248_3 below \"a\\\"b\"");
   const std::string dead(RevisionKey({2620, 34}, true).view());  // bytes that have names: \n, "
-  CHECK(with_revisions(quoted(dead)) == "2620_34t");
+  CHECK(with_revisions(truss::quoted(dead)) == "2620_34t");
   CHECK(with_revisions("an open \"quote") == "an open \"quote");
 }

@@ -12,7 +12,7 @@ Result<net::TlsVersion> version_of(const std::string& flag, const std::string& t
   if (text.empty()) return net::TlsVersion::kDefault;
   if (text == "TLS1.2") return net::TlsVersion::k12;
   if (text == "TLS1.3") return net::TlsVersion::k13;
-  return refused(flag + " is invalid: unexpected TLS version " + quoted(text) +
+  return refused(flag + " is invalid: unexpected TLS version " + truss::quoted(text) +
                  " (must be one of: TLS1.2, TLS1.3)");
 }
 

@@ -24,12 +24,13 @@ Result<> check_key(const Tx::Impl& tx, ByteView key) {
 }
 
 Unexpected not_a_bucket(const Tx::Impl& tx, ByteView name) {
-  return refuse(tx, Code::kInvalidArgument, "key " + quoted(name) + " holds a value, not a bucket");
+  return refuse(tx, Code::kInvalidArgument,
+                "key " + truss::quoted(name) + " holds a value, not a bucket");
 }
 
 Unexpected not_a_pair(const Tx::Impl& tx, ByteView key) {
   return refuse(tx, Code::kInvalidArgument,
-                "key " + quoted(key) + " names a bucket; use remove_bucket");
+                "key " + truss::quoted(key) + " names a bucket; use remove_bucket");
 }
 
 }  // namespace
@@ -45,14 +46,14 @@ Result<> Bucket::Impl::writable() const {
 Result<> Bucket::Impl::read_value(ByteView value) {
   if (value.size() < kBucketHeaderBytes) {
     return tl::unexpected(tx.view.corrupt(
-        value.data(), "bucket " + quoted(name) + " has a value of " + std::to_string(value.size()) +
-                          " bytes, too short for its header"));
+        value.data(), "bucket " + truss::quoted(name) + " has a value of " +
+                          std::to_string(value.size()) + " bytes, too short for its header"));
   }
   root = load_le<std::uint64_t>(value.data());
   sequence = load_le<std::uint64_t>(value.data() + 8);
   if (root == 0 && !View::load_inline(value, inline_page)) {
     return tl::unexpected(
-        tx.view.corrupt(value.data(), "bucket " + quoted(name) + " has a bad inline page"));
+        tx.view.corrupt(value.data(), "bucket " + truss::quoted(name) + " has a bad inline page"));
   }
   if (nesting <= kMaxNesting) return {};
   return tl::unexpected(
@@ -81,7 +82,8 @@ Result<Bucket::Impl*> Bucket::Impl::create(ByteView bucket_name) {
   KeyValue kv;
   TRUSS_ASSIGN(const bool found, find(bucket_name, kv));
   if (found && !kv.is_bucket) return not_a_bucket(tx, bucket_name);
-  if (found) return refuse(tx, Code::kAlreadyExists, "bucket " + quoted(bucket_name) + " exists");
+  if (found)
+    return refuse(tx, Code::kAlreadyExists, "bucket " + truss::quoted(bucket_name) + " exists");
   TRUSS_TRY(put(bucket_name, ByteView(kEmptyBucket, sizeof kEmptyBucket), true));
   return open(bucket_name);
 }
@@ -90,7 +92,7 @@ Result<> Bucket::Impl::remove_child(ByteView bucket_name) {
   TRUSS_TRY(writable());
   KeyValue kv;
   TRUSS_ASSIGN(const bool found, find(bucket_name, kv));
-  if (!found) return refuse(tx, Code::kNotFound, "no bucket " + quoted(bucket_name));
+  if (!found) return refuse(tx, Code::kNotFound, "no bucket " + truss::quoted(bucket_name));
   if (!kv.is_bucket) return not_a_bucket(tx, bucket_name);
   TRUSS_ASSIGN(Impl * child, open(bucket_name));
   if (auto dropped = child->drop(); !dropped) {
@@ -137,12 +139,12 @@ Result<> Bucket::Impl::move_child(ByteView bucket_name, Impl& to) {
   TRUSS_TRY(to.writable());
   KeyValue kv, taken;
   TRUSS_ASSIGN(const bool found, find(bucket_name, kv));
-  if (!found) return refuse(tx, Code::kNotFound, "no bucket " + quoted(bucket_name));
+  if (!found) return refuse(tx, Code::kNotFound, "no bucket " + truss::quoted(bucket_name));
   if (!kv.is_bucket) return not_a_bucket(tx, bucket_name);
   TRUSS_ASSIGN(const bool in_the_way, to.find(bucket_name, taken));
   if (in_the_way && !taken.is_bucket) return not_a_bucket(tx, bucket_name);
   if (in_the_way) {
-    return refuse(tx, Code::kAlreadyExists, "bucket " + quoted(bucket_name) + " exists");
+    return refuse(tx, Code::kAlreadyExists, "bucket " + truss::quoted(bucket_name) + " exists");
   }
   TRUSS_ASSIGN(Impl * child, open(bucket_name));
   for (const Impl* above = &to; above != nullptr; above = above->parent) {

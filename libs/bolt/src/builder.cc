@@ -79,8 +79,8 @@ struct Builder::Impl {
       return bad(Code::kInvalidArgument, "key of " + std::to_string(key.size()) + " bytes");
     }
     if (bucket.has_key && compare_keys(key, bucket.last_key) <= 0) {
-      return bad(Code::kCorruption,
-                 "key " + quoted(key.substr(0, 64)) + " is not greater than the one before it");
+      return bad(Code::kCorruption, "key " + truss::quoted(key.substr(0, 64)) +
+                                        " is not greater than the one before it");
     }
     bucket.last_key = key;
     bucket.has_key = true;

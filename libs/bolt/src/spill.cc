@@ -115,7 +115,7 @@ Result<> Bucket::Impl::spill() {
     const std::uint32_t at = path.leaf->lower_bound(child_name, exact);
     if (!exact) {
       return fail(Code::kCorruption, "bolt " + *tx.view.path + ": keys out of order near bucket " +
-                                         quoted(child_name));
+                                         truss::quoted(child_name));
     }
     path.leaf->items[at].set_value(value);
   }

@@ -123,7 +123,7 @@ Result<> Bucket::Impl::put(ByteView key, ByteView value, bool is_bucket) {
   const bool after_all = leaf->count > 0 && leaf->items[leaf->count - 1].key() < key;
   const std::uint32_t at = after_all ? leaf->count : leaf->lower_bound(key, exact);
   if (exact && leaf->items[at].is_bucket() != is_bucket) {
-    return fail(Code::kInvalidArgument, "bolt " + *tx.view.path + ": key " + quoted(key) +
+    return fail(Code::kInvalidArgument, "bolt " + *tx.view.path + ": key " + truss::quoted(key) +
                                             " names a bucket, it can't hold a value");
   }
   ++version;
@@ -174,7 +174,7 @@ Result<> Bucket::Impl::erase(ByteView key) {
   // A file that lies about its key order can hide the key from this second search.
   if (!exact) {
     return fail(Code::kCorruption,
-                "bolt " + *tx.view.path + ": keys out of order near " + quoted(key));
+                "bolt " + *tx.view.path + ": keys out of order near " + truss::quoted(key));
   }
   erase(*leaf, at);
   return {};

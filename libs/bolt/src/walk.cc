@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::size_t kShownKeyBytes = 64;
 
-std::string shown(ByteView key) { return quoted(key.substr(0, kShownKeyBytes)); }
+std::string shown(ByteView key) { return truss::quoted(key.substr(0, kShownKeyBytes)); }
 
 /// What is out of reach if a page between these bounds is lost; nothing if that isn't known.
 std::string at_risk(const KeyBounds& bounds) {

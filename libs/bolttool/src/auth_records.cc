@@ -75,15 +75,16 @@ std::string end_of_prefix(ByteView prefix) {
 }
 
 std::string range_text(const Permission& p) {
-  if (p.range_end.empty()) return quoted(p.key);
-  if (p.range_end == end_of_prefix(p.key)) return "prefix " + quoted(p.key);
-  if (p.range_end == ByteView("\0", 1)) return "from " + quoted(p.key);
-  return "[" + quoted(p.key) + ", " + quoted(p.range_end) + ")";
+  if (p.range_end.empty()) return truss::quoted(p.key);
+  if (p.range_end == end_of_prefix(p.key)) return "prefix " + truss::quoted(p.key);
+  if (p.range_end == ByteView("\0", 1)) return "from " + truss::quoted(p.key);
+  return "[" + truss::quoted(p.key) + ", " + truss::quoted(p.range_end) + ")";
 }
 
 std::string user_text(const UserRecord& user) {
   std::string out;
-  for (const ByteView role : user.roles) out += (out.empty() ? "roles " : ", ") + quoted(role);
+  for (const ByteView role : user.roles)
+    out += (out.empty() ? "roles " : ", ") + truss::quoted(role);
   return (out.empty() ? "no roles" : out) +
          (user.hash.empty() ? "; no password" : "; password set");
 }

@@ -204,13 +204,13 @@ Result<FoundBucket> as_bucket(const Image& image, const bolt::KeyValue& kv) {
   FoundBucket out;
   if (kv.value.size() < bolt::kBucketHeaderBytes) {
     return tl::unexpected(
-        view.corrupt(kv.value.data(), "bucket " + quoted(kv.key) + ": too short"));
+        view.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + ": too short"));
   }
   out.root = load_le<std::uint64_t>(kv.value.data());
   out.sequence = load_le<std::uint64_t>(kv.value.data() + 8);
   if (out.root == 0 && !bolt::View::load_inline(kv.value, out.inlined)) {
-    return tl::unexpected(
-        view.corrupt(kv.value.data(), "bucket " + quoted(kv.key) + " has a bad inline page"));
+    return tl::unexpected(view.corrupt(
+        kv.value.data(), "bucket " + truss::quoted(kv.key) + " has a bad inline page"));
   }
   return out;
 }
@@ -222,7 +222,7 @@ Result<FoundBucket> find_bucket(const Image& image, const std::vector<std::strin
     way += (way.empty() ? "" : "/") + name;
     TRUSS_ASSIGN(const auto kv, find_pair(image, at, name));
     if (!kv || !kv->is_bucket) {
-      return fail(Code::kNotFound, "bolt " + image.path() + ": no bucket " + quoted(way));
+      return fail(Code::kNotFound, "bolt " + image.path() + ": no bucket " + truss::quoted(way));
     }
     TRUSS_ASSIGN(at, as_bucket(image, *kv));
   }

@@ -79,7 +79,7 @@ class Copy {
     if (!whole || nesting > bolt::kMaxNesting ||
         (root == 0 && !bolt::View::load_inline(kv.value, inlined))) {
       return tl::unexpected(
-          view_.corrupt(kv.value.data(), "bucket " + quoted(kv.key) + " is damaged"));
+          view_.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + " is damaged"));
     }
     TRUSS_TRY(sink_.begin(kv.key, load_le<std::uint64_t>(kv.value.data() + 8)));
     TRUSS_TRY(root == 0 ? leaf(inlined, depth + 1, nesting) : tree(root, depth + 1, nesting));

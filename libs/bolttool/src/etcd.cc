@@ -138,8 +138,9 @@ Result<std::string> unescape(const std::string& text) {
       out += next == 'n' ? '\n' : next == 't' ? '\t' : '\r';
       ++i;
     } else {
-      return fail(Code::kInvalidArgument,
-                  "key " + quoted(text) + ": unknown escape at character " + std::to_string(i + 1));
+      return fail(
+          Code::kInvalidArgument,
+          "key " + truss::quoted(text) + ": unknown escape at character " + std::to_string(i + 1));
     }
   }
   return out;
@@ -153,7 +154,7 @@ Result<std::string> from_hex(const std::string& text) {
     out += static_cast<char>(high * 16 + low);
   }
   if (out.size() * 2 == text.size()) return out;
-  return fail(Code::kInvalidArgument, "key " + quoted(text) + " is not pairs of hex digits");
+  return fail(Code::kInvalidArgument, "key " + truss::quoted(text) + " is not pairs of hex digits");
 }
 
 std::optional<std::string> parse_revision(const std::string& text) {

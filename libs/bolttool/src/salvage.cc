@@ -241,20 +241,21 @@ class Salvager {
     if (last_.empty() || kv.key > last_.back()) {
       if (kv.is_bucket) return bucket(kv, from.id());
       if (names_.empty()) {
-        note(from.id(), "pair " + quoted(kv.key.substr(0, 64)) + " outside any bucket, left out");
+        note(from.id(),
+             "pair " + truss::quoted(kv.key.substr(0, 64)) + " outside any bucket, left out");
         return {};
       }
       if (!last_.empty()) last_.back() = kv.key;
       ++report_.pairs;
       return builder_.put(kv.key, kv.value);
     }
-    note(from.id(), "key " + quoted(kv.key.substr(0, 64)) + " out of order, left out");
+    note(from.id(), "key " + truss::quoted(kv.key.substr(0, 64)) + " out of order, left out");
     return {};
   }
 
   Result<> bucket(const bolt::KeyValue& kv, std::uint64_t page) {
     if (kv.value.size() < bolt::kBucketHeaderBytes || names_.size() > bolt::kMaxNesting) {
-      note(page, "bucket " + quoted(kv.key.substr(0, 64)) + " has a bad header, left out");
+      note(page, "bucket " + truss::quoted(kv.key.substr(0, 64)) + " has a bad header, left out");
       return {};
     }
     if (!last_.empty()) last_.back() = kv.key;

@@ -54,7 +54,7 @@ Result<std::uint64_t> parse_count(const std::string& word, const char* what) {
   const char* const end = word.data() + word.size();
   const auto [stop, bad] = std::from_chars(word.data(), end, number);
   if (bad == std::errc{} && stop == end) return number;
-  return fail(Code::kInvalidArgument, std::string("not ") + what + ": " + quoted(word));
+  return fail(Code::kInvalidArgument, std::string("not ") + what + ": " + truss::quoted(word));
 }
 
 Result<std::uint64_t> parse_page_id(const Image& image, const std::string& word) {

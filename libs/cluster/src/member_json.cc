@@ -12,7 +12,7 @@ using Json = rapidjson::Value;
 
 Unexpected bad_json(std::string_view json, std::string_view why) {
   return fail(Code::kCorruption,
-              "member JSON " + quoted(json.substr(0, 200)) + ": " + std::string(why));
+              "member JSON " + truss::quoted(json.substr(0, 200)) + ": " + std::string(why));
 }
 
 /// Iterative: hostile nesting must not eat the stack.

@@ -66,7 +66,7 @@ class Joining {
     }
     const auto end = std::from_chars(text->data(), text->data() + text->size(), size_);
     if (end.ptr == text->data() + text->size() && size_ > 0) return {};
-    return fail(Code::kInvalidArgument, "discovery: size key is bad: " + quoted(*text));
+    return fail(Code::kInvalidArgument, "discovery: size key is bad: " + truss::quoted(*text));
   }
 
   /// The first to come are the members.

@@ -94,7 +94,7 @@ Result<std::vector<std::string>> parse_peer_urls(std::string_view text) {
     while (url.starts_with(' ')) url.remove_prefix(1);
     while (url.ends_with(' ')) url.remove_suffix(1);
     if (!is_peer_url(url)) {
-      return fail(Code::kInvalidArgument, "not a peer URL: " + quoted(url.substr(0, 200)));
+      return fail(Code::kInvalidArgument, "not a peer URL: " + truss::quoted(url.substr(0, 200)));
     }
     urls.emplace_back(url);
     if (urls.size() > kMaxPeerUrls) return fail(Code::kInvalidArgument, "too many peer URLs");

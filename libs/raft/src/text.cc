@@ -33,7 +33,7 @@ std::string_view boolean(bool value) { return value ? "true" : "false"; }
 std::string payload_text(const Entry& entry) {
   switch (entry.type) {
     case EntryType::kNormal:
-      return quoted(entry.data.view());
+      return truss::quoted(entry.data.view());
     case EntryType::kConfChange: {
       const auto change = decode_conf_change(entry.data.view());
       return change ? to_text(as_v2(*change).changes) : change.error().message;

@@ -17,9 +17,9 @@ Result<> scan_bucket(bolt::Tx& tx, BucketId id, Visit&& visit) {
   TRUSS_ASSIGN(auto pair, cursor.first());
   while (pair) {
     if (Result<> visited = visit(pair->key, pair->value); !visited)
-      return fail(
-          "bucket " + std::string(bucket_name(id)) + ", key " + quoted(pair->key.substr(0, 64)),
-          std::move(visited).error());
+      return fail("bucket " + std::string(bucket_name(id)) + ", key " +
+                      truss::quoted(pair->key.substr(0, 64)),
+                  std::move(visited).error());
     TRUSS_ASSIGN(pair, cursor.next());
   }
   return {};

@@ -36,7 +36,7 @@ Result<JsonObject> JsonObject::parse(ByteView json, std::string what) {
   if (impl->document.HasParseError() || !impl->document.IsObject())
     return fail(Code::kCorruption, what + ": not a JSON object, bad at byte " +
                                        std::to_string(impl->document.GetErrorOffset()) + " of " +
-                                       quoted(json.substr(0, 80)));
+                                       truss::quoted(json.substr(0, 80)));
   return JsonObject(std::move(impl), std::move(what));
 }
 

@@ -21,7 +21,7 @@ Result<std::uint64_t> parse_member_key(ByteView key) {
   const auto parsed = std::from_chars(key.data(), key.data() + key.size(), id, 16);
   const bool lower = key.find_first_not_of("0123456789abcdef") == ByteView::npos;
   if (!lower || parsed.ec != std::errc() || parsed.ptr != key.data() + key.size())
-    return fail(Code::kCorruption, "malformed member id " + quoted(key.substr(0, 40)));
+    return fail(Code::kCorruption, "malformed member id " + truss::quoted(key.substr(0, 40)));
   return id;
 }
 

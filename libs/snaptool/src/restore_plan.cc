@@ -32,7 +32,7 @@ bool valid_port(std::string_view text) {
 /// Source: types.NewURLs.
 Result<> check_url(const std::string& url) {
   const auto bad = [&](const char* why) {
-    return fail(Code::kInvalidArgument, "peer URL " + quoted(url) + why);
+    return fail(Code::kInvalidArgument, "peer URL " + truss::quoted(url) + why);
   };
   const std::size_t colon = url.find("://");
   const std::string_view scheme = std::string_view(url).substr(0, colon);
@@ -59,7 +59,7 @@ Result<Cluster> parse_cluster(const std::string& text) {
     const std::size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {
       return fail(Code::kInvalidArgument,
-                  "--initial-cluster: " + quoted(part) + " is not of the form NAME=URL");
+                  "--initial-cluster: " + truss::quoted(part) + " is not of the form NAME=URL");
     }
     const std::string url = tidy_url(part.substr(equals + 1));
     TRUSS_TRY(check_url(url));
@@ -137,7 +137,7 @@ Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options) 
   TRUSS_ASSIGN(const Cluster cluster, parse_cluster(text));
   const auto self = cluster.find(options.name);
   if (self == cluster.end()) {
-    return fail(Code::kInvalidArgument, "couldn't find local name " + quoted(options.name) +
+    return fail(Code::kInvalidArgument, "couldn't find local name " + truss::quoted(options.name) +
                                             " in --initial-cluster " + text);
   }
   TRUSS_TRY(check_advertised(options, self->second));

@@ -144,7 +144,8 @@ class Verifier {
       PbReader in(pair->value);
       while (in.next()) {
       }
-      if (!in.ok()) say(bucket_name(id), "key " + quoted(pair->key) + ": malformed protobuf");
+      if (!in.ok())
+        say(bucket_name(id), "key " + truss::quoted(pair->key) + ": malformed protobuf");
       TRUSS_ASSIGN(pair, cursor.next());
     }
     return {};

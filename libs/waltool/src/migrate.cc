@@ -25,7 +25,7 @@ Result<unsigned> stored_minor(const DbFacts& db) {
   const auto [end, bad] = std::from_chars(text.data() + std::min<std::size_t>(2, text.size()),
                                           text.data() + text.size(), minor);
   if (!text.starts_with("3.") || bad != std::errc())
-    return fail(Code::kCorruption, "the db has the storage version " + quoted(text));
+    return fail(Code::kCorruption, "the db has the storage version " + truss::quoted(text));
   return minor;
 }
 

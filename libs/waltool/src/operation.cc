@@ -48,13 +48,14 @@ std::string plain_hex(std::uint64_t id) {
 std::string decimal(std::int64_t n) { return std::to_string(n); }
 
 std::string key_text(ByteView key, ByteView end) {
-  return end.empty() ? quoted(key) : "[" + quoted(key) + ", " + quoted(end) + ")";
+  return end.empty() ? truss::quoted(key)
+                     : "[" + truss::quoted(key) + ", " + truss::quoted(end) + ")";
 }
 
 std::string touch_text(const Touch& touch) {
   switch (touch.kind) {
     case OperationKind::kPut:
-      return "put " + quoted(touch.key) + " " + std::to_string(touch.value.size()) + " B" +
+      return "put " + truss::quoted(touch.key) + " " + std::to_string(touch.value.size()) + " B" +
              (touch.lease != 0 ? " lease " + plain_hex(static_cast<std::uint64_t>(touch.lease))
                                : "");
     case OperationKind::kDeleteRange:
@@ -211,7 +212,7 @@ class Decoder {
       while (inner.next()) {
         // Names of users, roles and versions; never field 2 or above, where passwords are.
         if (inner.field() == 1 && named.field != 1301 && named.field != 1302)
-          out_.text += " " + quoted(inner.bytes());
+          out_.text += " " + truss::quoted(inner.bytes());
       }
     }
   }
@@ -239,8 +240,8 @@ class Decoder {
     }
     if (!in.ok() || method.empty()) return false;
     out_.kind = OperationKind::kRequest;
-    out_.text = "method=" + tool::printable(method) + " path=" + quoted(path);
-    if (!value.empty()) out_.text += " value=" + quoted(ByteView(value).substr(0, 256));
+    out_.text = "method=" + tool::printable(method) + " path=" + truss::quoted(path);
+    if (!value.empty()) out_.text += " value=" + truss::quoted(ByteView(value).substr(0, 256));
     return true;
   }
 
@@ -259,7 +260,7 @@ Operation conf_change(ByteView data) {
   out.id = change->id;
   out.text = std::string("method=") + kMethods.at(static_cast<std::size_t>(change->type)) +
              " id=" + plain_hex(change->node_id.value());
-  if (!change->context.empty()) out.text += " context=" + quoted(change->context.view());
+  if (!change->context.empty()) out.text += " context=" + truss::quoted(change->context.view());
   return out;
 }
 

@@ -40,7 +40,7 @@ class Words {
     std::uint64_t out = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out, base);
     if (error != std::errc() || end != text.data() + text.size() || text.empty())
-      return damaged("no number: " + quoted(text.substr(0, 40)));
+      return damaged("no number: " + truss::quoted(text.substr(0, 40)));
     return out;
   }
   Result<std::string> bytes() {
@@ -93,7 +93,7 @@ Result<> take_line(ByteView line, UndoFile& out) {
   } else if (word == "conf-state") {
     TRUSS_ASSIGN(out.members.conf_state, words.bytes());
   } else {
-    return damaged("unknown line " + quoted(word.substr(0, 40)));
+    return damaged("unknown line " + truss::quoted(word.substr(0, 40)));
   }
   return {};
 }

@@ -144,7 +144,8 @@ Result<std::uint32_t> Backend::hash(HashLevel level) {
   while (top) {
     crc = crc32c(top->key, crc);
     TRUSS_ASSIGN(const auto bucket, view.tx().bucket(top->key));
-    if (!bucket) return fail(Code::kCorruption, "top-level key is no bucket: " + quoted(top->key));
+    if (!bucket)
+      return fail(Code::kCorruption, "top-level key is no bucket: " + truss::quoted(top->key));
     auto cursor = bucket->cursor();
     TRUSS_ASSIGN(auto pair, cursor.first());
     while (pair) {

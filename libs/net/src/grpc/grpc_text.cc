@@ -50,14 +50,14 @@ std::string encode_grpc_message(std::string_view text) {
 std::string decode_grpc_message(std::string_view text) { return percent_decode(text); }
 
 Result<Duration> parse_grpc_timeout(std::string_view text) {
-  if (text.size() < 2) return bad_timeout("string is too short: " + quoted(text));
-  if (text.size() > 9) return bad_timeout("string is too long: " + quoted(text));
+  if (text.size() < 2) return bad_timeout("string is too short: " + truss::quoted(text));
+  if (text.size() > 9) return bad_timeout("string is too long: " + truss::quoted(text));
   const auto unit = std::find_if(kUnits.begin(), kUnits.end(),
                                  [&](const TimeUnit& u) { return u.letter == text.back(); });
-  if (unit == kUnits.end()) return bad_timeout("unit is not recognized: " + quoted(text));
+  if (unit == kUnits.end()) return bad_timeout("unit is not recognized: " + truss::quoted(text));
   std::int64_t count = 0;
   for (const char c : text.substr(0, text.size() - 1)) {
-    if (c < '0' || c > '9') return bad_timeout("is not a number: " + quoted(text));
+    if (c < '0' || c > '9') return bad_timeout("is not a number: " + truss::quoted(text));
     count = count * 10 + (c - '0');
   }
   const std::int64_t most = std::numeric_limits<std::int64_t>::max() / unit->nanoseconds;

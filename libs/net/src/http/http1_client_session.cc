@@ -121,9 +121,9 @@ Result<void> Http1ClientSession::check_head(const Http1Head& head) const {
   if (head.status == 101) return bad("switches protocols unasked");
   if (head.status < 200 && informational_ >= kMaxInformational) return bad("too many 1xx answers");
   for (const auto& [name, value] : head.fields) {
-    if (!is_http_token(name)) return bad("field name " + quoted(name));
+    if (!is_http_token(name)) return bad("field name " + truss::quoted(name));
     if (name == "transfer-encoding" && !same_but_for_case(value, "chunked")) {
-      return bad("unsupported transfer encoding " + quoted(value));
+      return bad("unsupported transfer encoding " + truss::quoted(value));
     }
   }
   return {};

@@ -53,7 +53,7 @@ Result<std::string> request_head(const HttpExchangeState& exchange, const std::s
   append_framing(out, exchange);
   for (const auto& [name, value] : call.headers) {
     if (!is_http_token(name) || !is_http_field_value(value) || is_ours(to_lower(name))) {
-      return fail(Code::kInvalidArgument, "header field " + quoted(name) + " can't be sent");
+      return fail(Code::kInvalidArgument, "header field " + truss::quoted(name) + " can't be sent");
     }
     append(out, name, value);
   }

@@ -37,7 +37,7 @@ std::string address_of(const std::string& text) {
 std::string shown(const std::string& name) {
   const bool plain =
       std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c < 127; });
-  return plain ? name : quoted(name);
+  return plain ? name : truss::quoted(name);
 }
 
 std::string listed(const CertificateNames& names) {
@@ -118,7 +118,7 @@ std::string certificate_refusal(const X509& certificate,
   const std::string own = common_name_of(certificate);
   if (!common_names.empty() &&
       std::find(common_names.begin(), common_names.end(), own) == common_names.end()) {
-    return "its certificate has the common name " + quoted(own) + ", which is not allowed";
+    return "its certificate has the common name " + truss::quoted(own) + ", which is not allowed";
   }
   const CertificateNames names = names_of(certificate);
   const bool welcome =

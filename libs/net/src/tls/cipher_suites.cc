@@ -52,7 +52,7 @@ std::string openssl_name(std::string name) {
 
 Result<> check_cipher_suite(const std::string& name) {
   if (std::find(std::begin(kGoNames), std::end(kGoNames), name) != std::end(kGoNames)) return {};
-  return fail(Code::kInvalidArgument, "unexpected TLS cipher suite " + quoted(name));
+  return fail(Code::kInvalidArgument, "unexpected TLS cipher suite " + truss::quoted(name));
 }
 
 Result<> set_cipher_suites(SSL_CTX* ssl, const std::vector<std::string>& names) {

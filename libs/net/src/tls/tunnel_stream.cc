@@ -19,7 +19,7 @@ IoOutcome TunnelStream::open() {
   if (const IoOutcome asked = ask(); asked.kind != IoOutcome::Kind::kDone) return asked;
   if (const IoOutcome heard = hear(); heard.kind != IoOutcome::Kind::kDone) return heard;
   if (!says_yes(answer_)) {
-    refusal_ = "the proxy answers " + quoted(answer_.substr(0, answer_.find('\r')));
+    refusal_ = "the proxy answers " + truss::quoted(answer_.substr(0, answer_.find('\r')));
     return {.kind = IoOutcome::Kind::kBroken, .sys_errno = EPROTO};
   }
   is_open_ = true;
