@@ -48,6 +48,8 @@ void settle_urls(Settings& settings, std::string_view name) {
 }
 
 void settle_spelling(Settings& settings) {
+  if (settings.text("auto-compaction-retention").empty())
+    settings.forget("auto-compaction-retention");
   for (const Flag& flag : all_flags()) {
     if (!settings.given(flag.name)) continue;
     if (flag.type == FlagType::kUrls || flag.type == FlagType::kUrlsOrStar) {

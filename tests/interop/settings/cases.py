@@ -126,4 +126,33 @@ def some(table, args):
             yield Case(name, config=CONFIG + f"compat: {args.level}\n" + "\n".join(lines) + "\n")
 
 
-KINDS = {"numbers": numbers, "twins": twins, "files": files, "random": some}
+def url_spellings(url):
+    rest = url.removeprefix("http://")
+    return [f" {url}\r\n", "HTTP://" + rest, f"{url}, {url}", url.replace("127.0.0.1", "[::ffff:127.0.0.1]"),
+            url.replace(".1:", ".1:0")]
+
+
+def spellings(table, _):
+    """Every word in capitals and empty, and every list of URLs in other spellings."""
+    for flag in table:
+        if flag.name == "listen-client-http-urls":  # would take /health away from where it is asked
+            continue
+        values = []
+        if flag.name in TEXTS and flag.name != "wal-dir":
+            values = [TEXTS[flag.name][0].upper(), ""]
+        if flag.type.startswith("Urls") or flag.name == "initial-cluster":
+            port = "{peer_port}" if "peer" in flag.name or "cluster" in flag.name else "{client_port}"
+            values += url_spellings("http://127.0.0.1:" + ("0" if "metrics" in flag.name else port))
+        if flag.name == "initial-cluster":
+            values = ["s1=" + value + "," for value in values if "," not in value]
+        for value in values:
+            yield Case(f"spelling/{flag.name}={value!r}", [f"--{flag.name}={value}"])
+
+
+def places(table, args):
+    """Every flag as a key at the top of a file, with a value that only who passes over the key can take."""
+    for flag in table:
+        yield Case(f"file/place of {flag.name}", config=CONFIG + f"compat: {args.level}\n{flag.name}: {{a: b}}\n")
+
+
+KINDS = {"spellings": spellings, "places": places, "numbers": numbers, "twins": twins, "files": files, "random": some}

@@ -87,7 +87,8 @@ class Server:
     def __init__(self, program, case, extra=()):
         client, peer = free_ports()
         self.dir = tempfile.mkdtemp(prefix="settings-")
-        self.values = {"client": f"http://127.0.0.1:{client}", "peer": f"http://127.0.0.1:{peer}", "dir": self.dir}
+        self.values = {"client": f"http://127.0.0.1:{client}", "peer": f"http://127.0.0.1:{peer}", "dir": self.dir,
+                       "client_port": str(client), "peer_port": str(peer)}
         self.endpoint = f"127.0.0.1:{client}"
         words = [program]
         if case.config is not None:
