@@ -58,6 +58,7 @@ truss_library(net
     src/tls/tunnel_stream.cc
     src/http/url.cc
     src/http/websocket.cc
+    src/http/chunk_lines.cc
   PUBLIC common
   PRIVATE truss_asio truss_http_parser PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL truss_wslay
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector)

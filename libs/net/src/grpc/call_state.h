@@ -115,9 +115,10 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   GrpcDeframer deframer;
   std::string held;               ///< bytes received while paused
   std::size_t charged_bytes = 0;  ///< what its waiting messages weigh on the connection's account
+  std::size_t request_share = 0;  ///< of the RequestAccount
   RequestHead head;
   bool packs = false;       ///< the client packs its messages by gzip, and gets ours so
-  bool dispatched = false;  ///< unary: the handler has the request
+  bool dispatched = false;  ///< the handler has got a message
   bool headers_sent = false;
   bool answered = false;  ///< status is on its way; nothing more is read or sent
   bool paused = false;
@@ -130,5 +131,11 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
 
 /// Every stream of a server's session is a call.
 inline CallState& call_of(Http2Stream& stream) { return static_cast<CallState&>(stream); }
+
+/// Frees what has come of messages that will never be delivered.
+inline void drop_messages(CallState& call) {
+  if (call.deframer.mid_message()) call.deframer.clear();
+  if (!call.held.empty()) std::string().swap(call.held);
+}
 
 }  // namespace truss::net

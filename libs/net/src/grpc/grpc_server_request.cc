@@ -11,8 +11,47 @@ namespace {
 
 constexpr std::string_view kGrpc = "application/grpc";
 constexpr std::size_t kFieldOverhead = 32;  // RFC 9113 §6.5.2
+constexpr std::size_t kCallBytes = 1024;    // a call takes them, whatever it says
+constexpr std::size_t kUsualHeadBytes = 8u << 10;
+
+/// What a call weighs beside its body. One that runs is no unfinished request any more, however
+/// long it stays open: it counts only with what makes its header unusual.
+std::size_t head_weight(const CallState& call) {
+  const std::size_t bytes = call.head.list_bytes;
+  return call.dispatched ? bytes - std::min(bytes, kUsualHeadBytes) : bytes + kCallBytes;
+}
 
 }  // namespace
+
+bool GrpcServerSession::hold(Http2Stream& stream, std::size_t body_bytes) {
+  CallState& call = call_of(stream);
+  return account_.hold(call.request_share, head_weight(call) + body_bytes);
+}
+
+/// False if there is no room for it. It is reset then: a status would keep it for a while.
+bool GrpcServerSession::hold_head(CallState& call) {
+  if (hold(call, 0)) return true;
+  call.head.complete = call.answered = true;
+  call.headers = {};
+  http2_.reset(call, Http2Code::kEnhanceYourCalm);
+  return false;
+}
+
+/// Fails the call if there is no room for what has come of its messages.
+void GrpcServerSession::hold_messages(CallState& call) {
+  if (!call.answered) {
+    const std::size_t bytes = call.deframer.buffered_bytes() + call.held.size();
+    if (hold(call, bytes)) return;
+    fail_call(call,
+              {Code::kResourceExhausted,
+               account_.exceeds_connection(call.request_share, head_weight(call) + bytes)
+                   ? "grpc: unfinished request messages of this connection exceed " +
+                         std::to_string(options_.max_buffered_request_bytes) + " bytes"
+                   : "grpc: unfinished requests hold all the memory there is for them; try again"});
+  }
+  drop_messages(call);
+  (void)hold(call, 0);
+}
 
 void GrpcServerSession::on_header(Http2Stream& stream, std::string_view name,
                                   std::string_view value) {
@@ -24,6 +63,7 @@ void GrpcServerSession::on_header(Http2Stream& stream, std::string_view name,
     head.error = Error{Code::kInternal, "peer header list size exceeded limit"};
     return;
   }
+  if (head.list_bytes > kUsualHeadBytes && !hold_head(call)) return;
   if (name == ":path" || name == ":authority") {
     call.headers.add(name, value);
   } else if (name == ":method") {
@@ -71,7 +111,7 @@ void GrpcServerSession::take_metadata(CallState& call, std::string_view name,
 
 void GrpcServerSession::on_headers_complete(Http2Stream& stream, bool /*trailers*/) {
   CallState& call = call_of(stream);
-  if (std::exchange(call.head.complete, true)) return;
+  if (std::exchange(call.head.complete, true) || !hold_head(call)) return;
   is_web(call) ? open_web(call) : route(call);
 }
 
@@ -104,6 +144,7 @@ void GrpcServerSession::open_web(CallState& call) {
       request.headers.emplace_back(name == ":authority" ? "host" : name, value);
     }
   });
+  call.headers = {};
   if (!call.head.content_type.empty()) {
     request.headers.emplace_back("content-type", call.head.content_type);
   }
@@ -172,7 +213,7 @@ void GrpcServerSession::on_data(Http2Stream& stream, ByteView bytes) {
   if (call.paused && !call.answered) {
     call.held.append(bytes);
     http2_.consume_connection(bytes.size());
-    return;
+    return hold_messages(call);
   }
   if (call.refusal) return http2_.consume_connection(bytes.size());  // room for no more of it
   http2_.consume(call, bytes.size());
@@ -180,7 +221,6 @@ void GrpcServerSession::on_data(Http2Stream& stream, ByteView bytes) {
 }
 
 void GrpcServerSession::deliver(CallState& call, ByteView bytes) {
-  buffered_bytes_ -= call.deframer.buffered_bytes();
   while (!bytes.empty() && !call.answered) {
     SharedBytes message;
     const Result<bool> complete = call.deframer.next(bytes, message);
@@ -190,19 +230,13 @@ void GrpcServerSession::deliver(CallState& call, ByteView bytes) {
       deliver_message(call, std::move(message));
     }
   }
-  const std::size_t unfinished = call.deframer.buffered_bytes();
-  if (buffered_bytes_ + unfinished > options_.max_buffered_request_bytes) {
-    fail_call(call, {Code::kResourceExhausted,
-                     "grpc: unfinished request messages of this connection exceed " +
-                         std::to_string(options_.max_buffered_request_bytes) + " bytes"});
-  }
-  if (call.answered) call.deframer.clear();
-  buffered_bytes_ += call.deframer.buffered_bytes();
+  hold_messages(call);
 }
 
 void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
+  const bool first = !std::exchange(call.dispatched, true);
   if (call.handler != nullptr) return call.handler->on_message(std::move(message));
-  if (call.method->stream || std::exchange(call.dispatched, true)) return;
+  if (call.method->stream || !first) return;
   call.method->unary(CallContext(call.self), std::move(message), UnaryReply(call.self));
 }
 

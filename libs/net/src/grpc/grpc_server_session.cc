@@ -83,7 +83,8 @@ void GrpcServerSession::forget(CallState& call, const Error& why) {
   call.web.reset();
   call.session = nullptr;
   call.cancelled.store(true, std::memory_order_relaxed);
-  buffered_bytes_ -= call.deframer.buffered_bytes();
+  drop_messages(call);
+  account_.release(call.request_share);
   drop_deadline(call);
   call.out().clear();
   weigh(call);

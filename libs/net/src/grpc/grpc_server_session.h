@@ -11,6 +11,7 @@
 #include "grpc/call_state.h"
 #include "grpc/ping_policy.h"
 #include "http/http2_exchange.h"
+#include "http/request_account.h"
 #include "http/service_table.h"
 #include "io/mailbox.h"
 #include "io/session.h"
@@ -68,11 +69,14 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
     return queued_reply_bytes_ <= options_.max_queued_reply_bytes;
   }
   void weigh(Http2Stream& stream) override { weigh(call_of(stream)); }
+  bool hold(Http2Stream& stream, std::size_t body_bytes) override;
   void changed() override { owner_.session_changed(); }
   bool is_web(const CallState& call) const;
   void open_web(CallState& call);
 
   void take_metadata(CallState& call, std::string_view name, std::string_view value);
+  bool hold_head(CallState& call);
+  void hold_messages(CallState& call);
   bool check_head(CallState& call);
   void route(CallState& call);
   void deliver(CallState& call, ByteView bytes);
@@ -118,7 +122,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   const WebRequests web_;
   PingPolicy ping_policy_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
-  std::size_t buffered_bytes_ = 0;      ///< of all unfinished request messages
+  RequestAccount account_{options_, table_.lent_bytes()};
   std::size_t queued_reply_bytes_ = 0;  ///< sum of CallState::charged_bytes
   MonoTime now_;                        ///< of the latest receive()
   std::optional<MonoTime> handshake_deadline_;

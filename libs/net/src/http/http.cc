@@ -82,6 +82,8 @@ void HttpReply::pause_body(bool paused) {
   if (!paused) state_->push(CommandKind::kResume, {}, nullptr);
 }
 
+void HttpReply::holds(std::size_t bytes) { state_->held_by_handler.store(bytes); }
+
 bool HttpReply::closed() const { return state_->closed.load(); }
 
 void HttpReply::on_disconnect(std::function<void()> gone) {

@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "http/chunk_lines.h"
+
 namespace truss::net {
 namespace {
 
@@ -45,6 +47,10 @@ struct Http1Parser::Native {
     return 0;
   }
 
+  std::size_t head_memory() const {
+    return header_bytes + head.fields.size() * sizeof(Metadata::value_type);
+  }
+
   int count(std::size_t size) {
     header_bytes += size;
     too_large = header_bytes > max_header_bytes;
@@ -80,6 +86,7 @@ struct Http1Parser::Native {
   static int headers_complete(http_parser* p) {
     Native& me = self(p);
     p->upgrade = 0;  // Upgrade offers are ignored, as etcd does
+    me.whole_head_bytes = me.head_memory();
     Http1Head head = std::exchange(me.head, Http1Head());
     for (auto& [name, text] : head.fields) {
       lower(name);
@@ -99,6 +106,10 @@ struct Http1Parser::Native {
     me.header_bytes = 0;
     // Whatever the fields say: RFC 9112 §6.3.
     const bool bare = head.status / 100 == 1 || head.status == 204 || head.status == 304;
+    if (head.chunked && !bare && !me.no_body) {
+      me.chunks.emplace();
+      http_parser_pause(p, 1);  // before the header's last byte, where `chunks` begins
+    }
     me.events.on_head(std::move(head));
     return bare || me.no_body ? 1 : 0;
   }
@@ -112,6 +123,7 @@ struct Http1Parser::Native {
     Native& me = self(p);
     me.in_message = me.head_done = false;
     me.complete = true;
+    me.chunks.reset();
     http_parser_pause(p, 1);
     me.events.on_message_end();
     return 0;
@@ -137,7 +149,9 @@ struct Http1Parser::Native {
   Http1Events& events;
   std::size_t max_header_bytes;
   std::size_t header_bytes = 0;
+  std::size_t whole_head_bytes = 0;
   Http1Head head;
+  std::optional<ChunkLines> chunks;  ///< inside a chunked body
   bool in_value = false;
   bool in_message = false;
   bool head_done = false;
@@ -153,12 +167,26 @@ Http1Parser::Http1Parser(Kind kind, std::size_t max_header_bytes, Http1Events& e
 Http1Parser::~Http1Parser() = default;
 
 Result<std::size_t> Http1Parser::parse(ByteView bytes) {
+  native_->complete = false;
+  std::size_t taken = 0;
+  do {
+    TRUSS_ASSIGN(const std::size_t part, parse_part(bytes.substr(taken)));
+    taken += part;
+  } while (taken < bytes.size() && !native_->complete);
+  return taken;
+}
+
+/// Stops before a chunked body, before a wrong byte in one, and at the message's end.
+Result<std::size_t> Http1Parser::parse_part(ByteView bytes) {
   Native& me = *native_;
-  me.complete = false;
+  if (me.chunks && !bytes.empty()) {
+    bytes = bytes.substr(0, me.chunks->take(bytes));
+    if (bytes.empty()) return fail(Code::kInvalidArgument, "http: malformed chunked encoding");
+  }
   const std::size_t taken =
       http_parser_execute(&me.parser, &Native::settings(), bytes.data(), bytes.size());
   const auto error = HTTP_PARSER_ERRNO(&me.parser);
-  if (error == HPE_PAUSED && me.complete) {
+  if (error == HPE_PAUSED) {
     http_parser_pause(&me.parser, 0);
     return taken;
   }
@@ -187,6 +215,13 @@ Result<void> Http1Parser::parse_end() {
 }
 
 bool Http1Parser::mid_message() const { return native_->in_message; }
+
+std::size_t Http1Parser::head_bytes() const {
+  if (!native_->in_message) return 0;
+  return native_->head_done ? native_->whole_head_bytes : native_->head_memory();
+}
+
+void Http1Parser::abandon() { (void)std::exchange(native_->head, Http1Head()); }
 
 void Http1Parser::expect_no_body(bool none) { native_->no_body = none; }
 

@@ -40,12 +40,25 @@ Result<void> Http1ServerSession::receive(ByteView bytes) {
   } else if (request_done_) {
     waiting_.append(bytes);
   } else {
-    parse_more(bytes);
+    waiting_.append(parse_more(bytes));
   }
+  hold_request();
   return {};
 }
 
-void Http1ServerSession::parse_more(ByteView bytes) {
+/// Refuses the request if there is no room for what has come of it.
+void Http1ServerSession::hold_request() {
+  std::size_t bytes = parser_.head_bytes() + request_.body.size() + waiting_.size();
+  if (current_ != nullptr) bytes += current_->held_by_handler.load();
+  if (!closing_ && account_.hold(request_share_, bytes)) return;
+  refuse({Code::kUnavailable, "unfinished requests hold all the memory there is for them"});
+  // The connection lingers for a while, and nothing is counted for it any more.
+  parser_.abandon();
+  (void)std::exchange(request_, HttpRequest());
+  std::string().swap(waiting_);
+}
+
+ByteView Http1ServerSession::parse_more(ByteView bytes) {
   // A deadline for the header from its first byte; for a body, from its latest.
   const bool reading_header = current_ == nullptr && request_.method.empty();
   if (!reading_header || !read_deadline_) {
@@ -53,13 +66,13 @@ void Http1ServerSession::parse_more(ByteView bytes) {
   }
   while (!bytes.empty() && !request_done_ && !closing_) {
     const auto taken = parser_.parse(bytes);
-    if (!taken) return refuse(taken.error());
+    if (!taken) return refuse(taken.error()), ByteView();
     bytes.remove_prefix(*taken);
   }
   if (request_done_ || (dispatched_ && target_.streams_body())) {
     read_deadline_.reset();
   }
-  if (request_done_) waiting_.append(bytes);
+  return request_done_ ? bytes : ByteView();
 }
 
 /// Ends the connection with Go's answer to what is no request.
@@ -67,6 +80,7 @@ void Http1ServerSession::refuse(const Error& why) {
   if (closing_) return;
   int status = 400;
   if (why.code == Code::kResourceExhausted) status = 431;
+  if (why.code == Code::kUnavailable) status = 429;
   if (why.code == Code::kUnimplemented) status = 501;
   if (why.code == Code::kFailedPrecondition) status = 505;
   std::string line = std::to_string(status) + " " + std::string(reason_of(status));
@@ -172,7 +186,7 @@ void Http1ServerSession::hand_over(HttpState& state, const CommandExtra& answer)
   out_ += "\r\n";
   handed_over_ = true;
   keep_alive_ = false;
-  const std::string said = std::exchange(waiting_, {});
+  const std::string said = std::exchange(waiting_, {}).substr(std::exchange(waiting_from_, 0));
   if (!said.empty() && state.body) state.body(said, false);
 }
 
@@ -235,10 +249,12 @@ void Http1ServerSession::next_request() {
   dispatched_ = request_done_ = answer_done_ = false;
   read_deadline_.reset();
   last_heard_ = clock_.now();
-  if (waiting_.empty()) return;
-  std::string bytes;
-  bytes.swap(waiting_);
-  parse_more(bytes);
+  if (!waiting_.empty()) {
+    const ByteView rest = parse_more(ByteView(waiting_).substr(waiting_from_));
+    waiting_from_ = rest.empty() ? 0 : waiting_.size() - rest.size();
+    if (rest.empty()) std::string().swap(waiting_);
+  }
+  hold_request();
 }
 
 bool Http1ServerSession::receive_end() {
@@ -314,6 +330,7 @@ void Http1ServerSession::begin_shutdown() {
 }
 
 void Http1ServerSession::lost(const Error& /*why*/) {
+  account_.release(request_share_);
   if (current_ == nullptr) return;
   counted_ = 0;
   std::exchange(current_, nullptr)->close(true);

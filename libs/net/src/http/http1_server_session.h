@@ -6,6 +6,7 @@
 
 #include "http/http_routing.h"
 #include "http/http_state.h"
+#include "http/request_account.h"
 #include "http/service_table.h"
 #include "io/mailbox.h"
 #include "io/remote_end.h"
@@ -53,7 +54,9 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   void resume_body() override { last_heard_ = clock_.now(); }
   void applied() override { owner_.session_changed(); }
 
-  void parse_more(ByteView bytes);
+  /// Returns what is left of `bytes` for later requests.
+  ByteView parse_more(ByteView bytes);
+  void hold_request();
   void refuse(const Error& why);
   bool let_answer_stall();
   void dispatch();
@@ -75,11 +78,14 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   RemoteEnd remote_;
   SessionOwner& owner_;
   Http1Parser parser_;
+  RequestAccount account_{options_, table_.lent_bytes()};
+  std::size_t request_share_ = 0;
 
   HttpRequest request_;
   HttpTarget target_;
   std::shared_ptr<HttpState> current_;  ///< the exchange whose answer is due
   std::string waiting_;                 ///< bytes of later requests
+  std::size_t waiting_from_ = 0;        ///< so many of them are parsed
   std::string out_;
   std::size_t in_flight_ = 0;  ///< bytes that pull() gave and the kernel has not taken
   std::size_t counted_ = 0;    ///< bytes of both that current_->queued counts

@@ -56,6 +56,19 @@ void Http2Exchange::data(ByteView bytes) {
   } else {
     home_.http2().consume_stream(stream_, bytes.size());
   }
+  take_body(bytes);
+  hold_body();
+}
+
+void Http2Exchange::hold_body() {
+  const std::size_t own = dispatched_ ? 0 : request_.body.size();
+  if (answered_ || home_.hold(stream_, own + state_->held_by_handler.load())) return;
+  dispatched_ = true;  // to nobody
+  std::string().swap(request_.body);
+  reset(Http2Code::kEnhanceYourCalm);
+}
+
+void Http2Exchange::take_body(ByteView bytes) {
   if (target_.streams_body()) {
     if (state_->body) state_->body(bytes, false);
     return;
@@ -69,8 +82,12 @@ void Http2Exchange::data(ByteView bytes) {
 }
 
 void Http2Exchange::remote_end() {
-  if (!dispatched_) return dispatch();
-  if (state_->body) state_->body({}, true);
+  if (!dispatched_) {
+    dispatch();
+  } else if (state_->body) {
+    state_->body({}, true);
+  }
+  hold_body();
 }
 
 void Http2Exchange::resume_body() {

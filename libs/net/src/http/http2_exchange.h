@@ -22,6 +22,8 @@ class Http2Home {
   virtual bool reply_room() const = 0;
   /// What waits on `stream` has changed.
   virtual void weigh(Http2Stream& stream) = 0;
+  /// The request on `stream` holds so much beside its header now. False: there is no room for it.
+  virtual bool hold(Http2Stream& stream, std::size_t body_bytes) = 0;
   virtual void changed() = 0;
 };
 
@@ -57,6 +59,8 @@ class Http2Exchange final : public HttpCarrier {
   void resume_body() override;
   void applied() override { home_.changed(); }
 
+  void take_body(ByteView bytes);
+  void hold_body();
   void dispatch();
   void send_head(const CommandExtra& answer, std::optional<std::size_t> length, bool end);
   void push(SharedBytes bytes);

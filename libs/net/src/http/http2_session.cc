@@ -22,6 +22,17 @@ constexpr std::uint32_t kClientFrameBytes = 64u << 10;
 /// only stops floods.
 constexpr std::uint64_t kResetBurst = 20'000;
 constexpr std::uint64_t kResetRate = 5'000;
+/// Running requests that a client may have us reset by breaking the protocol, which would else be a
+/// way round that limit.
+constexpr std::uint32_t kMostProvokedResets = 1'000;
+
+/// One byte of HPACK can stand for a field of 4 KiB, again and again. An honest header unpacks to
+/// no more than both tables and a small multiple of its size; what the open streams of a connection
+/// have beyond that is bounded.
+constexpr std::size_t kTablesBytes = 8u << 10;
+constexpr std::size_t kHonestRatio = 4;
+constexpr std::size_t kMostInflatedBytes = 128u << 10;
+constexpr std::size_t kHpackEntryOverhead = 32;  // RFC 7541 §4.1
 
 /// nghttp2 copies what it is given here unless told otherwise, so the views need not outlive the
 /// call; a header of ours has at most a dozen fields.
@@ -71,7 +82,10 @@ std::uint64_t opaque_value(const std::uint8_t* bytes) {
 struct Http2Session::Native {
   BlockPool memory;
   nghttp2_session* session = nullptr;
-  HeaderRules rules;  ///< of the block being received: blocks never interleave
+  HeaderRules rules;               ///< of the block being received: blocks never interleave
+  std::size_t block_bytes = 0;     ///< of that block, unpacked
+  std::size_t inflated_bytes = 0;  ///< of all streams
+  std::uint32_t provoked_resets = 0;
   bool server = true;
   ~Native() { nghttp2_session_del(session); }
 };
@@ -98,15 +112,30 @@ struct Http2Session::Callbacks {
     }
     const Http2Stream* s = stream(session, id);
     const bool trailers = s != nullptr && s->headers_done_;
+    me.native_->block_bytes = 0;
     me.native_->rules.begin(trailers             ? HeaderRules::Block::kTrailers
                             : me.native_->server ? HeaderRules::Block::kRequest
                                                  : HeaderRules::Block::kResponse);
     return 0;
   }
 
-  static void refuse(nghttp2_session* session, Http2Stream& s) {
+  static void refuse(nghttp2_session* session, Http2Stream& s,
+                     std::uint32_t code = NGHTTP2_PROTOCOL_ERROR) {
     s.malformed_ = true;
-    nghttp2_submit_rst_stream(session, 0, s.stream_id_, NGHTTP2_PROTOCOL_ERROR);
+    nghttp2_submit_rst_stream(session, 0, s.stream_id_, code);
+  }
+
+  /// Counts one more field of a block of which `wire_bytes` have come. False: it is one too many.
+  static bool may_unpack(Native& native, Http2Stream& s, std::size_t field_bytes,
+                         std::size_t wire_bytes) {
+    native.block_bytes += field_bytes + kHpackEntryOverhead;
+    const std::size_t allowed = kTablesBytes + kHonestRatio * wire_bytes + s.inflated_bytes_;
+    if (native.block_bytes <= allowed) return true;
+    const std::size_t more = native.block_bytes - allowed;
+    if (native.inflated_bytes + more > kMostInflatedBytes) return false;
+    native.inflated_bytes += more;
+    s.inflated_bytes_ += static_cast<std::uint32_t>(more);
+    return true;
   }
 
   static int header(nghttp2_session* session, const nghttp2_frame* frame, const std::uint8_t* name,
@@ -115,6 +144,10 @@ struct Http2Session::Callbacks {
     Http2Stream* s = stream(session, frame->hd.stream_id);
     if (s == nullptr || s->malformed_) return 0;
     Http2Session& me = self(user);
+    if (!may_unpack(*me.native_, *s, name_size + value_size, frame->hd.length)) {
+      refuse(session, *s, NGHTTP2_ENHANCE_YOUR_CALM);
+      return 0;
+    }
     if (!me.native_->rules.accept(view(name, name_size), view(value, value_size))) {
       refuse(session, *s);
       return 0;
@@ -184,11 +217,23 @@ struct Http2Session::Callbacks {
     return 0;
   }
 
+  static void reset_sent(Http2Session& me, const Http2Stream* s, std::uint32_t code) {
+    if (!me.native_->server || s == nullptr || !s->headers_done_) return;
+    const bool provoked = s->malformed_ || code == NGHTTP2_PROTOCOL_ERROR ||
+                          code == NGHTTP2_FLOW_CONTROL_ERROR || code == NGHTTP2_STREAM_CLOSED ||
+                          code == NGHTTP2_FRAME_SIZE_ERROR;
+    if (provoked && ++me.native_->provoked_resets > kMostProvokedResets) {
+      me.goaway(Http2Code::kEnhanceYourCalm, "too_many_stream_errors");
+    }
+  }
+
   static int frame_sent(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+    if (frame->hd.type == NGHTTP2_RST_STREAM) {
+      reset_sent(self(user), stream(session, frame->hd.stream_id), frame->rst_stream.error_code);
+    }
     const bool ends = (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
                       (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
     if (!ends || nghttp2_session_check_server_session(session) == 0) return 0;
-    (void)user;
     Http2Stream* s = stream(session, frame->hd.stream_id);
     // The answer is complete and the client still sends: nobody will read that.
     if (s != nullptr && !s->remote_ended_) {
@@ -310,6 +355,7 @@ void Http2Session::unlink(Http2Stream& stream) {
   if (stream.next_ != nullptr) stream.next_->previous_ = stream.previous_;
   stream.previous_ = stream.next_ = nullptr;
   --stream_count_;
+  native_->inflated_bytes -= std::exchange(stream.inflated_bytes_, 0);
 }
 
 Result<void> Http2Session::receive(ByteView bytes) {

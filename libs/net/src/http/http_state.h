@@ -54,6 +54,7 @@ struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> 
   std::atomic<bool> above_high{false};
   std::atomic<std::size_t> queued{0};
   std::atomic<bool> body_paused{false};
+  std::atomic<std::size_t> held_by_handler{0};  ///< see HttpReply::holds
 
   // Net thread only.
   HttpCarrier* carrier;  ///< null once the exchange is over

@@ -4,6 +4,9 @@
 #include <absl/container/flat_hash_set.h>
 #include <absl/strings/string_view.h>
 
+#include <atomic>
+#include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,12 +44,16 @@ class ServiceTable {
   std::string moved_path(std::string_view path) const;
   int redirect_status() const { return redirect_status_; }
   const HttpFilter& filter() const { return filter_; }
+  /// What the connections that are served from here have borrowed, see RequestAccount.
+  std::atomic<std::size_t>& lent_bytes() const { return *lent_bytes_; }
 
  private:
   absl::flat_hash_map<std::string, Method> methods_;
   absl::flat_hash_set<std::string> services_;
   std::vector<HttpRoute> routes_;  ///< longest path first
   HttpFilter filter_;
+  std::shared_ptr<std::atomic<std::size_t>> lent_bytes_ =
+      std::make_shared<std::atomic<std::size_t>>(0);
   int redirect_status_ = 301;
 };
 

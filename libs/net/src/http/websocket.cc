@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::string_view kGuid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";  // RFC 6455 §4.2.2
 constexpr std::size_t kKeyBytes = 16;
+constexpr std::size_t kFragmentOverhead = 64;  // wslay keeps each in a list
 
 /// Whether `token` stands in a list as `keep-alive, Upgrade`.
 bool lists(std::string_view fields, std::string_view token) {
@@ -85,15 +86,31 @@ struct WebSocket::Native {
     return static_cast<ssize_t>(size);
   }
 
+  static void frame_begins(wslay_event_context_ptr /*context*/,
+                           const wslay_event_on_frame_recv_start_arg* arg, void* user) {
+    Native& me = self(user);
+    me.in_fragment = !wslay_is_ctrl_frame(arg->opcode);
+    if (me.in_fragment) me.held_bytes += kFragmentOverhead;
+  }
+
+  static void frame_goes_on(wslay_event_context_ptr /*context*/,
+                            const wslay_event_on_frame_recv_chunk_arg* arg, void* user) {
+    Native& me = self(user);
+    if (me.in_fragment) me.held_bytes += arg->data_length;
+  }
+
   static void message(wslay_event_context_ptr /*context*/, const wslay_event_on_msg_recv_arg* arg,
                       void* user) {
     if (wslay_is_ctrl_frame(arg->opcode)) return;
+    self(user).held_bytes = 0;
     self(user).on_message({reinterpret_cast<const char*>(arg->msg), arg->msg_length});
   }
 
   std::function<void(ByteView)> on_message;
   ByteView in;
   std::string out;
+  std::size_t held_bytes = 0;
+  bool in_fragment = false;  ///< the frame that comes in is part of a message
   wslay_event_context_ptr context = nullptr;
   ~Native() { wslay_event_context_free(context); }
 };
@@ -104,6 +121,8 @@ WebSocket::WebSocket(std::size_t max_message_bytes, std::function<void(ByteView)
   wslay_event_callbacks callbacks{};
   callbacks.recv_callback = Native::read;
   callbacks.send_callback = Native::write;
+  callbacks.on_frame_recv_start_callback = Native::frame_begins;
+  callbacks.on_frame_recv_chunk_callback = Native::frame_goes_on;
   callbacks.on_msg_recv_callback = Native::message;
   TRUSS_CHECK(wslay_event_context_server_init(&native_->context, &callbacks, native_.get()) == 0);
   wslay_event_config_set_max_recv_msg_length(native_->context, max_message_bytes);
@@ -119,6 +138,8 @@ void WebSocket::receive(ByteView bytes) {
   }
   native_->in = {};
 }
+
+std::size_t WebSocket::held_bytes() const { return native_->held_bytes; }
 
 void WebSocket::send(ByteView text) {
   const wslay_event_msg message{WSLAY_TEXT_FRAME,

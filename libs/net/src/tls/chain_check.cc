@@ -11,6 +11,16 @@
 namespace truss::net {
 namespace {
 
+/// Each certificate that a stranger shows may be tried as the issuer of every other. Go stops after
+/// 100 tries; OpenSSL makes a few of them twice.
+constexpr int kMostSignatureChecks = 128;
+
+/// Uses up one of the checks that check_chain() has left for `context`.
+bool may_check_signature(X509_STORE_CTX* context) {
+  int* const left = static_cast<int*>(X509_STORE_CTX_get_app_data(context));
+  return left == nullptr || --*left >= 0;
+}
+
 std::string_view der_of(const X509_NAME* name) {
   const unsigned char* bytes = nullptr;
   std::size_t size = 0;
@@ -20,8 +30,9 @@ std::string_view der_of(const X509_NAME* name) {
 
 void free_certificates(STACK_OF(X509) * all) { sk_X509_pop_free(all, X509_free); }
 
-int has_signed(X509_STORE_CTX*, X509* certificate, X509* issuer) {
+int has_signed(X509_STORE_CTX* context, X509* certificate, X509* issuer) {
   if (der_of(X509_get_issuer_name(certificate)) != der_of(X509_get_subject_name(issuer))) return 0;
+  if (!may_check_signature(context)) return 0;
   EVP_PKEY* const key = X509_get0_pubkey(issuer);
   return key != nullptr && X509_verify(certificate, key) == 1 ? 1 : 0;
 }
@@ -60,6 +71,7 @@ int check_up_to(X509* anchor, X509* first, X509_STORE_CTX& context) {
   X509_STORE_add_cert(store.get(), anchor);
   const OpensslPtr<X509_STORE_CTX, X509_STORE_CTX_free> part(X509_STORE_CTX_new());
   X509_STORE_CTX_init(part.get(), store.get(), first, X509_STORE_CTX_get0_untrusted(&context));
+  X509_STORE_CTX_set_app_data(part.get(), X509_STORE_CTX_get_app_data(&context));
   X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(part.get()),
                          X509_STORE_CTX_get0_param(&context));
   if (X509_verify_cert(part.get()) == 1) return X509_V_OK;
@@ -98,7 +110,7 @@ bool ends_at_namesake(X509_STORE_CTX& context, std::uint32_t usage) {
       X509_STORE_CTX_get1_certs(&context, X509_get_subject_name(last)));
   for (int i = 0; namesakes != nullptr && i < sk_X509_num(namesakes.get()); ++i) {
     X509* const issuer = sk_X509_value(namesakes.get(), i);
-    if (has_signed(nullptr, last, issuer) == 0) continue;
+    if (has_signed(&context, last, issuer) == 0) continue;
     if (check_up_to(last, X509_STORE_CTX_get0_cert(&context), context) != X509_V_OK) return false;
     if (check_up_to(issuer, issuer, context) != X509_V_OK) return false;
     int error = check_bounds(issuer, *chain);
@@ -163,7 +175,10 @@ ChainTrouble check_chain(X509_STORE_CTX& context, std::uint32_t usage) {
   X509_VERIFY_PARAM* const rules = X509_STORE_CTX_get0_param(&context);
   X509_VERIFY_PARAM_set_purpose(rules, X509_PURPOSE_ANY);
   X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+  int checks_left = kMostSignatureChecks;
+  X509_STORE_CTX_set_app_data(&context, &checks_left);
   const bool is_whole = X509_verify_cert(&context) == 1 || ends_at_namesake(context, usage);
+  X509_STORE_CTX_set_app_data(&context, nullptr);
   if (is_whole && check_uses(context, usage) == X509_V_OK) return {};
   ChainTrouble trouble{chain_trouble(context), go_trouble(context)};
   X509_STORE_CTX_set_error(&context, error_of_alert(X509_STORE_CTX_get_error(&context)));

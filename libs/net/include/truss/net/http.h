@@ -91,6 +91,9 @@ class HttpReply {
   /// (at most 256 KiB) may still come; then the client's sends block. No read deadline runs
   /// meanwhile.
   void pause_body(bool paused);
+  /// For routes that stream the body: says how many bytes the handler holds for it now. They count
+  /// in `ServerOptions::max_buffered_request_bytes`; the exchange is cut if they don't fit.
+  void holds(std::size_t bytes);
 
  private:
   std::shared_ptr<HttpState> state_;

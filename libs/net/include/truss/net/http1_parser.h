@@ -52,10 +52,16 @@ class Http1Parser {
   Result<void> parse_end();
   /// True between the first byte of a message and its end.
   bool mid_message() const;
+  /// Memory that the header of the unfinished message takes, here or with whoever got it.
+  std::size_t head_bytes() const;
+  /// Frees an unfinished header. Nothing may be parsed afterwards.
+  void abandon();
   /// A response to HEAD has no body whatever its header says. Set before its header.
   void expect_no_body(bool none);
 
  private:
+  Result<std::size_t> parse_part(ByteView bytes);
+
   struct Native;
   std::unique_ptr<Native> native_;
 };

@@ -49,6 +49,7 @@ class Http2Stream {
   friend class Http2Session;
   GrpcOutBody out_;
   std::int32_t stream_id_ = 0;
+  std::uint32_t inflated_bytes_ = 0;  ///< of its header, beyond what its size on the wire explains
   bool remote_ended_ = false;
   bool malformed_ = false;        ///< reset by us; nothing more is heard of it but on_closed
   bool headers_done_ = false;     ///< a further header block is its trailers

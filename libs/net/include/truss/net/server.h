@@ -83,7 +83,7 @@ struct ServerOptions {
   std::size_t max_header_list_bytes = 1u << 20;
   /// Connections beyond this are closed on accept; 0: no limit of ours.
   std::size_t max_connections = 0;
-  /// Unfinished request messages of one connection, together.
+  /// What the unfinished requests of one connection hold, together: headers, messages, bodies.
   std::size_t max_buffered_request_bytes = 256u << 20;
   /// Answers of one HTTP/2 connection, together, that wait because the client gives no window (each
   /// counted with 1 KiB for itself). While there are more, further answers turn into
@@ -97,6 +97,12 @@ struct ServerOptions {
   /// Take any number of pings on TLS ports that serve plain HTTP, as an etcd member does: there its
   /// connections belong to Go's HTTP server, which has no ping policy.
   bool any_pings_by_https = false;
+  /// As `max_buffered_request_bytes`, of all connections together. The first 64 KiB of each don't
+  /// count, so small requests are served whatever others hold.
+  std::size_t max_unfinished_request_bytes = 512u << 20;
+  /// Whether the process has memory for so many bytes more. Asked on the net threads while
+  /// unfinished requests hold more than 16 MiB; null: it has.
+  std::function<bool(std::size_t bytes)> has_memory = nullptr;
   /// Connections that would take one of the process' last so many descriptors are closed on accept.
   std::size_t reserved_descriptors = 0;
 };

@@ -31,6 +31,8 @@ class WebSocket {
 
   /// Bytes of the client. What is no WebSocket ends it, with a reason for the client.
   void receive(ByteView bytes);
+  /// Memory that the unfinished message takes.
+  std::size_t held_bytes() const;
   /// Queues a text message; none after close().
   void send(ByteView text);
   /// Tells the client that this is the end.
