@@ -1,5 +1,8 @@
 #include "peer_port.h"
 
+#include <filesystem>
+#include <system_error>
+
 #include "truss/server/errors.h"
 
 namespace truss::member {
@@ -16,6 +19,16 @@ Error for_peer(Error error) {
   }
   if (error.message.starts_with("etcdserver: mvcc: ")) error.message.erase(0, kPrefix.size());
   return error;
+}
+
+/// A disk that is too small should show before the transfer, not at its end.
+Result<> check_room(const std::string& dir, std::uint64_t size_bytes) {
+  std::error_code unknown;
+  const std::filesystem::space_info disk = std::filesystem::space(dir, unknown);
+  if (unknown || disk.capacity == 0 || size_bytes <= disk.free) return {};
+  return fail(Code::kResourceExhausted, dir + ": no space left on device for a database of " +
+                                            std::to_string(size_bytes) + " bytes, " +
+                                            std::to_string(disk.free) + " are free");
 }
 
 }  // namespace
@@ -106,6 +119,7 @@ void PeerPort::downgrade_enabled(Done<bool> done) {
 
 Result<std::unique_ptr<snap::DbReceiver>> PeerPort::receive_db(
     std::optional<std::uint64_t> size_bytes) {
+  if (size_bytes) TRUSS_TRY(check_room(snap_dir_, *size_bytes));
   TRUSS_ASSIGN(auto receiver, snap::DbReceiver::create(files_, snap_dir_, size_bytes));
   receiver->write_on(runtime_.make_executor("snapshot-in"));
   if (server::Server* server = server_; server != nullptr) {

@@ -15,6 +15,7 @@ truss_library(server
     src/serve/maintenance_requests.cc
     src/serve/member_requests.cc
     src/serve/proposer.cc
+    src/serve/record_fetch.cc
     src/serve/slot_requests.cc
     src/serve/status.cc
     src/upkeep/compaction_monitor.cc

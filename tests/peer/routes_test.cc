@@ -225,18 +225,20 @@ TEST_CASE("hashkv") {
 TEST_CASE("hashes by slot are for members of this cluster, and questions are bounded") {
   Port port;
   Browser& b = port.browser;
+  const net::Metadata ours = {{"X-Etcd-Cluster-Id", "c"}};
+  CHECK(b.said("POST", "/members/slots", {}, "") == "412 cluster ID mismatch\n");
   const std::string nine("\x08\x09", 2);
-  CHECK(b.said("POST", "/members/slots", {}, nine).size() > 4 * cluster::kSlots);
+  CHECK(b.said("POST", "/members/slots", ours, nine).size() > 4 * cluster::kSlots);
   CHECK(b.said("POST", "/members/slots", {{"X-Etcd-Cluster-Id", "d"}}, nine) ==
         "412 cluster ID mismatch\n");
-  CHECK(b.said("GET", "/members/slots", {}, nine) == "405 Method Not Allowed\n");
-  CHECK(b.said("POST", "/members/slots", {}, "\x08") == "400 error unmarshalling request\n");
-  CHECK(b.said("POST", "/members/slots", {}, slot_hashes_request(101)) ==
+  CHECK(b.said("GET", "/members/slots", ours, nine) == "405 Method Not Allowed\n");
+  CHECK(b.said("POST", "/members/slots", ours, "\x08") == "400 error unmarshalling request\n");
+  CHECK(b.said("POST", "/members/slots", ours, slot_hashes_request(101)) ==
         "400 mvcc: required revision is a future revision\n");
-  CHECK(b.said("POST", "/members/slots/keys", {}, slot_keys_request({9, {4096}})) ==
+  CHECK(b.said("POST", "/members/slots/keys", ours, slot_keys_request({9, {4096}})) ==
         "400 error unmarshalling request\n");
-  CHECK(b.said("POST", "/members/slots/keys", {}, std::string(65'000, '\x10')) ==
+  CHECK(b.said("POST", "/members/slots/keys", ours, std::string(65'000, '\x10')) ==
         "400 error unmarshalling request\n");
-  CHECK(b.said("POST", "/members/slots/keys", {}, std::string(70'000, '\x10')) ==
+  CHECK(b.said("POST", "/members/slots/keys", ours, std::string(70'000, '\x10')) ==
         "413 request body too large\n");
 }

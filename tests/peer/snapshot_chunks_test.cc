@@ -160,6 +160,14 @@ TEST_CASE("there is one database at a time: a newer one replaces the older, neve
   CHECK(r.files().size() == 1);
 }
 
+TEST_CASE("a head that claims a late term and brings nothing doesn't keep the leader's out") {
+  Receiver r;
+  REQUIRE(r.connection(Image{.name = 3, .term = 1000}.body(0).substr(0, 100)) == Code::kOk);
+  CHECK(r.connection(Image().body(0)) == Code::kFailedPrecondition);
+  r.clock.time += std::chrono::seconds(11);
+  CHECK(r.connection(Image().body(0)) == Code::kOk);
+}
+
 TEST_CASE("a connection that hangs loses its turn to the one that goes on") {
   Receiver r;
   const Image image = numbered();

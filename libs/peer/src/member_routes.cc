@@ -114,12 +114,16 @@ void post_promote(const ImplPtr& impl, const net::HttpRequest& request, net::Htt
       });
 }
 
-/// A cluster that isn't named is this one.
-bool is_of_cluster(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply& reply) {
-  const std::string_view cluster = request.header("x-etcd-cluster-id");
-  if (cluster.empty() || cluster == id_text(impl->context->identity.cluster.value())) return true;
+bool names_cluster(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply& reply) {
+  if (request.header("x-etcd-cluster-id") == id_text(impl->context->identity.cluster.value()))
+    return true;
   refuse(reply, 412, "cluster ID mismatch");
   return false;
+}
+
+/// For what etcd asks, too: its older releases name no cluster.
+bool is_of_cluster(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply& reply) {
+  return request.header("x-etcd-cluster-id").empty() || names_cluster(impl, request, reply);
 }
 
 int hash_status(const Error& error) { return error.code == Code::kOutOfRange ? 400 : 500; }
@@ -142,7 +146,7 @@ void get_hash_kv(const ImplPtr& impl, const net::HttpRequest& request, net::Http
 
 /// Of our members alone: where their data differ.
 void post_slots(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply reply) {
-  if (!is_whole_post(request, reply) || !is_of_cluster(impl, request, reply)) return;
+  if (!is_whole_post(request, reply) || !names_cluster(impl, request, reply)) return;
   const auto revision = parse_slot_hashes_request(request.body);
   if (!revision) return refuse(std::move(reply), 400, "error unmarshalling request");
   ask(impl, reply, [revision = *revision](Transport::Impl&, LocalMember& local, net::HttpReply r) {
@@ -154,7 +158,7 @@ void post_slots(const ImplPtr& impl, const net::HttpRequest& request, net::HttpR
 }
 
 void post_slot_keys(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply reply) {
-  if (!is_whole_post(request, reply) || !is_of_cluster(impl, request, reply)) return;
+  if (!is_whole_post(request, reply) || !names_cluster(impl, request, reply)) return;
   const auto asked = parse_slot_keys_request(request.body);
   if (!asked) return refuse(std::move(reply), 400, "error unmarshalling request");
   ask(impl, reply, [asked = *asked](Transport::Impl&, LocalMember& local, net::HttpReply r) {
@@ -167,9 +171,11 @@ void post_slot_keys(const ImplPtr& impl, const net::HttpRequest& request, net::H
 
 void post_stored_records(const ImplPtr& impl, const net::HttpRequest& request,
                          net::HttpReply reply) {
-  if (!is_whole_post(request, reply) || !is_of_cluster(impl, request, reply)) return;
+  if (!is_whole_post(request, reply) || !names_cluster(impl, request, reply)) return;
   auto asked = parse_stored_records(request.body);
   if (!asked) return refuse(std::move(reply), 400, "error unmarshalling request");
+  impl->context->logger.info("a peer asks about stored records",
+                             {{"remote-addr", request.peer}, {"records", asked->records.size()}});
   ask(impl, reply,
       [asked = *std::move(asked)](Transport::Impl&, LocalMember& local, net::HttpReply r) {
         local.stored_records(asked, [r](Result<StoredRecords> records) mutable {

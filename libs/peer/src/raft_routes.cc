@@ -50,6 +50,7 @@ struct Posted {
       return refuse_reading();
     }
     body.append(piece);
+    reply.holds(body.size());
     if (last) decode();
   }
 

@@ -10,6 +10,8 @@ namespace {
 
 constexpr std::size_t kPauseAboveBytes = 4u << 20;
 constexpr std::size_t kResumeBelowBytes = 1u << 20;
+/// The buffers of a transfer that has begun.
+constexpr std::size_t kTransferBytes = 2 * snap::DbReceiver::kBlock;
 
 std::string not_processed(const std::string& why) {
   return "failed to process raft message (" + why + ")";
@@ -25,6 +27,8 @@ SnapshotArrival::SnapshotArrival(ImplPtr impl, net::HttpRequest request, net::Ht
 
 bool SnapshotArrival::begin(raft::Message message) {
   message_ = std::move(message);
+  kept_bytes_ += kTransferBytes;
+  weigh();
   link_ = impl_->counts_of(message_->from);
   tally_.emplace(link_, &LinkCounts::snapshots_received, context_.clock);
   if (const auto why = context_.refusals.why_not(context_.now())) {
@@ -37,8 +41,16 @@ bool SnapshotArrival::begin(raft::Message message) {
   return true;
 }
 
+void SnapshotArrival::count_head(std::size_t size) {
+  kept_bytes_ += size;
+  weigh();
+}
+
+void SnapshotArrival::weigh() { reply_.holds(kept_bytes_.load() + waiting_bytes_.load()); }
+
 void SnapshotArrival::queue(ByteView piece, std::function<void(ByteView)> take) {
   const std::size_t before = waiting_bytes_.fetch_add(piece.size());
+  weigh();
   if (before + piece.size() > kPauseAboveBytes && !paused_.exchange(true)) reply_.pause_body(true);
   context_.files->post(
       [self = shared_from_this(), take = std::move(take), bytes = SharedBytes::copy(piece)] {

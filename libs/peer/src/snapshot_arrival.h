@@ -25,6 +25,8 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   bool begun() const { return message_.has_value(); }
   const raft::Message& message() const { return *message_; }
 
+  /// So many bytes more of the message are held. Thread: any.
+  void count_head(std::size_t size);
   /// Has `take` see the piece on the files executor. Thread: net.
   void queue(ByteView piece, std::function<void(ByteView)> take);
   /// Names the file and makes it durable. Errors: those of `finish`. Thread: files.
@@ -39,6 +41,7 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   bool refused() const { return refused_.load(); }
 
  private:
+  void weigh();
   void taken(std::size_t size);
   void process(Transport::Impl& impl, const Result<>& fit, std::function<void(bool)> outcome);
   bool deliver(Transport::Impl& impl, const Result<>& fit);
@@ -50,6 +53,7 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   std::optional<raft::Message> message_;
   std::shared_ptr<LinkCounts> link_;
   std::optional<SnapshotTally> tally_;
+  std::atomic<std::size_t> kept_bytes_{0};  ///< until the transfer ends
   std::atomic<std::size_t> waiting_bytes_{0};
   std::atomic<bool> paused_{false};
   std::atomic<bool> refused_{false};

@@ -44,6 +44,7 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
 
  private:
   void receive(ByteView bytes) {
+    if (!arrival_->begun()) arrival_->count_head(bytes.size());
     while (!bytes.empty() && !arrival_->refused()) {
       const auto chunk = reader_.receive(bytes);
       if (!chunk) return arrival_->refuse_with(kAskAgain, chunk.error().message);

@@ -1,10 +1,14 @@
 #include "truss/peer/snapshot_inbox.h"
 
+#include <chrono>
 #include <tuple>
 #include <utility>
 
 namespace truss::peer {
 namespace {
+
+/// A transfer that brings nothing for so long keeps no other out, however new it claims to be.
+constexpr Duration kPrecedence = std::chrono::seconds(10);
 
 /// A later leader's comes first, then what it made later.
 auto age(const raft::Message& m) { return std::tuple(m.term, m.snapshot.metadata.index); }
@@ -23,7 +27,9 @@ Result<std::uint64_t> SnapshotInbox::kept(raft::NodeId from, std::uint64_t image
 }
 
 Result<SnapshotInbox::Turn> SnapshotInbox::begin(const SnapshotHead& head) {
-  if (now_ && age(head.message) < age(now_->head.message)) {
+  const bool stuck =
+      now_ && now_->stage == Stage::kComing && clock_.now() - now_->used > kPrecedence;
+  if (now_ && !stuck && age(head.message) < age(now_->head.message)) {
     return fail(Code::kFailedPrecondition, "a newer snapshot is coming in");
   }
   const bool same = is(head.message.from, head.image) && now_->head.size_bytes == head.size_bytes;

@@ -52,6 +52,7 @@ class WholeSnapshot final : public std::enable_shared_from_this<WholeSnapshot> {
 
   /// Returns: whether the message is there and fine.
   bool take_envelope(ByteView& piece) {
+    arrival_->count_head(piece.size());
     auto message = envelope_.receive(piece);
     if (!message) {
       not_decoded(message.error().message);

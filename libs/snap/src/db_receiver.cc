@@ -14,6 +14,7 @@ namespace {
 /// Where they have to go through the page cache, so much may be on its way to the device: what a
 /// sync of another file has to wait for.
 constexpr std::uint64_t kWindow = 16u << 20;
+constexpr std::uint64_t kFirstReserved = 2u << 20;
 
 }  // namespace
 
@@ -28,7 +29,7 @@ Result<std::unique_ptr<DbReceiver>> DbReceiver::create(FileSystem& fs, std::stri
     if (!file) return tl::unexpected(std::move(file).error());
     std::unique_ptr<DbReceiver> receiver(new DbReceiver(
         fs, std::move(dir), std::move(path), *std::move(file), expected_bytes, block_bytes));
-    if (expected_bytes) TRUSS_TRY(receiver->file_->allocate(*expected_bytes));
+    TRUSS_TRY(receiver->reserve(1));
     return receiver;
   }
 }
@@ -100,8 +101,16 @@ Result<> DbReceiver::write_block(std::size_t padding) {
   return writer_ ? Result<>() : settle();
 }
 
+/// Sees that there is room up to `end`, if the size is known.
+Result<> DbReceiver::reserve(std::uint64_t end) {
+  if (!expected_bytes_ || std::min(end, *expected_bytes_) <= reserved_) return {};
+  reserved_ = std::min(*expected_bytes_, std::max(kFirstReserved, 2 * end));
+  return file_->allocate(reserved_);
+}
+
 /// Thread: the writer's, if there is one.
 Result<> DbReceiver::put(ByteView block, std::uint64_t offset) {
+  TRUSS_TRY(reserve(offset + block.size()));
   TRUSS_TRY(file_->pwrite(block, offset));
   TRUSS_TRY(file_->begin_write_back(offset, block.size()));
   const std::uint64_t end = offset + block.size();

@@ -31,8 +31,7 @@ Result<> Snapshotter::save(const raft::Snapshot& snapshot) {
 
 Result<> Snapshotter::write_file(const std::string& path, ByteView bytes) {
   const auto writing = timed(&SnapMetrics::syncs);
-  TRUSS_ASSIGN(const auto file,
-               fs_.open(path, {.write = true, .create = true, .truncate = true, .mode = 0666}));
+  TRUSS_ASSIGN(const auto file, fs_.open(path, {.write = true, .create = true, .truncate = true}));
   TRUSS_TRY(file->pwrite(bytes, 0));
   return file->sync();
 }

@@ -28,8 +28,8 @@ void SlotRequests::records(StoredRecords request, Maintenance::StoredRecordsCall
     }
     Result<StoredRecords> found = store_.stored_records(wanted);
     if (!found || offered.records.empty()) return done(std::move(found));
-    store_.replace_records(std::move(offered), [found = *std::move(found), done = std::move(done)](
-                                                   Result<StoredRecords> taken) mutable {
+    fetch_.begin(std::move(offered), [found = *std::move(found),
+                                      done = std::move(done)](Result<StoredRecords> taken) mutable {
       if (!taken) return done(std::move(taken));
       for (StoredRecord& record : taken->records) found.records.push_back(std::move(record));
       done(std::move(found));

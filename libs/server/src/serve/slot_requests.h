@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "members/this_member.h"
+#include "serve/record_fetch.h"
 #include "serve/scan_pace.h"
 #include "truss/mvcc/store.h"
 #include "truss/server/maintenance.h"
@@ -36,6 +37,7 @@ class SlotRequests {
   const std::uint64_t started_;
   std::optional<mvcc::SlotScan> scan_;  ///< under way
   ScanPace pace_{{}};
+  RecordFetch fetch_{member_, executor_, store_};
 };
 
 }  // namespace truss::server

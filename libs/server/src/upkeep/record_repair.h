@@ -7,8 +7,8 @@
 
 namespace truss::server {
 
-/// On the leader: has a member that stored records otherwise than most take them from one that has
-/// them right.
+/// On the leader: tells a member which records it has stored otherwise than most, so that it
+/// fetches them (RecordFetch). The right ones go along, for members of releases that don't fetch.
 ///
 /// Lives on: upkeep executor.
 class RecordRepair {

@@ -62,8 +62,8 @@ struct StoredRecord {
   friend bool operator==(const StoredRecord&, const StoredRecord&) = default;
 };
 
-/// Asks a member for those without a value, and to take the others in the place of what it has. It
-/// answers with what was asked for, and names those that it took, without their values.
+/// Asks a member for those without a value, and to compare the others with what most members have.
+/// It answers with what was asked for, and names those that it replaced, without their values.
 struct StoredRecords {
   static constexpr std::size_t kMost = 256;
   static constexpr std::size_t kMostBytes = 2u << 20;  ///< of an answer, unless it is one record

@@ -45,8 +45,8 @@ class DbReceiver {
   static constexpr std::size_t kBlock = 1u << 20;
 
   /// Makes the file. `dir` must exist.
-  /// \param expected_bytes  size of the database if the sender told it: room for it is asked for at
-  ///   once, so that a full disk shows before the transfer and not at its end.
+  /// \param expected_bytes  size of the database if the sender told it: room is reserved ahead,
+  ///   but only as much again as has come (at first 2 MiB), since telling costs a sender nothing.
   /// *Errors:* I/O, kResourceExhausted for a full disk.
   /// \param block_bytes  gathered for one write, a multiple of kDirectAlign
   static Result<std::unique_ptr<DbReceiver>> create(
@@ -78,6 +78,7 @@ class DbReceiver {
   DbReceiver(FileSystem& fs, std::string dir, std::string path, std::unique_ptr<File> file,
              std::optional<std::uint64_t> expected_bytes, std::size_t block_bytes);
 
+  Result<> reserve(std::uint64_t end);
   Result<> write_block(std::size_t padding = 0);
   Result<> put(ByteView block, std::uint64_t offset);
   void watch_block(ByteView block);
@@ -108,7 +109,8 @@ class DbReceiver {
   std::shared_ptr<DbWatcher> watcher_;
   std::size_t filled_ = 0;
   std::uint64_t written_ = 0;
-  std::uint64_t arrived_ = 0;  // so far on the device, or past the page cache; of who writes
+  std::uint64_t reserved_ = 0;  // of who writes
+  std::uint64_t arrived_ = 0;   // so far on the device, or past the page cache; of who writes
 };
 
 }  // namespace truss::snap
