@@ -14,8 +14,10 @@ truss_library(api
     src/calls/guard.cc
     src/services/health_service.cc
     src/endpoints/go_runtime_metrics.cc
+    src/endpoints/browser_rules.cc
     src/endpoints/http_endpoints.cc
     src/gateway/json_message.cc
+    src/codec/json_scanner.cc
     src/codec/json_text.cc
     src/services/key_watch.cc
     src/codec/kv_codec.cc

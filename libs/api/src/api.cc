@@ -86,6 +86,8 @@ void Api::install(net::Server& net) {
 
 void Api::install_metrics(net::Server& net) { impl_->http.install_metrics(net); }
 
+void Api::guard_peer_port(net::Server& net) { impl_->http.guard_peer_port(net); }
+
 void Api::stop() { impl_->services.stop(); }
 
 }  // namespace truss::api

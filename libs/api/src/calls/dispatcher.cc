@@ -14,6 +14,21 @@ namespace {
 
 constexpr std::size_t kMaxClientVersions = 256;
 
+/// Whether it looks like `3.6`, `3.6.1` or `3.7.0-rc.1`.
+bool is_version(std::string_view text) {
+  constexpr std::size_t kLongest = 24;
+  constexpr auto kNone = std::string_view::npos;
+  const std::string_view numbers = text.substr(0, text.find('-'));
+  return text.size() <= kLongest && !numbers.empty() && numbers.front() != '.' &&
+         numbers.find_first_not_of("0123456789.") == kNone &&
+         text.find_first_not_of("0123456789.-abcdefghijklmnopqrstuvwxyz") == kNone;
+}
+
+std::string version_label(const std::string& said) {
+  if (said.empty()) return "unknown";
+  return is_version(said) ? said : "other";
+}
+
 Unexpected refuse(Error error) { return Unexpected(std::move(error)); }
 
 /// Measures a call, if calls are measured.
@@ -172,7 +187,7 @@ void Dispatcher::count_client(const Method& method, const CallInfo& info) {
 
 std::uint64_t& Dispatcher::client_count(const Method& method, const CallInfo& info) {
   const char* type = method.streaming() ? "stream" : "unary";
-  const std::string version = info.client_api_version.empty() ? "unknown" : info.client_api_version;
+  const std::string version = version_label(info.client_api_version);
   const auto it = clients_.find({type, version});
   if (it != clients_.end()) return it->second;
   // The text is the client's: bound what it can make us keep.

@@ -5,8 +5,6 @@
 namespace truss::api {
 namespace {
 
-constexpr int kMaxDepth = 1000;
-
 bool is_space(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
@@ -67,7 +65,7 @@ class Reader {
     const char c = in_[at_];
     bool fine = false;
     if (c == '{' || c == '[') {
-      if (depth >= kMaxDepth) {
+      if (depth >= kMaxJsonDepth) {
         step_.state = JsonStep::State::kBad;
         step_.error = "exceeded max depth";
         return false;

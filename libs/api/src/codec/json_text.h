@@ -11,6 +11,9 @@
 
 namespace truss::api {
 
+/// Objects and arrays inside each other.
+inline constexpr int kMaxJsonDepth = 1000;
+
 struct JsonMember;
 
 /// One JSON value as read. `raw` views the input; the rest is owned.

@@ -4,6 +4,7 @@
 
 #include "codec/http_text.h"
 #include "codec/json_text.h"
+#include "endpoints/browser_rules.h"
 #include "endpoints/probes.h"
 #include "endpoints/process_stats.h"
 #include "truss/mvcc/store.h"
@@ -26,22 +27,6 @@ std::string_view alarm_name(AlarmType type) {
       break;
   }
   return "UNKNOWN";
-}
-
-bool allows(const std::vector<std::string>& list, std::string_view name) {
-  if (list.empty()) return true;
-  return std::any_of(list.begin(), list.end(),
-                     [&](const auto& item) { return item == "*" || item == name; });
-}
-
-std::string_view host_name(std::string_view host) {
-  const auto colon = host.rfind(':');
-  if (colon == std::string_view::npos || host.find(']', colon) != std::string_view::npos) {
-    return host;
-  }
-  host = host.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return host;
 }
 
 /// Of a list as `deflate, gzip;q=1.0`. A weight of zero means "not this one" (RFC 9110, 12.5.3).
@@ -72,7 +57,56 @@ std::string unknown_host_text(std::string_view host) {
          "(CVE-2018-5702).\n";
 }
 
+/// These two return what a filter does that has answered.
+bool refuse_host(const net::HttpRequest& request, net::HttpReply& reply) {
+  http_error(reply, 421, unknown_host_text(host_name(request.header("host"))));
+  return true;
+}
+
+bool refuse_origin(const net::HttpRequest& request, net::HttpReply& reply) {
+  http_error(reply, 403,
+             "origin " + truss::quoted(request.header("origin")) + " is not among those of --cors");
+  return true;
+}
+
 }  // namespace
+
+/// By TLS no other site can have sent a browser here: the certificate wouldn't fit.
+bool HttpEndpoints::is_listed_host(const net::HttpRequest& request) const {
+  return request.secure ||
+         allows(context_.options.host_whitelist, host_name(request.header("host")));
+}
+
+bool HttpEndpoints::is_peer_host(std::string_view host) const {
+  const auto names_it = [host](const std::vector<std::string>& urls) {
+    return std::any_of(urls.begin(), urls.end(), [host](const std::string& url) {
+      return net::same_but_for_case(host_name(url), host);
+    });
+  };
+  const auto members = context_.server.members();
+  return names_it(context_.server.config().advertise_peer_urls) ||
+         std::any_of(members->begin(), members->end(),
+                     [&](const auto& m) { return names_it(m.peer_urls); });
+}
+
+/// Probes and scrapers come by addresses, which nobody lists for etcd.
+bool HttpEndpoints::filter_metrics(const net::HttpRequest& request, net::HttpReply& reply) const {
+  if (!is_listed_host(request) && !is_beyond_dns(host_name(request.header("host")))) {
+    return refuse_host(request, reply);
+  }
+  return has_foreign_origin(request, context_.options.cors) && refuse_origin(request, reply);
+}
+
+bool HttpEndpoints::filter_peers(const net::HttpRequest& request, net::HttpReply& reply) const {
+  if (!request.header("origin").empty()) {
+    // Not 403, which tells a member that it was removed.
+    http_error(reply, 400, "the peer port serves no web pages");
+    return true;
+  }
+  const std::string_view host = host_name(request.header("host"));
+  if (is_listed_host(request) || is_beyond_dns(host) || is_peer_host(host)) return false;
+  return refuse_host(request, reply);
+}
 
 /// The gateway knows users by their tokens alone. Who shows a certificate with a name would take
 /// the call for that user's, so etcd refuses it, and so do we.
@@ -85,12 +119,8 @@ bool HttpEndpoints::would_mistake_user(const net::HttpRequest& request) const {
 
 bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& reply,
                            net::Metadata& extra) {
-  const std::string_view host = host_name(request.header("host"));
-  // By TLS no other site can have sent a browser here: the certificate wouldn't fit.
-  if (!request.secure && !allows(context_.options.host_whitelist, host)) {
-    http_error(reply, 421, unknown_host_text(host));
-    return true;
-  }
+  if (!is_listed_host(request)) return refuse_host(request, reply);
+  if (has_foreign_origin(request, context_.options.cors)) return refuse_origin(request, reply);
   if (would_mistake_user(request)) {
     http_error(reply, 400,
                "CommonName of client sending a request against gateway will be ignored and not "
@@ -120,10 +150,21 @@ void HttpEndpoints::install(net::Server& net) {
   net.add_http({.path = "/", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
                   http_error(reply, 404, "404 page not found");
                 }});
-  install_metrics(net);
+  add_metrics_routes(net);
+}
+
+void HttpEndpoints::guard_peer_port(net::Server& net) {
+  net.set_http_filter([this](const net::HttpRequest& request, net::HttpReply& reply,
+                             net::Metadata&) { return filter_peers(request, reply); });
 }
 
 void HttpEndpoints::install_metrics(net::Server& net) {
+  net.set_http_filter([this](const net::HttpRequest& request, net::HttpReply& reply,
+                             net::Metadata&) { return filter_metrics(request, reply); });
+  add_metrics_routes(net);
+}
+
+void HttpEndpoints::add_metrics_routes(net::Server& net) {
   net.add_http({.path = "/metrics", .handler = [this](net::HttpRequest r, net::HttpReply reply) {
                   metrics(r, reply);
                 }});

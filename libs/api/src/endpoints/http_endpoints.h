@@ -15,8 +15,14 @@ class HttpEndpoints {
       : context_(context), dispatcher_(dispatcher) {}
   void install(net::Server& net);
   void install_metrics(net::Server& net);
+  void guard_peer_port(net::Server& net);
 
  private:
+  bool is_listed_host(const net::HttpRequest& request) const;
+  bool is_peer_host(std::string_view host) const;
+  bool filter_metrics(const net::HttpRequest& request, net::HttpReply& reply) const;
+  bool filter_peers(const net::HttpRequest& request, net::HttpReply& reply) const;
+  void add_metrics_routes(net::Server& net);
   bool would_mistake_user(const net::HttpRequest& request) const;
   bool filter(const net::HttpRequest& request, net::HttpReply& reply, net::Metadata& extra);
   void metrics(const net::HttpRequest& request, net::HttpReply& reply);

@@ -294,7 +294,10 @@ void Gateway::stream(const Method& method, const net::HttpRequest& request, net:
   const auto call =
       open_stream(method, request, reply, std::make_shared<HttpLines>(reply), deadline);
   if (call == nullptr) return;
-  reply.on_body([call](ByteView piece, bool last) { call->feed(piece, last); });
+  reply.on_body([call, reply](ByteView piece, bool last) mutable {
+    call->feed(piece, last);
+    reply.holds(call->held_bytes());
+  });
 }
 
 void Gateway::web_socket(const Method& method, net::HttpRequest request, net::HttpReply reply,

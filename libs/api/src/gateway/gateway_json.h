@@ -38,6 +38,8 @@ class LineSink {
   virtual void end() = 0;
   /// Instead of all that: the call is refused.
   virtual void refuse(const Error& error, server::CompatLevel level) = 0;
+  /// Holds back a client whose requests come faster than they are answered.
+  virtual void pause_receiving(bool paused) = 0;
   virtual bool closed() const = 0;
 };
 
@@ -53,6 +55,7 @@ class HttpLines final : public LineSink {
   void refuse(const Error& error, server::CompatLevel level) override {
     reply_error(reply_, error, level, false);
   }
+  void pause_receiving(bool paused) override { reply_.pause_body(paused); }
   bool closed() const override { return reply_.closed(); }
 
  private:
@@ -69,7 +72,7 @@ class JsonLines final : public StreamPort {
   std::size_t send(SharedBytes message) override;
   std::size_t queued_bytes() const override { return queued_; }
   void finish(Error status) override;
-  void pause_receiving(bool) override {}
+  void pause_receiving(bool paused) override { sink_->pause_receiving(paused); }
   bool cancelled() const override { return sink_->closed(); }
   /// The reply has room again.
   void drained() { queued_ = 0; }

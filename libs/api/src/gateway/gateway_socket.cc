@@ -29,14 +29,17 @@ std::string_view cookie(std::string_view all, std::string_view name) {
 void GatewaySocket::receive(ByteView bytes, GatewayStream& call) {
   std::string said;
   bool finished = false;
+  std::size_t held_bytes = 0;
   {
     const std::lock_guard lock(mutex_);
     socket_.receive(bytes);
     flush();
     said.swap(said_);
     finished = socket_.finished();
+    held_bytes = socket_.held_bytes();
   }
   if (!said.empty()) call.feed(said, false);
+  reply_.holds(held_bytes + call.held_bytes());
   if (!finished) return;
   call.gone();
   reply_.end();

@@ -27,6 +27,7 @@ class GatewaySocket final : public LineSink {
   std::size_t write(std::string line) override;
   void end() override;
   void refuse(const Error& error, server::CompatLevel level) override;
+  void pause_receiving(bool paused) override { reply_.pause_body(paused); }
   bool closed() const override { return reply_.closed(); }
 
  private:

@@ -27,8 +27,11 @@ void GatewayStream::end_at(MonoTime deadline, Executor& timers) {
 void GatewayStream::feed(ByteView piece, bool last) {
   if (ended_) return;
   buffer_ += piece;
-  while (!ended_ && step(last)) {
+  ByteView rest = buffer_;
+  while (!ended_ && step(rest, last)) {
   }
+  if (rest.size() < buffer_.size())
+    std::string(rest).swap(buffer_);  // frees what a large value took
   if (!ended_ && buffer_.size() > rules_.max_value_bytes) {
     bad({Code::kResourceExhausted, "request too large"});
   }
@@ -43,16 +46,18 @@ void GatewayStream::writable() {
   if (handler_ != nullptr) handler_->on_writable();
 }
 
-/// Takes one value off the buffer; false if there is none complete.
-bool GatewayStream::step(bool last) {
-  JsonStep next = read_json(buffer_, last);
+/// Takes one value off `rest`; false if there is none complete.
+bool GatewayStream::step(ByteView& rest, bool last) {
+  if (!last && !scanner_.settled(rest)) return false;
+  JsonStep next = read_json(rest, last);
   if (next.state == JsonStep::State::kBad) return bad({Code::kUnknown, next.error}), false;
   if (next.state == JsonStep::State::kNeedMore) {
     if (last && !next.blank) bad({Code::kUnknown, "unexpected EOF"});
     return false;
   }
   auto request = encode_request(method_, next.value, dialect_of(rules_.level));
-  buffer_.erase(0, next.consumed);
+  rest.remove_prefix(next.consumed);
+  scanner_ = {};
   if (!request) return bad({Code::kUnknown, request.error().message}), false;
   first_ = false;
   handler_->on_message(*std::move(request));

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "calls/method.h"
+#include "codec/json_scanner.h"
 #include "gateway/gateway_json.h"
 #include "truss/common/executor.h"
 
@@ -27,12 +28,14 @@ class GatewayStream {
   /// Ends the call with DEADLINE_EXCEEDED then; MonoTime::max(): never. `timers` outlives this.
   void end_at(MonoTime deadline, Executor& timers);
   void feed(ByteView piece, bool last);
+  /// Of the unfinished value.
+  std::size_t held_bytes() const { return buffer_.size(); }
   void writable();
   /// The client has left.
   void gone() { done({Code::kCanceled, "context canceled"}); }
 
  private:
-  bool step(bool last);
+  bool step(ByteView& rest, bool last);
   void bad(Error error);
   void end();
   void done(const Error& why);
@@ -42,6 +45,7 @@ class GatewayStream {
   std::shared_ptr<net::StreamHandler> handler_;  ///< null once it was told the end
   const Rules rules_;
   std::string buffer_;
+  JsonScanner scanner_;  ///< of the value that `buffer_` begins with
   Executor* timers_ = nullptr;
   TimerId timer_ = TimerId::kNone;
   bool first_ = true;

@@ -82,6 +82,8 @@ class Api {
   void install(net::Server& net);
   /// Adds only /metrics and /health: what `--listen-metrics-urls` serves.
   void install_metrics(net::Server& net);
+  /// Adds only an HTTP filter, which keeps web pages away from the port of the peers.
+  void guard_peer_port(net::Server& net);
   /// Ends the threads; open calls are dropped. Idempotent.
   void stop();
 

@@ -1,0 +1,48 @@
+#include "endpoints/browser_rules.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+
+#include "truss/net/http_text.h"
+
+namespace truss::api {
+namespace {
+
+std::string_view after_scheme(std::string_view url) {
+  const auto at = url.find("://");
+  return at == std::string_view::npos ? url : url.substr(at + 3);
+}
+
+}  // namespace
+
+bool allows(const std::vector<std::string>& list, std::string_view name) {
+  return list.empty() || std::any_of(list.begin(), list.end(), [&](const auto& item) {
+           return item == "*" || net::same_but_for_case(item, name);
+         });
+}
+
+std::string_view host_name(std::string_view authority) {
+  const std::string_view host = after_scheme(authority);
+  if (host.starts_with('[')) return host.substr(1, host.find(']') - 1);
+  return host.substr(0, host.rfind(':'));
+}
+
+bool is_beyond_dns(std::string_view host) {
+  const std::string text(host);
+  in6_addr address{};
+  return text.empty() || text == "localhost" || inet_pton(AF_INET, text.c_str(), &address) == 1 ||
+         inet_pton(AF_INET6, text.c_str(), &address) == 1;
+}
+
+bool has_foreign_origin(const net::HttpRequest& request, const std::vector<std::string>& cors) {
+  const std::string_view origin = request.header("origin");
+  if (origin.empty() || allows(cors, origin)) return false;
+  // Browsers leave out the usual port, which --cors insists on.
+  if (allows(cors, std::string(origin) + (origin.starts_with("https:") ? ":443" : ":80")))
+    return false;
+  // Libraries for WebSockets name the server that they call.
+  return !net::same_but_for_case(after_scheme(origin), request.header("host"));
+}
+
+}  // namespace truss::api
