@@ -11,8 +11,8 @@ constexpr Duration kBetweenLooks = std::chrono::seconds(1);
 
 }  // namespace
 
-RenewedTls::RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions options)
-    : files_(files), logger_(logger), options_(std::move(options)) {}
+RenewedTls::RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions options, Check check)
+    : files_(files), logger_(logger), options_(std::move(options)), check_(std::move(check)) {}
 
 Result<> RenewedTls::load() {
   if (options_.empty()) return {};  // made when it is first needed
@@ -27,6 +27,7 @@ std::shared_ptr<const net::TlsContext> RenewedTls::current() {
 }
 
 Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
+  if (check_) TRUSS_TRY(check_(fresh));
   net::TlsFiles next = fresh;
   const std::size_t kept = next.keep_authorities(used_);
   TRUSS_ASSIGN(auto context, net::TlsContext::make(next, options_));
@@ -78,8 +79,9 @@ TlsRenewal::TlsRenewal(FileSystem& files, Runtime& runtime, Logger& logger)
 
 TlsRenewal::~TlsRenewal() { loop_->stop(); }
 
-Result<RenewedTls*> TlsRenewal::add(net::TlsOptions options) {
-  ends_.push_back(std::make_unique<RenewedTls>(files_, logger_, std::move(options)));
+Result<RenewedTls*> TlsRenewal::add(net::TlsOptions options, RenewedTls::Check check) {
+  ends_.push_back(
+      std::make_unique<RenewedTls>(files_, logger_, std::move(options), std::move(check)));
   TRUSS_TRY(ends_.back()->load());
   return ends_.back().get();
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -17,8 +18,11 @@ namespace truss::member {
 /// etcd; one that comes counts at once.
 class RenewedTls {
  public:
-  /// All but `options` are borrowed.
-  RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions options);
+  /// Says why files are no good for this end, though TLS would work with them. Null: all are.
+  using Check = std::function<Result<>(const net::TlsFiles&)>;
+
+  /// `files` and `logger` are borrowed.
+  RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions options, Check check = nullptr);
 
   /// Before anything else. Errors: those of TlsContext::load.
   Result<> load();
@@ -33,6 +37,7 @@ class RenewedTls {
   FileSystem& files_;
   Logger& logger_;
   const net::TlsOptions options_;
+  const Check check_;
   net::TlsFiles seen_;
   net::TlsFiles used_;        ///< with the authorities that have left their file
   std::string last_trouble_;  ///< logged once
@@ -51,7 +56,7 @@ class TlsRenewal {
   TlsRenewal& operator=(const TlsRenewal&) = delete;
 
   /// One end more, loaded; it lives as long as this. Before start(). Errors: as RenewedTls::load().
-  Result<RenewedTls*> add(net::TlsOptions options);
+  Result<RenewedTls*> add(net::TlsOptions options, RenewedTls::Check check = nullptr);
   void start();
 
  private:

@@ -7,9 +7,8 @@ namespace truss::member {
 namespace {
 
 /// A member would take every client for the user that it names.
-Result<> check_nameless(FileSystem& files, const net::TlsOptions& tls) {
+Result<> check_nameless(const net::TlsFiles& texts, const net::TlsOptions& tls) {
   if (tls.cert_file.empty()) return {};
-  TRUSS_ASSIGN(const net::TlsFiles texts, net::TlsFiles::read(files, tls));
   TRUSS_ASSIGN(const std::string name,
                net::certificate_common_name(texts.certificate, tls.cert_file));
   if (name.empty()) return {};
@@ -31,8 +30,10 @@ net::TlsProvider ProxyTls::provider(RenewedTls* door) {
 }
 
 Result<> ProxyTls::load(const GrpcProxySettings& settings) {
-  TRUSS_TRY(check_nameless(files_, settings.members));
-  TRUSS_ASSIGN(members_, renewal_.add(settings.members));
+  const auto nameless = [tls = settings.members](const net::TlsFiles& texts) {
+    return check_nameless(texts, tls);
+  };
+  TRUSS_ASSIGN(members_, renewal_.add(settings.members, nameless));
   net::TlsOptions clients = settings.clients;
   if (settings.auto_tls) {
     TRUSS_ASSIGN(const auto own,

@@ -33,6 +33,18 @@ Upstream::Call make_call(std::string_view path, const net::CallContext& call, Sh
   return {path, std::move(request), passed_on(call), call.deadline(), false};
 }
 
+/// A member's decoder takes more than ours, overlong tags for one, and a later release knows more
+/// fields. What isn't understood here may name keys outside the key space, so it never passes.
+template <class Request>
+Result<> read_request(Request& request, const SharedBytes& bytes, const KeySpace& space) {
+  if (!parse(request, bytes.view())) {
+    return fail(Code::kInternal,
+                "grpc: error unmarshalling request: proto: cannot parse invalid wire-format data");
+  }
+  if (!space.whole()) request.DiscardUnknownFields();
+  return {};
+}
+
 /// The answer without the prefix of the key space.
 template <class Response>
 SharedBytes leave(const KeySpace& space, SharedBytes answer) {
@@ -105,9 +117,9 @@ void KvProxy::install(net::Server& server, Traffic& traffic) {
                   }
                   return pass_on(
                       upstream_, "/etcdserverpb.KV/RangeStream", call, std::move(port),
-                      [this](SharedBytes bytes) {
+                      [this](const SharedBytes& bytes) -> Result<SharedBytes> {
                         pb::RangeRequest request;
-                        if (!parse(request, bytes.view())) return bytes;
+                        TRUSS_TRY(read_request(request, bytes, space_));
                         space_.enter(request);
                         return serialize(request);
                       },
@@ -119,9 +131,8 @@ void KvProxy::install(net::Server& server, Traffic& traffic) {
 
 void KvProxy::range(const net::CallContext& call, SharedBytes bytes, Upstream::Done done) {
   pb::RangeRequest request;
-  if (!parse(request, bytes.view())) {
-    return upstream_.call(make_call(kRange, call, std::move(bytes)), std::move(done));
-  }
+  if (const auto read = read_request(request, bytes, space_); !read)
+    return done(Unexpected(read.error()));
   Upstream::Call question = make_call(kRange, call, SharedBytes());
   question.repeatable = true;
   const bool serializable = request.serializable();
@@ -165,7 +176,9 @@ template <class Request, class Response>
 void KvProxy::change(std::string_view path, const net::CallContext& call, SharedBytes bytes,
                      Upstream::Done done) {
   Request request;
-  if ((!space_.whole() || !leases_.whole()) && parse(request, bytes.view())) {
+  if (!space_.whole() || !leases_.whole()) {
+    if (const auto read = read_request(request, bytes, space_); !read)
+      return done(Unexpected(read.error()));
     if (change_leased(call, request, done)) return;
     space_.enter(request);
     bytes = serialize(request);

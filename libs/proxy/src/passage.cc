@@ -33,6 +33,7 @@ class Passage final : public std::enable_shared_from_this<Passage> {
  private:
   void opened(Result<net::ClientStream> stream);
   void say();
+  bool rewrite(const Rewrite& how, SharedBytes& message);
 
   Upstream& upstream_;
   const std::string_view path_;
@@ -88,8 +89,22 @@ void Passage::opened(Result<net::ClientStream> stream) {
 void Passage::asked(SharedBytes message) {
   port_.count_received();
   if (std::exchange(asked_, true)) return;  // these calls have one request
-  question_ = request_ ? request_(std::move(message)) : std::move(message);
+  if (!rewrite(request_, message)) return;
+  question_ = std::move(message);
   if (stream_) say();
+}
+
+/// False if the message may not pass: the call is over then.
+bool Passage::rewrite(const Rewrite& how, SharedBytes& message) {
+  if (!how) return true;
+  Result<SharedBytes> changed = how(message);
+  if (changed) {
+    message = *changed;
+  } else if (!std::exchange(over_, true)) {
+    port_.finish(changed.error(), {});
+    if (stream_) stream_.cancel();
+  }
+  return changed.has_value();
 }
 
 void Passage::say() {
@@ -100,7 +115,7 @@ void Passage::say() {
 void Passage::answered(SharedBytes message) {
   if (over_) return;
   answers_ = true;
-  if (answer_) message = answer_(std::move(message));
+  if (!rewrite(answer_, message)) return;
   if (port_.send(std::move(message)) < kPauseAt) return;
   held_ = true;
   stream_.pause_receiving(true);

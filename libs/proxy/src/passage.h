@@ -9,8 +9,8 @@
 
 namespace truss::proxy {
 
-/// Changes a message of the cluster on its way to the client. Null: none is changed.
-using Rewrite = std::function<SharedBytes(SharedBytes)>;
+/// Changes a message on its way; an error ends the call instead. Null: none is changed.
+using Rewrite = std::function<Result<SharedBytes>(SharedBytes)>;
 
 /// Passes one call on as it is, both ways, and its end: a client that leaves a lock's queue leaves
 /// it in the cluster, too. Who takes nothing holds back who sends.
