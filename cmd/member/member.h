@@ -13,6 +13,7 @@
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
+#include "truss/common/memory_ceiling.h"
 #include "truss/common/process.h"
 #include "truss/common/random.h"
 #include "truss/net/io_thread.h"
@@ -38,6 +39,7 @@ struct Member {
   PosixFileSystem files;
   SystemProcess process;
   SeededRandom random{entropy64()};
+  MemoryCeiling memory{options.api.memory_limit, runtime.clock(), anonymous_memory};
   MemberTls tls{files, runtime, logger};
 
   net::IoThread peer_thread{"peer", runtime.clock(), &runtime.turns()};

@@ -47,11 +47,12 @@ struct Members {
     (void)store.role_grant_permission({name, std::move(permission)});
     (void)store.user_grant_role({name, name});
   }
+  int by_field(std::string_view field) const { return ui::admission(store, field, 4).status; }
   int by_password(const std::string& user, const std::string& password) const {
-    return ui::admission(store, "Basic " + base64_encode(user + ":" + password));
+    return by_field("Basic " + base64_encode(user + ":" + password));
   }
   int by_token(const std::string& user, std::uint64_t revision) {
-    return ui::admission(store, *tokens.assign(user, revision, {}, 0));
+    return by_field(*tokens.assign(user, revision, {}, 0));
   }
 
   testing::MemoryBackend backend;
@@ -64,7 +65,7 @@ struct Members {
 
 TEST_CASE("the page is open to all while authentication is off") {
   const Members members;
-  CHECK(ui::admission(members.store, "") == 200);
+  CHECK(members.by_field("") == 200);
   CHECK(members.by_password("nobody", "") == 200);
 }
 
@@ -91,11 +92,11 @@ TEST_CASE("with authentication on, the page is for who may read every key") {
     for (const char* const field :
          {"", "Basic", "Basic ", "Basic !!", "Basic cm9vdA==", "Bearer x", "root"}) {
       CAPTURE(field);
-      CHECK(ui::admission(members.store, field) == 401);
+      CHECK(members.by_field(field) == 401);
     }
   }
   SUBCASE("off again, it is open again") {
     members.store.disable();
-    CHECK(ui::admission(members.store, "") == 200);
+    CHECK(members.by_field("") == 200);
   }
 }

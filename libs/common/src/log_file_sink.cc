@@ -24,7 +24,7 @@ Result<> LogFileSink::reopen() {
   struct stat before {};
   const bool known = fd_ >= 0 && ::fstat(fd_, &before) == 0;
   const int fd = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC,
-                        known ? before.st_mode & 07777 : 0644);
+                        known ? before.st_mode & 07777 : 0600);
   if (fd < 0) return fail_as_go("open " + path_, errno);
   struct stat now {};
   size_ = ::fstat(fd, &now) == 0 ? static_cast<std::uint64_t>(now.st_size) : 0;

@@ -99,7 +99,7 @@ void send_to_journal(std::string_view line) {
 
 void write_everywhere(std::string_view line) {
   for (std::size_t i = 0; i < line_outputs.file_count; ++i) {
-    const int fd = ::open(line_outputs.files[i], O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+    const int fd = ::open(line_outputs.files[i], O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
     (void)!::write(fd, line.data(), line.size());
     ::close(fd);
   }

@@ -1,6 +1,5 @@
 #include "admission.h"
 
-#include <optional>
 #include <string>
 
 #include "truss/auth/errors.h"
@@ -14,29 +13,43 @@ constexpr std::string_view kBasic = "Basic ";
 constexpr ByteView kFirstKey{"\0", 1};
 constexpr ByteView kNoEnd{"\0", 1};
 
-std::optional<auth::AuthInfo> by_password(const auth::AuthStore& users, std::string_view encoded) {
+/// A well-formed hash that is nobody's.
+std::string decoy_hash(int cost) {
+  constexpr std::size_t kSaltAndDigest = 53;
+  return (cost < 10 ? "$2a$0" : "$2a$") + std::to_string(cost) + "$" +
+         std::string(kSaltAndDigest, '.');
+}
+
+Admission by_permission(const auth::AuthStore& users, const auth::AuthInfo& who) {
+  const auto may = users.is_range_permitted(who, kFirstKey, kNoEnd);
+  if (may) return {200, who.user};
+  return {may.error() == auth::errors::permission_denied() ? 403 : 401, who.user,
+          may.error().message};
+}
+
+Admission by_password(const auth::AuthStore& users, std::string_view encoded, int cost) {
   const auto pair = base64_decode(encoded);
-  if (!pair) return std::nullopt;
-  const auto colon = pair->find(':');
-  if (colon == std::string::npos) return std::nullopt;
+  const auto colon = pair ? pair->find(':') : std::string::npos;
+  if (!pair || colon == std::string::npos) return {401, {}, "malformed name and password"};
   const std::string user = pair->substr(0, colon);
   const auto check = users.password_check(user);
-  if (!check || check->hash.empty()) return std::nullopt;
-  if (!auth::password_matches(check->hash, pair->substr(colon + 1))) return std::nullopt;
-  return auth::AuthInfo{user, check->revision};
+  if (!check) return {401, user, check.error().message};
+  const bool known = !check->hash.empty();
+  const bool right =
+      auth::password_matches(known ? check->hash : decoy_hash(cost), pair->substr(colon + 1));
+  if (!known || !right) return {401, user, check->refusal.message};
+  return by_permission(users, {user, check->revision});
 }
 
 }  // namespace
 
-int admission(const auth::AuthStore& users, std::string_view authorization) {
-  if (!users.enabled()) return 200;
-  const auto who = authorization.starts_with(kBasic)
-                       ? by_password(users, authorization.substr(kBasic.size()))
-                       : users.info_from_token(authorization);
-  if (!who) return 401;
-  const auto may = users.is_range_permitted(*who, kFirstKey, kNoEnd);
-  if (may) return 200;
-  return may.error() == auth::errors::permission_denied() ? 403 : 401;
+Admission admission(const auth::AuthStore& users, std::string_view authorization, int bcrypt_cost) {
+  if (!users.enabled()) return {};
+  if (authorization.empty()) return {401};  // how every browser begins
+  if (authorization.starts_with(kBasic))
+    return by_password(users, authorization.substr(kBasic.size()), bcrypt_cost);
+  const auto who = users.info_from_token(authorization);
+  return who ? by_permission(users, *who) : Admission{401, {}, "invalid auth token"};
 }
 
 }  // namespace truss::ui

@@ -197,6 +197,10 @@ Html legend(Markup key, Markup name, std::uint64_t bytes) {
 Html key_groups(const Space& space) {
   Html out;
   if (space.groups.empty()) return out;
+  if (space.groups_hidden) {
+    return out << "<p class=soft>Which keys weigh most is shown after a login, or on the client "
+                  "URLs with --enable-ui.</p>";
+  }
   const double most = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
   out << "<div class=scroll><table><tr><th>Keys that begin with<th class=num>Keys<th "
          "class=num>About<th></tr>";

@@ -1,6 +1,7 @@
 #include "truss/ui/ui.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdio>
 #include <mutex>
 
@@ -11,6 +12,15 @@
 
 namespace truss::ui {
 namespace {
+
+constexpr int kMostWaiting = 16;  // visits; each may cost a password's hash
+constexpr std::size_t kLoggedNameBytes = 128;
+
+struct Visit {
+  std::string authorization;
+  std::string remote;
+  Visitors visitors;
+};
 
 std::string time_of_day(WallTime time) {
   const auto seconds =
@@ -87,9 +97,36 @@ struct Ui::Impl {
     return options.peer_metrics ? options.peer_metrics() : std::vector<cluster::PeerMetrics>{};
   }
 
-  void answer(net::HttpReply& reply, std::string_view authorization) const {
-    const int status = admission(server.auth_store(), authorization);
-    if (status == 200) return reply.send(status, kHeaders, page(overview()));
+  /// Thread: net.
+  void queue(Visit visit, net::HttpReply reply) {
+    if (waiting.fetch_add(1) >= kMostWaiting) {
+      --waiting;
+      return reply.send(429, {{"Content-Type", "text/plain; charset=utf-8"}, {"Retry-After", "1"}},
+                        "Too many wait for this page; try again in a second.\n");
+    }
+    thread->post([this, reply, who = std::move(visit)]() mutable {
+      if (!reply.closed()) answer(who, reply);
+      --waiting;
+    });
+  }
+
+  void answer(const Visit& visit, net::HttpReply& reply) const {
+    const Admission verdict =
+        admission(server.auth_store(), visit.authorization, server.config().bcrypt_cost);
+    if (verdict.status != 200) return turn_away(visit, verdict, reply);
+    Overview now = overview();
+    now.space.groups_hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
+    reply.send(200, kHeaders, page(now));
+  }
+
+  void turn_away(const Visit& visit, const Admission& verdict, net::HttpReply& reply) const {
+    if (options.logger != nullptr && !verdict.refusal.empty()) {
+      options.logger->warn("refused a login to /ui",
+                           {{"user", std::string_view(verdict.user).substr(0, kLoggedNameBytes)},
+                            {"remote-addr", visit.remote},
+                            {"error", verdict.refusal}});
+    }
+    const int status = verdict.status;
     net::Metadata headers = {{"Content-Type", "text/plain; charset=utf-8"}};
     if (status == 401)
       headers.emplace_back("WWW-Authenticate", "Basic realm=\"etcd\", charset=\"UTF-8\"");
@@ -108,6 +145,7 @@ struct Ui::Impl {
   const Options options;
   const std::shared_ptr<Raft> raft = std::make_shared<Raft>();
   History history;
+  std::atomic<int> waiting{0};  ///< visits that `thread` has yet to answer
   std::unique_ptr<Executor> thread;
 };
 
@@ -218,18 +256,17 @@ Ui::~Ui() { stop(); }
 
 void Ui::stop() { impl_->thread->stop(); }
 
-void Ui::install(net::Server& net) {
-  net.add_http(
-      {.path = "/ui",
-       .handler = [impl = impl_.get()](const net::HttpRequest& request, net::HttpReply reply) {
-         if (request.method != "GET" && request.method != "HEAD") {
-           return reply.send(405, {{"Allow", "GET"}}, "");
-         }
-         impl->thread->post(
-             [impl, reply, who = std::string(request.header("authorization"))]() mutable {
-               impl->answer(reply, who);
-             });
-       }});
+void Ui::install(net::Server& net, Visitors visitors) {
+  net.add_http({.path = "/ui",
+                .handler = [impl = impl_.get(), visitors](const net::HttpRequest& request,
+                                                          net::HttpReply reply) {
+                  if (request.method != "GET" && request.method != "HEAD") {
+                    return reply.send(405, {{"Allow", "GET"}}, "");
+                  }
+                  impl->queue(
+                      {std::string(request.header("authorization")), request.peer, visitors},
+                      std::move(reply));
+                }});
 }
 
 }  // namespace truss::ui

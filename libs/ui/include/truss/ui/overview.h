@@ -53,6 +53,7 @@ struct Space {
   std::int64_t compacted = 0;  ///< history before it is gone
   bool compacts_itself = false;
   std::vector<KeyGroup> groups{};  ///< largest first
+  bool groups_hidden = false;      ///< from this visitor
   bool disk_low = false;           ///< soon full
   bool disk_full = false;          ///< only the member's reserve is left
   std::uint64_t disk_free_bytes = 0;

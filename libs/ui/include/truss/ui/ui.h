@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -7,6 +8,7 @@
 
 #include "truss/cluster/peer_metrics.h"
 #include "truss/common/executor.h"
+#include "truss/common/log.h"
 #include "truss/net/server.h"
 #include "truss/server/server.h"
 
@@ -15,6 +17,13 @@ namespace truss::ui {
 struct Options {
   /// Asked on a thread of the page; empty: there are no peers.
   std::function<std::vector<cluster::PeerMetrics>()> peer_metrics;
+  Logger* logger = nullptr;  ///< hears of failed logins; null: nobody does
+};
+
+/// Who reaches a listener.
+enum class Visitors : std::uint8_t {
+  kAnybody,  ///< as on metrics URLs: the page names keys only after a login
+  kClients,  ///< who could read the keys there anyway, unless authentication is on
 };
 
 /// The page /ui: one member and its cluster at a look. Looks every few seconds and remembers half
@@ -32,7 +41,7 @@ class Ui {
   Ui& operator=(const Ui&) = delete;
 
   /// Adds `GET /ui`.
-  void install(net::Server& net);
+  void install(net::Server& net, Visitors visitors = Visitors::kAnybody);
   /// Ends the thread; open requests are dropped. Idempotent.
   void stop();
 
