@@ -13,6 +13,24 @@ TRUSS_LINTED=89537e39
 
 say() { printf '%s\n' "truss: $*" >&2; }
 
+# help_if_asked ARGUMENTS...: for -h and --help, prints the comment at the head of the script and ends it
+help_if_asked() {
+  case ${1:-} in -h | --help) sed -n '1d; /^#/!q; s/^# \?//p' "scripts/${0##*/}"; exit 0 ;; esac
+}
+
+truss_version() { sed -n 's/^project(truss VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt; }
+# source_date: the time that packed files carry, so that packing again gives the same bytes
+source_date() { echo "${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || stat -c %Y CMakeLists.txt)}"; }
+own_arch() { uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/'; }
+archive_of() { echo "$TRUSS_ROOT/build/archives/truss-$(truss_version)-linux-$1.tar.gz"; }
+
+check_archs() {
+  local arch
+  for arch in "$@"; do
+    case $arch in amd64 | arm64) ;; *) say "no such processor: $arch; name amd64, arm64 or both"; exit 2 ;; esac
+  done
+}
+
 as_root() {
   if [ "$(id -u)" -eq 0 ]; then
     "$@"
@@ -34,15 +52,16 @@ packages() {
   done <scripts/packages
 }
 
-# install_missing KIND...: apt-get only when something is missing
+# install_missing KIND...: apt-get only when something is missing; a system without apt is told what it lacks
 install_missing() {
   local wanted missing
+  command -v apt-get >/dev/null || { scripts/lib/name-missing; return; }
   mapfile -t wanted < <(packages "$@")
   # dpkg-query fails when a name is unknown to it; what it knows is printed all the same
   missing=$({ dpkg-query -W -f='${db:Status-Abbrev}${Package}\n' "${wanted[@]}" 2>/dev/null || true; } |
     sed -n 's/^ii *//p' | sort -u | comm -13 - <(printf '%s\n' "${wanted[@]}" | sort -u))
   [ -z "$missing" ] && return 0
-  say "installing from Debian: $(tr '\n' ' ' <<<"$missing")"
+  say "installing: $(tr '\n' ' ' <<<"$missing")"
   as_root apt-get update -qq
   # shellcheck disable=SC2086
   as_root apt-get install -y -qq --no-install-recommends $missing >/dev/null
@@ -75,16 +94,15 @@ build_progress() {
   [ ! -t 2 ] || printf '\r\033[K' >&2
 }
 
-# oracle: real etcd and etcdctl of Debian, unpacked (never installed: its package starts a service)
+# oracle: etcd and etcdctl 3.4.23, which the tests' expectations are of: Debian 12's on every system. Unpacked, never
+# installed: the package starts a service.
 oracle() {
-  local dir=build/oracle
-  [ -x "$dir/root/usr/bin/etcd" ] && [ -x "$dir/root/usr/bin/etcdctl" ] && return 0
-  mkdir -p "$dir/deb" "$dir/root"
-  (cd "$dir/deb" && { ls etcd-server_*.deb etcd-client_*.deb >/dev/null 2>&1 ||
-    apt-get download -qq etcd-server etcd-client 2>/dev/null ||
-    { as_root apt-get update -qq && apt-get download -qq etcd-server etcd-client 2>/dev/null; }; }) || return 1
-  local deb
-  for deb in "$dir"/deb/*.deb; do dpkg -x "$deb" "$dir/root"; done
+  local dir=$TRUSS_ROOT/build/oracle
+  [ -x "$dir/root/usr/bin/etcdctl" ] && [[ $("$dir/root/usr/bin/etcd" --version 2>&1) == *" 3.4.23"* ]] && return 0
+  command -v apt-get >/dev/null || { say "etcd 3.4.23 is fetched by apt, which this system lacks"; return 1; }
+  source scripts/lib/debian.sh
+  rm -rf "$dir/root"
+  use_debian "$dir/apt" "$(own_arch)" && unpack_debian "$dir/deb" "$dir/root" etcd-server etcd-client
 }
 
 # port_free PORT: nobody listens on 127.0.0.1:PORT
