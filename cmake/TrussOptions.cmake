@@ -28,7 +28,12 @@ endif()
 option(TRUSS_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(TRUSS_WERROR "Warnings are errors" OFF)
 option(TRUSS_LTO "Link-time optimisation (preset dist)" OFF)
+set(TRUSS_STATIC "" CACHE STRING "Programs that need no library, for amd64 or arm64 (presets static-…)")
 set(TRUSS_SANITIZE "" CACHE STRING "Sanitizers, as in -fsanitize= (address,undefined or thread)")
+
+# The processor, by the name that Go and Debian give it.
+string(REPLACE x86_64 amd64 TRUSS_ARCH "${CMAKE_SYSTEM_PROCESSOR}")
+string(REPLACE aarch64 arm64 TRUSS_ARCH "${TRUSS_ARCH}")
 
 add_library(truss_flags INTERFACE)
 target_compile_options(truss_flags INTERFACE
@@ -77,6 +82,13 @@ if(TRUSS_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${TRUSS_CCACHE})
 endif()
 find_program(TRUSS_MOLD mold)
-if(TRUSS_MOLD AND NOT TRUSS_LTO)
+if(TRUSS_MOLD AND NOT TRUSS_LTO AND NOT TRUSS_STATIC)
   target_link_options(truss_flags INTERFACE -fuse-ld=mold)
+endif()
+
+if(TRUSS_STATIC)
+  include(TrussStatic)
+elseif(NOT CMAKE_PREFIX_PATH AND NOT CMAKE_CROSSCOMPILING)
+  # All that is missing at once; find_package stops at the first, and knows no package's name.
+  execute_process(COMMAND ${PROJECT_SOURCE_DIR}/scripts/lib/name-missing)
 endif()

@@ -13,6 +13,7 @@ install(FILES ${packaging}/etcd-by-truss.conf DESTINATION ${CMAKE_INSTALL_DATADI
   COMPONENT member EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/truss-member.default DESTINATION /etc/default RENAME truss-member
   COMPONENT member EXCLUDE_FROM_ALL)
+install(FILES docs/quick-starts.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs COMPONENT member EXCLUDE_FROM_ALL)
 foreach(component_package libraries:libs member:member tools:tools development:dev)
   string(REPLACE ":" ";" both ${component_package})
   list(GET both 0 component)
@@ -48,7 +49,8 @@ set(same_libraries "truss-libs (= ${TRUSS_PACKAGE_VERSION})")
 set(CPACK_DEBIAN_MEMBER_PACKAGE_NAME truss-member)
 set(CPACK_DEBIAN_MEMBER_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_MEMBER_PACKAGE_DEPENDS "${same_libraries}, adduser")
-set(CPACK_DEBIAN_MEMBER_PACKAGE_SUGGESTS "etcd-client, truss-tools")
+set(CPACK_DEBIAN_MEMBER_PACKAGE_RECOMMENDS etcd-client)
+set(CPACK_DEBIAN_MEMBER_PACKAGE_SUGGESTS truss-tools)
 set(CPACK_DEBIAN_MEMBER_PACKAGE_CONTROL_EXTRA
   ${packaging}/debian/postinst ${packaging}/debian/prerm ${packaging}/debian/postrm
   ${packaging}/debian/conffiles)
@@ -69,6 +71,12 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "${same_libraries}, libabsl-dev, li
 set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION "raft, write-ahead log, bolt file and client of Truss for C++
 Headers and CMake files: find_package(Truss).")
 
+if(TRUSS_STATIC)  # also for another processor; truss-libs then has the licences alone
+  set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${TRUSS_ARCH})
+  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS OFF)
+  list(REMOVE_ITEM CPACK_COMPONENTS_ALL development)
+endif()
+
 # CPack's own target of this name would build every test first.
 set(CPACK_OUTPUT_CONFIG_FILE ${CMAKE_BINARY_DIR}/packaging.cmake)
 set(CPACK_SOURCE_OUTPUT_CONFIG_FILE ${CMAKE_BINARY_DIR}/packaging-source.cmake)
@@ -84,3 +92,5 @@ else()  # CPack would leave the dependencies out without a word
     COMMAND ${CMAKE_COMMAND} -E echo "packages need Debian's dpkg-dev and file: install them, then run cmake again"
     COMMAND ${CMAKE_COMMAND} -E false VERBATIM)
 endif()
+
+include(TrussArchive)

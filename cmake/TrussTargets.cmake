@@ -70,7 +70,7 @@ function(truss_command name)
   cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
   truss_resolve(link ${ARG_LINK})
   add_executable(${name} ${ARG_SOURCES})
-  target_link_libraries(${name} PRIVATE ${link} truss_flags)
+  target_link_libraries(${name} PRIVATE ${link} truss_flags $<TARGET_NAME_IF_EXISTS:truss_any_linux>)
 endfunction()
 
 function(truss_test name)

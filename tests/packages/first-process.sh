@@ -1,11 +1,11 @@
 #!/bin/bash
-# first-process.sh DIR: in fresh namespaces, makes DIR the root and becomes its systemd (machine.sh). What it changes goes to
-# DIR.changes.
+# first-process.sh DIR CHANGES: in fresh namespaces, makes DIR the root and becomes its systemd (machine.sh). What it changes goes to
+# CHANGES.
 set -e
-dir=$1
+dir=$1 changes=$2
 mount --make-rprivate /
-mkdir -p "$dir.changes/upper" "$dir.changes/work"
-mount -t overlay -o "lowerdir=$dir,upperdir=$dir.changes/upper,workdir=$dir.changes/work" overlay "$dir"
+mkdir -p "$changes/upper" "$changes/work"
+mount -t overlay -o "lowerdir=$dir,upperdir=$changes/upper,workdir=$changes/work" overlay "$dir"
 mount -t proc proc "$dir/proc"
 mount -t sysfs -o ro sysfs "$dir/sys"
 mount -t cgroup2 cgroup2 "$dir/sys/fs/cgroup"

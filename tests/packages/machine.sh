@@ -2,7 +2,7 @@
 # Sourced by packages.sh: a clean Debian 12 with its own systemd and network, in namespaces of this machine. Bash, as root.
 #   make_root DIR PACKAGE...     installs Debian into DIR, with these packages
 #   download DIR DEB...          gets what these packages of /packages there depend on, to be installed offline
-#   boot DIR                     starts it, as clean as it was made; sets MACHINE to the pid of its first process
+#   boot DIR [CHANGES]           starts it, as clean as it was made, writing to CHANGES; sets MACHINE to the pid of its first process
 #   inside COMMAND...            runs a command there
 #   halt                         ends it and all that runs there
 MACHINE=
@@ -27,15 +27,15 @@ download() {
 }
 
 boot() {
-  local dir=$1 cgroups
+  local dir=$1 changes=${2:-$1.changes} cgroups
   cgroups=$(findmnt -n -t cgroup2 -o TARGET | head -n 1)
-  MACHINE_CGROUP=$cgroups/truss-packages-$$
+  MACHINE_CGROUP=$cgroups/truss-packages-$$-${changes##*/}
   mkdir -p "$MACHINE_CGROUP"
-  rm -rf "$dir.changes"
+  rm -rf "$changes"
   (
     echo "$BASHPID" >"$MACHINE_CGROUP/cgroup.procs"
     exec unshare --mount --pid --uts --ipc --net --cgroup --fork --kill-child \
-      bash -e "$(dirname "${BASH_SOURCE[0]}")/first-process.sh" "$dir" </dev/null >"$dir.console" 2>&1
+      bash -e "$(dirname "${BASH_SOURCE[0]}")/first-process.sh" "$dir" "$changes" </dev/null >"$dir.console" 2>&1
   ) &
   local parent=$! state
   for _ in $(seq 600); do

@@ -95,10 +95,12 @@ void ChildProcess::kill9() {
 
 std::optional<int> ChildProcess::wait(Duration patience) {
   if (pid_ <= 0) return status_;
-  // Without such a descriptor (an old kernel) this waits for as long as it may.
   pollfd end{static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)), POLLIN, 0};
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(patience).count();
-  while (::poll(&end, 1, static_cast<int>(ms)) < 0 && errno == EINTR) {
+  auto left_ms = std::chrono::duration_cast<std::chrono::milliseconds>(patience).count();
+  const auto step_ms = end.fd >= 0 ? left_ms : 10;  // before Linux 5.3 there is no such descriptor
+  for (; left_ms > 0 && alive(); left_ms -= step_ms) {
+    while (::poll(&end, 1, static_cast<int>(step_ms)) < 0 && errno == EINTR) {
+    }
   }
   if (end.fd >= 0) ::close(end.fd);
   return reap(WNOHANG);

@@ -1,0 +1,10 @@
+# The presets static-amd64 and static-arm64: GCC for TRUSS_STATIC, the processor by Debian's name.
+list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TRUSS_STATIC)
+set(CMAKE_SYSTEM_NAME Linux)
+if(TRUSS_STATIC STREQUAL "arm64")
+  set(CMAKE_SYSTEM_PROCESSOR aarch64)
+else()
+  set(CMAKE_SYSTEM_PROCESSOR x86_64)
+endif()
+set(CMAKE_C_COMPILER ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu-gcc)
+set(CMAKE_CXX_COMPILER ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu-g++)

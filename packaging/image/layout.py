@@ -1,0 +1,78 @@
+"""layout.py FILE VERSION UNIX_TIME ARCH=LAYER.tar...: writes an OCI image layout as one tar file.
+
+Each layer is the whole root of one processor's image; one index names them all.
+"""
+import gzip
+import hashlib
+import io
+import json
+import pathlib
+import sys
+import tarfile
+import time
+
+MEDIA = "application/vnd.oci.image."
+
+# As etcd's image, it has no entry point: manifests name the program in their command.
+CONFIG = {
+    "Cmd": ["/usr/local/bin/etcd"],
+    "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
+    "ExposedPorts": {"2379/tcp": {}, "2380/tcp": {}},
+    "WorkingDir": "/var/lib/etcd",
+}
+
+
+def digest(data):
+    return "sha256:" + hashlib.sha256(data).hexdigest()
+
+
+def add_file(tar, name, data):
+    entry = tarfile.TarInfo(name)
+    entry.size = len(data)
+    tar.addfile(entry, io.BytesIO(data))
+
+
+def add_blob(tar, kind, data):
+    """Returns the descriptor by which others refer to it."""
+    name = digest(data)
+    add_file(tar, "blobs/" + name.replace(":", "/"), data)
+    return {"mediaType": MEDIA + kind, "digest": name, "size": len(data)}
+
+
+def document(kind, **fields):
+    return json.dumps({"schemaVersion": 2, "mediaType": MEDIA + kind, **fields}).encode()
+
+
+def add_image(tar, arch, layer, version, created):
+    platform = {"architecture": arch, "os": "linux"}
+    config = {
+        **platform,
+        "created": created,
+        "config": {**CONFIG, "Labels": {"org.opencontainers.image.version": version}},
+        "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
+        "history": [{"created": created, "created_by": "scripts/image"}],
+    }
+    manifest = document(
+        "manifest.v1+json",
+        config=add_blob(tar, "config.v1+json", json.dumps(config).encode()),
+        layers=[add_blob(tar, "layer.v1.tar+gzip", gzip.compress(layer, 6, mtime=0))],
+    )
+    return {**add_blob(tar, "manifest.v1+json", manifest), "platform": platform}
+
+
+def main(file, version, seconds, *layers):
+    created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(int(seconds)))
+    name = f"localhost/truss:{version}"
+    with tarfile.open(file, "w") as tar:
+        images = [
+            add_image(tar, arch, pathlib.Path(path).read_bytes(), version, created)
+            for arch, path in (word.split("=", 1) for word in layers)
+        ]
+        index = add_blob(tar, "index.v1+json", document("index.v1+json", manifests=images))
+        index["annotations"] = {"org.opencontainers.image.ref.name": name, "io.containerd.image.name": name}
+        add_file(tar, "index.json", document("index.v1+json", manifests=[index]))
+        add_file(tar, "oci-layout", b'{"imageLayoutVersion": "1.0.0"}')
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,41 @@
+#!/bin/bash
+# manifests.sh IMAGE: skopeo and umoci unpack the image, and its containers do what the compose file, the StatefulSet and kubeadm's
+# pod of docs/quick-starts.md say. containers.py stands in for the engine and the kubelet. Needs root.
+[ "$(id -u)" = 0 ] || { echo "SKIPPED: containers are run by root here"; exit 0; }
+source "$(dirname "$0")/../scripts/isolated.sh"
+source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/checks.sh"
+need skopeo umoci file
+here=$TRUSS_SOURCE/tests/packages image=$1
+name=$(tar -xOf "$image" index.json | grep -om 1 'localhost/truss:[0-9.]*' | head -n 1)
+
+unpack() { skopeo copy -q --override-arch "$1" "oci-archive:$image" "oci:$WORK/oci:$1" && umoci unpack --image "$WORK/oci:$1" "$WORK/$1"; }
+for pair in amd64:x86-64 arm64:aarch64; do
+  check "the image for ${pair%:*} is unpacked" unpack "${pair%:*}"
+  for program in etcd etcdctl; do
+    check "with its own $program" says "${pair#*:}" file -bL "$WORK/${pair%:*}/rootfs/usr/local/bin/$program"
+  done
+done
+
+# containers MANIFEST COMMAND...
+containers() { unshare --net --mount /usr/bin/python3 "$here/containers.py" "$WORK/$(dpkg --print-architecture)" "$name" "$WORK" "$@"; }
+for manifest in compose.yaml truss.yaml; do
+  block quick-starts $manifest >"$WORK/$manifest"
+  check "$manifest: probes pass, a key is put" containers "$WORK/$manifest" etcdctl put greeting hello
+  check "$manifest: new containers have it" says hello containers "$WORK/$manifest" etcdctl get greeting
+done
+
+pod=$WORK/etc/kubernetes/manifests/etcd.yaml pki=/etc/kubernetes/pki/etcd
+install -D "$here/kubeadm-etcd.yaml" "$pod"
+"$TRUSS_SOURCE/scripts/certificates" "$WORK$pki" {server,peer}=10.0.0.1 healthcheck-client
+choose_ports
+TRUSS_LEVEL=3.5 start_server member "$WORK/var/lib/etcd" && put greeting hello || exit 1
+stop_server
+on_node() { block quick-starts "$1" | sed "s| /etc/| $WORK/etc/|" | bash -e; }
+in_pod() { containers "$pod" etcdctl --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key "$@"; }
+on_node kubeadm
+check "kubeadm: the pod stays at 3.5" says '"version":"3.5' in_pod endpoint status -w json
+on_node raise
+check "kubeadm: until it is raised" soon says '"storageVersion":"3.6' in_pod endpoint status -w json
+check "kubeadm: with its data" says hello in_pod get greeting
+finish
