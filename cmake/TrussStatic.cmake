@@ -26,3 +26,9 @@ set(CMAKE_SKIP_RPATH ON)  # glibc ends a static program that has one
 add_library(truss_any_linux OBJECT packaging/any_linux.cc)
 target_link_libraries(truss_any_linux PRIVATE truss_flags OpenSSL::Crypto)
 target_link_options(truss_any_linux INTERFACE -Wl,--wrap=X509_get_default_cert_file)
+
+# Other builds load libcurl when it is needed, which a static program can't.
+find_library(TRUSS_CURL_LIBRARY curl REQUIRED)
+add_library(truss_static_curl INTERFACE)
+target_compile_definitions(truss_static_curl INTERFACE TRUSS_CURL_LINKED)
+target_link_libraries(truss_static_curl INTERFACE ${TRUSS_CURL_LIBRARY} OpenSSL::SSL)
