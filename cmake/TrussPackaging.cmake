@@ -12,6 +12,7 @@ install(FILES ${packaging}/truss-member.service DESTINATION lib/systemd/system
 install(FILES ${packaging}/etcd-by-truss.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/truss
   COMPONENT member EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/truss-member.default DESTINATION /etc/default RENAME truss-member
+  PERMISSIONS OWNER_READ OWNER_WRITE
   COMPONENT member EXCLUDE_FROM_ALL)
 install(FILES docs/quick-starts.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs COMPONENT member EXCLUDE_FROM_ALL)
 foreach(component_package libraries:libs member:member tools:tools development:dev)

@@ -83,6 +83,7 @@ old=$(service truss-member MainPID)
 check "upgrades" install $now/truss-libs_${version}_amd64.deb $now/truss-member_${version}_amd64.deb $now/truss-tools_${version}_amd64.deb
 check "restarted for it" test "$(service truss-member MainPID)" != "$old"
 check "has its data" soon says hello ctl get greeting
+check "keeps its settings private" inside sh -c 'stat -c %a /etc/default/truss-member | grep -qx 600'
 check "has its settings" inside grep -q 3000000000 /etc/default/truss-member
 check "heeds them" soon says "quota_backend_bytes 3e+09" inside curl -s http://localhost:2379/metrics
 check "its tools run" says CLEAN inside walctl fsck /var/lib/truss
