@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <vector>
 
 #include "page_stream.h"
@@ -72,6 +73,8 @@ struct Builder::Impl {
   Unexpected bad(Code code, const std::string& what) const {
     return fail(code, "bolt " + path + ": " + what);
   }
+
+  bool sorts_later() const { return options.sort_top_level && open.size() == 1; }
 
   Result<> check_key(ByteView key) {
     OpenBucket& bucket = open.back();
@@ -175,6 +178,7 @@ struct Builder::Impl {
   const std::uint64_t threshold;
   PageStream stream;
   std::deque<OpenBucket> open;  ///< from the top level down; items point into them, so none moves
+  std::multimap<std::string, std::string> unsorted;  ///< name and value, with sort_top_level
   std::uint64_t pairs = 0;
 };
 
@@ -199,7 +203,7 @@ Result<> Builder::begin_bucket(ByteView name, std::uint64_t sequence) {
   if (impl_->open.size() > kMaxNesting) {
     return impl_->bad(Code::kInvalidArgument, "buckets nested too deep");
   }
-  TRUSS_TRY(impl_->check_key(name));
+  if (!impl_->sorts_later()) TRUSS_TRY(impl_->check_key(name));
   impl_->open.back().has_buckets = true;
   OpenBucket& bucket = impl_->open.emplace_back();
   bucket.name = name;
@@ -214,6 +218,10 @@ Result<> Builder::end_bucket() {
   TRUSS_ASSIGN(std::string value, impl_->value_of(impl_->open.back()));
   const ByteView name = impl_->open.back().name;
   impl_->open.pop_back();
+  if (impl_->sorts_later()) {
+    impl_->unsorted.emplace(name, std::move(value));
+    return {};
+  }
   OpenBucket& parent = impl_->open.back();
   if (parent.levels[0].items.empty()) parent.owned.clear();
   parent.owned.push_back(std::move(value));
@@ -222,6 +230,10 @@ Result<> Builder::end_bucket() {
 
 Result<Meta> Builder::finish() {
   if (impl_->open.size() != 1) return impl_->bad(Code::kInvalidArgument, "a bucket is open");
+  for (const auto& [name, value] : impl_->unsorted) {
+    TRUSS_TRY(impl_->check_key(name));
+    TRUSS_TRY(impl_->add(impl_->open.back(), 0, Item::pair(name, value, true)));
+  }
   TRUSS_ASSIGN(const std::uint64_t root, impl_->close(impl_->open.back()));
   std::uint64_t freelist = kNoFreelist;
   if (impl_->options.store_freelist) {

@@ -25,6 +25,7 @@ class Builder {
     double fill = 0.9;            ///< share of a page that is filled, [0.1, 1.0]
     bool store_freelist = false;  ///< with an (empty) list of free pages in the file
     std::uint64_t sequence = 0;   ///< of the top level
+    bool sort_top_level = false;  ///< its buckets may come in any order; they wait in memory
   };
   /// `file` is borrowed and empty.
   Builder(File& file, std::string path, const Options& options);
