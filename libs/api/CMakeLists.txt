@@ -40,6 +40,7 @@ truss_library(api
     src/services/recipe_keys.cc
     src/services/services.cc
     src/calls/slow_calls.cc
+    src/calls/span_exporter.cc
     src/calls/tracer.cc
     src/services/snapshot_stream.cc
     src/urls.cc

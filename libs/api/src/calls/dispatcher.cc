@@ -46,10 +46,30 @@ class Stopwatch {
   MonoTime start_;
 };
 
+/// The span of a streaming call, from its opening to its end.
+class StreamSpan {
+ public:
+  StreamSpan(const Context& context, const CallInfo& info)
+      : context_(context),
+        parent_(info.call ? info.call->metadata("traceparent") : ""),
+        start_(context.clock.now()) {}
+  void end(const Method& method, const Error& status) const {
+    const Duration took = context_.clock.now() - start_;
+    context_.tracer->add(method.service, method.name, parent_, context_.clock.wall() - took, took,
+                         status.code, status.message);
+  }
+
+ private:
+  const Context& context_;
+  std::string parent_;
+  MonoTime start_;
+};
+
 class CountingPort final : public StreamPort {
  public:
-  CountingPort(const Method& method, std::shared_ptr<StreamPort> inner, Stopwatch stopwatch)
-      : method_(method), inner_(std::move(inner)), stopwatch_(stopwatch) {}
+  CountingPort(const Method& method, std::shared_ptr<StreamPort> inner, Stopwatch stopwatch,
+               std::unique_ptr<StreamSpan> span)
+      : method_(method), inner_(std::move(inner)), stopwatch_(stopwatch), span_(std::move(span)) {}
   std::size_t send(SharedBytes message) override {
     method_.counters.count_sent(message.size());
     return inner_->send(std::move(message));
@@ -60,13 +80,14 @@ class CountingPort final : public StreamPort {
   }
   std::size_t queued_bytes() const override { return inner_->queued_bytes(); }
   void finish(Error status) override {
-    ended(status.code);
+    ended(status);
     inner_->finish(std::move(status));
   }
   // Each stream counts as handled once: when its method finishes it, else when its client is gone.
-  void ended(Code code) {
+  void ended(const Error& status) {
     if (finished_.exchange(true)) return;
-    method_.counters.count_handled(code);
+    method_.counters.count_handled(status.code);
+    if (span_ != nullptr) span_->end(method_, status);
     stopwatch_.stop(method_.counters.times);
   }
   void pause_receiving(bool paused) override { inner_->pause_receiving(paused); }
@@ -76,6 +97,7 @@ class CountingPort final : public StreamPort {
   const Method& method_;
   std::shared_ptr<StreamPort> inner_;
   const Stopwatch stopwatch_;
+  const std::unique_ptr<StreamSpan> span_;  // null: tracing is off
   std::atomic<bool> finished_{false};
 };
 
@@ -98,7 +120,7 @@ class CheckedStream final : public net::StreamHandler {
   void on_writable() override { inner_->on_writable(); }
   void on_done(const Error& why) override {
     inner_->on_done(why);
-    port_->ended(why.code);
+    port_->ended(why);
   }
 
  private:
@@ -225,7 +247,8 @@ void Dispatcher::note_answer(const Method& method, const std::optional<net::Call
   if (context_.tracer != nullptr) {
     context_.tracer->add(method.service, method.name, call ? call->metadata("traceparent") : "",
                          context_.clock.wall() - took, took,
-                         answer ? Code::kOk : answer.error().code);
+                         answer ? Code::kOk : answer.error().code,
+                         answer ? std::string_view() : std::string_view(answer.error().message));
   }
   const bool slow_range = took > context_.options.slow_range && method.name == "Range";
   if (took <= context_.options.slow_call && !slow_range) return;
@@ -239,7 +262,9 @@ void Dispatcher::note_answer(const Method& method, const std::optional<net::Call
 std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, const CallInfo& info,
                                                      std::shared_ptr<StreamPort> port) {
   ++method.counters.started;
-  auto counting = std::make_shared<CountingPort>(method, std::move(port), Stopwatch(context_));
+  auto span = context_.tracer != nullptr ? std::make_unique<StreamSpan>(context_, info) : nullptr;
+  auto counting =
+      std::make_shared<CountingPort>(method, std::move(port), Stopwatch(context_), std::move(span));
   if (auto admitted = admit(method, info); !admitted) {
     counting->finish(std::move(admitted).error());
     return nullptr;

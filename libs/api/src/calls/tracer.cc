@@ -1,20 +1,18 @@
 #include "calls/tracer.h"
 
-#include <algorithm>
 #include <array>
-#include <condition_variable>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "truss/common/coding.h"
+#include "truss/common/go_text.h"
 #include "truss/common/text.h"
 
 namespace truss::api {
 namespace {
 
-constexpr std::string_view kExport = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
-constexpr std::size_t kMostSpans = 2048;
-constexpr Duration kBetweenSendings = std::chrono::seconds(5);
+constexpr std::size_t kMostStatusBytes = 256;
 constexpr std::uint64_t kMillion = 1'000'000;
 
 /// Of `00-<trace id>-<span id>-<flags>`.
@@ -44,6 +42,10 @@ std::optional<Parent> read_parent(std::string_view text) {
   const auto span = from_hex(text.substr(36, 16));
   const auto flags = from_hex(text.substr(53, 2));
   if (!trace || !span || !flags) return std::nullopt;
+  const auto is_zero = [](const std::string& id) {
+    return id.find_first_not_of('\0') == std::string::npos;
+  };
+  if (is_zero(*trace) || is_zero(*span)) return std::nullopt;
   return Parent{*trace, *span, (flags->front() & 1) != 0};
 }
 
@@ -84,73 +86,58 @@ std::string id_bytes(std::uint64_t value) {
   return {bytes.data(), bytes.size()};
 }
 
-/// The message for the collector.
-std::string request_of(const Tracing& options, const std::vector<std::string>& spans) {
-  std::string resource;
-  PbWriter(resource).put_bytes(1, attribute("service.name", options.service_name));
-  if (!options.instance_id.empty()) {
-    PbWriter(resource).put_bytes(1, attribute("service.instance.id", options.instance_id));
-  }
-  std::string scope;
-  PbWriter(scope).put_bytes(1, "truss");
-  std::string scope_spans;
-  PbWriter(scope_spans).put_bytes(1, scope);
-  for (const std::string& span : spans) PbWriter(scope_spans).put_bytes(2, span);
-  std::string resource_spans;
-  PbWriter(resource_spans).put_bytes(1, resource);
-  PbWriter(resource_spans).put_bytes(2, scope_spans);
+std::string resource_of(const Tracing& options) {
+  std::map<std::string, std::string> all;
+  for (const auto& [key, value] : options.resource_attributes) all[key] = value;
+  all["service.name"] = options.service_name;
+  if (!options.instance_id.empty()) all["service.instance.id"] = options.instance_id;
   std::string out;
-  PbWriter(out).put_bytes(1, resource_spans);
+  for (const auto& [key, value] : all) PbWriter(out).put_bytes(1, attribute(key, value));
+  return out;
+}
+
+/// By OpenTelemetry's conventions a client's mistake is no error of the server's span.
+bool is_fault_of_server(Code code) {
+  return code == Code::kUnknown || code == Code::kDeadlineExceeded ||
+         code == Code::kUnimplemented || code == Code::kInternal || code == Code::kUnavailable ||
+         code == Code::kDataLoss;
+}
+
+/// A collector refuses the whole batch for one text that is no UTF-8.
+std::string span_error_status(std::string_view message) {
+  std::string out;
+  PbWriter writer(out);
+  writer.put_bytes(2, go_text(message.substr(0, kMostStatusBytes)));
+  writer.put_varint(3, 2);  // STATUS_CODE_ERROR
   return out;
 }
 
 }  // namespace
 
 Tracer::Tracer(const Tracing& options, Clock& clock, Logger& logger, std::uint64_t seed)
-    : options_(options),
-      clock_(clock),
-      logger_(logger),
+    : sampling_per_million_(options.sampling_per_million),
       random_(seed),
-      thread_("tracing", clock),
-      collector_(thread_, clock, options.address) {
-  send_later();
-}
+      exporter_(options, resource_of(options), clock, logger) {}
 
-Tracer::~Tracer() {
-  stopping_ = true;
-  send();
-  // The collector gets a moment: calls of one connection are answered in order.
-  std::mutex mutex;
-  std::condition_variable answered;
-  bool done = false;
-  collector_.unary(kExport, SharedBytes(),
-                   [&](const Result<SharedBytes>&) {
-                     const std::lock_guard lock(mutex);
-                     done = true;
-                     answered.notify_one();
-                   },
-                   {{}, std::chrono::seconds(1)});
-  std::unique_lock lock(mutex);
-  answered.wait(lock, [&] { return done; });
-}
-
-void Tracer::add(const std::string& service, const std::string& method, std::string_view parent,
-                 WallTime start, Duration took, Code code) {
+std::string Tracer::begin_span(std::string_view parent) {
   const auto above = read_parent(parent);
   const std::lock_guard lock(mutex_);
-  const bool sampled =
-      above ? above->sampled : random_.below(kMillion) < options_.sampling_per_million;
-  if (!sampled) return;
-  if (spans_.size() >= kMostSpans) {
-    ++dropped_;
-    return;
-  }
+  const bool sampled = above ? above->sampled : random_.below(kMillion) < sampling_per_million_;
+  if (!sampled) return {};
   std::string span;
   PbWriter writer(span);
   writer.put_bytes(1,
                    above ? above->trace_id : id_bytes(random_.next()) + id_bytes(random_.next()));
   writer.put_bytes(2, id_bytes(random_.next()));
   if (above) writer.put_bytes(4, above->span_id);
+  return span;
+}
+
+void Tracer::add(const std::string& service, const std::string& method, std::string_view parent,
+                 WallTime start, Duration took, Code code, std::string_view message) {
+  std::string span = begin_span(parent);
+  if (span.empty()) return;
+  PbWriter writer(span);
   writer.put_bytes(5, service + "/" + method);
   writer.put_varint(6, 2);  // server
   put_fixed64(span, 7, nanos(start));
@@ -159,35 +146,8 @@ void Tracer::add(const std::string& service, const std::string& method, std::str
   writer.put_bytes(9, attribute("rpc.service", service));
   writer.put_bytes(9, attribute("rpc.method", method));
   writer.put_bytes(9, attribute("rpc.grpc.status_code", static_cast<std::uint64_t>(code)));
-  spans_.push_back(std::move(span));
-}
-
-void Tracer::send_later() {
-  thread_.post_at(clock_.now() + kBetweenSendings, [this] {
-    if (stopping_) return;
-    send();
-    send_later();
-  });
-}
-
-void Tracer::send() {
-  std::vector<std::string> spans;
-  std::uint64_t dropped = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    spans.swap(spans_);
-    dropped = std::exchange(dropped_, 0);
-  }
-  if (dropped > 0) logger_.warn("too many spans for the collector", {{"dropped", dropped}});
-  if (spans.empty()) return;
-  collector_.unary(kExport, SharedBytes::copy(request_of(options_, spans)),
-                   [this](const Result<SharedBytes>& answer) {
-                     if (answer) return;
-                     logger_.warn("traces export failed",
-                                  {{"address", std::string_view(options_.address)},
-                                   {"error", std::string_view(answer.error().message)}});
-                   },
-                   {{}, std::chrono::seconds(10)});
+  if (is_fault_of_server(code)) writer.put_bytes(15, span_error_status(message));
+  exporter_.add(std::move(span));
 }
 
 }  // namespace truss::api
