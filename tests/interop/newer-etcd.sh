@@ -36,6 +36,8 @@ for version in 3.5.33 3.6.14 3.7.1; do
   fi
   echo "etcd $version"
   BUILT=$((BUILT + 1))
+  # What standards.sh expects of ours holds for real etcd.
+  [ "${version%.*}" = 3.5 ] || TRUSS_ETCD=$PROGRAM TRUSS_LEVEL=${version%.*} "$TRUSS_SOURCE/tests/interop/standards.sh" || FAILED=1
   for script in interop/round-trip interop/answers interop/gateway interop/wire interop/metrics interop/proxies cluster/entries; do
     TRUSS_ETCD=$PROGRAM TRUSS_LEVEL=${version%.*} ETCD_VERIFY=all "$TRUSS_SOURCE/tests/$script.sh" || FAILED=1
   done

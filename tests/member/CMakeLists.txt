@@ -7,11 +7,11 @@ truss_test(member
 add_test(NAME member-install COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${CMAKE_BINARY_DIR})
 
 # Beside real etcd: the same settings, what the log says, proxies, and how members find each other.
-foreach(script logs settings proxies proxy-tls discovery)
+foreach(script logs settings proxies proxy-tls discovery standards)
   add_test(NAME interop-${script} COMMAND ${PROJECT_SOURCE_DIR}/tests/interop/${script}.sh)
   set_tests_properties(interop-${script} PROPERTIES LABELS "${TRUSS_PROCESS_LABELS}" TIMEOUT 900 COST 100
     ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 endforeach()
-add_test(NAME interop-settings-whole COMMAND ${PROJECT_SOURCE_DIR}/tests/interop/settings.sh numbers twins files random)
+add_test(NAME interop-settings-whole COMMAND ${PROJECT_SOURCE_DIR}/tests/interop/settings.sh numbers twins files spellings places random)
 set_tests_properties(interop-settings-whole PROPERTIES LABELS "interop;long" TIMEOUT 7200
   ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
