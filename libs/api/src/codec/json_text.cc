@@ -12,7 +12,7 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 std::string quote_char(char c) {
   if (c == '\'') return R"('\'')";
   if (c == '"') return R"('"')";
-  const std::string body = quoted(ByteView(&c, 1));
+  const std::string body = truss::quoted(ByteView(&c, 1));
   // Go's JSON errors treat each byte as a rune, so bytes above 0x7f show as Latin-1 letters.
   const auto byte = static_cast<unsigned char>(c);
   if (byte >= 0xa1 && byte != 0xad) {

@@ -99,8 +99,9 @@ void GrpcServerSession::take_metadata(CallState& call, std::string_view name,
     if (bytes) {
       call.headers.add(name, *bytes);
     } else if (!error && !old_dialect()) {
-      error = Error{Code::kInternal, "malformed binary metadata " + quoted(value) + " in header " +
-                                         quoted(name) + ": " + bytes.error().message};
+      error = Error{Code::kInternal, "malformed binary metadata " + truss::quoted(value) +
+                                         " in header " + truss::quoted(name) + ": " +
+                                         bytes.error().message};
     }
   } else if (name == "connection") {
     call.head.reset = !old_dialect();
@@ -161,13 +162,14 @@ bool GrpcServerSession::check_head(CallState& call) {
     call.answered = true;
     http2_.reset(call, Http2Code::kProtocolError);
   } else if (!head.is_grpc) {
-    refuse(call,
-           {Code::kInternal, "invalid gRPC request content-type " + quoted(head.content_type)},
-           "415");
+    refuse(
+        call,
+        {Code::kInternal, "invalid gRPC request content-type " + truss::quoted(head.content_type)},
+        "415");
   } else if (!head.is_post && !old_dialect()) {
     refuse(call,
-           {Code::kInternal,
-            "Received a HEADERS frame with :method " + quoted(head.verb) + " which should be POST"},
+           {Code::kInternal, "Received a HEADERS frame with :method " + truss::quoted(head.verb) +
+                                 " which should be POST"},
            "405");
   } else if (head.error) {
     refuse(call, *head.error, "400");
@@ -187,9 +189,9 @@ void GrpcServerSession::route(CallState& call) {
     call.packs = true;
     call.out().say_compressed();
   } else if (!encoding.empty() && encoding != "identity") {
-    return refuse(call,
-                  {Code::kUnimplemented,
-                   "grpc: Decompressor is not installed for grpc-encoding " + quoted(encoding)});
+    return refuse(
+        call, {Code::kUnimplemented,
+               "grpc: Decompressor is not installed for grpc-encoding " + truss::quoted(encoding)});
   }
   if (call.deadline && *call.deadline <= now_) {
     call.cancelled.store(true, std::memory_order_relaxed);
