@@ -2,9 +2,37 @@
 
 #include <doctest/doctest.h>
 
+#include "codec/json_scanner.h"
+
 using namespace truss;
 using namespace truss::api;
 using State = JsonStep::State;
+
+TEST_CASE(
+    "json: the scanner settles at the very byte at which the reader finds a value or an error") {
+  const auto agree = [](std::string_view text) {
+    JsonScanner scanner;
+    for (std::size_t size = 0; size <= text.size(); ++size) {
+      const bool settled =
+          read_json(text.substr(0, size), false).state != JsonStep::State::kNeedMore;
+      if (scanner.settled(text.substr(0, size)) != settled) return false;
+      if (settled) break;
+    }
+    return true;
+  };
+  for (const std::string text : {R"( {"a\"":[1,-0.5e+3,{}], "b" : null} )",
+                                 R"([[],true,"\u00e9\\",20E1])", "-10.25e7 ", "false"}) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+      for (const char other : std::string_view("{}[]\",:\\ \n01-+.eutx\xc3")) {
+        std::string changed = text;
+        changed[at] = other;
+        REQUIRE_MESSAGE(agree(changed), changed);
+      }
+    }
+  }
+  CHECK_FALSE(JsonScanner().settled(std::string(kMaxJsonDepth, '[')));
+  CHECK(JsonScanner().settled(std::string(kMaxJsonDepth + 1, '[')));
+}
 
 TEST_CASE("json: a value is read and what follows is left") {
   const auto step = read_json(R"( {"a":[1,"x\u00e9\n",null,true],"b":{}}{"c":1})", false);

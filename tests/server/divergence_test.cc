@@ -156,6 +156,7 @@ TEST_CASE("the key and the member are named whose file was changed while it was 
     CHECK(logged(cluster, member, "here\\n\\\""));
     CHECK(found(cluster, member, 0));
     CHECK(value(cluster, name, "here\n\"") == "sound");
+    CHECK(cluster[name].logger().contains("replaced a stored value"));
   }
   SUBCASE("another value of the leader") {
     edit(cluster, name, {revision, "here\n\"", "other"});
@@ -206,6 +207,35 @@ TEST_CASE("a compaction finds what went another way in a member that runs") {
   compact(cluster);
   CHECK(found(cluster, cluster.id(name), 2));
   CHECK(logged(cluster, cluster.id(name), "stray"));
+}
+
+TEST_CASE("a member takes what most others have, never what it is offered") {
+  PeerCluster cluster;
+  REQUIRE(!cluster.leader().empty());
+  const std::int64_t revision = put(cluster, "k", "sound");
+  cluster.world.run_for(std::chrono::seconds(1));
+  const std::string name = cluster.follower();
+  std::string expected = "sound";
+  SUBCASE("its own value is right") {}
+  SUBCASE("its own value is wrong") { edit(cluster, name, {revision, "k", "other"}); }
+  SUBCASE("one other member is no majority") {
+    edit(cluster, name, {revision, "k", "other"});
+    cluster.stop(cluster.leader());
+    expected = "other";
+  }
+  const schema::RevisionKey at({revision, 0});
+  const SharedBytes forged = schema::encode_key_value({.key = "k",
+                                                       .create_revision = revision,
+                                                       .mod_revision = revision,
+                                                       .version = 1,
+                                                       .value = "forged"});
+  StoredRecords offered;
+  offered.records.push_back({std::string(at.view()), std::string(forged.view())});
+  bool answered = false;
+  cluster[name]->stored_records(
+      offered, [&](const Result<StoredRecords>& taken) { answered = taken.has_value(); });
+  REQUIRE(cluster.run_until([&] { return answered; }));
+  CHECK(value(cluster, name, "k") == expected);
 }
 
 TEST_CASE("two members that differ accuse nobody") {

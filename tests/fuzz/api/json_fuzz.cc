@@ -1,5 +1,6 @@
 #include <cstdint>
 
+#include "codec/json_scanner.h"
 #include "codec/proto_bytes.h"
 #include "codec/wire_scan.h"
 #include "gateway/json_message.h"
@@ -39,6 +40,8 @@ void check(const JsonValue& value, JsonDialect dialect) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const ByteView text(reinterpret_cast<const char*>(data), size);
+  TRUSS_CHECK(JsonScanner().settled(text) ==
+              (read_json(text, false).state != JsonStep::State::kNeedMore));
   const JsonStep step = read_json(text, true);
   if (step.state == JsonStep::State::kBad) TRUSS_CHECK(!step.error.empty());
   if (step.state != JsonStep::State::kValue) return 0;
