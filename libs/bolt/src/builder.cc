@@ -44,6 +44,17 @@ struct Level {
   std::uint64_t bytes = kHeaderBytes;
   std::size_t cut = 0;
   std::uint64_t cut_bytes = 0;
+  std::vector<SharedBytes> copies;  ///< with Options::copy: what each item points into
+
+  Item copy_of(const Item& item, bool leaf) {
+    const ByteView key = item.key(), value = leaf ? item.value() : ByteView();
+    copies.push_back(SharedBytes::build(key.size() + value.size(), [&](char* out) {
+      std::copy(value.begin(), value.end(), std::copy(key.begin(), key.end(), out));
+    }));
+    const ByteView both = copies.back().view();
+    if (!leaf) return Item::page(both, item.page());
+    return Item::pair(both.substr(0, key.size()), both.substr(key.size()), item.is_bucket());
+  }
 };
 
 struct OpenBucket {
@@ -51,6 +62,7 @@ struct OpenBucket {
   std::uint64_t sequence = 0;
   std::vector<Level> levels{1};  ///< from the leaves up
   ByteView last_key;
+  std::string last_key_copy;  ///< with Options::copy
   bool has_key = false;
   bool has_buckets = false;
   std::deque<std::string> owned;  ///< values of the buckets inside that are not in a page yet
@@ -85,7 +97,7 @@ struct Builder::Impl {
       return bad(Code::kCorruption, "key " + truss::quoted(key.substr(0, 64)) +
                                         " is not greater than the one before it");
     }
-    bucket.last_key = key;
+    bucket.last_key = options.copy ? ByteView(bucket.last_key_copy.assign(key)) : key;
     bucket.has_key = true;
     return {};
   }
@@ -97,7 +109,7 @@ struct Builder::Impl {
       level.cut = level.items.size();
       level.cut_bytes = level.bytes;
     }
-    level.items.push_back(item);
+    level.items.push_back(options.copy ? level.copy_of(item, at == 0) : item);
     level.bytes += size;
     if (level.cut == 0 || level.items.size() < level.cut + kMinKeysPerPage) return {};
     return emit(bucket, at, level.cut, level.cut_bytes);
@@ -115,6 +127,9 @@ struct Builder::Impl {
     level.cut = 0;
     if (bucket.levels.size() == at + 1) bucket.levels.emplace_back();
     TRUSS_TRY(add(bucket, at + 1, Item::page(key, id)));
+    auto& copies = bucket.levels[at].copies;
+    if (options.copy)
+      copies.erase(copies.begin(), copies.begin() + static_cast<std::ptrdiff_t>(count));
     return {};
   }
 

@@ -26,14 +26,15 @@ class Builder {
     bool store_freelist = false;  ///< with an (empty) list of free pages in the file
     std::uint64_t sequence = 0;   ///< of the top level
     bool sort_top_level = false;  ///< its buckets may come in any order; they wait in memory
+    bool copy = false;            ///< put() borrows nothing: for pairs that stream by
   };
   /// `file` is borrowed and empty.
   Builder(File& file, std::string path, const Options& options);
   ~Builder();
 
   /// Appends a pair to the present bucket. Keys and values are borrowed until the bucket they are
-  /// in ends. Errors: kCorruption if the key is not above the last one; kInvalidArgument for a bad
-  /// size, or a pair outside any bucket; those of the file.
+  /// in ends, unless Options::copy. Errors: kCorruption if the key is not above the last one;
+  /// kInvalidArgument for a bad size, or a pair outside any bucket; those of the file.
   Result<> put(ByteView key, ByteView value);
   /// Opens a bucket inside the present one (or at the top). Errors: as put.
   Result<> begin_bucket(ByteView name, std::uint64_t sequence);
