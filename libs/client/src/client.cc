@@ -134,15 +134,20 @@ struct Client::Impl {
     return token.empty() ? net::Metadata() : net::Metadata{{"token", token}};
   }
 
+  Result<SharedBytes> exchange(std::string_view path, SharedBytes request,
+                               const net::Metadata& fields) {
+    Promise<Result<SharedBytes>> answer;
+    channel.unary(path, std::move(request),
+                  [&](Result<SharedBytes> got) { answer.set(std::move(got)); },
+                  {fields, options.timeout});
+    return answer.wait();
+  }
+
   /// One unary call, from message to message.
   template <class Response>
   Result<Response> call_once(std::string_view path, const google::protobuf::MessageLite& request,
                              const net::Metadata& fields) {
-    Promise<Result<SharedBytes>> answer;
-    channel.unary(path, encode(request),
-                  [&](Result<SharedBytes> got) { answer.set(std::move(got)); },
-                  {fields, options.timeout});
-    TRUSS_ASSIGN(const SharedBytes bytes, answer.wait());
+    TRUSS_ASSIGN(const SharedBytes bytes, exchange(path, encode(request), fields));
     return decode<Response>(path, bytes.view());
   }
 
@@ -351,6 +356,17 @@ Result<std::uint64_t> Client::snapshot(std::function<Result<void>(const Snapshot
     stream.half_close();
     return done.wait();
   });
+}
+
+Result<SharedBytes> Client::call(std::string_view path, ByteView request, Token token) {
+  const SharedBytes bytes = SharedBytes::copy(request);
+  if (token == Token::kLeftOut) return impl_->exchange(path, bytes, {});
+  return impl_->logged_in([&] { return impl_->exchange(path, bytes, impl_->metadata()); });
+}
+
+net::ClientStream Client::open(std::string_view path,
+                               std::shared_ptr<net::ClientStreamHandler> handler) {
+  return impl_->channel.open(path, std::move(handler), {impl_->metadata(), std::nullopt});
 }
 
 }  // namespace truss::client

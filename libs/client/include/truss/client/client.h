@@ -137,6 +137,14 @@ class Client {
   /// Returns: bytes in all pieces.
   Result<std::uint64_t> snapshot(std::function<Result<void>(const SnapshotPiece&)> sink);
 
+  enum class Token : bool { kLeftOut, kSent };
+  /// Any other unary call, from encoded request to encoded response.
+  /// \param path  `/etcdserverpb.Lease/LeaseLeases`
+  Result<SharedBytes> call(std::string_view path, ByteView request, Token token = Token::kSent);
+  /// Opens any call as a stream on this client's connection, with its present token and no
+  /// deadline. `path` must outlive the call, as literals do. Doesn't block.
+  net::ClientStream open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler);
+
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
