@@ -18,7 +18,7 @@ enable_testing()
 
 # One line a layer, in dependency order; a layer may only link what stands above it.
 set(TRUSS_LIBS common tool proto raft cluster wal snap bolt schema auth mvcc net client peer server api ui
-  proxy discovery waltool snaptool bolttool measure peertool)
+  proxy discovery waltool snaptool archive bolttool measure peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)
 
 foreach(lib IN LISTS TRUSS_LIBS)

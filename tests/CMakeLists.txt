@@ -28,7 +28,7 @@ endfunction()
 
 set(TRUSS_TEST_FOLDERS
   common tool measure raft wal snap bolt schema auth mvcc net client peer server api ui proxy discovery member
-  walctl snapctl boltctl peerbench
+  walctl snapctl archive boltctl peerbench
   golden sim fuzz interop cluster bench conformance scripts releases packages)
 foreach(folder IN LISTS TRUSS_TEST_FOLDERS)
   if(folder STREQUAL "bench")

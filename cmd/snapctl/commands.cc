@@ -27,6 +27,7 @@ struct Commands::Impl {
                 environment.processors,
                 std::move(environment.wait)} {
     session.names = environment.names;
+    session.variables = environment.variables;
     root.describe(
         "Works on snapshots of real etcd 3.4 to 3.7 and of ours, on copies of a db file, and on "
         "the "
@@ -41,11 +42,14 @@ struct Commands::Impl {
         "the first that can be reached is asked.");
     root.example("A backup that is known to restore:",
                  "snapctl save backup.db && snapctl verify backup.db");
+    root.example("A backup that is never older than five seconds:",
+                 "snapctl archive --to /mnt/backup/etcd");
     tool::add_output_options(root, session.output);
     add_write_out(root, session.output);
     holders = {add_transfer_commands(root, session), add_inspect_commands(root, session),
-               add_restore_command(root, session), add_compare_commands(root, session),
-               add_undelete_command(root, session)};
+               add_restore_command(root, session),   add_compare_commands(root, session),
+               add_undelete_command(root, session),  add_history_command(root, session),
+               add_archive_commands(root, session),  add_drill_command(root, session)};
     if (environment.variables) session.member.take(environment.variables);
   }
   Session session;

@@ -2,6 +2,7 @@
 #include <optional>
 #include <ostream>
 
+#include "archive_options.h"
 #include "session.h"
 #include "truss/snaptool/diff.h"
 #include "truss/tool/exit_code.h"
@@ -18,6 +19,8 @@ struct CompareArguments {
   std::int64_t revision_a = 0, revision_b = 0, revision = 0;
   bool touched = false, values = false, value_only = false, keys_only = false;
   bool skip_hash_check = false;
+  std::string at_a, at_b, at;
+  ArchiveOptions place;
 };
 
 constexpr const char* kSkipHelp = "don't compare with the SHA-256 behind the images";
@@ -142,9 +145,12 @@ class DiffPrinter {
   bool first_ = true;
 };
 
-/// Opens a file whose SHA-256, if it has one, is right.
+/// Opens a file whose SHA-256, if it has one, is right; or an archive at that time or revision.
 Result<snaptool::DbFile> open_file(Session& session, const CompareArguments& args,
-                                   const std::string& name, tool::Console& console) {
+                                   const std::string& name, const std::string& at,
+                                   std::int64_t revision, tool::Console& console) {
+  TRUSS_ASSIGN(const bool archived, is_archive(session, name, at));
+  if (archived) return args.place.open_db(session, name, at, revision, console);
   auto opened = snaptool::DbFile::open(session.files, name);
   if (!opened)
     return Unexpected(
@@ -171,13 +177,13 @@ struct Side {
 };
 
 Result<Side> open_side(Session& session, const CompareArguments& args, const std::string& name,
-                       tool::Console& console) {
+                       const std::string& at, std::int64_t revision, tool::Console& console) {
   Side out;
-  if (snaptool::names_endpoint(name) && !exists(session.files, name)) {
+  if (at.empty() && snaptool::names_endpoint(name) && !exists(session.files, name)) {
     TRUSS_ASSIGN(const snaptool::Endpoint endpoint, session.member.endpoint(name));
     TRUSS_ASSIGN(out.member, snaptool::connect(session.files, session.clock, endpoint));
   } else {
-    TRUSS_ASSIGN(out.file, open_file(session, args, name, console));
+    TRUSS_ASSIGN(out.file, open_file(session, args, name, at, revision, console));
   }
   return out;
 }
@@ -211,8 +217,8 @@ Result<snaptool::DiffCounts> compare(const CompareArguments& args, const snaptoo
 Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& args,
                                       DiffPrinter& printer, tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
-  TRUSS_ASSIGN(Side a, open_side(session, args, args.a, console));
-  TRUSS_ASSIGN(Side b, open_side(session, args, args.b, console));
+  TRUSS_ASSIGN(Side a, open_side(session, args, args.a, args.at_a, args.revision_a, console));
+  TRUSS_ASSIGN(Side b, open_side(session, args, args.b, args.at_b, args.revision_b, console));
   Bar bar(session, console, "comparing");
   const auto progress = [&, sink = bar.sink()](std::uint64_t done, std::uint64_t total) {
     if (done == 0) bar.reset();  // the next walk
@@ -281,7 +287,8 @@ Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args
   if (args.value_only && args.range.key.empty()) {
     return fail(Code::kInvalidArgument, "--value-only needs --only");
   }
-  TRUSS_ASSIGN(snaptool::DbFile file, open_file(session, args, args.file, console));
+  TRUSS_ASSIGN(snaptool::DbFile file,
+               open_file(session, args, args.file, args.at, args.revision, console));
   auto count = print_keys(session, args, file, range, console.out);
   TRUSS_TRY(stood_still(file));
   return count;
@@ -301,19 +308,24 @@ void add_diff(tool::Command& root, Session& session,
           "Compares the keys alive in A and B, exactly, in key order: + only in B, - only in A, ~ "
           "other value. Each side is a snapshot, a db file, a data directory, or a member's end "
           "point (host:port or URL), read at one revision.")
-      .argument("A", "snapshot, db file, data directory or end point", &args->a, tool::Hint::kFile)
+      .argument("A", "snapshot, db file, data directory, archive or end point", &args->a,
+                tool::Hint::kFile)
       .argument("B", "likewise", &args->b, tool::Hint::kFile);
   args->range.add_to(command);
   command.option("--rev-a", "REVISION", "of A; 0: the newest", &args->revision_a)
       .option("--rev-b", "REVISION", "of B; 0: the newest", &args->revision_b)
+      .option("--at-a", "TIME", kAtHelp, &args->at_a)
+      .option("--at-b", "TIME", "likewise for B", &args->at_b)
       .flag("--touched", "also keys of equal value but other revision, version or lease (=)",
             &args->touched)
       .flag("--values", "show the values", &args->values)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check);
+  args->place.add_to(command);
   session.member.add_to(command);
   command
       .example("What changed overnight:", "snapctl diff monday.db tuesday.db --prefix /registry/")
       .example("Since the backup:", "snapctl diff backup.db 127.0.0.1:2379 -o json")
+      .example("In the last hour:", "snapctl diff /mnt/backup/etcd 127.0.0.1:2379 --at-a '1h ago'")
       .example("Between two revisions of one file:",
                "snapctl diff backup.db backup.db --rev-a 4000 --rev-b 4711")
       .exit_code(tool::kFoundWrong, "diff: there are differences; extract: there is no such key")
@@ -326,9 +338,11 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
   auto args = std::make_shared<CompareArguments>();
   add_diff(root, session, args);
   tool::Command& command = root.command("extract", "print keys and values of a snapshot");
-  command.argument("FILE", "snapshot, db file or data directory", &args->file, tool::Hint::kFile);
+  command.argument("FILE", "snapshot, db file, data directory or archive", &args->file,
+                   tool::Hint::kFile);
   args->range.add_to(command);
   command.option("--rev", "REVISION", "as of this revision; 0: the newest", &args->revision)
+      .option("--at", "TIME", kAtHelp, &args->at)
       .flag("--keys-only", "print keys alone", &args->keys_only)
       .flag("--value-only", "with --only: the value's bytes as they are", &args->value_only)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
@@ -336,6 +350,7 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
       .example("One value, as it was two revisions ago:",
                "snapctl extract backup.db --only config --rev 4709 --value-only")
       .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
+  args->place.add_to(command);
   return args;
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <ostream>
 
+#include "archive_options.h"
 #include "session.h"
 #include "truss/schema/readable.h"
 #include "truss/snaptool/hash_kv.h"
@@ -75,6 +76,8 @@ std::string status_table(const snaptool::Status& s) {
 }
 
 int status(Session& session, const InspectArguments& args, tool::Console& console) {
+  if (archive::names_archive(session.files, args.file))
+    return archive_status(session, args.file, console);
   Bar bar(session, console, "checking");
   const snaptool::StatusOptions options{.check_hash = args.check_hash,
                                         .any_size = args.skip_hash_check,
@@ -179,6 +182,8 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
 }
 
 int verify(Session& session, const InspectArguments& args, tool::Console& console) {
+  if (archive::names_archive(session.files, args.file))
+    return archive_verify(session, args.file, console);
   constexpr std::size_t kShown = 100;
   std::vector<Fault> faults;
   Bar bar(session, console, "checking");
@@ -210,6 +215,7 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
 }
 
 constexpr const char* kFileHelp = "snapshot, db file or data directory";
+constexpr const char* kFileOrArchiveHelp = "snapshot, db file, data directory or archive";
 constexpr const char* kSkipImageHelp = "don't compare with the SHA-256 behind the image";
 
 }  // namespace
@@ -223,7 +229,8 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "3.6. The page structure is checked on the way; the SHA-256 behind the image only if "
           "asked "
           "for, as etcd's tools do it: `snapctl verify` always does.")
-      .argument("FILE", kFileHelp, &args->file, tool::Hint::kFile)
+      .describe("Of an archive: what can be restored, from when to when, and how old its end is.")
+      .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
       .flag("--check-hash", "compare with the SHA-256 behind the image", &args->check_hash)
       .flag("--skip-hash-check", "read a file that was cut off or appended to, too",
             &args->skip_hash_check)
@@ -242,7 +249,10 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "revisions, versions and leases against each other, and rebuilds the key index. A file "
           "without SHA-256 fails unless it is the db of a member's directory, which never has one, "
           "or --skip-hash-check says that it need not have one.")
-      .argument("FILE", kFileHelp, &args->file, tool::Hint::kFile)
+      .describe(
+          "Of an archive: reads every object and names each that is damaged or missing; needs no "
+          "key.")
+      .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
       .flag("--skip-hash-check", kSkipImageHelp, &args->skip_hash_check)
       .example("After every backup:", "snapctl verify backup.db || alert")
       .example("A stopped member's db:", "snapctl verify /var/lib/etcd/default")

@@ -1,8 +1,11 @@
 // restore: a member's data directory from a snapshot.
 #include "truss/snaptool/restore.h"
 
+#include <map>
 #include <ostream>
+#include <sstream>
 
+#include "archive_options.h"
 #include "session.h"
 #include "truss/cluster/member.h"
 #include "truss/common/log.h"
@@ -20,9 +23,16 @@ struct RestoreArguments {
   std::string timeout;
   std::uint64_t memory_map_size = 0;
   bool dry_run = false;
+  // For an archive.
+  std::string from;
+  std::string at;
+  std::int64_t revision = 0;
+  bool keep_revisions = false;
+  bool all_members = false;
+  ArchiveOptions place;
 };
 
-void print(Session& session, const snaptool::Restored& made, bool dry_run, std::ostream& out) {
+tool::Record record_of(const snaptool::Restored& made, bool dry_run) {
   tool::Record record;
   record.add("data directory", "dataDir", made.plan.data_dir)
       .add("WAL directory", "walDir", made.plan.wal_dir)
@@ -36,7 +46,7 @@ void print(Session& session, const snaptool::Restored& made, bool dry_run, std::
         .add("compacted", "compactRevision", made.compact_revision);
   }
   record.add("made", "made", !dry_run);
-  out << record.render(session.format());
+  return record;
 }
 
 void warn_of_owner(const snaptool::Restored& made, tool::Console& console) {
@@ -62,11 +72,11 @@ Result<> wait_for_file(Session& session, const RestoreArguments& args) {
   return {};
 }
 
-int restore(Session& session, const RestoreArguments& args, tool::Console& console) {
+int restore_file(Session& session, const RestoreArguments& args, tool::Console& console) {
   if (args.dry_run) {
     auto plan = snaptool::plan_restore(session.files, args.options);
     if (!plan) return report(console, plan.error());
-    print(session, {.plan = std::move(*plan)}, true, console.out);
+    console.out << record_of({.plan = std::move(*plan)}, true).render(session.format());
     return tool::kFine;
   }
   const auto free = wait_for_file(session, args);
@@ -80,9 +90,102 @@ int restore(Session& session, const RestoreArguments& args, tool::Console& conso
     return report(console, made.error(), snaptool::db_path_of(session.files, from).value_or(from));
   }
   warn_of_lost_meta(session, console, args.options.snapshot);
-  print(session, *made, false, console.out);
+  console.out << record_of(*made, false).render(session.format());
   warn_of_owner(*made, console);
   return tool::kFine;
+}
+
+/// One for each name of --initial-cluster, below --data-dir.
+Result<std::vector<snaptool::RestoreOptions>> each_member(const snaptool::RestoreOptions& given) {
+  if (given.initial_cluster.empty() || !given.wal_dir.empty())
+    return fail(Code::kInvalidArgument,
+                "--all-members needs --initial-cluster, and takes no --wal-dir");
+  std::map<std::string, std::string> urls;
+  std::istringstream list(given.initial_cluster);
+  for (std::string name, url; std::getline(list, name, '=') && std::getline(list, url, ',');)
+    urls[name] += (urls[name].empty() ? "" : ",") + url;
+  std::vector<snaptool::RestoreOptions> members;
+  for (const auto& [name, own_urls] : urls) {
+    snaptool::RestoreOptions& member = members.emplace_back(given);
+    member.name = name;
+    member.advertise_peer_urls = own_urls;
+    member.data_dir = join_path(given.data_dir, name + ".etcd");
+  }
+  return members;
+}
+
+Result<archive::Restored> run_archive_restore(Session& session, const RestoreArguments& args,
+                                              tool::Console& console) {
+  if (args.keep_revisions && args.options.bump_revision > 0)
+    return fail(Code::kInvalidArgument, "--keep-revisions and --bump-revision exclude each other");
+  archive::RestoreOptions options{{}, {args.options}, args.keep_revisions, args.dry_run};
+  TRUSS_ASSIGN(options.point, args.place.point(session, args.at, args.revision));
+  if (args.all_members) {
+    TRUSS_ASSIGN(options.members, each_member(args.options));
+  }
+  TRUSS_ASSIGN(const archive::Archive from,
+               args.place.open(session, args.options.snapshot, console));
+  SystemProcess process;
+  const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
+  Bar bar(session, console, "restoring");
+  return archive::restore(from, process, *logger, options, bar.sink());
+}
+
+int restore_archive(Session& session, const RestoreArguments& args, tool::Console& console) {
+  auto made = run_archive_restore(session, args, console);
+  if (!made && made.error().code == Code::kCorruption)
+    made.error().message += tool::next_line({"snapctl", "verify", args.options.snapshot});
+  if (!made) return report(console, made.error());
+  const archive::Moment& moment = made->moment;
+  for (const snaptool::Restored& member : made->members) {
+    tool::Record record = record_of(member, args.dry_run);
+    record.add("from timeline", "timeline", moment.timeline)
+        .add("from revision", "archivedRevision", moment.revision)
+        .add("reached by", "archivedTime", archive::time_text(moment.seen))
+        .add("members then", "archivedMembers", tool::printable(moment.members));
+    if (&member != &made->members.front() && !session.json()) console.out << "\n";
+    console.out << record.render(session.format());
+    warn_of_owner(member, console);
+  }
+  return tool::kFine;
+}
+
+int restore(Session& session, RestoreArguments args, tool::Console& console) {
+  std::string& source = args.options.snapshot;
+  if (source.empty() == args.from.empty())
+    return report(console,
+                  {Code::kInvalidArgument, "say what to restore: either FILE or --from ARCHIVE"});
+  if (source.empty()) source = args.from;
+  if (archive::names_archive(session.files, source)) return restore_archive(session, args, console);
+  if (!args.at.empty() || args.revision != 0 || args.all_members || args.place.timeline != 0) {
+    return report(
+        console,
+        {Code::kInvalidArgument,
+         source + " is no archive: --at, --revision, --timeline and --all-members need one"});
+  }
+  return restore_file(session, args, console);
+}
+
+void add_archive_flags(tool::Command& command, RestoreArguments& args) {
+  command
+      .describe(
+          "An archive is restored to its end, or to --at or --revision. The new cluster goes on at "
+          "least a billion revisions above all that the archive has seen, with all before "
+          "compacted, so that watchers list again. Give every member the same --revision: those "
+          "restored to different states get different cluster ids, and refuse each other.")
+      .option("--from", "ARCHIVE", "in place of FILE: a folder, or s3://BUCKET/PREFIX", &args.from,
+              tool::Hint::kFolder)
+      .option("--at", "TIME", kAtHelp, &args.at)
+      .option("--revision,--rev", "REVISION", "of an archive: as of this revision", &args.revision)
+      .flag("--keep-revisions",
+            "of an archive: go on at the restored revision, with the history before it",
+            &args.keep_revisions)
+      .flag("--all-members",
+            "of an archive: make NAME.etcd below --data-dir for each of --initial-cluster",
+            &args.all_members)
+      .example("As it was ten minutes ago:",
+               "snapctl restore --from /mnt/backup/etcd --at '10m ago' --data-dir default.etcd");
+  args.place.add_to(command);
 }
 
 }  // namespace
@@ -92,7 +195,9 @@ Holder add_restore_command(tool::Command& root, Session& session) {
   snaptool::RestoreOptions& to = args->options;
   to.threads = session.processors;
   to.names = session.names;
-  root.command("restore", "make a member's data directory from a snapshot")
+  tool::Command& command =
+      root.command("restore", "make a member's data directory from a snapshot or an archive");
+  command
       .describe(
           "Founds a new cluster that begins with the snapshot's keys. Run it once for each member, "
           "with the same file, --initial-cluster and token, and start the members then. The "
@@ -100,7 +205,8 @@ Holder add_restore_command(tool::Command& root, Session& session) {
       .describe(
           "The files get the owner of the directory, or of the nearest one above it that is there. "
           "It may be the top of a volume: lost+found doesn't count as content.")
-      .argument("FILE", "snapshot, db file or data directory", &to.snapshot, tool::Hint::kFile)
+      .optional_argument("FILE", "snapshot, db file, data directory or archive", &to.snapshot,
+                         tool::Hint::kFile)
       .option("--data-dir", "DIR", "directory to make; NAME.etcd if not given", &to.data_dir,
               tool::Hint::kFolder)
       .option("--wal-dir", "DIR", "directory of the log, if apart", &to.wal_dir,
@@ -134,6 +240,7 @@ Holder add_restore_command(tool::Command& root, Session& session) {
       .example("Without surprising those who watch:",
                "snapctl restore backup.db --bump-revision 1000000000 --mark-compacted")
       .run([&session, args](tool::Console& c) { return restore(session, *args, c); });
+  add_archive_flags(command, *args);
   return args;
 }
 

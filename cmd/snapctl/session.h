@@ -21,6 +21,7 @@ struct Session : tool::Session {
   unsigned processors;                 ///< threads for walks over whole files
   std::function<void(Duration)> wait;  ///< returns that much later
   MemberOptions member{};
+  Variables variables{};  ///< null: there are none
   tool::Names* names = nullptr;
 };
 
@@ -75,5 +76,8 @@ Holder add_restore_command(tool::Command& root, Session& session);
 Holder add_transfer_commands(tool::Command& root, Session& session);
 Holder add_compare_commands(tool::Command& root, Session& session);
 Holder add_undelete_command(tool::Command& root, Session& session);
+Holder add_archive_commands(tool::Command& root, Session& session);
+Holder add_drill_command(tool::Command& root, Session& session);
+Holder add_history_command(tool::Command& root, Session& session);
 
 }  // namespace truss::snapctl

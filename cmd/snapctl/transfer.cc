@@ -17,6 +17,7 @@ struct TransferArguments {
   std::string path;
   std::uint64_t retries = 3;
   bool in_use = false;
+  bool keep_free_pages = false;
 };
 
 constexpr auto kBeforeRetry = std::chrono::seconds(1);
@@ -28,6 +29,7 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   Bar bar(session, console, "saving");
   snaptool::SaveOptions options{{}, args.path, args.retries, session.processors};
   TRUSS_ASSIGN(options.from, session.member.endpoint(session.member.endpoints()));
+  options.drop_free_pages = !args.keep_free_pages;
   options.before_retry = [&](const Error& why, std::uint64_t left) {
     bar.reset();
     console.err << "snapctl: the transfer broke off (" << why.message << "); starting over, "
@@ -50,7 +52,8 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
       .add("image bytes", "imageBytes", saved->image_bytes)
       .add("sha256", "sha256", hex(saved->hash))
       .add("storage version", "version", saved->version)
-      .add("broken transfers", "brokenTransfers", saved->broken);
+      .add("broken transfers", "brokenTransfers", saved->broken)
+      .add("free bytes left out", "droppedBytes", saved->dropped_bytes);
   console.out << record.render(session.format());
   return tool::kFine;
 }
@@ -95,6 +98,9 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
                 tool::Hint::kFile)
       .option("--retries", "N", "start over that often when the transfer breaks off",
               &args->retries)
+      .flag("--keep-free-pages",
+            "keep the file as it came, even if over a quarter of it is free pages",
+            &args->keep_free_pages)
       .example("From the member on this machine:", "snapctl save backup.db")
       .example("From another, by TLS and with a password:",
                "snapctl save backup.db --endpoints https://10.0.0.1:2379 --cacert ca.pem --user "

@@ -3,6 +3,7 @@
 
 #include <ostream>
 
+#include "archive_options.h"
 #include "session.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
@@ -20,6 +21,8 @@ struct UndeleteArguments {
   std::int64_t revision = 0;
   bool dry_run = false;
   RangeOptions range;
+  std::string at;
+  ArchiveOptions place;
 };
 
 const char* kind_name(UndeleteStep::Kind kind) {
@@ -110,17 +113,27 @@ class Printer {
                       {"MEMBER'S REVISION", "presentModRevision"}}};
 };
 
+Result<snaptool::DbFile> open_source(Session& session, const UndeleteArguments& args,
+                                     tool::Console& console) {
+  TRUSS_ASSIGN(const bool archived, is_archive(session, args.from, args.at));
+  if (archived && args.at.empty() && args.revision == 0) {
+    console.err << "snapctl: taking the archive's end, which has the deletions too; --at or --rev "
+                   "name a moment before them\n";
+  }
+  if (archived) return args.place.open_db(session, args.from, args.at, args.revision, console);
+  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
+  Bar bar(session, console, "checking");
+  TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
+  return file;
+}
+
 Result<snaptool::UndeleteCounts> run_undelete(Session& session, const UndeleteArguments& args,
                                               Printer& printer, tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
   if (args.range.prefix.empty() && args.range.key.empty()) {
     return fail(Code::kInvalidArgument, "say which keys: --prefix or --only");
   }
-  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
-  {
-    Bar bar(session, console, "checking");
-    TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
-  }
+  TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args, console));
   TRUSS_ASSIGN(const snaptool::Endpoint to, session.member.endpoint(session.member.endpoints()));
   TRUSS_ASSIGN(const auto member, snaptool::connect(session.files, session.clock, to));
   const snaptool::UndeleteOptions options{range, args.revision, policy(args.if_changed),
@@ -134,6 +147,7 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
   Printer printer(session, console.out);
   const auto counts = run_undelete(session, args, printer, console);
   if (!counts) {
+    if (archive::names_archive(session.files, args.from)) return report(console, counts.error());
     return report(console, counts.error(),
                   snaptool::db_path_of(session.files, args.from).value_or(args.from));
   }
@@ -160,15 +174,17 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
       "unless --if-changed says otherwise; an overwrite counts only if the key still has the "
       "revision that was compared. Leases don't come back.");
   args->range.add_to(command);
-  command.option("--from", "FILE", "snapshot, db file or data directory", &args->from,
+  command.option("--from", "FILE", "snapshot, db file, data directory or archive", &args->from,
                  tool::Hint::kFile);
   session.member.add_endpoints_to(command, "--to,--endpoints", "members of the cluster");
   command
       .option("--rev", "REVISION", "values as of this revision of FILE; 0: the newest",
               &args->revision)
+      .option("--at", "TIME", kAtHelp, &args->at)
       .choice("--if-changed", "WHAT", "about keys that have another value now", &args->if_changed,
               {"refuse", "skip", "overwrite"})
       .flag("--dry-run", "show what would be done", &args->dry_run);
+  args->place.add_to(command);
   session.member.add_to(command);
   command
       .example("Look first:",
@@ -176,6 +192,8 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
       .example("Then do it:",
                "snapctl undelete --prefix /registry/configmaps/ --from backup.db --to "
                "10.0.0.1:2379")
+      .example("From an archive:",
+               "snapctl undelete --only config --from /mnt/backup/etcd --at '10m ago'")
       .exit_code(tool::kFoundWrong, "undelete: others wrote some of the keys meanwhile")
       .run([&session, args](tool::Console& c) { return undelete(session, *args, c); });
   return args;

@@ -15,6 +15,10 @@ _snapctl() {
     'snapctl diff') path='snapctl diff' ;;
     'snapctl extract') path='snapctl extract' ;;
     'snapctl undelete') path='snapctl undelete' ;;
+    'snapctl history') path='snapctl history' ;;
+    'snapctl archive') path='snapctl archive' ;;
+    'snapctl keygen') path='snapctl keygen' ;;
+    'snapctl drill') path='snapctl drill' ;;
     esac
   done
   case "$last" in
@@ -39,18 +43,34 @@ _snapctl() {
   --bump-revision) return ;;
   --initial-memory-map-size) return ;;
   --timeout) return ;;
+  --from) COMPREPLY=($(compgen -d -- "$word")); return ;;
+  --at) return ;;
+  --revision) return ;;
+  --timeline) return ;;
+  --decrypt-with) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --prefix) return ;;
   --only) return ;;
   --rev-a) return ;;
   --rev-b) return ;;
-  --from) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --at-a) return ;;
+  --at-b) return ;;
   --to) return ;;
   --if-changed) COMPREPLY=($(compgen -W 'refuse skip overwrite' -- "$word")); return ;;
+  --since) return ;;
+  --encrypt-to) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --every) return ;;
+  --keep) return ;;
+  --base-every) return ;;
+  --hash-every) return ;;
+  --member) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --metrics) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --max-age) return ;;
   esac
   case "$path" in
-  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete --output --no-progress --write-out --help' -- "$word")) ;;
+  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete history archive keygen drill --output --no-progress --write-out --help' -- "$word")) ;;
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --retries --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --retries --keep-free-pages --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --in-use --help' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
@@ -60,12 +80,19 @@ _snapctl() {
   'snapctl verify') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --skip-hash-check --help' -- "$word")) ;;
   'snapctl restore') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --revision --keep-revisions --all-members --timeline --decrypt-with --scratch --help' -- "$word")) ;;
   'snapctl diff') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev-a --rev-b --touched --values --skip-hash-check --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev-a --rev-b --at-a --at-b --touched --values --skip-hash-check --timeline --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl extract') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev --keys-only --value-only --skip-hash-check --help' -- "$word")) ;;
-  'snapctl undelete') COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --from --to --rev --if-changed --dry-run --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev --at --keys-only --value-only --skip-hash-check --timeline --decrypt-with --scratch --help' -- "$word")) ;;
+  'snapctl undelete') COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --from --to --rev --at --if-changed --dry-run --timeline --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+  'snapctl history') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --since --redact --timeline --decrypt-with --scratch --help' -- "$word")) ;;
+  'snapctl archive') COMPREPLY=($(compgen -W '--output --no-progress --write-out --to --encrypt-to --every --keep --base-every --hash-every --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+  'snapctl keygen') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --help' -- "$word")) ;;
+  'snapctl drill') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --member --metrics --max-age --decrypt-with --scratch --help' -- "$word")) ;;
   esac
 }
 complete -o filenames -F _snapctl snapctl

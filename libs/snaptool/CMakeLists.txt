@@ -13,6 +13,7 @@ truss_library(snaptool
     src/restore.cc
     src/endpoint.cc
     src/image_sink.cc
+    src/free_pages.cc
     src/save.cc
     src/cut.cc
     src/key_source.cc

@@ -138,11 +138,19 @@ Result<> move_into_place(FileSystem& fs, const RestorePlan& plan, const StagingD
   return fs.sync_dir(parent_path(staging.target));
 }
 
+/// Returns: the pages of its tree, if they were walked.
+Result<bolt::PageSet> make_db(FileSystem& fs, const RestoreOptions& options,
+                              const std::string& path, const Progress& progress) {
+  if (!options.write_db) return copy_image(fs, options, path, progress);
+  TRUSS_TRY(options.write_db(path));
+  return bolt::PageSet(0);
+}
+
 Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const RestoreOptions& options,
                        RestorePlan plan, const StagingDirs& staging, const Progress& progress) {
   TRUSS_TRY(make_dirs(fs, staging.snap));
   const std::string db = join_path(staging.snap, "db");
-  TRUSS_ASSIGN(const bolt::PageSet reached, copy_image(fs, options, db, progress));
+  TRUSS_ASSIGN(const bolt::PageSet reached, make_db(fs, options, db, progress));
   TRUSS_ASSIGN(const EditedDb edited, edit_db(fs, process, options, plan, db, reached));
   TRUSS_TRY(write_log(fs, process, log, plan, staging));
   // Only root gives files away: whoever else restores below /tmp keeps them, and means to.
@@ -158,7 +166,7 @@ Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const Rest
 Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
                          const RestoreOptions& options, const Progress& progress) {
   TRUSS_ASSIGN(RestorePlan plan, plan_restore(fs, options));
-  TRUSS_TRY(db_path_of(fs, options.snapshot));
+  if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
   const StagingDirs staging(fs, plan);
   TRUSS_TRY(staging.clear(fs));
   const tool::Unfinished root(staging.root);

@@ -1,7 +1,9 @@
 #include "truss/snaptool/save.h"
 
+#include <algorithm>
 #include <optional>
 
+#include "free_pages.h"
 #include "image_sink.h"
 #include "truss/tool/unfinished.h"
 
@@ -21,6 +23,28 @@ Result<snap::ImageHash> compare(ImageSink& sink, const std::string& from) {
                                      to_hex(said) + ", what came has " +
                                      to_hex({own.data(), own.size()}) +
                                      ": damaged on the way; save it again");
+}
+
+bool has_many_free_pages(client::Client& member, std::uint64_t image_bytes) {
+  constexpr std::uint64_t kWorthwhileBytes = 1 << 20;
+  if (image_bytes < kWorthwhileBytes) return false;
+  const auto status = member.status();
+  if (!status || status->db_size_in_use_bytes <= 0) return false;
+  const auto in_use = static_cast<std::uint64_t>(status->db_size_in_use_bytes);
+  return in_use + std::max(image_bytes / 4, kWorthwhileBytes) <= image_bytes;
+}
+
+void drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) {
+  const std::string dense = path + ".dense";
+  const tool::Unfinished unfinished(dense);
+  const auto made = copy_without_free_pages(fs, path, dense);
+  if (!made || made->image_bytes >= saved.image_bytes || !fs.rename(dense, path)) {
+    (void)fs.remove(dense);
+    return;
+  }
+  saved.dropped_bytes = saved.image_bytes - made->image_bytes;
+  saved.image_bytes = made->image_bytes;
+  saved.hash = made->hash;
 }
 
 Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOptions& options,
@@ -44,6 +68,9 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
   TRUSS_TRY(sink->finish());
   TRUSS_ASSIGN(out.hash, compare(*sink, member.endpoint()));
   out.image_bytes = sink->bytes() - snap::kImageHashBytes;
+  if (options.drop_free_pages && has_many_free_pages(member, out.image_bytes)) {
+    drop_free_pages(fs, part, out);
+  }
   TRUSS_TRY(fs.rename(part, options.path));
   TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
   return out;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,8 @@ struct RestoreOptions {
   /// Gives what is made the owner of the directory, or of the nearest one above it that is there.
   /// Null: it stays the caller's.
   tool::Names* names = nullptr;
+  /// Writes the db to the path that it is given, in place of a copy of `snapshot`.
+  std::function<Result<>(const std::string& path)> write_db = {};
 };
 
 /// What a restore is going to make, or has made.

@@ -17,14 +17,18 @@ struct SaveOptions {
   unsigned threads = 1;       ///< 1: hash and write where the bytes come in
   /// Told before each further try, with those left then; may wait, so that a member comes back.
   std::function<void(const Error& why, std::uint64_t left)> before_retry = {};
+  /// Write the db anew if a quarter of it, and a MiB, is free pages. Where that fails, as for lack
+  /// of room, the snapshot stays as it came.
+  bool drop_free_pages = false;
 };
 
 struct Saved {
   std::string from;  ///< the end point that was reached
   std::uint64_t image_bytes = 0;
   snap::ImageHash hash{};
-  std::string version;       ///< of the member's storage, from 3.6 on
-  std::uint64_t broken = 0;  ///< transfers that broke off before
+  std::string version;              ///< of the member's storage, from 3.6 on
+  std::uint64_t broken = 0;         ///< transfers that broke off before
+  std::uint64_t dropped_bytes = 0;  ///< by which the file is smaller than what came
 };
 
 /// Streams a member's db into a snapshot file. The SHA-256 is computed as the bytes come and

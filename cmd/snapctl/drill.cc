@@ -1,0 +1,153 @@
+// drill: proves that an archive restores.
+#include "truss/archive/drill.h"
+
+#include <array>
+#include <cstdio>
+#include <filesystem>
+#include <ostream>
+
+#include "archive_options.h"
+#include "truss/tool/child_process.h"
+#include "truss/tool/exit_code.h"
+
+namespace truss::snapctl {
+namespace {
+
+struct DrillArguments {
+  std::string address;
+  std::string program;
+  std::string metrics;
+  Duration max_age{};
+  ArchiveOptions place;
+};
+
+double seconds_of(std::chrono::duration<double> time) { return time.count(); }
+
+/// As an absolute path: the member runs in another folder.
+Result<std::string> member_program(const std::string& named) {
+  std::error_code ignored;
+  const std::string beside =
+      std::filesystem::read_symlink("/proc/self/exe", ignored).replace_filename("member");
+  using Candidates = std::vector<std::string>;
+  for (const std::string& name :
+       named.empty() ? Candidates{beside, "member", "etcd"} : Candidates{named}) {
+    if (const auto path = tool::find_program(name))
+      return std::filesystem::absolute(*path, ignored).string();
+  }
+  return fail(Code::kNotFound,
+              named.empty() ? "neither member nor etcd is in PATH: name one by --member PROGRAM"
+                            : named + ": no such program");
+}
+
+Result<archive::Drilled> run_drill(const Session& session, const DrillArguments& args,
+                                   tool::Console& console) {
+  TRUSS_ASSIGN(const std::string program, member_program(args.program));
+  const archive::Time start = archive::time_now(session.clock);
+  TRUSS_ASSIGN(const archive::Archive from, args.place.open(session, args.address, console));
+  SystemProcess process;
+  const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
+  Bar bar(session, console, "restoring");
+  TRUSS_ASSIGN(archive::Drilled drilled,
+               archive::drill(from, process, *logger, program, bar.sink()));
+  if (args.max_age == Duration() || start - drilled.end <= args.max_age) return drilled;
+  return fail(Code::kDataLoss, "the archive restores, but its end is " +
+                                   archive::age_text(start - drilled.end) +
+                                   " old: see whether the archiver runs");
+}
+
+std::string metrics_text(const Session& session, const Result<archive::Drilled>& drilled) {
+  std::string text;
+  const auto gauge = [&](const std::string& ending, const std::string& help, auto value) {
+    const std::string name = "truss_archive_" + ending;
+    text += "# HELP " + name + " " + help + "\n# TYPE " + name + " gauge\n" + name + " " +
+            std::to_string(value) + "\n";
+  };
+  gauge("drill_success", "1 if the last drill passed.", drilled ? 1 : 0);
+  gauge("drill_timestamp_seconds", "When the last drill ended.",
+        seconds_of(session.clock.wall().time_since_epoch()));
+  if (!drilled) return text;
+  gauge("restore_duration_seconds", "From the start of a restore until the member served.",
+        seconds_of(drilled->restore_time));
+  gauge("end_timestamp_seconds", "Up to when the archive was complete.",
+        seconds_of(drilled->end.time_since_epoch()));
+  gauge("end_revision", "The last revision in the archive.", drilled->moment.revision);
+  return text;
+}
+
+/// By a rename: the collector may read at any moment.
+Result<> write_metrics(FileSystem& fs, const std::string& path, const std::string& text) {
+  const std::string part = path + ".part";
+  TRUSS_ASSIGN(const auto file,
+               fs.open(part, {.write = true, .create = true, .truncate = true, .mode = 0644}));
+  TRUSS_TRY(file->pwrite(text, 0));
+  return fs.rename(part, path);
+}
+
+std::string verdict_json(const Result<archive::Drilled>& drilled) {
+  return json_line([&](tool::JsonWriter& json) {
+    json.field("passed", drilled.has_value());
+    if (!drilled) {
+      json.field("error", drilled.error().message);
+      return;
+    }
+    json.field("timeline", drilled->moment.timeline)
+        .field("revision", drilled->moment.revision)
+        .field("time", archive::time_text(drilled->end))
+        .field("restoreSeconds", seconds_of(drilled->restore_time))
+        .field("hashRevision", drilled->hash_revision)
+        .field("hash", drilled->hash);
+  });
+}
+
+std::string verdict_text(const Result<archive::Drilled>& drilled) {
+  if (!drilled) return "FAILED: " + drilled.error().message + "\n";
+  std::array<char, 32> took{};
+  std::snprintf(took.data(), took.size(), "%.1f s", seconds_of(drilled->restore_time));
+  return "passed: revision " + std::to_string(drilled->moment.revision) + " of " +
+         archive::time_text(drilled->end) + " restored and served in " + took.data() + "; HashKV " +
+         std::to_string(drilled->hash) + " at revision " + std::to_string(drilled->hash_revision) +
+         " is the cluster's\n";
+}
+
+int drill(const Session& session, const DrillArguments& args, tool::Console& console) {
+  const auto drilled = run_drill(session, args, console);
+  console.out << (session.json() ? verdict_json(drilled) : verdict_text(drilled));
+  if (!args.metrics.empty()) {
+    const auto written = write_metrics(session.files, args.metrics, metrics_text(session, drilled));
+    if (!written) return report(console, written.error());
+  }
+  if (drilled) return tool::kFine;
+  const tool::ExitCode code = tool::exit_code_of(drilled.error());
+  return code == tool::kCorruptInput ? tool::kFoundWrong : code;
+}
+
+}  // namespace
+
+Holder add_drill_command(tool::Command& root, Session& session) {
+  auto args = std::make_shared<DrillArguments>();
+  tool::Command& command =
+      root.command("drill", "prove that an archive restores, and say how long it takes");
+  command
+      .describe(
+          "Restores the archive's end into a scratch folder and starts a member on it. Then does "
+          "the same for the last revision whose HashKV the cluster told the archiver, and compares "
+          "the member's. The cluster isn't asked, and no port is opened.")
+      .argument("ARCHIVE", "folder, or s3://BUCKET/PREFIX", &args->address, tool::Hint::kFolder)
+      .option("--member", "PROGRAM", "to start; without: member, or else etcd", &args->program,
+              tool::Hint::kFile)
+      .option("--metrics", "FILE", "write the result there for node_exporter's textfile collector",
+              &args->metrics, tool::Hint::kFile);
+  add_period(command, "--max-age", "fail if the archive's end is older", &args->max_age, "");
+  args->place.add_keys_to(command);
+  args->place.add_scratch_to(command);
+  command
+      .example("Every night:",
+               "snapctl drill /mnt/backup/etcd --max-age 10m --metrics "
+               "/var/lib/prometheus/node-exporter/drill.prom")
+      .exit_code(tool::kFoundWrong,
+                 "drill: the archive is damaged, differs from the cluster, or is too old")
+      .run([&session, args](tool::Console& c) { return drill(session, *args, c); });
+  return args;
+}
+
+}  // namespace truss::snapctl

@@ -1,0 +1,152 @@
+// history: the changes of some keys, in an archive or a snapshot.
+#include "truss/archive/history.h"
+
+#include <ostream>
+
+#include "archive_options.h"
+#include "truss/tool/exit_code.h"
+#include "truss/tool/report.h"
+#include "truss/tool/values.h"
+
+namespace truss::snapctl {
+namespace {
+
+struct HistoryArguments {
+  std::string source;
+  std::string since;
+  bool redact = false;
+  RangeOptions range;
+  ArchiveOptions place;
+};
+
+/// Text and JSON: a line for each change as it is found.
+class ChangePrinter {
+ public:
+  ChangePrinter(tool::Format format, bool redact, std::ostream& out)
+      : format_(format), redact_(redact), out_(out) {}
+
+  Result<> show(const archive::KeyChange& change) {
+    if (format_ == tool::Format::kJson) show_json(change);
+    if (format_ == tool::Format::kText) show_text(change);
+    if (format_ == tool::Format::kTable)
+      table_.add({change.timeline, when(change), change.revision, verb(change),
+                  tool::printable(change.kv.key), value(change)});
+    timeline_ = change.timeline;
+    if (out_) return {};
+    return fail(Code::kUnknown, "writing to standard output failed");
+  }
+  /// Returns: whether there was any change.
+  bool finish() {
+    if (table_.rows() > 0) out_ << table_.box();
+    return timeline_.has_value();
+  }
+
+ private:
+  static std::string when(const archive::KeyChange& change) {
+    return change.seen ? archive::time_text(*change.seen) : "-";
+  }
+  static std::string verb(const archive::KeyChange& change) {
+    return change.deleted ? "delete" : "put";
+  }
+  std::string value(const archive::KeyChange& change) const {
+    if (change.deleted) return "";
+    return redact_ ? tool::hidden_value(change.kv.value) : truss::quoted(change.kv.value);
+  }
+  void show_text(const archive::KeyChange& change) {
+    if (change.timeline > 1 && timeline_ != change.timeline)
+      out_ << "timeline " << change.timeline << ":\n";
+    out_ << when(change) << " rev " << change.revision << " " << verb(change) << " "
+         << tool::printable(change.kv.key);
+    if (!change.deleted) out_ << " " << value(change);
+    if (change.kv.lease != 0) out_ << " lease " << std::hex << change.kv.lease << std::dec;
+    out_ << "\n";
+  }
+  void show_json(const archive::KeyChange& change) {
+    out_ << json_line([&](tool::JsonWriter& json) {
+      if (change.timeline != 0) json.field("timeline", change.timeline);
+      if (change.seen) json.field("time", when(change));
+      json.field("revision", change.revision)
+          .field("kind", verb(change))
+          .bytes("key", change.kv.key);
+      if (change.deleted) return;
+      tool::write_value(json, "value", change.kv.value, tool::values_if(redact_));
+      json.field("createRevision", change.kv.create_revision)
+          .field("version", change.kv.version)
+          .field("lease", change.kv.lease);
+    });
+  }
+
+  const tool::Format format_;
+  const bool redact_;
+  std::ostream& out_;
+  std::optional<std::uint64_t> timeline_;  ///< of the last change
+  tool::Table table_{{{"TIMELINE", "timeline"},
+                      {"TIME", "time"},
+                      {"REVISION", "revision"},
+                      {"KIND", "kind"},
+                      {"KEY", "key"},
+                      {"VALUE", "value"}}};
+};
+
+Result<> history_of_file(const Session& session, const std::string& path,
+                         const snaptool::KeyRange& range, const archive::KeyChangeSink& sink) {
+  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, path));
+  TRUSS_TRY(snaptool::carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
+  TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false));
+  return file.if_unchanged(archive::history(file, range, sink));
+}
+
+Result<> run_history(const Session& session, const HistoryArguments& args,
+                     const archive::KeyChangeSink& sink, tool::Console& console) {
+  TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
+  TRUSS_ASSIGN(const bool archived, is_archive(session, args.source, args.since));
+  if (!archived) {
+    const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
+    return history_of_file(session, args.source, range, sink).map_error([&](const Error& error) {
+      return about_file(error, db);
+    });
+  }
+  TRUSS_ASSIGN(const archive::Point since, args.place.point(session, args.since, 0));
+  TRUSS_ASSIGN(const archive::Archive from, args.place.open(session, args.source, console));
+  return archive::history(from, {range, since.time, since.timeline}, sink);
+}
+
+int history(const Session& session, const HistoryArguments& args, tool::Console& console) {
+  ChangePrinter printer(session.format(), args.redact, console.out);
+  const auto shown = run_history(
+      session, args, [&](const archive::KeyChange& change) { return printer.show(change); },
+      console);
+  if (!shown) return report(console, shown.error());
+  if (printer.finish()) return tool::kFine;
+  console.err << "snapctl: " << args.source << " holds no such change\n";
+  return tool::kFoundWrong;
+}
+
+}  // namespace
+
+Holder add_history_command(tool::Command& root, Session& session) {
+  auto args = std::make_shared<HistoryArguments>();
+  tool::Command& command =
+      root.command("history", "list the puts and deletions of keys, oldest first");
+  command
+      .describe(
+          "An archive has every change since its first base, with the time. A snapshot has those "
+          "since the last compaction, without. Neither knows who made a change; `walctl history` "
+          "reads a member's log, which does.")
+      .argument("SOURCE", "archive, snapshot, db file or data directory", &args->source,
+                tool::Hint::kFile);
+  args->range.add_to(command);
+  command
+      .option("--since", "TIME", "of an archive: only changes from then on, as for `restore --at`",
+              &args->since)
+      .flag("--redact", tool::kRedactHelp, &args->redact);
+  args->place.add_to(command);
+  command
+      .example("What happened to a key:",
+               "snapctl history /mnt/backup/etcd --only config --since '2d ago'")
+      .exit_code(tool::kFoundWrong, "history: there is no such change")
+      .run([&session, args](tool::Console& c) { return history(session, *args, c); });
+  return args;
+}
+
+}  // namespace truss::snapctl

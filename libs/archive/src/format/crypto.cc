@@ -1,0 +1,91 @@
+#include "format/crypto.h"
+
+#include <sodium.h>
+
+#include "truss/common/check.h"
+#include "truss/snap/image.h"
+
+namespace truss::archive {
+namespace {
+
+constexpr std::size_t kTagBytes = crypto_aead_xchacha20poly1305_ietf_ABYTES;
+static_assert(crypto_aead_xchacha20poly1305_ietf_NPUBBYTES <= kDigestBytes);
+
+const unsigned char* readable(ByteView bytes) {
+  return reinterpret_cast<const unsigned char*>(bytes.data());
+}
+unsigned char* writable(std::string& bytes) {
+  return reinterpret_cast<unsigned char*>(bytes.data());
+}
+
+void start_sodium() {
+  const int started = sodium_init();
+  TRUSS_CHECK(started >= 0, "libsodium doesn't start");
+}
+
+}  // namespace
+
+std::string sha256(std::initializer_list<ByteView> pieces) {
+  snap::ImageHasher hasher;
+  for (const ByteView piece : pieces) hasher.update(piece);
+  const snap::ImageHash hash = hasher.finish();
+  return {hash.data(), hash.size()};
+}
+
+std::string short_digest(const Key& key, ByteView bytes) {
+  return sha256({key.public_half, bytes}).substr(0, kShortDigestBytes);
+}
+
+std::string random_bytes(std::size_t size) {
+  start_sodium();
+  std::string bytes(size, '\0');
+  randombytes_buf(bytes.data(), size);
+  return bytes;
+}
+
+Key key_of_secret(std::string secret_half) {
+  start_sodium();
+  Key key{std::string(kKeyBytes, '\0'), std::move(secret_half)};
+  crypto_scalarmult_base(writable(key.public_half), readable(key.secret_half));
+  return key;
+}
+
+Result<std::string> seal_object_key(const Key& key, ByteView object_key) {
+  std::string sealed(kKeyBytes + crypto_box_SEALBYTES, '\0');
+  if (crypto_box_seal(writable(sealed), readable(object_key), kKeyBytes,
+                      readable(key.public_half)) == 0)
+    return sealed;
+  return fail(Code::kInvalidArgument,
+              "nothing can be encrypted to this key: make one by `snapctl keygen`");
+}
+
+Result<std::string> open_object_key(const Key& key, ByteView sealed) {
+  std::string object_key(kKeyBytes, '\0');
+  if (sealed.size() != kKeyBytes + crypto_box_SEALBYTES ||
+      crypto_box_seal_open(writable(object_key), readable(sealed), sealed.size(),
+                           readable(key.public_half), readable(key.secret_half)) != 0) {
+    return fail(Code::kCorruption, "its key doesn't decrypt");
+  }
+  return object_key;
+}
+
+std::string encrypt_block(ByteView object_key, ByteView digest_before, ByteView plain) {
+  std::string encrypted(plain.size() + kTagBytes, '\0');
+  crypto_aead_xchacha20poly1305_ietf_encrypt(writable(encrypted), nullptr, readable(plain),
+                                             plain.size(), nullptr, 0, nullptr,
+                                             readable(digest_before), readable(object_key));
+  return encrypted;
+}
+
+Result<std::string> decrypt_block(ByteView object_key, ByteView digest_before, ByteView encrypted) {
+  std::string plain(encrypted.size(), '\0');
+  if (crypto_aead_xchacha20poly1305_ietf_decrypt(
+          writable(plain), nullptr, nullptr, readable(encrypted), encrypted.size(), nullptr, 0,
+          readable(digest_before), readable(object_key)) != 0) {
+    return fail(Code::kCorruption, "a block doesn't decrypt");
+  }
+  plain.resize(encrypted.size() - kTagBytes);
+  return plain;
+}
+
+}  // namespace truss::archive

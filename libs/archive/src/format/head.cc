@@ -1,0 +1,116 @@
+#include "truss/archive/head.h"
+
+#include <algorithm>
+#include <charconv>
+#include <type_traits>
+
+#include "format/crypto.h"
+#include "truss/common/field_reader.h"
+
+namespace truss::archive {
+namespace {
+
+constexpr ByteView kTimelinePrefix = "timeline-";
+
+std::string padded(std::uint64_t number, std::size_t width) {
+  const std::string digits = std::to_string(number);
+  return std::string(width - std::min(width, digits.size()), '0') + digits;
+}
+
+/// 0 if there is none.
+std::uint64_t leading_number(ByteView text) {
+  std::uint32_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+/// Format: these numbers are stored, and keep their meaning for ever.
+template <class SomeHead, class Visit>
+void for_each_head_field(SomeHead& head, Visit visit) {
+  visit(1, head.id.kind);
+  visit(2, head.id.timeline);
+  visit(3, head.id.number);
+  visit(4, head.timeline_mark);
+  visit(5, head.cluster_id);
+  visit(6, head.revision);
+  visit(7, head.time);
+  visit(8, head.key_id);
+  visit(9, head.sealed_key);
+  visit(10, head.access);
+  visit(11, head.changed_bytes);
+  visit(12, head.revision_before);
+  visit(13, head.previous);
+  visit(14, head.witnesses);
+  visit(15, head.raft_term);
+  visit(16, head.raft_index);
+  visit(17, head.compact_revision);
+  visit(18, head.db_bytes);
+  visit(19, head.reason);
+}
+
+bool is_plausible(const Head& head) {
+  constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // room for a restore to move on
+  return head.revision_before >= 0 && head.revision_before <= head.revision &&
+         head.revision <= kMaxRevision && head.time >= Time() &&
+         head.witnesses.size() % kShortDigestBytes == 0;
+}
+
+}  // namespace
+
+std::string timeline_folder(std::uint64_t timeline) {
+  return std::string(kTimelinePrefix) + padded(timeline, 6);
+}
+
+std::string ObjectId::name() const {
+  return timeline_folder(timeline) + "/" + padded(number, 10) +
+         (kind == ObjectKind::kBase ? ".base" : ".seg");
+}
+
+std::optional<std::uint64_t> parse_timeline_folder(const std::string& name) {
+  if (!name.starts_with(kTimelinePrefix)) return std::nullopt;
+  const std::uint64_t timeline = leading_number(ByteView(name).substr(kTimelinePrefix.size()));
+  if (timeline == 0 || timeline_folder(timeline) != name) return std::nullopt;
+  return timeline;
+}
+
+std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::string& name) {
+  const ObjectId id{timeline, leading_number(name),
+                    name.ends_with(".base") ? ObjectKind::kBase : ObjectKind::kSegment};
+  if (id.number == 0 || id.name() != timeline_folder(timeline) + "/" + name) return std::nullopt;
+  return id;
+}
+
+std::string encode_head(const Head& head) {
+  std::string bytes;
+  PbWriter out(bytes);
+  for_each_head_field(head, [&]<class T>(std::uint32_t field, const T& value) {
+    if constexpr (std::is_same_v<T, std::string>) {
+      out.field_bytes(field, value);
+    } else if constexpr (std::is_same_v<T, Time>) {
+      out.field_varint(field, static_cast<std::uint64_t>(value.time_since_epoch().count()));
+    } else {
+      out.field_varint(field, static_cast<std::uint64_t>(value));
+    }
+  });
+  return bytes;
+}
+
+Result<Head> decode_head(ByteView bytes) {
+  Head head;
+  FieldReader in(bytes);
+  const auto take = [&]<class T>(std::uint32_t field, T& value) {
+    if (field != in.field()) return;
+    if constexpr (std::is_same_v<T, std::string>) {
+      value = in.bytes();
+    } else if constexpr (std::is_same_v<T, Time>) {
+      value = Time(Time::duration(in.int64()));
+    } else {
+      value = static_cast<T>(in.uint64());
+    }
+  };
+  while (in.next()) for_each_head_field(head, take);
+  if (in.ok() && is_plausible(head)) return head;
+  return fail(Code::kCorruption, "its head doesn't decode");
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,78 @@
+#include "truss/archive/history.h"
+
+#include "read/replay.h"
+#include "read/segment_cache.h"
+#include "truss/schema/buckets.h"
+#include "truss/snaptool/records.h"
+
+namespace truss::archive {
+namespace {
+
+class HistoryFilter final : public BaseVisitor, public SegmentVisitor {
+ public:
+  HistoryFilter(const HistoryOptions& options, std::uint64_t timeline, const KeyChangeSink& sink)
+      : options_(options), timeline_(timeline), sink_(sink) {}
+
+  Result<> on_bucket(ByteView name) override {
+    in_keys_ = name == schema::bucket_name(schema::BucketId::kKey);
+    return {};
+  }
+  Result<> on_pair(ByteView key, ByteView value) override {
+    if (!in_keys_ || value.empty()) return {};  // a bumped revision is no change
+    TRUSS_ASSIGN(const Event event, event_of_pair(key, value));
+    return show(event, std::nullopt);
+  }
+  Result<> on_event(const Event& event) override {
+    return options_.since && event.seen < *options_.since ? Result<>() : show(event, event.seen);
+  }
+
+ private:
+  Result<> show(const Event& event, std::optional<Time> seen) {
+    if (!options_.range.contains(event.kv.key)) return {};
+    return sink_({timeline_, event.revision.main, seen, event.deleted, event.kv});
+  }
+
+  const HistoryOptions& options_;
+  const std::uint64_t timeline_;
+  const KeyChangeSink& sink_;
+  bool in_keys_ = true;
+};
+
+/// Each stretch from its first base, or from the last one before `since`.
+std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& options) {
+  std::vector<Span> out;
+  for (const Span& span : catalog.spans) {
+    if (options.timeline != 0 && span.base.id.timeline != options.timeline) continue;
+    if (options.since && span.base.time < *options.since) out.clear();
+    if (out.empty() || out.back().end.id != span.end.id) out.push_back(span);
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink) {
+  for (const Damage& damage : archive.catalog.damage) archive.warn(damage.what);
+  for (const Span& span : spans_to_read(archive.catalog, options)) {
+    HistoryFilter filter(options, span.base.id.timeline, sink);
+    // What a later base holds may have happened since, in a gap.
+    if (!options.since || span.base.time >= *options.since)
+      TRUSS_TRY(read_base(*archive.store, archive.keys, span.base.id, filter));
+    SegmentCache segments(archive.host, *archive.store, span, SegmentCache::Reading::kOnce);
+    TRUSS_TRY(replay(segments, archive.keys, span, {}, filter));
+  }
+  return {};
+}
+
+Result<> history(snaptool::DbFile& file, const snaptool::KeyRange& range,
+                 const KeyChangeSink& sink) {
+  const HistoryOptions options{range};
+  HistoryFilter filter(options, 0, sink);
+  return snaptool::for_each_record(file.tx(), {},
+                                   [&](const snaptool::Record& record) -> Result<bool> {
+                                     TRUSS_TRY(filter.on_pair(record.key, record.value));
+                                     return true;
+                                   });
+}
+
+}  // namespace truss::archive

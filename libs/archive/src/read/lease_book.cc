@@ -1,0 +1,47 @@
+#include "read/lease_book.h"
+
+#include <absl/container/flat_hash_set.h>
+
+#include <algorithm>
+
+namespace truss::archive {
+
+void LeaseBook::note(const schema::LeaseRecord& lease) {
+  Lease& known = leases_[lease.id];
+  known.listed = true;
+  if (lease.ttl > 0) known.ttl = lease.ttl;
+}
+
+void LeaseBook::note_none() {
+  listed_anew_ = true;
+  for (auto& entry : leases_) entry.second.listed = false;
+}
+
+void LeaseBook::add_of_base(const schema::LeaseRecord& lease) {
+  Lease& known = leases_[lease.id];
+  if (!known.listed.has_value()) known.listed = !listed_anew_;
+  if (known.ttl == 0) known.ttl = lease.ttl;
+}
+
+void LeaseBook::track(const Event& event) {
+  if (event.kv.lease != 0) {
+    lease_of_key_[map_key(event.kv.key)] = event.kv.lease;
+  } else if (!lease_of_key_.empty()) {
+    lease_of_key_.erase(map_key(event.kv.key));
+  }
+}
+
+LeaseBook::Bucket LeaseBook::bucket(std::int64_t min_ttl) const {
+  absl::flat_hash_set<std::int64_t> with_keys;
+  for (const auto& entry : lease_of_key_) with_keys.insert(entry.second);
+  Bucket out;
+  for (const auto& [id, lease] : leases_) {
+    if (!with_keys.contains(id) && (!lease.listed.value_or(false) || lease.ttl == 0)) continue;
+    if (lease.ttl == 0) ++out.guessed;
+    const std::int64_t ttl = std::max(lease.ttl == 0 ? kGuessedTtlSeconds : lease.ttl, min_ttl);
+    out.pairs[schema::lease_key(id)] = schema::encode_lease({.id = id, .ttl = ttl});
+  }
+  return out;
+}
+
+}  // namespace truss::archive

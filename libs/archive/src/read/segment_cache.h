@@ -1,0 +1,48 @@
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "truss/archive/catalog.h"
+
+namespace truss::archive {
+
+/// Stands before a store for whoever reads the segments of one span. A remote store is asked for
+/// several at a time, and for each only once: they are kept in a scratch file as they came.
+/// `host` and `store` are borrowed. *Thread:* one.
+class SegmentCache final : public Store {
+ public:
+  enum class Reading : bool { kOnce, kRepeatedly };
+  SegmentCache(const Host& host, Store& store, const Span& span, Reading reading)
+      : host_(host), store_(store), last_(span.end.id), reading_(reading) {}
+
+  const std::string& address() const override { return store_.address(); }
+  bool remote() const override { return store_.remote(); }
+  Result<> list(const std::string& folder, const NameSink& sink) override {
+    return store_.list(folder, sink);
+  }
+  Result<std::string> read(const std::string& name, std::uint64_t offset,
+                           std::uint64_t size) override;
+  Result<std::unique_ptr<Upload>> create(const std::string& name) override {
+    return store_.create(name);
+  }
+  Result<> remove(const std::string& name) override { return store_.remove(name); }
+
+ private:
+  struct Place {
+    std::uint64_t offset = 0;
+    std::uint64_t size = 0;
+  };
+  Result<> fetch_from(std::uint64_t first);
+
+  const Host& host_;
+  Store& store_;
+  const ObjectId last_;
+  const Reading reading_;
+  std::unique_ptr<File> file_;
+  std::uint64_t file_bytes_ = 0;
+  std::uint64_t fetched_ = 0;  ///< the highest number tried
+  std::map<std::uint64_t, Place> places_;
+};
+
+}  // namespace truss::archive

@@ -1,0 +1,63 @@
+#include <algorithm>
+
+#include "format/object.h"
+#include "read/replay.h"
+#include "truss/archive/catalog.h"
+
+namespace truss::archive {
+namespace {
+
+class Verifier {
+ public:
+  Verifier(Store& store, const std::function<void(std::uint64_t)>& progress, Verified& found)
+      : store_(store), progress_(progress), found_(found) {}
+
+  Result<> check(const Timeline& timeline) {
+    for (const Timeline::Run& run : timeline.segments) {
+      for (std::uint64_t n = run.first; n <= run.last; ++n)
+        TRUSS_TRY(check(ObjectId{timeline.number, n}));
+    }
+    for (const std::uint64_t n : timeline.bases)
+      TRUSS_TRY(check(ObjectId{timeline.number, n, ObjectKind::kBase}));
+    return {};
+  }
+
+ private:
+  Result<> check(const ObjectId& id) {
+    ++found_.objects;
+    auto checked = read(id);
+    if (checked || checked.error().code != Code::kCorruption) return checked;
+    const auto same = [&](const Damage& known) { return known.id == id; };
+    if (std::none_of(found_.damage.begin(), found_.damage.end(), same))
+      found_.damage.push_back({id, checked.error().message});
+    return {};
+  }
+  Result<> read(const ObjectId& id) {
+    TRUSS_ASSIGN(ObjectReader reader, ObjectReader::open(store_, id));
+    TRUSS_TRY(reader.skip_rest());
+    found_.bytes += reader.bytes_read();
+    if (progress_) progress_(found_.bytes);
+    if (last_.id.timeline == id.timeline) TRUSS_TRY(check_link(last_, last_digest_, reader));
+    last_ = reader.head();
+    last_digest_ = reader.digest();
+    return {};
+  }
+
+  Store& store_;
+  const std::function<void(std::uint64_t)>& progress_;
+  Verified& found_;
+  Head last_;  ///< that was sound
+  std::string last_digest_;
+};
+
+}  // namespace
+
+Result<Verified> verify(Store& store, const Catalog& catalog,
+                        const std::function<void(std::uint64_t)>& progress) {
+  Verified found{.damage = catalog.damage};
+  Verifier verifier(store, progress, found);
+  for (const Timeline& timeline : catalog.timelines) TRUSS_TRY(verifier.check(timeline));
+  return found;
+}
+
+}  // namespace truss::archive

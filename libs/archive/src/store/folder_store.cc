@@ -1,0 +1,113 @@
+#include <algorithm>
+#include <utility>
+
+#include "truss/archive/store.h"
+
+namespace truss::archive {
+namespace {
+
+std::string unfinished_path(const std::string& path) {
+  return path + std::string(kUnfinishedEnding);
+}
+
+/// Holds the lock of its unfinished file, so no other writer gets to the same name.
+class FileUpload final : public Upload {
+ public:
+  FileUpload(FileSystem& fs, std::string path, std::unique_ptr<File> file)
+      : fs_(fs), path_(std::move(path)), file_(std::move(file)) {}
+  FileUpload(const FileUpload&) = delete;
+  FileUpload& operator=(const FileUpload&) = delete;
+  ~FileUpload() override {
+    if (!named_) (void)fs_.remove(unfinished_path(path_));
+  }
+
+  Result<> begin() {
+    if (!exists(fs_, path_)) return file_->truncate(0);
+    TRUSS_TRY(fs_.sync_dir(parent_path(path_)));  // whoever named it may have failed at this
+    return fail(Code::kAlreadyExists, path_ + " is there already");
+  }
+  Result<> append(ByteView bytes) override {
+    TRUSS_TRY(file_->pwrite(bytes, size_));
+    const std::uint64_t offset = std::exchange(size_, size_ + bytes.size());
+    return file_->begin_write_back(offset, bytes.size());  // a member's log may share the disk
+  }
+  Result<> commit() override {
+    TRUSS_TRY(file_->sync());
+    TRUSS_TRY(fs_.rename(unfinished_path(path_), path_));
+    named_ = true;
+    return fs_.sync_dir(parent_path(path_));
+  }
+
+ private:
+  FileSystem& fs_;
+  const std::string path_;
+  const std::unique_ptr<File> file_;
+  std::uint64_t size_ = 0;
+  bool named_ = false;
+};
+
+class FolderStore final : public Store {
+ public:
+  FolderStore(FileSystem& fs, std::string path) : fs_(fs), path_(std::move(path)) {}
+
+  const std::string& address() const override { return path_; }
+  bool remote() const override { return false; }
+
+  Result<> list(const std::string& folder, const NameSink& sink) override {
+    const auto names = fs_.list(folder.empty() ? path_ : join_path(path_, folder));
+    if (!names && names.error().code == Code::kNotFound) return {};
+    if (!names) return Unexpected(names.error());
+    for (const std::string& name : *names) sink(name);
+    return {};
+  }
+
+  Result<std::string> read(const std::string& name, std::uint64_t offset,
+                           std::uint64_t size) override {
+    TRUSS_ASSIGN(const auto file, fs_.open(join_path(path_, name), {}));
+    TRUSS_ASSIGN(const std::uint64_t all, file->size());
+    std::string bytes(std::min(size, all - std::min(all, offset)), '\0');
+    TRUSS_ASSIGN(const std::size_t got, file->pread(bytes, offset));
+    bytes.resize(got);
+    return bytes;
+  }
+
+  Result<std::unique_ptr<Upload>> create(const std::string& name) override {
+    const std::string path = join_path(path_, name);
+    TRUSS_TRY(make_durably(parent_path(path)));
+    TRUSS_ASSIGN(auto file, fs_.open(unfinished_path(path), {.write = true, .create = true}));
+    // A file system without locks is taken as it is: one archiver needs none.
+    const auto locked = file->try_lock(LockKind::kFlock, true);
+    if (!locked && locked.error().code == Code::kUnavailable) return Unexpected(locked.error());
+    auto upload = std::make_unique<FileUpload>(fs_, path, std::move(file));
+    TRUSS_TRY(upload->begin());
+    return upload;
+  }
+
+  Result<> remove(const std::string& name) override {
+    const std::string path = join_path(path_, name);
+    auto removed = fs_.remove(path);
+    if (!removed && removed.error().code != Code::kNotFound) return removed;
+    (void)fs_.remove(parent_path(path));  // succeeds with its last object
+    return {};
+  }
+
+ private:
+  Result<> make_durably(const std::string& folder) {
+    const std::string parent = parent_path(folder);
+    if (parent == folder || exists(fs_, folder)) return {};
+    TRUSS_TRY(make_durably(parent));
+    TRUSS_TRY(make_dirs(fs_, folder));
+    return fs_.sync_dir(parent);
+  }
+
+  FileSystem& fs_;
+  const std::string path_;
+};
+
+}  // namespace
+
+std::unique_ptr<Store> folder_store(FileSystem& fs, std::string path) {
+  return std::make_unique<FolderStore>(fs, std::move(path));
+}
+
+}  // namespace truss::archive

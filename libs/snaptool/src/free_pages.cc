@@ -1,0 +1,58 @@
+#include "free_pages.h"
+
+#include "truss/bolt/builder.h"
+#include "truss/snaptool/records.h"
+
+namespace truss::snaptool {
+namespace {
+
+Result<> copy_bucket(const bolt::Bucket& from, bolt::Builder& to, MemorySparer& memory) {
+  bolt::Cursor cursor = from.cursor();
+  TRUSS_ASSIGN(auto pair, cursor.first());
+  while (pair) {
+    memory.touched(pair->key.size() + pair->value.size());
+    if (pair->is_bucket) {
+      TRUSS_ASSIGN(const auto inner, from.bucket(pair->key));
+      if (!inner)
+        return fail(Code::kCorruption, "bucket " + truss::quoted(pair->key) + " is out of order");
+      TRUSS_TRY(to.begin_bucket(pair->key, inner->sequence()));
+      TRUSS_TRY(copy_bucket(*inner, to, memory));
+      TRUSS_TRY(to.end_bucket());
+    } else {
+      TRUSS_TRY(to.put(pair->key, pair->value));
+    }
+    TRUSS_ASSIGN(pair, cursor.next());
+  }
+  return {};
+}
+
+/// The meta pages come first and are written last, so the image is read again.
+Result<snap::ImageInfo> append_trailer(File& file) {
+  snap::ImageInfo info{.hashed = true};
+  snap::ImageHasher hasher;
+  std::string piece(1 << 20, '\0');
+  for (std::size_t got = piece.size(); got == piece.size(); info.image_bytes += got) {
+    TRUSS_ASSIGN(got, file.pread(piece, info.image_bytes));
+    hasher.update({piece.data(), got});
+  }
+  info.hash = hasher.finish();
+  TRUSS_TRY(file.pwrite({info.hash.data(), info.hash.size()}, info.image_bytes));
+  TRUSS_TRY(file.sync());
+  return info;
+}
+
+}  // namespace
+
+Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
+                                                const std::string& to) {
+  TRUSS_ASSIGN(DbFile source, DbFile::open(fs, from));
+  TRUSS_TRY(check_pages(source));  // a copy would hide the damage, and what free pages still hold
+  TRUSS_ASSIGN(const auto file, fs.open(to, {.write = true, .create = true, .truncate = true}));
+  bolt::Builder builder(*file, to, {.page_size = source.db().page_size(), .fill = 1.0});
+  MemorySparer memory(source.tx());
+  TRUSS_TRY(copy_bucket(source.tx().top(), builder, memory));
+  TRUSS_TRY(builder.finish());
+  return append_trailer(*file);
+}
+
+}  // namespace truss::snaptool

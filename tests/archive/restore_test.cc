@@ -1,0 +1,215 @@
+#include <doctest/doctest.h>
+
+#include <thread>
+#include <vector>
+
+#include "format/crypto.h"
+#include "small_archive.h"
+#include "truss/archive/drill.h"
+#include "truss/common/random.h"
+#include "truss/common/testing/memory_logger.h"
+#include "truss/schema/meta.h"
+#include "truss/snaptool/records.h"
+#include "truss/test_support/contents.h"
+#include "truss/test_support/source_dir.h"
+
+namespace truss::archive_test {
+namespace {
+
+/// Revisions 2 to 4, one in each segment.
+void three_segments(SmallArchive& small) {
+  for (const char* value : {"1", "2", "3"}) {
+    small.put("a", value);
+    small.close_segment();
+  }
+}
+
+TEST_CASE("every revision and every second of a random history comes back") {
+  SeededRandom random(1);
+  SmallArchive small;
+  std::map<std::string, std::string> model;
+  std::vector<std::string> states(2);
+  for (int i = 0; i < 60; ++i) {
+    const std::string name = std::to_string(random.below(9));
+    if (random.below(3) == 0 && model.erase(name) > 0) {
+      small.remove(name);
+    } else {
+      small.put(name, model[name] = std::to_string(i) + std::string(random.below(6000), 'v'));
+    }
+    states.emplace_back();
+    for (const auto& pair : model) states.back() += pair.first + "=" + pair.second + " ";
+    if (i % 20 == 7) small.take_base();
+    if (i % 5 == 4) small.close_segment();
+  }
+  for (std::size_t at = 1; at < states.size(); ++at) {
+    const int revision = static_cast<int>(at);
+    CHECK(small.keys_at({.revision = revision}) == states[at]);
+    CHECK(small.keys_at({second(10 * revision + revision % 10)}) == states[at]);
+  }
+  CHECK(small.keys_at() == states.back());
+  CHECK(fails(small.keys_at({.revision = 62}), Code::kOutOfRange,
+              "the last before it is revision 61"));
+  CHECK(fails(small.keys_at({second(9)}), Code::kOutOfRange, "the first after it is revision 1"));
+}
+
+TEST_CASE("more than a batch of blocks, and a tree of three levels") {
+  SmallArchive small;
+  std::string expected;
+  for (int i = 1000; i < 2000; ++i) {
+    const std::string value = std::string(12000, 'v') + std::to_string(i);
+    small.put(std::to_string(i), value);
+    expected += std::to_string(i) + "=" + value + " ";
+    if (i == 1800) small.take_base();
+    if (i % 500 == 499) small.close_segment();
+  }
+  CHECK((small.keys_at() == expected));
+}
+
+TEST_CASE("an object that is cut or flipped anywhere is named, and not restored from") {
+  SmallArchive small(key_of_secret(std::string(kKeyBytes, 'k')));
+  three_segments(small);
+  for (const ObjectId& id : {ObjectId{1, 1, ObjectKind::kBase}, ObjectId{1, 2}, ObjectId{1, 3}}) {
+    const std::string sound = test_support::contents(small.path(id));
+    std::vector<std::string> spoiled = {sound + "x"};
+    for (std::size_t at = 0; at < sound.size(); ++at) {
+      spoiled.push_back(sound.substr(0, at));
+      spoiled.emplace_back(sound)[at] ^= static_cast<char>(1 << (at % 7));
+    }
+    for (const std::string& bytes : spoiled) {
+      overwrite(small.path(id), bytes);
+      REQUIRE(fails(small.keys_at(), Code::kCorruption, id.name()));
+    }
+    CHECK(verify(*small.store, small.open().catalog).value().damage.size() == 1);
+    if (id.number > 1) CHECK(small.keys_at({.revision = 2}) == "a=1 ");
+    overwrite(small.path(id), sound);
+  }
+  CHECK(small.keys_at() == "a=3 ");
+}
+
+TEST_CASE("a segment that is missing, misplaced or of another writer is named") {
+  SmallArchive small, other;
+  SegmentWriter rival = small.writer;
+  three_segments(small);
+  three_segments(other);
+  const std::string middle = small.path({1, 2});
+  SUBCASE("missing") { REQUIRE(small.files.remove(middle)); }
+  SUBCASE("misplaced") { overwrite(middle, test_support::contents(small.path({1, 1}))); }
+  SUBCASE("of another archive") { overwrite(middle, test_support::contents(other.path({1, 2}))); }
+  SUBCASE("of a second archiver") {
+    REQUIRE(rival.add({.revision = 2}));
+    REQUIRE(rival.close());
+    REQUIRE(rival.add({.revision = 3}));
+    overwrite(middle, rival.close().value());
+  }
+  CHECK(fails(small.keys_at(), Code::kCorruption, middle));
+  CHECK(fails(small.keys_at({.revision = 4}), Code::kCorruption, middle));
+  CHECK(has(verify(*small.store, small.open().catalog).value().damage.at(0).what, middle));
+}
+
+TEST_CASE("a damaged base is passed over aloud, and nothing is removed for it") {
+  SmallArchive small;
+  three_segments(small);
+  small.take_base();
+  three_segments(small);
+  const std::string base = small.path({1, 4, ObjectKind::kBase});
+  overwrite(base, test_support::contents(base) + "x");
+  CHECK(fails(prune(*small.store, second(1000), [] { return false; }), Code::kCorruption, base));
+  CHECK(small.keys_at() == "a=3 ");
+  CHECK(has(small.warnings, base));
+}
+
+TEST_CASE("pruning keeps all from the horizon on, also when it is stopped halfway") {
+  SmallArchive small;
+  for (int i = 0; i < 2; ++i) {
+    three_segments(small);
+    small.take_base();  // at seconds 40 and 70
+  }
+  three_segments(small);
+  CHECK(prune(*small.store, second(39), [] { return false; }) == 0U);
+  CHECK(prune(*small.store, second(69), [left = 2]() mutable { return left-- <= 0; }) == 2U);
+  CHECK(small.open().catalog.damage.empty());
+  CHECK(small.keys_at({second(69)}) == "a=2 ");
+  CHECK(prune(*small.store, second(100000), [] { return false; }) == 6U);
+  CHECK(small.keys_at() == "a=3 ");
+}
+
+TEST_CASE("between two timelines nothing is made up") {
+  SmallArchive small;
+  three_segments(small);
+  small.put("a", "never stored");
+  small.begin_timeline();
+  three_segments(small);
+  CHECK(small.keys_at() == "a=3 ");
+  CHECK(has(small.warnings, "timeline-000002 has no base"));
+  small.take_base();
+  small.close_segment();
+  CHECK(fails(small.keys_at({second(50)}), Code::kOutOfRange, "the last before it is revision 4"));
+  // The first timeline is over, but at the horizon it was all that could be restored.
+  CHECK(prune(*small.store, second(60), [] { return false; }) == 0U);
+}
+
+TEST_CASE("a time at which nobody watched is told") {
+  SmallArchive small;
+  three_segments(small);
+  small.writer.note(Tag::kAway, second(45).time_since_epoch().count());
+  three_segments(small);
+  for (const int at : {44, 47, 51}) {
+    CHECK(small.keys_at({second(at)}));
+    CHECK(has(small.warnings, "away") == (at == 47));
+  }
+}
+
+TEST_CASE("a live key has its lease, whatever the listings say") {
+  SmallArchive small;
+  for (const int id : {1, 2, 3})
+    small.writer.note(Tag::kLease, schema::encode_lease({id, 100 + id}));
+  small.put("listed as gone before its deletion came", "", 1);
+  small.put("let go", "", 2);
+  small.put("let go", "");
+  small.put("never asked about", "", 4);
+  for (const int id : {1, 2}) small.writer.note(Tag::kLeaseGone, id);
+  small.close_segment();
+  auto db = open_db(small.open(), {}).value();
+  const std::vector<schema::LeaseRecord> expected = {{1, 101}, {3, 103}, {4, 60}};
+  CHECK((schema::read_leases(db.tx()).value() == expected));
+  CHECK(has(small.warnings, "60 seconds"));
+}
+
+TEST_CASE("members of one state agree on the cluster's id, those of two don't") {
+  SmallArchive small;
+  three_segments(small);
+  SystemProcess process;
+  testing::MemoryLogger log;
+  const auto cluster_at = [&](std::int64_t revision) {
+    const RestoreOptions options{
+        .point = {.revision = revision}, .members = {{"", small.folder / "data"}}, .dry_run = true};
+    return restore(small.open(), process, log, options).value().members.at(0).plan.cluster.value();
+  };
+  const std::uint64_t first = cluster_at(4);
+  three_segments(small);
+  CHECK(cluster_at(4) == first);
+  CHECK(cluster_at(0) != first);
+  CHECK_FALSE(exists(small.files, small.folder / "data"));
+}
+
+TEST_CASE("a drill fails without a hash, without a member, and with a wrong hash") {
+  SmallArchive small;
+  three_segments(small);
+  SystemProcess process;
+  testing::MemoryLogger log;
+  const auto drill_with = [&](const std::string& program) {
+    Archive from = small.open();
+    from.host.wait = [](Duration) { std::this_thread::sleep_for(std::chrono::milliseconds(10)); };
+    return drill(from, process, log, program);
+  };
+  CHECK(fails(drill_with("/bin/false"), Code::kDataLoss, "no HashKV"));
+  small.writer.note(Tag::kHash, encode_cluster_hash({4, 0, 12345}));
+  small.close_segment();
+  CHECK(fails(drill_with("/bin/false"), Code::kDataLoss, "doesn't serve"));
+  CHECK(fails(drill_with(test_support::program_dir() + "/member"), Code::kDataLoss,
+              "had HashKV 12345"));
+  CHECK(small.files.list(small.folder.path()).value().size() == 1);
+}
+
+}  // namespace
+}  // namespace truss::archive_test
