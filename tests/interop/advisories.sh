@@ -25,8 +25,10 @@ says() {
 
 # send USER PATH BODY [HEADER]: as a user with a token, or as nobody, on descriptor 4
 send() {
-  printf 'POST /v3/%s HTTP/1.0\r\n%s\r\nAuthorization: %s\r\nContent-Length: %d\r\n\r\n%s' \
-    "$2" "${4:-Host: 127.0.0.1}" "${TOKEN[$1]:-}" "${#3}" "$3" >&4
+  local who=
+  [ -z "${TOKEN[$1]:-}" ] || who="Authorization: ${TOKEN[$1]}"$'\r\n'
+  printf 'POST /v3/%s HTTP/1.0\r\n%s\r\n%sContent-Length: %d\r\n\r\n%s' \
+    "$2" "${4:-Host: 127.0.0.1}" "$who" "${#3}" "$3" >&4
 }
 # json USER PATH BODY [HEADER]: the answer, with its headers
 json() {
