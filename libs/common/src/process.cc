@@ -47,7 +47,7 @@ class Line {
     for (const char c : text) put(c);
     return *this;
   }
-  Line& truss::quoted(std::string_view text) {
+  Line& quoted(std::string_view text) {
     for (const char c : text) {
       if (c == '"' || c == '\\') put('\\');
       put(static_cast<unsigned char>(c) < ' ' ? ' ' : c);
