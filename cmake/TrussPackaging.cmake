@@ -15,6 +15,11 @@ install(FILES ${packaging}/truss-member.default DESTINATION /etc/default RENAME 
   PERMISSIONS OWNER_READ OWNER_WRITE
   COMPONENT member EXCLUDE_FROM_ALL)
 install(FILES docs/quick-starts.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs COMPONENT member EXCLUDE_FROM_ALL)
+install(FILES ${packaging}/truss-archive.service ${packaging}/truss-drill.service ${packaging}/truss-drill.timer
+  DESTINATION lib/systemd/system COMPONENT tools EXCLUDE_FROM_ALL)
+install(FILES ${packaging}/truss-archive.default DESTINATION /etc/default RENAME truss-archive
+  PERMISSIONS OWNER_READ OWNER_WRITE COMPONENT tools EXCLUDE_FROM_ALL)  # passwords go there
+install(FILES docs/backups.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs COMPONENT tools EXCLUDE_FROM_ALL)
 foreach(component_package libraries:libs member:member tools:tools development:dev)
   string(REPLACE ":" ";" both ${component_package})
   list(GET both 0 component)
@@ -62,6 +67,12 @@ members of etcd 3.4 to 3.7.")
 set(CPACK_DEBIAN_TOOLS_PACKAGE_NAME truss-tools)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "${same_libraries}")
+if(NOT TRUSS_STATIC)  # loaded when a bucket is named, so dpkg-shlibdeps doesn't see it
+  string(APPEND CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS ", libcurl4")
+endif()
+set(CPACK_DEBIAN_TOOLS_PACKAGE_CONTROL_EXTRA
+  ${packaging}/debian/tools/postinst ${packaging}/debian/tools/prerm ${packaging}/debian/tools/postrm
+  ${packaging}/debian/tools/conffiles)
 set(CPACK_COMPONENT_TOOLS_DESCRIPTION "tools for the logs, databases and snapshots of etcd
 walctl, boltctl, snapctl and peerbench look into the files and channels of a
 member, judge and mend them, and measure what holds a cluster back.")
