@@ -1,3 +1,3 @@
 truss_test(discovery
-  SOURCES srv_test.cc
+  SOURCES resolver_test.cc srv_test.cc
   LINK discovery)

@@ -14,7 +14,7 @@
 
 namespace truss::discovery::testing {
 
-/// A name server on 127.0.0.1 that knows a few SRV records.
+/// A name server on 127.0.0.1 that knows a few SRV records, and is silent about `dead` names.
 class NameServer {
  public:
   /// \param records  by name: `_etcd-server._tcp.example.test`
@@ -48,7 +48,9 @@ class NameServer {
       const ssize_t got =
           ::recvfrom(fd_, question, sizeof(question), 0, reinterpret_cast<sockaddr*>(&from), &size);
       if (got <= 12) return;
-      const std::string reply = answer(std::string(question, static_cast<std::size_t>(got)));
+      const std::string asked(question, static_cast<std::size_t>(got));
+      if (asked.find("dead", 12) != std::string::npos) continue;
+      const std::string reply = answer(asked);
       ::sendto(fd_, reply.data(), reply.size(), 0, reinterpret_cast<sockaddr*>(&from), size);
     }
   }

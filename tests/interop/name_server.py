@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""A name server on 127.0.0.1:53 for tests/interop/discovery.sh.
+"""A name server on 127.0.0.1:53 for tests in a network of their own.
 
 name_server.py NAME:PORT,PORT... ...   answers with SRV records of these ports, each at m<PORT>.example.test; every other
-name below example.test is 127.0.0.1, and what isn't there is said not to be.
+name below example.test is 127.0.0.1, and what isn't there is said not to be. Names with `dead` in them are printed and get
+no answer.
 """
 import socket
 import struct
@@ -52,7 +53,11 @@ def main():
     print("ready", flush=True)
     while True:
         packet, client = server.recvfrom(4096)
-        server.sendto(answer(packet, services), client)
+        name = question(packet)[0]
+        if "dead" in name:
+            print(name, flush=True)
+        else:
+            server.sendto(answer(packet, services), client)
 
 
 main()

@@ -1,10 +1,8 @@
 #include "truss/discovery/srv_cluster.h"
 
-#include <netdb.h>
-
-#include <array>
 #include <map>
-#include <memory>
+
+#include "truss/net/resolver.h"
 
 namespace truss::discovery {
 namespace {
@@ -20,25 +18,24 @@ std::string joined(const std::string& host, std::uint16_t port) {
 }
 
 /// The address that Go's ResolveTCPAddr picks, in numbers: of IPv4 if there is one.
-Result<std::string> resolve(std::string host_port) {
+Result<std::string> place_of(const net::NameRecords& found, const std::string& port) {
+  if (!found) return fail(Code::kNotFound, found.error().message);
+  return net::preferred_address(*found) + " " + port;
+}
+
+Result<std::string> resolve(const std::string& host_port) {
   const std::size_t colon = host_port.rfind(':');
   std::string host = host_port.substr(0, colon);
   const std::string port = colon == std::string::npos ? "0" : host_port.substr(colon + 1);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int error = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &found);
-  if (error != 0) return fail(Code::kNotFound, "lookup " + host + ": " + ::gai_strerror(error));
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
-  const addrinfo* chosen = found;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    if (one->ai_family == AF_INET && chosen->ai_family != AF_INET) chosen = one;
-  }
-  std::array<char, NI_MAXHOST> text{};
-  ::getnameinfo(chosen->ai_addr, chosen->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                NI_NUMERICHOST);
-  return std::string(text.data()) + " " + port;
+  return place_of(net::Resolver().await(net::LookupKind::kAddresses, {host}).front(), port);
+}
+
+std::vector<net::NameRecords> resolve_targets(const std::vector<SrvRecord>& records) {
+  std::vector<std::string> targets;
+  targets.reserve(records.size());
+  for (const SrvRecord& record : records) targets.push_back(record.target);
+  return net::Resolver().await(net::LookupKind::kAddresses, targets);
 }
 
 struct Search {
@@ -55,9 +52,10 @@ Result<std::vector<std::string>> members_of(Search& search, const std::string& s
   std::vector<std::string> out;
   Error last{Code::kNotFound, "no record of _" + service + " leads to a member"};
   int unnamed = 0;
-  for (const SrvRecord& record : records) {
-    const std::string host = joined(record.target, record.port);
-    const auto address = resolve(host);
+  const auto targets = resolve_targets(records);
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    const std::string host = joined(records[i].target, records[i].port);
+    const auto address = place_of(targets[i], std::to_string(records[i].port));
     if (!address) {
       last = address.error();
       continue;

@@ -1,115 +1,23 @@
 #include "truss/discovery/srv_lookup.h"
 
-#include <arpa/inet.h>
-#include <arpa/nameser.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <resolv.h>
-
 #include <algorithm>
-#include <array>
-#include <cstring>
-#include <memory>
-#include <span>
+
+#include "truss/net/resolver.h"
 
 namespace truss::discovery {
-namespace {
-
-constexpr std::size_t kMostAnswerBytes = 64u << 10;
-
-/// The state of one look-up.
-class Resolver {
- public:
-  Resolver() { ready_ = ::res_ninit(&state_) == 0; }
-  ~Resolver() {
-    if (ready_) ::res_nclose(&state_);
-  }
-  Resolver(const Resolver&) = delete;
-  Resolver& operator=(const Resolver&) = delete;
-
-  /// False if the address doesn't parse.
-  bool ask_only(const std::string& address) {
-    const std::size_t colon = address.rfind(':');
-    if (colon == std::string::npos) return false;
-    sockaddr_in server{};
-    server.sin_family = AF_INET;
-    server.sin_port = htons(static_cast<std::uint16_t>(std::atoi(address.c_str() + colon + 1)));
-    if (::inet_pton(AF_INET, address.substr(0, colon).c_str(), &server.sin_addr) != 1) return false;
-    state_.nscount = 1;
-    state_.nsaddr_list[0] = server;
-    return true;
-  }
-
-  /// Bytes of the answer; negative: errno_of_lookup() says why there is none.
-  int search(const std::string& name, std::span<unsigned char> answer) {
-    return ::res_nsearch(&state_, name.c_str(), ns_c_in, ns_t_srv, answer.data(),
-                         static_cast<int>(answer.size()));
-  }
-  int errno_of_lookup() const { return state_.res_h_errno; }
-  bool ready() const { return ready_; }
-
- private:
-  struct __res_state state_ {};
-  bool ready_ = false;
-};
-
-/// False if the record is cut short.
-bool read_record(const ns_msg& message, const ns_rr& record, SrvRecord& out) {
-  constexpr std::size_t kFixed = 6;
-  if (ns_rr_rdlen(record) <= kFixed) return false;
-  const unsigned char* data = ns_rr_rdata(record);
-  std::array<char, NS_MAXDNAME> target{};
-  if (::dn_expand(ns_msg_base(message), ns_msg_end(message), data + kFixed, target.data(),
-                  static_cast<int>(target.size())) < 0) {
-    return false;
-  }
-  out = {target.data(), static_cast<std::uint16_t>(ns_get16(data + 4)),
-         static_cast<std::uint16_t>(ns_get16(data)),
-         static_cast<std::uint16_t>(ns_get16(data + 2))};
-  if (out.target.ends_with('.')) out.target.pop_back();
-  return true;
-}
-
-Result<std::vector<SrvRecord>> read_answer(std::span<const unsigned char> bytes,
-                                           const std::string& name) {
-  const auto malformed = [&] {
-    return fail(Code::kUnavailable, "lookup " + name + ": malformed answer of the name server");
-  };
-  ns_msg message;
-  if (::ns_initparse(bytes.data(), static_cast<int>(bytes.size()), &message) != 0) {
-    return malformed();
-  }
-  std::vector<SrvRecord> out;
-  for (int i = 0; i < ns_msg_count(message, ns_s_an); ++i) {
-    ns_rr record;
-    if (::ns_parserr(&message, ns_s_an, i, &record) != 0) return malformed();
-    if (ns_rr_type(record) != ns_t_srv) continue;
-    if (!read_record(message, record, out.emplace_back())) return malformed();
-  }
-  return out;
-}
-
-}  // namespace
 
 Result<std::vector<SrvRecord>> SrvLookup::look_up(const std::string& service,
                                                   const std::string& domain) {
   const std::string name = "_" + service + "._tcp." + domain;
-  Resolver resolver;
-  if (!resolver.ready()) return fail(Code::kUnavailable, "lookup " + name + ": no resolver");
-  if (!name_server_.empty() && !resolver.ask_only(name_server_)) {
-    return fail(Code::kInvalidArgument, "name server " + name_server_ + ": not an address");
+  const auto found = net::Resolver(name_server_).await(net::LookupKind::kServices, {name}).front();
+  if (!found) {
+    const Code code = found.error().code;
+    return fail(code == Code::kDeadlineExceeded ? Code::kUnavailable : code, found.error().message);
   }
-  std::vector<unsigned char> answer(kMostAnswerBytes);
-  const int size = resolver.search(name, answer);
-  if (size < 0) {
-    const int why = resolver.errno_of_lookup();
-    const bool none = why == HOST_NOT_FOUND || why == NO_DATA;
-    return fail(none ? Code::kNotFound : Code::kUnavailable,
-                "lookup " + name + ": " + (none ? "no such host" : ::hstrerror(why)));
+  std::vector<SrvRecord> records;
+  for (const net::NameRecord& one : *found) {
+    records.push_back({one.host, one.port, one.priority, one.weight});
   }
-  const auto used = std::min(answer.size(), static_cast<std::size_t>(size));
-  TRUSS_ASSIGN(auto records, read_answer(std::span(answer).first(used), name));
-  if (records.empty()) return fail(Code::kNotFound, "lookup " + name + ": no such host");
   order(records);
   return records;
 }

@@ -1,11 +1,6 @@
 #include "truss/peer/address_check.h"
 
-#include <arpa/inet.h>
-#include <netdb.h>
-#include <sys/socket.h>
-
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "truss/common/bytes.h"
@@ -16,44 +11,19 @@ namespace {
 constexpr Duration kGoodFor = std::chrono::seconds(30);
 constexpr std::size_t kMostAnswers = 1000;
 
-std::string without_dot(std::string name) {
-  if (name.ends_with('.')) name.pop_back();
-  return name;
+std::vector<std::string> hosts_in(const net::NameRecords& found) {
+  std::vector<std::string> out;
+  if (!found) return out;
+  for (const net::NameRecord& record : *found) out.push_back(record.host);
+  return out;
 }
 
 std::vector<std::string> system_names_of(const std::string& address) {
-  std::array<char, 16> bytes{};
-  const bool v4 = ::inet_pton(AF_INET, address.c_str(), bytes.data()) == 1;
-  if (!v4 && ::inet_pton(AF_INET6, address.c_str(), bytes.data()) != 1) return {};
-  hostent entry{};
-  hostent* found = nullptr;
-  int error = 0;
-  std::vector<char> room(16u << 10);
-  ::gethostbyaddr_r(bytes.data(), v4 ? 4 : 16, v4 ? AF_INET : AF_INET6, &entry, room.data(),
-                    room.size(), &found, &error);
-  if (found == nullptr) return {};
-  std::vector<std::string> out = {without_dot(found->h_name)};
-  for (char** alias = found->h_aliases; *alias != nullptr; ++alias) {
-    out.push_back(without_dot(*alias));
-  }
-  return out;
+  return hosts_in(net::Resolver().await(net::LookupKind::kNames, {address}).front());
 }
 
 std::vector<std::string> system_addresses_of(const std::string& name) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(name.c_str(), nullptr, &hints, &found) != 0) return {};
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, ::freeaddrinfo);
-  std::vector<std::string> out;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(one->ai_addr, one->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-      out.emplace_back(text.data());
-    }
-  }
-  return out;
+  return hosts_in(net::Resolver().await(net::LookupKind::kAddresses, {name}).front());
 }
 
 bool has(const std::vector<std::string>& all, const std::string& one) {
@@ -74,28 +44,35 @@ std::string listed(const std::vector<std::string>& all, std::string_view separat
   return out;
 }
 
-bool is_host(const NameLookups& lookups, const std::string& address,
-             const std::vector<std::string>& patterns) {
-  for (const std::string& name : lookups.names_of(address)) {
-    for (const std::string& pattern : patterns) {
-      if (stands_for(pattern, name)) return true;
-    }
-  }
-  return std::any_of(patterns.begin(), patterns.end(), [&](const std::string& pattern) {
-    return !pattern.starts_with("*.") && has(lookups.addresses_of(pattern), address);
-  });
+bool any_stands_for(const std::vector<std::string>& patterns,
+                    const std::vector<std::string>& names) {
+  return std::find_first_of(patterns.begin(), patterns.end(), names.begin(), names.end(),
+                            stands_for) != patterns.end();
 }
 
 }  // namespace
 
+/// The look-ups for one connection. Lives on: `loop_`.
+struct AddressCheck::Inquiry {
+  std::vector<std::string> hosts;
+  std::string address;
+  std::function<void(std::string trouble)> done;  ///< null: answered
+  std::size_t open = 0;
+};
+
 NameLookups NameLookups::of_system() { return {system_names_of, system_addresses_of}; }
+
+AddressCheck::AddressCheck(Runtime& runtime) : AddressCheck(runtime, NameLookups{}) {}
 
 AddressCheck::AddressCheck(Runtime& runtime, NameLookups lookups)
     : clock_(runtime.clock()),
       lookups_(std::move(lookups)),
       loop_(runtime.make_executor("peer-hosts")) {}
 
-AddressCheck::~AddressCheck() { loop_->stop(); }
+AddressCheck::~AddressCheck() {
+  loop_->stop();
+  resolver_.stop();
+}
 
 void AddressCheck::check(const net::CertificateNames& names, const std::string& address,
                          std::function<void(std::string trouble)> done) {
@@ -105,21 +82,46 @@ void AddressCheck::check(const net::CertificateNames& names, const std::string& 
     return done("x509: certificate is valid for " + listed(names.addresses, ", ", false) +
                 ", not " + address);
   }
-  loop_->post([this, hosts = names.hosts, address, done = std::move(done)] {
-    look_up(hosts, address, done);
-  });
+  const auto inquiry = std::make_shared<Inquiry>(Inquiry{names.hosts, address, std::move(done)});
+  loop_->post([this, inquiry] { begin(inquiry); });
 }
 
-void AddressCheck::look_up(const std::vector<std::string>& hosts, const std::string& address,
-                           const std::function<void(std::string trouble)>& done) {
+void AddressCheck::begin(const std::shared_ptr<Inquiry>& inquiry) {
   const MonoTime now = clock_.now();
   std::erase_if(good_until_, [&](const auto& known) { return known.second <= now; });
-  if (good_until_.contains({address, hosts})) return done({});
-  if (!is_host(lookups_, address, hosts)) {
-    return done("tls: " + quoted(address) + " does not match any of DNSNames [" +
-                listed(hosts, " ", true) + "]");
+  if (good_until_.contains({inquiry->address, inquiry->hosts})) return inquiry->done({});
+  std::vector<std::string> plain = inquiry->hosts;
+  std::erase_if(plain, [](const std::string& host) { return host.starts_with("*."); });
+  inquiry->open = 1 + plain.size();
+  look_up(inquiry, net::LookupKind::kNames, inquiry->address);
+  for (const std::string& host : plain) look_up(inquiry, net::LookupKind::kAddresses, host);
+}
+
+void AddressCheck::look_up(const std::shared_ptr<Inquiry>& inquiry, net::LookupKind kind,
+                           const std::string& name) {
+  if (!inquiry->done) return;
+  const auto& given = kind == net::LookupKind::kNames ? lookups_.names_of : lookups_.addresses_of;
+  if (given) return take(*inquiry, kind, given(name));
+  resolver_.look_up(
+      kind, name, net::kLookupLimit, [this, inquiry, kind](const net::NameRecords& found) {
+        loop_->post(
+            [this, inquiry, kind, hosts = hosts_in(found)] { take(*inquiry, kind, hosts); });
+      });
+}
+
+void AddressCheck::take(Inquiry& inquiry, net::LookupKind kind,
+                        const std::vector<std::string>& found) {
+  const bool fits = kind == net::LookupKind::kNames ? any_stands_for(inquiry.hosts, found)
+                                                    : has(found, inquiry.address);
+  if (!inquiry.done || (!fits && --inquiry.open > 0)) return;
+  const auto done = std::exchange(inquiry.done, nullptr);
+  if (!fits) {
+    return done("tls: " + truss::quoted(inquiry.address) + " does not match any of DNSNames [" +
+                listed(inquiry.hosts, " ", true) + "]");
   }
-  if (good_until_.size() < kMostAnswers) good_until_[{address, hosts}] = now + kGoodFor;
+  if (good_until_.size() < kMostAnswers) {
+    good_until_[{inquiry.address, inquiry.hosts}] = clock_.now() + kGoodFor;
+  }
   done({});
 }
 

@@ -48,6 +48,7 @@ std::string versions_json(const PeerVersions& v) {
   if (v.storage) {
     out += R"(,"storage":")" + (v.storage->empty() ? std::string("unknown") : *v.storage) + "\"";
   }
+  if (v.disk_full) out += R"(,"diskFull":true)";
   return out + "}";
 }
 
@@ -57,6 +58,7 @@ Result<PeerVersions> parse_versions(std::string_view json) {
   if (!server) return malformed("version");
   PeerVersions versions{*server, json_string(document, "etcdcluster").value_or(""),
                         json_string(document, "storage")};
+  versions.disk_full = json_bool(document, "diskFull").value_or(false);
   if (versions.cluster == "not_decided") versions.cluster.clear();
   if (versions.storage == "unknown") versions.storage->clear();
   return versions;

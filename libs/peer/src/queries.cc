@@ -1,13 +1,11 @@
 #include "truss/peer/queries.h"
 
-#include <netdb.h>
-#include <sys/socket.h>
-
 #include <memory>
 #include <mutex>
 #include <utility>
 
 #include "truss/net/http_client.h"
+#include "truss/net/resolver.h"
 #include "truss/peer/text.h"
 
 namespace truss::peer {
@@ -100,44 +98,21 @@ Result<UrlParts> split(const std::string& url) {
   return UrlParts{url.substr(0, start), url.substr(start, end - start), url.substr(end)};
 }
 
-Result<std::string> address_text(const addrinfo& address) {
-  char text[NI_MAXHOST];
-  const int error = ::getnameinfo(address.ai_addr, address.ai_addrlen, text, sizeof text, nullptr,
-                                  0, NI_NUMERICHOST);
-  if (error != 0) return fail(Code::kUnavailable, ::gai_strerror(error));
-  return address.ai_family == AF_INET6 ? "[" + std::string(text) + "]" : std::string(text);
-}
-
-/// Thread: one that may block.
-Result<std::string> resolve_url(const std::string& url) {
-  TRUSS_ASSIGN(const UrlParts parts, split(url));
-  if (parts.host.starts_with('[')) return url;
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int error = ::getaddrinfo(parts.host.c_str(), nullptr, &hints, &found);
-  if (error != 0) {
-    return fail(Code::kUnavailable, "lookup " + parts.host + ": " + ::gai_strerror(error));
+Result<std::string> with_address(const UrlParts& url, const net::NameRecords& found) {
+  if (!found) {
+    const bool stopped = found.error().code == Code::kCanceled;
+    return fail(stopped ? Code::kCanceled : Code::kUnavailable, found.error().message);
   }
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, ::freeaddrinfo);
-  const addrinfo* best = found;
-  for (const addrinfo* a = found; a != nullptr; a = a->ai_next) {
-    if (a->ai_family == AF_INET) {
-      best = a;
-      break;
-    }
-  }
-  TRUSS_ASSIGN(const std::string host, address_text(*best));
-  return parts.scheme + host + parts.rest;
+  const std::string address = net::preferred_address(*found);
+  const bool v6 = address.find(':') != std::string::npos;
+  return url.scheme + (v6 ? "[" + address + "]" : address) + url.rest;
 }
 
 }  // namespace
 
 struct Queries::Impl {
   Impl(net::IoThread& loop, Runtime& runtime, net::TlsProvider tls, std::string local_address)
-      : thread(loop),
-        clock(runtime.clock()),
-        names(runtime.make_executor("peer-names")),
+      : clock(runtime.clock()),
         client(std::make_unique<net::HttpClient>(
             loop, clock,
             net::HttpClientOptions{.tls = std::move(tls),
@@ -159,9 +134,13 @@ struct Queries::Impl {
                   });
   }
 
-  net::IoThread& thread;
+  bool stopped() {
+    const std::lock_guard lock(mutex);
+    return client == nullptr;
+  }
+
   Clock& clock;
-  std::unique_ptr<Executor> names;
+  net::Resolver names;
   std::mutex mutex;  ///< guards client
   std::unique_ptr<net::HttpClient> client;
 };
@@ -179,7 +158,7 @@ void Queries::stop() {
     client = std::move(impl_->client);
   }
   client.reset();
-  impl_->names->stop();
+  impl_->names.stop();
 }
 
 void Queries::members(const std::string& url, Duration timeout, Callback<PeerMembers> done) {
@@ -265,39 +244,15 @@ void Queries::stored_records(const std::string& url, ClusterId cluster,
       [](const net::HttpResponse& r) { return readable(parse_stored_records(r.body)); });
 }
 
-namespace {
-
-/// One answer of two that race: the look-up and the time-out.
-struct Race {
-  std::mutex mutex;
-  Queries::Callback<std::string> done;
-
-  void answer(Result<std::string> how) {
-    Queries::Callback<std::string> first;
-    {
-      const std::lock_guard lock(mutex);
-      first = std::exchange(done, nullptr);
-    }
-    if (first) first(std::move(how));
-  }
-  /// Nobody ran: the executor was stopped.
-  ~Race() { answer(fail(Code::kCanceled, "stopped")); }
-};
-
-}  // namespace
-
 void Queries::resolve(const std::string& url, Duration timeout, Callback<std::string> done) {
-  auto race = std::make_shared<Race>();
-  race->done = std::move(done);
-  const TimerId timer =
-      impl_->thread.post_at(impl_->clock.now() + timeout, [race = std::weak_ptr(race), url] {
-        const auto open = race.lock();
-        if (open) open->answer(fail(Code::kUnavailable, "lookup of " + url + ": timed out"));
-      });
-  impl_->names->post([race = std::move(race), url, timer, &thread = impl_->thread] {
-    race->answer(resolve_url(url));
-    thread.cancel(timer);
-  });
+  const auto parts = split(url);
+  if (!parts) return done(tl::unexpected(parts.error()));
+  if (impl_->stopped()) return done(fail(Code::kCanceled, "stopped"));
+  if (parts->host.starts_with('[')) return done(url);
+  impl_->names.look_up(net::LookupKind::kAddresses, parts->host, timeout,
+                       [parts, done = std::move(done)](const net::NameRecords& found) mutable {
+                         done(with_address(*parts, found));
+                       });
 }
 
 }  // namespace truss::peer

@@ -84,10 +84,8 @@ Gateway::~Gateway() {
 Result<std::string> Gateway::start() {
   if (impl_->options.targets.empty()) return fail(Code::kInvalidArgument, "no endpoints found");
   std::vector<std::string> endpoints;
-  for (const Target& target : impl_->options.targets) {
-    TRUSS_TRY(check_not_self(target.address, impl_->options.listen_address));
-    endpoints.push_back(target.address);
-  }
+  for (const Target& target : impl_->options.targets) endpoints.push_back(target.address);
+  TRUSS_TRY(check_not_self(endpoints, impl_->options.listen_address));
   TRUSS_ASSIGN(std::string address, impl_->relay.listen(impl_->options.listen_address));
   impl_->logger.info("ready to proxy client requests",
                      {{"address", std::string_view(address)}, {"endpoints", endpoints}});

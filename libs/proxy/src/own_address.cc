@@ -1,13 +1,13 @@
 #include "own_address.h"
 
-#include <netdb.h>
+#include <algorithm>
 
-#include <array>
-#include <memory>
-#include <set>
+#include "truss/net/resolver.h"
 
 namespace truss::proxy {
 namespace {
+
+constexpr Duration kOwnAddressLimit = std::chrono::seconds(2);
 
 struct HostPort {
   std::string host;
@@ -21,45 +21,43 @@ Result<HostPort> split(const std::string& address) {
   }
   std::string host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  if (host.empty() || host == "::") host = "0.0.0.0";  // all stand for every address
   return HostPort{std::move(host), address.substr(colon + 1)};
 }
 
-/// Numbers, as text.
-Result<std::set<std::string>> look_up(const std::string& host) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = host.empty() ? AI_PASSIVE : 0;
-  addrinfo* found = nullptr;
-  const int error = ::getaddrinfo(host.empty() ? nullptr : host.c_str(), "0", &hints, &found);
-  if (error != 0) {
-    return fail(Code::kInvalidArgument, "lookup " + host + ": " + ::gai_strerror(error));
-  }
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
-  std::set<std::string> out;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(one->ai_addr, one->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-      out.insert(text.data());
-    }
-  }
-  return out;
+/// A name server that fails says nothing against a name: it has no addresses for now.
+net::NameRecords known_addresses(const net::NameRecords& found) {
+  if (found) return found;
+  if (found.error().code != Code::kNotFound) return {};
+  return fail(Code::kInvalidArgument, found.error().message);
 }
 
 }  // namespace
 
-Result<> check_not_self(const std::string& target, const std::string& listen_address) {
-  TRUSS_ASSIGN(const HostPort there, split(target));
+Result<> check_not_self(const std::vector<std::string>& targets,
+                        const std::string& listen_address) {
   TRUSS_ASSIGN(const HostPort here, split(listen_address));
-  if (there.port != here.port) return {};
-  TRUSS_ASSIGN(const auto theirs, look_up(there.host));
-  TRUSS_ASSIGN(const auto ours, look_up(here.host));
-  for (const std::string& address : theirs) {
-    if (ours.contains(address)) {
-      return fail(Code::kInvalidArgument, "endpoint " + target + " is " + address +
-                                              ", the address that the proxy itself listens on (" +
-                                              listen_address + "); name the members");
-    }
+  std::vector<std::string> suspects;
+  std::vector<std::string> hosts;
+  for (const std::string& target : targets) {
+    TRUSS_ASSIGN(const HostPort there, split(target));
+    if (there.port != here.port) continue;
+    suspects.push_back(target);
+    hosts.push_back(there.host);
+  }
+  if (suspects.empty()) return {};
+  hosts.push_back(here.host);
+  const auto found = net::Resolver().await(net::LookupKind::kAddresses, hosts, kOwnAddressLimit);
+  TRUSS_ASSIGN(const auto ours, known_addresses(found.back()));
+  for (std::size_t i = 0; i < suspects.size(); ++i) {
+    TRUSS_ASSIGN(const auto theirs, known_addresses(found[i]));
+    const auto same =
+        std::find_first_of(theirs.begin(), theirs.end(), ours.begin(), ours.end(),
+                           [](const auto& a, const auto& b) { return a.host == b.host; });
+    if (same == theirs.end()) continue;
+    return fail(Code::kInvalidArgument, "endpoint " + suspects[i] + " is " + same->host +
+                                            ", the address that the proxy itself listens on (" +
+                                            listen_address + "); name the members");
   }
   return {};
 }

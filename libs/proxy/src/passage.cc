@@ -128,7 +128,7 @@ void Passage::client_takes() {
 void Passage::ended(const Error& status, const net::Metadata& trailers) {
   if (over_) return;
   upstream_.note_end(status);
-  if (status.sys_errno == ECONNREFUSED && !answers_ && stream_) {
+  if (net::never_sent(status) && !answers_ && stream_) {
     stream_ = {};
     return open();
   }

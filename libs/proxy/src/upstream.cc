@@ -28,8 +28,7 @@ bool is_alone(const Error& error) {
 
 /// The member has surely done nothing.
 bool never_began(const Error& error) {
-  return error.sys_errno == ECONNREFUSED ||
-         error.message == "etcdserver: rpc not supported for learner";
+  return net::never_sent(error) || error.message == "etcdserver: rpc not supported for learner";
 }
 
 }  // namespace

@@ -1,9 +1,12 @@
 #include "truss/net/channel.h"
 
 #include <cstring>
+#include <utility>
 
 #include "grpc/grpc_client_session.h"
 #include "io/connection.h"
+#include "io/dialer.h"
+#include "io/host_port.h"
 #include "io/listener.h"
 #include "io/run_and_wait.h"
 #include "tls/tls_stream.h"
@@ -16,6 +19,13 @@ std::string certified_host(const std::string& address) {
   if (address.starts_with("unix:")) return "localhost";
   const std::string host = address.substr(0, address.rfind(':'));
   return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+}
+
+/// Whether it is `name:port`, which takes a look-up.
+bool has_host_name(const std::string& address) {
+  const auto [host, port] = split_address(address);
+  return !address.starts_with("unix:") && !port.empty() && host.find(':') == std::string::npos &&
+         !is_numeric_host(host);
 }
 
 }  // namespace
@@ -31,6 +41,9 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
 
   std::shared_ptr<ClientCall> make_call(std::string_view path, const CallOptions& call_options);
   Result<void> connect();
+  void dial();
+  void dialed(Result<int> fd);
+  std::unique_ptr<ByteStream> stream_on(int fd) const;
   void start(const std::shared_ptr<ClientCall>& call, bool half_close);
   void close();
 
@@ -40,6 +53,7 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   const ChannelOptions options;
   std::shared_ptr<Connection> connection;  ///< the one that takes new calls
   GrpcClientSession* session = nullptr;    ///< on `connection`
+  std::shared_ptr<Dialer> dialer;          ///< while `connection` has no socket
   bool closed = false;
 };
 
@@ -52,17 +66,45 @@ std::shared_ptr<ClientCall> Channel::Impl::make_call(std::string_view path,
   return call;
 }
 
-Result<void> Channel::Impl::connect() {
-  TRUSS_ASSIGN(const int fd, start_connect(address));
+std::unique_ptr<ByteStream> Channel::Impl::stream_on(int fd) const {
   std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(fd);
-  if (options.tls != nullptr) {
-    stream =
-        std::make_unique<TlsStream>(options.tls, std::move(stream), certified_host(address), "h2");
+  if (options.tls == nullptr) return stream;
+  return std::make_unique<TlsStream>(options.tls, std::move(stream), certified_host(address), "h2");
+}
+
+void Channel::Impl::dial() {
+  const auto [host, port] = split_address(address);
+  dialer = std::make_shared<Dialer>(thread, host, port, [weak = weak_from_this()](Result<int> fd) {
+    if (const auto self = weak.lock()) self->dialed(std::move(fd));
+  });
+  dialer->prefer_ipv4();
+  dialer->start(clock.now() + options.connect_timeout);
+}
+
+void Channel::Impl::dialed(Result<int> fd) {
+  dialer.reset();
+  if (fd) {
+    tune_socket(*fd);
+    return connection->attach(*fd, stream_on(*fd));
   }
-  auto fresh = std::make_shared<Connection>(thread, fd, std::move(stream));
+  if (!never_sent(fd.error())) fd.error().sys_errno = EDESTADDRREQ;
+  session = nullptr;  // first: whoever hears of the failure may call again at once
+  std::exchange(connection, nullptr)->close(fd.error());
+}
+
+Result<void> Channel::Impl::connect() {
+  std::shared_ptr<Connection> fresh;
+  if (has_host_name(address)) {
+    fresh = std::make_shared<Connection>(thread);
+    dial();
+  } else {
+    TRUSS_ASSIGN(const int fd, start_connect(address));
+    fresh = std::make_shared<Connection>(thread, fd, stream_on(fd));
+  }
   ConnectionHooks hooks;
   hooks.closed = [self = shared_from_this(), raw = fresh.get()] {
     if (self->connection.get() != raw) return;
+    if (const auto pending = std::move(self->dialer)) pending->cancel();
     self->session = nullptr;
     self->connection.reset();
   };
@@ -97,6 +139,7 @@ void Channel::Impl::start(const std::shared_ptr<ClientCall>& call, bool half_clo
 
 void Channel::Impl::close() {
   closed = true;
+  if (const auto pending = std::move(dialer)) pending->cancel();
   session = nullptr;
   if (const auto last = std::move(connection)) last->close({Code::kUnavailable, "channel closed"});
 }

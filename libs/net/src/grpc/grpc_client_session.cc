@@ -263,6 +263,7 @@ void GrpcClientSession::check_alive(MonoTime now) {
 }
 
 std::string GrpcClientSession::reason_of(const Error& why) const {
+  if (why.message.starts_with("dial ")) return why.message;  // names the address itself
   if (gave_up_) return authority_ + ": no answer in time";
   const bool reset = why.sys_errno == ECONNRESET || why.sys_errno == EPIPE;
   const bool left = why.sys_errno == 0 && why.code == Code::kCanceled;

@@ -22,7 +22,16 @@ Connection::Connection(IoThread::Impl& thread, int fd, std::unique_ptr<ByteStrea
   if (stream_ == nullptr) stream_ = std::make_unique<SocketStream>(fd);
 }
 
+Connection::Connection(IoThread::Impl& thread) : thread_(thread), descriptor_(thread.context()) {}
+
 Connection::~Connection() = default;
+
+void Connection::attach(int fd, std::unique_ptr<ByteStream> stream) {
+  descriptor_.assign(fd);
+  stream_ = std::move(stream);
+  wait_readable();
+  session_changed();
+}
 
 void Connection::start(std::unique_ptr<Session> session) {
   session_ = std::move(session);
@@ -36,6 +45,10 @@ void Connection::start(std::unique_ptr<Session> session) {
 bool Connection::open_stream() {
   if (open_) return true;
   if (asking_) return false;
+  if (stream_ == nullptr) {
+    update_timer();
+    return false;
+  }
   const IoOutcome how = stream_->open();
   if (how.kind == IoOutcome::Kind::kDone) return opened();
   if (how.kind != IoOutcome::Kind::kWouldBlock) {
@@ -94,7 +107,7 @@ Error Connection::broken(const IoOutcome& how) const {
 }
 
 void Connection::wait_readable() {
-  if (reading_ || closed_ || peer_ended_) return;
+  if (reading_ || closed_ || peer_ended_ || stream_ == nullptr) return;
   reading_ = true;
   if (stream_->has_more()) {
     return thread_.post([self = shared_from_this()] {

@@ -43,7 +43,12 @@ class Connection final : public Flushable,
  public:
   /// Takes `fd`, which is non-blocking. `stream` carries its bytes; null: as they are.
   Connection(IoThread::Impl& thread, int fd, std::unique_ptr<ByteStream> stream = nullptr);
+  /// One that is still being dialled: its session queues output and keeps its times until attach().
+  explicit Connection(IoThread::Impl& thread);
   ~Connection() override;
+
+  /// Takes the socket that was dialled, as the first constructor does. Not after close().
+  void attach(int fd, std::unique_ptr<ByteStream> stream);
 
   /// Before start().
   void set_hooks(ConnectionHooks hooks) { hooks_ = std::move(hooks); }

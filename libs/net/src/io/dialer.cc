@@ -1,11 +1,16 @@
 #include "io/dialer.h"
 
 #include <algorithm>
+#include <cerrno>
 
+#include "io/host_port.h"
 #include "io/listener.h"
 
 namespace truss::net {
 namespace {
+
+/// Of an address over the next one.
+constexpr Duration kHeadStart = std::chrono::milliseconds(250);
 
 bool is_unix_host(const std::string& host) { return host.starts_with("unix:"); }
 
@@ -34,23 +39,22 @@ Dialer::Dialer(IoThread::Impl& thread, std::string host, std::string port, Done 
       host_(std::move(host)),
       port_(std::move(port)),
       subject_(is_unix_host(host_) ? host_ : "dial tcp " + bracketed(host_) + ":" + port_),
-      done_(std::move(done)),
-      resolver_(thread.context()),
-      socket_(thread.context()) {}
+      done_(std::move(done)) {}
 
 void Dialer::start(std::optional<MonoTime> deadline) {
-  deadline_ = deadline;
   if (is_unix_host(host_)) {
     return thread_.post([self = shared_from_this()] {
       if (self->done_) self->finish(start_connect(self->host_));
     });
   }
-  std::error_code not_numeric;
-  const asio::ip::address address = asio::ip::make_address(host_, not_numeric);
-  arm();
-  if (not_numeric) return resolve();
-  addresses_ = {Endpoint(address, static_cast<std::uint16_t>(std::stoi(port_)))};
-  thread_.post([self = shared_from_this()] { self->try_next(); });
+  if (deadline) deadline_timer_ = at(*deadline, &Dialer::time_out);
+  auto answered = [&thread = thread_, weak = weak_from_this()](NameRecords records) {
+    thread.post([weak, found = std::move(records)] {
+      if (const auto self = weak.lock()) self->resolved(found);
+    });
+  };
+  thread_.resolver().look_up(LookupKind::kAddresses, host_.empty() ? "localhost" : host_,
+                             kLookupLimit, std::move(answered));
 }
 
 void Dialer::call_from(const std::string& address) {
@@ -59,86 +63,83 @@ void Dialer::call_from(const std::string& address) {
   if (!failed) local_ = parsed;
 }
 
-void Dialer::resolve() {
-  resolver_.async_resolve(
-      host_, port_, asio::ip::tcp::resolver::numeric_service,
-      [self = shared_from_this()](const std::error_code& error,
-                                  const asio::ip::tcp::resolver::results_type& found) {
-        self->thread_.turn([&] {
-          if (!self->done_) return;
-          if (error) {
-            return self->finish(fail(Code::kUnavailable, self->subject_ + ": lookup " +
-                                                             self->host_ + ": " + text_of(error)));
-          }
-          for (const auto& entry : found) self->addresses_.push_back(entry.endpoint());
-          self->try_next();
-        });
-      });
+void Dialer::resolved(const NameRecords& found) {
+  if (!done_) return;
+  if (!found) return finish(fail(Code::kUnavailable, subject_ + ": " + found.error().message));
+  const auto port = port_number(port_);
+  if (!port) return finish(fail(Code::kUnavailable, subject_ + ": invalid port"));
+  for (const NameRecord& record : *found) {
+    std::error_code failed;
+    const asio::ip::address address = asio::ip::make_address(record.host, failed);
+    if (!failed) addresses_.emplace_back(address, *port);
+  }
+  if (ipv4_first_) {
+    std::stable_partition(addresses_.begin(), addresses_.end(),
+                          [](const Endpoint& one) { return one.address().is_v4(); });
+  }
+  try_next();
 }
 
 void Dialer::try_next() {
-  if (!done_) return;
-  if (next_ == addresses_.size()) return finish(tl::unexpected(last_error_));
-  std::error_code ignored;
-  socket_.close(ignored);
-  arm();
-  if (const std::error_code failed = bind_to(addresses_[next_])) {
-    last_error_ = {Code::kUnavailable,
-                   subject_ + ": bind " + local_->to_string() + ": " + text_of(failed),
-                   failed.value()};
-    ++next_;
-    return try_next();
+  thread_.cancel(next_timer_);
+  if (failures_ == addresses_.size()) return finish(tl::unexpected(last_error_));
+  if (attempts_.size() == addresses_.size()) return;
+  const Endpoint& remote = addresses_[attempts_.size()];
+  Socket& socket = attempts_.emplace_back(thread_.context());
+  if (const std::error_code failed = bind_to(socket, remote)) {
+    return attempt_failed(socket, "bind " + local_->to_string(), failed);
   }
-  socket_.async_connect(addresses_[next_++], [self = shared_from_this(),
-                                              attempt = ++attempt_](const std::error_code& error) {
-    self->thread_.turn([&] {
-      if (attempt == self->attempt_) self->connected(error);
-    });
+  socket.async_connect(remote, [self = shared_from_this(), &socket](const std::error_code& error) {
+    self->thread_.turn([&] { self->connected(socket, error); });
   });
+  if (attempts_.size() < addresses_.size()) {
+    next_timer_ = at(thread_.clock().now() + kHeadStart, &Dialer::try_next);
+  }
 }
 
-std::error_code Dialer::bind_to(const Endpoint& remote) {
+std::error_code Dialer::bind_to(Socket& socket, const Endpoint& remote) {
   std::error_code failed;
   if (!local_ || local_->is_v4() != remote.address().is_v4()) return failed;
-  socket_.open(remote.protocol(), failed);
-  if (!failed) socket_.bind(Endpoint(*local_, 0), failed);
+  socket.open(remote.protocol(), failed);
+  if (!failed) socket.bind(Endpoint(*local_, 0), failed);
   return failed;
 }
 
-void Dialer::connected(const std::error_code& error) {
+void Dialer::connected(Socket& socket, const std::error_code& error) {
   if (!done_) return;
   const std::error_code failure =
-      !error && connected_to_itself(socket_) ? asio::error::connection_refused : error;
-  if (failure) {
-    last_error_ = {Code::kUnavailable, subject_ + ": connect: " + text_of(failure),
-                   failure.value()};
-    return try_next();
-  }
+      !error && connected_to_itself(socket) ? asio::error::connection_refused : error;
+  if (failure) return attempt_failed(socket, "connect", failure);
   std::error_code failed;
-  socket_.native_non_blocking(true, failed);
-  const int fd = socket_.release(failed);
+  socket.native_non_blocking(true, failed);
+  const int fd = socket.release(failed);
   if (failed) return finish(fail(Code::kUnavailable, subject_ + ": " + text_of(failed)));
   finish(fd);
 }
 
-/// One timer for what is running: the whole time for the look-up and the last address, a fair share
-/// for the others.
-void Dialer::arm() {
-  thread_.cancel(timer_);
-  if (!deadline_) return;
-  const MonoTime now = thread_.clock().now();
-  const std::size_t left = std::max<std::size_t>(1, addresses_.size() - next_);
-  const Duration share = std::max(*deadline_ - now, Duration::zero()) / static_cast<int>(left);
-  timer_ = thread_.post_at(now + share, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->on_timer();
-  });
+/// A refusal says more than the other addresses' failures: the host is there.
+void Dialer::attempt_failed(Socket& socket, const std::string& step, const std::error_code& error) {
+  std::error_code ignored;
+  socket.close(ignored);
+  ++failures_;
+  if (last_error_.sys_errno != ECONNREFUSED) {
+    last_error_ = {Code::kUnavailable, subject_ + ": " + step + ": " + text_of(error),
+                   error.value()};
+  }
+  try_next();
 }
 
-void Dialer::on_timer() {
-  if (!done_) return;
-  last_error_ = {Code::kDeadlineExceeded, subject_ + ": i/o timeout"};
-  if (next_ < addresses_.size()) return try_next();
-  finish(tl::unexpected(last_error_));
+void Dialer::time_out() {
+  if (last_error_.sys_errno == ECONNREFUSED) return finish(tl::unexpected(last_error_));
+  const bool looking = addresses_.empty() && !is_numeric_host(host_);
+  finish(fail(Code::kDeadlineExceeded,
+              subject_ + (looking ? ": lookup " + host_ : "") + ": i/o timeout"));
+}
+
+TimerId Dialer::at(MonoTime when, void (Dialer::*step)()) {
+  return thread_.post_at(when, [weak = weak_from_this(), step] {
+    if (const auto self = weak.lock(); self && self->done_) (*self.*step)();
+  });
 }
 
 void Dialer::finish(Result<int> outcome) {
@@ -149,11 +150,10 @@ void Dialer::finish(Result<int> outcome) {
 
 void Dialer::cancel() {
   done_ = nullptr;
-  ++attempt_;
-  thread_.cancel(timer_);
-  resolver_.cancel();
+  thread_.cancel(deadline_timer_);
+  thread_.cancel(next_timer_);
   std::error_code ignored;
-  socket_.close(ignored);
+  for (Socket& socket : attempts_) socket.close(ignored);
 }
 
 }  // namespace truss::net

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <asio/ip/tcp.hpp>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,9 +14,10 @@
 namespace truss::net {
 
 /// Connects to a host and port: looks a name up beside the loop, then tries its addresses in
-/// order, each with its share of the time left. A host `unix:PATH` is a socket of this machine.
+/// order. One that is silent for a moment gets the next beside it, and the first to answer wins
+/// (RFC 8305). A host `unix:PATH` is a socket of this machine.
 ///
-/// Lives on: one net thread. Handlers in the loop keep it alive until it is done.
+/// Lives on: one net thread. Its owner keeps it until it is done, or cancels it.
 class Dialer final : public std::enable_shared_from_this<Dialer> {
  public:
   /// Gets the non-blocking socket, or kUnavailable `dial tcp HOST:PORT: …`, or kDeadlineExceeded.
@@ -26,18 +28,22 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   void start(std::optional<MonoTime> deadline);
   /// Calls from this address, if it is one and of the same kind as the other end's. Before start().
   void call_from(const std::string& address);
+  /// Tries the addresses of IPv4 first. Before start().
+  void prefer_ipv4() { ipv4_first_ = true; }
   /// Gives up without calling `done`.
   void cancel();
 
  private:
   using Endpoint = asio::ip::tcp::endpoint;
+  using Socket = asio::ip::tcp::socket;
 
-  void resolve();
+  void resolved(const NameRecords& found);
   void try_next();
-  std::error_code bind_to(const Endpoint& remote);
-  void connected(const std::error_code& error);
-  void arm();
-  void on_timer();
+  std::error_code bind_to(Socket& socket, const Endpoint& remote);
+  void connected(Socket& socket, const std::error_code& error);
+  void attempt_failed(Socket& socket, const std::string& step, const std::error_code& error);
+  void time_out();
+  TimerId at(MonoTime when, void (Dialer::*step)());
   void finish(Result<int> outcome);
 
   IoThread::Impl& thread_;
@@ -45,14 +51,13 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   std::string port_;
   std::string subject_;  ///< for messages: `dial tcp 127.0.0.1:2380`
   Done done_;
-  asio::ip::tcp::resolver resolver_;
-  asio::ip::tcp::socket socket_;
   std::optional<asio::ip::address> local_;
+  bool ipv4_first_ = false;
   std::vector<Endpoint> addresses_;
-  std::size_t next_ = 0;
-  std::uint64_t attempt_ = 0;  ///< tells a stale connect handler from the running one
-  std::optional<MonoTime> deadline_;
-  TimerId timer_ = TimerId::kNone;
+  std::deque<Socket> attempts_;  ///< one for each address tried so far
+  std::size_t failures_ = 0;
+  TimerId deadline_timer_ = TimerId::kNone;
+  TimerId next_timer_ = TimerId::kNone;
   Error last_error_{Code::kUnavailable, "no address"};
 };
 

@@ -230,6 +230,7 @@ void IoThread::Impl::stop() {
   TRUSS_CHECK(!is_current(), "a net thread can't wait for itself");
   post([this] { context_.stop(); });
   thread_.join();
+  resolver_.stop();
   absl::btree_map<std::pair<MonoTime, std::uint64_t>, Task> timers;
   std::vector<Command> commands;
   std::vector<Task> tasks;

@@ -19,6 +19,7 @@
 #include "truss/common/lent_turn.h"
 #include "truss/common/turn_end.h"
 #include "truss/net/io_thread.h"
+#include "truss/net/resolver.h"
 
 namespace truss::net {
 
@@ -51,6 +52,8 @@ class IoThread::Impl final : public Mailbox,
   void stop();
   void visit() override;
   void rouse() override;
+  /// Stops with the loop.
+  Resolver& resolver() { return resolver_; }
 
   // This thread only.
   asio::io_context& context() { return context_; }
@@ -89,6 +92,7 @@ class IoThread::Impl final : public Mailbox,
 
   Clock& clock_;
   Turns* const turns_;
+  Resolver resolver_;
   asio::io_context context_;
   asio::executor_work_guard<asio::io_context::executor_type> work_;
   asio::steady_timer timer_;

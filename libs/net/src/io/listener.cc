@@ -10,9 +10,12 @@
 
 #include <algorithm>
 #include <array>
+#include <asio/ip/tcp.hpp>
 #include <cerrno>
 #include <cstring>
 #include <memory>
+
+#include "io/host_port.h"
 
 namespace truss::net {
 namespace {
@@ -49,12 +52,20 @@ Result<SocketAddress> unix_address(const std::string& path) {
   return out;
 }
 
-/// As Go's Listen: `localhost` is 127.0.0.1 where /etc/hosts also has it for ::1.
-const addrinfo& ipv4_first(const addrinfo& found) {
-  for (const addrinfo* one = &found; one != nullptr; one = one->ai_next) {
-    if (one->ai_family == AF_INET) return *one;
-  }
-  return found;
+/// As Go's Listen: `localhost` is 127.0.0.1 where /etc/hosts also has it for ::1. Waits for the
+/// look-up of a name.
+Result<SocketAddress> socket_address(const std::string& host, const std::string& port) {
+  const auto number = port_number(port);
+  if (!number) return fail(Code::kInvalidArgument, "invalid port");
+  TRUSS_ASSIGN(const auto found, Resolver().await(LookupKind::kAddresses, {host}).front());
+  std::error_code failed;
+  const asio::ip::tcp::endpoint chosen(asio::ip::make_address(preferred_address(found), failed),
+                                       *number);
+  if (failed) return fail(Code::kInvalidArgument, failed.message());
+  SocketAddress out;
+  std::memcpy(&out.storage, chosen.data(), chosen.size());
+  out.size = static_cast<socklen_t>(chosen.size());
+  return out;
 }
 
 Result<SocketAddress> tcp_address(const std::string& text, bool passive) {
@@ -69,23 +80,11 @@ Result<SocketAddress> tcp_address(const std::string& text, bool passive) {
   } else if (host.find(':') != std::string::npos) {
     return fail(Code::kInvalidArgument, "address " + text + ": too many colons in address");
   }
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICSERV | (passive ? AI_PASSIVE : 0);
-  if (host.empty() && passive) hints.ai_family = AF_INET;
-  addrinfo* found = nullptr;
-  const char* node = host.empty() ? (passive ? nullptr : "localhost") : host.c_str();
-  const int error = ::getaddrinfo(node, port.c_str(), &hints, &found);
-  if (error != 0) {
-    return fail(passive ? Code::kInvalidArgument : Code::kUnavailable,
-                "address " + text + ": " + ::gai_strerror(error));
-  }
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
-  const addrinfo* chosen = &ipv4_first(*found);
-  SocketAddress out;
-  std::memcpy(&out.storage, chosen->ai_addr, chosen->ai_addrlen);
-  out.size = chosen->ai_addrlen;
-  return out;
+  if (host.empty()) host = passive ? "0.0.0.0" : "127.0.0.1";
+  auto address = socket_address(host, port);
+  if (address) return address;
+  return fail(passive ? Code::kInvalidArgument : Code::kUnavailable,
+              "address " + text + ": " + address.error().message);
 }
 
 bool is_unix(const std::string& address) { return address.starts_with("unix:"); }

@@ -20,8 +20,8 @@ struct BoundSocket {
 /// Binds and listens. \param shares_port  see ListenAddress. Errors: see Server::listen.
 Result<BoundSocket> bind_and_listen(const std::string& address, bool shares_port = false);
 
-/// Connects without blocking; the socket turns writable when connected.
-/// Errors: kInvalidArgument (address), kUnavailable (look-up of the name, resource).
+/// Connects without blocking; the socket turns writable when connected. For numeric and unix
+/// addresses: names are the Dialer's. Errors: kInvalidArgument (address), kUnavailable.
 Result<int> start_connect(const std::string& address);
 
 /// `127.0.0.1:40112`, `[::1]:40112`, `@` for a unix peer.

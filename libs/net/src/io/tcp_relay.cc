@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "io/dialer.h"
+#include "io/host_port.h"
 #include "io/listener.h"
 #include "io/run_and_wait.h"
 
@@ -17,14 +18,6 @@ namespace {
 
 /// A busy connection's share of a turn.
 constexpr int kPiecesPerTurn = 8;
-
-/// `::1` and `2379` of `[::1]:2379`.
-std::pair<std::string, std::string> split_address(const std::string& address) {
-  const std::size_t colon = address.rfind(':');
-  std::string host = address.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return {std::move(host), colon == std::string::npos ? "" : address.substr(colon + 1)};
-}
 
 /// Two sockets, each of which gets what the other says.
 ///

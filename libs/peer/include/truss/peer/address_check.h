@@ -8,6 +8,7 @@
 
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
+#include "truss/net/resolver.h"
 #include "truss/net/tls.h"
 
 namespace truss::peer {
@@ -27,7 +28,10 @@ struct NameLookups {
 /// Thread: any.
 class AddressCheck {
  public:
-  explicit AddressCheck(Runtime& runtime, NameLookups lookups = NameLookups::of_system());
+  /// Looks all names up side by side: the first that fits lets the peer in.
+  explicit AddressCheck(Runtime& runtime);
+  /// With look-ups of the caller's, which run one after the other.
+  AddressCheck(Runtime& runtime, NameLookups lookups);
   ~AddressCheck();
   AddressCheck(const AddressCheck&) = delete;
   AddressCheck& operator=(const AddressCheck&) = delete;
@@ -38,11 +42,15 @@ class AddressCheck {
              std::function<void(std::string trouble)> done);
 
  private:
-  void look_up(const std::vector<std::string>& hosts, const std::string& address,
-               const std::function<void(std::string trouble)>& done);
+  struct Inquiry;
+  void begin(const std::shared_ptr<Inquiry>& inquiry);
+  void look_up(const std::shared_ptr<Inquiry>& inquiry, net::LookupKind kind,
+               const std::string& name);
+  void take(Inquiry& inquiry, net::LookupKind kind, const std::vector<std::string>& found);
 
   Clock& clock_;
-  const NameLookups lookups_;
+  const NameLookups lookups_;  ///< empty: `resolver_`
+  net::Resolver resolver_;
   /// Peers connect often: until when an answer counts. Lives on `loop_`.
   std::map<std::pair<std::string, std::vector<std::string>>, MonoTime> good_until_;
   std::unique_ptr<Executor> loop_;

@@ -1,0 +1,196 @@
+#include "truss/net/resolver.h"
+
+#include <arpa/inet.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <future>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "io/lookup.h"
+#include "truss/common/executor.h"
+
+namespace truss::net {
+namespace {
+
+/// `host` in its usual spelling if it is an address, also one of the short forms `0` and `127.1`.
+std::optional<std::string> numeric_address(const std::string& host) {
+  char text[INET6_ADDRSTRLEN];
+  in_addr v4{};
+  if (::inet_aton(host.c_str(), &v4) != 0) return ::inet_ntop(AF_INET, &v4, text, sizeof text);
+  const std::size_t zone = std::min(host.find('%'), host.size());
+  in6_addr v6{};
+  if (::inet_pton(AF_INET6, host.substr(0, zone).c_str(), &v6) != 1) return std::nullopt;
+  return ::inet_ntop(AF_INET6, &v6, text, sizeof text) + host.substr(zone);
+}
+
+Unexpected lookup_canceled(const std::string& name) {
+  return fail(Code::kCanceled, "lookup " + name + ": stopped");
+}
+
+}  // namespace
+
+class Resolver::Impl {
+ public:
+  explicit Impl(std::string name_servers) : name_servers_(std::move(name_servers)) {}
+
+  void ask(LookupKind kind, const std::string& name, Duration limit, Done done);
+  void stop();
+
+ private:
+  using Question = std::pair<LookupKind, std::string>;
+  /// A look-up outlives callers who give up: their next try gets what a slow server says at last.
+  struct Open {
+    std::unique_ptr<Lookup> lookup;
+    std::multimap<MonoTime, Done> callers;  ///< by their deadlines
+  };
+  struct Asked {
+    Question question;
+    MonoTime deadline;
+    Done done;
+  };
+
+  Result<> start_thread(const std::string& name);
+  void run();
+  bool take_questions();
+  bool advance(const Question& question, Open& open);
+  void sleep();
+
+  const std::string name_servers_;
+  SystemClock clock_;              ///< c-ares goes by no other
+  std::map<Question, Open> open_;  ///< the thread's own
+
+  std::mutex mutex_;  ///< guards those below
+  std::vector<Asked> asked_;
+  bool stopped_ = false;
+  int wake_ = -1;  ///< constant while the thread runs
+  Thread thread_;
+};
+
+void Resolver::Impl::ask(LookupKind kind, const std::string& name, Duration limit, Done done) {
+  std::unique_lock lock(mutex_);
+  if (const Result<> runs = start_thread(name); !runs) {
+    lock.unlock();
+    return done(tl::unexpected(runs.error()));
+  }
+  asked_.push_back({{kind, name}, clock_.now() + limit, std::move(done)});
+  (void)::eventfd_write(wake_, 1);
+}
+
+Result<> Resolver::Impl::start_thread(const std::string& name) {
+  if (stopped_) return lookup_canceled(name);
+  if (wake_ >= 0) return {};
+  wake_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  if (wake_ < 0) return fail_errno("lookup " + name, errno);
+  thread_ = Thread("names", [this] { run(); });
+  return {};
+}
+
+void Resolver::Impl::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(stopped_, true) || wake_ < 0) return;
+  }
+  (void)::eventfd_write(wake_, 1);
+  thread_.join();
+  ::close(wake_);
+}
+
+void Resolver::Impl::run() {
+  while (take_questions()) {
+    for (auto it = open_.begin(); it != open_.end();) {
+      it = advance(it->first, it->second) ? open_.erase(it) : std::next(it);
+    }
+    sleep();
+  }
+  for (auto& [question, open] : open_) {
+    for (auto& [deadline, done] : open.callers) done(lookup_canceled(question.second));
+  }
+  open_.clear();
+}
+
+/// False once it is stopped.
+bool Resolver::Impl::take_questions() {
+  const std::lock_guard lock(mutex_);
+  for (Asked& one : asked_) open_[one.question].callers.emplace(one.deadline, std::move(one.done));
+  asked_.clear();
+  return !stopped_;
+}
+
+/// True when the look-up is over and all its callers know.
+bool Resolver::Impl::advance(const Question& question, Open& open) {
+  if (open.lookup == nullptr) {
+    open.lookup = std::make_unique<Lookup>(question.first, question.second, name_servers_);
+  } else {
+    open.lookup->advance();
+  }
+  if (const auto& answer = open.lookup->answer()) {
+    for (auto& [deadline, done] : open.callers) done(*answer);
+    return true;
+  }
+  const auto patient = open.callers.upper_bound(clock_.now());
+  for (auto it = open.callers.begin(); it != patient; it = open.callers.erase(it)) {
+    it->second(fail(Code::kDeadlineExceeded, "lookup " + question.second + ": i/o timeout"));
+  }
+  return false;
+}
+
+void Resolver::Impl::sleep() {
+  std::vector<pollfd> sockets = {{wake_, POLLIN, 0}};
+  Duration time = std::chrono::hours(1);
+  for (const auto& [question, open] : open_) {
+    for (const pollfd& one : open.lookup->sockets()) sockets.push_back(one);
+    time = std::min(time, open.lookup->patience());
+    if (!open.callers.empty()) time = std::min(time, open.callers.begin()->first - clock_.now());
+  }
+  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::max(time, Duration::zero()));
+  (void)::poll(sockets.data(), sockets.size(), static_cast<int>(ms.count()));
+  eventfd_t wakes = 0;
+  (void)::eventfd_read(wake_, &wakes);
+}
+
+Resolver::Resolver(std::string name_servers)
+    : impl_(std::make_unique<Impl>(std::move(name_servers))) {}
+
+Resolver::~Resolver() { stop(); }
+
+void Resolver::stop() { impl_->stop(); }
+
+void Resolver::look_up(LookupKind kind, const std::string& name, Duration limit, Done done) {
+  if (const auto address = numeric_address(name); address && kind == LookupKind::kAddresses) {
+    return done(std::vector{NameRecord{*address}});
+  }
+  impl_->ask(kind, name, limit, std::move(done));
+}
+
+std::vector<NameRecords> Resolver::await(LookupKind kind, const std::vector<std::string>& names,
+                                         Duration limit) {
+  std::vector<std::future<NameRecords>> answers;
+  for (const std::string& name : names) {
+    std::promise<NameRecords> promise;
+    answers.push_back(promise.get_future());
+    look_up(kind, name, limit, [answer = std::move(promise)](NameRecords records) mutable {
+      answer.set_value(std::move(records));
+    });
+  }
+  std::vector<NameRecords> out;
+  out.reserve(answers.size());
+  for (auto& answer : answers) out.push_back(answer.get());
+  return out;
+}
+
+bool is_numeric_host(const std::string& host) { return numeric_address(host).has_value(); }
+
+std::string preferred_address(const std::vector<NameRecord>& addresses) {
+  for (const NameRecord& address : addresses) {
+    if (address.host.find(':') == std::string::npos) return address.host;
+  }
+  return addresses.front().host;
+}
+
+}  // namespace truss::net
