@@ -1,5 +1,6 @@
 #include "discover.h"
 
+#include "signals.h"
 #include "truss/discovery/srv_cluster.h"
 #include "truss/server/vocabulary.h"
 
@@ -23,6 +24,7 @@ std::string urls_text(const server::Config& config) {
 }
 
 Result<std::string> by_dns(const DiscoveryOptions& how, const server::Config& config) {
+  const EndAtStopSignal impatient;
   SeededRandom random(entropy64());
   discovery::SrvLookup lookup(random);
   return discovery::initial_cluster_by_srv(lookup, how.srv_domain, how.srv_suffix, config.name,

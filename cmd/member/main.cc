@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "command_line.h"
+#include "descriptors.h"
 #include "discover.h"
 #include "member.h"
 #include "options.h"
@@ -79,6 +80,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
                {{"error", started.error().message}});
     return 1;
   }
+  (*started)->rejoin.promote(*(*started)->server);
   const int signal = member::wait_for_stop_signal();
   if ((*started)->removed) {
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
@@ -97,6 +99,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
 
 int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
+  member::raise_descriptor_limit();
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
   auto read = member::read_settings(words, environment(), files);

@@ -1,5 +1,6 @@
 #include "member.h"
 
+#include "descriptors.h"
 #include "options/urls.h"
 #include "signals.h"
 
@@ -34,6 +35,7 @@ peer::Options peer_options(const Options& given, MemberTls& tls) {
 
 /// The port of the peers: what it may hold unsent is bounded, so that no heartbeat waits behind it.
 net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Options& peer) {
+  options.reserved_descriptors = descriptor_reserves().peers;
   options.http_read_timeout = peer.read_timeout;
   options.write_timeout = peer.write_timeout;
   options.stream_high_water = peer.unsent_bytes;
@@ -55,8 +57,12 @@ Member::Member(Options given, Logger& log)
 Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   std::unique_ptr<Member> member(new Member(std::move(options), logger));
   TRUSS_TRY(member->tls.load(member->options));
-  TRUSS_TRY(member->bind());
-  TRUSS_TRY(member->start_server());
+  {
+    const EndAtStopSignal impatient;  // these wait for name servers and peers
+    TRUSS_TRY(member->rejoin.prepare(member->queries));
+    TRUSS_TRY(member->bind());
+    TRUSS_TRY(member->start_server());
+  }
   member->server->on_removed([m = member.get()] {
     m->removed = true;
     raise_stop_signal();
@@ -66,14 +72,16 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
 }
 
 Result<> Member::bind() {
-  const auto make = [this] {
-    return std::make_unique<net::Server>(options.net, runtime.clock(), logger, &runtime.turns());
+  const auto make = [this](std::size_t reserved_descriptors) {
+    net::ServerOptions limits = options.net;
+    limits.reserved_descriptors = reserved_descriptors;
+    return std::make_unique<net::Server>(limits, runtime.clock(), logger, &runtime.turns());
   };
   peer_listeners =
       std::make_unique<net::Server>(peer_port_options(options.net, peer_options(options, tls)),
                                     peer_thread, runtime.clock(), logger);
-  client_listeners = make();
-  metrics_listeners = make();
+  client_listeners = make(descriptor_reserves().clients);
+  metrics_listeners = make(descriptor_reserves().metrics);
   const bool http_apart = !options.listen_client_http_urls.empty();
   net::ListenAddress peer{.address = {},
                           .protocols = net::Protocols::kHttpOnly,
@@ -98,8 +106,9 @@ Result<> Member::bind() {
 Result<> Member::start_server() {
   TRUSS_ASSIGN(tokens, auth::make_tokens(options.api.auth_token, options.api.auth_token_ttl, files,
                                          runtime, logger));
-  TRUSS_ASSIGN(server, server::Server::start(options.server, {runtime, files, random, logger,
-                                                              process, peers, queries, *tokens}));
+  TRUSS_ASSIGN(server,
+               server::Server::start(options.server, {runtime, data_files, random, logger, process,
+                                                      peers, queries, *tokens, &data_files}));
   peer_port.attach(*server);
   if (server->level() == server::CompatLevel::k34) {
     client_listeners->set_grpc_dialect(net::GrpcDialect::kGo126);

@@ -7,7 +7,10 @@
 #include "options.h"
 #include "peer_port.h"
 #include "profiles.h"
+#include "rejoin.h"
+#include "reserving_files.h"
 #include "sd_notify.h"
+#include "signals.h"
 #include "truss/api/api.h"
 #include "truss/auth/make_tokens.h"
 #include "truss/common/executor.h"
@@ -37,6 +40,7 @@ struct Member {
   Logger& logger;
   ThreadRuntime runtime;
   PosixFileSystem files;
+  ReservingFiles data_files;  ///< log and db: they alone draw on the reserve
   SystemProcess process;
   SeededRandom random{entropy64()};
   MemoryCeiling memory{options.api.memory_limit, runtime.clock(), anonymous_memory};
@@ -48,6 +52,7 @@ struct Member {
   peer::Queries queries{peer_thread, runtime, [this] { return tls.peer_calls(); },
                         options.peer_local_address};
   PeerPort peer_port;  ///< answers what peers ask
+  Rejoin rejoin{options, files, runtime.clock(), logger, sleep_unless_stopped};
 
   // Ports are bound before any data is touched, and served when the member is ready.
   peer::AddressCheck peer_addresses{runtime};  ///< whether peers call from where they should

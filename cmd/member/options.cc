@@ -58,6 +58,18 @@ void set_api(const Settings& s, Options& out) {
   out.net.keepalive_timeout = Duration(s.duration("grpc-keepalive-timeout"));
 }
 
+Result<RejoinOptions> rejoin_options(const Settings& s) {
+  RejoinOptions out{s.flag("rejoin"), s.text("rejoin-user"), s.text("rejoin-password-file"),
+                    s.text("rejoin-cert-file"), s.text("rejoin-key-file")};
+  if (out.user.empty() != out.password_file.empty()) {
+    return refused("--rejoin-user and --rejoin-password-file go together");
+  }
+  if (out.cert_file.empty() != out.key_file.empty()) {
+    return refused("--rejoin-cert-file and --rejoin-key-file go together");
+  }
+  return out;
+}
+
 Result<Options> build(Settings& s) {
   TRUSS_TRY(check_supported(s));
   Options out;
@@ -73,6 +85,7 @@ Result<Options> build(Settings& s) {
   set_api(s, out);
   TRUSS_TRY(set_log(s, out));
   set_process(s, out);
+  TRUSS_ASSIGN(out.rejoin, rejoin_options(s));
   TRUSS_TRY(set_observation(s, out));
   out.warnings = std::move(s.warnings);
   return out;

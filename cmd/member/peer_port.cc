@@ -41,6 +41,7 @@ cluster::PeerVersions PeerPort::versions() const {
   if (server->level() >= server::CompatLevel::k36) {
     versions.storage = std::move(status.storage_version);
   }
+  versions.disk_full = status.disk_space == server::DiskSpace::kFull;
   return versions;
 }
 

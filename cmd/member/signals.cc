@@ -1,9 +1,13 @@
 #include "signals.h"
 
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/eventfd.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 
+#include <array>
 #include <cstdlib>
 
 namespace truss::member {
@@ -52,6 +56,32 @@ void die_of(int signal_number) {
   pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
   raise(signal_number);
   std::abort();  // not reached
+}
+
+EndAtStopSignal::EndAtStopSignal() {
+  const sigset_t set = stop_signals();
+  signals_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+  over_ = eventfd(0, EFD_CLOEXEC);
+  if (over_ >= 0) thread_ = Thread("signals", [this] { watch(); });
+}
+
+EndAtStopSignal::~EndAtStopSignal() {
+  if (over_ >= 0) {
+    (void)eventfd_write(over_, 1);
+    thread_.join();
+    close(over_);
+  }
+  if (signals_ >= 0) close(signals_);
+}
+
+void EndAtStopSignal::watch() const {
+  std::array<pollfd, 2> both = {{{over_, POLLIN, 0}, {signals_, POLLIN, 0}}};
+  signalfd_siginfo got{};
+  while (read(signals_, &got, sizeof got) <= 0) {
+    if (poll(both.data(), both.size(), -1) > 0 && both[0].revents != 0) return;
+  }
+  if (getpid() == 1) std::_Exit(0);  // no destructors: the other threads still run
+  die_of(static_cast<int>(got.ssi_signo));
 }
 
 }  // namespace truss::member

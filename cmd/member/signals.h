@@ -1,6 +1,7 @@
 #pragma once
 
 #include "truss/common/clock.h"
+#include "truss/common/executor.h"
 
 namespace truss::member {
 
@@ -14,5 +15,22 @@ bool sleep_unless_stopped(Duration time);
 void raise_stop_signal();
 /// Ends the process as the signal would have (exit code 130 or 143 in a shell); process 1 exits 0.
 [[noreturn]] void die_of(int signal);
+
+/// While one lives, SIGINT and SIGTERM end the process at once, as they end an etcd that starts.
+/// For steps that may wait long and have nothing to finish.
+class EndAtStopSignal {
+ public:
+  EndAtStopSignal();
+  ~EndAtStopSignal();
+  EndAtStopSignal(const EndAtStopSignal&) = delete;
+  EndAtStopSignal& operator=(const EndAtStopSignal&) = delete;
+
+ private:
+  void watch() const;
+
+  int signals_ = -1;
+  int over_ = -1;
+  Thread thread_;
+};
 
 }  // namespace truss::member

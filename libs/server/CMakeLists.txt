@@ -24,6 +24,7 @@ truss_library(server
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
     src/upkeep/record_repair.cc
+    src/upkeep/space_monitor.cc
     src/upkeep/upkeep.cc
     src/upkeep/version_monitor.cc
     src/apply/alarms.cc
@@ -39,6 +40,7 @@ truss_library(server
     src/snapshots/snapshot_reader.cc
     src/snapshots/snapshot_store.cc
     src/consensus/explainer.cc
+    src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc
     src/consensus/raft_disk.cc
     src/consensus/raft_inbox.cc
@@ -49,7 +51,9 @@ truss_library(server
     src/consensus/wal_thread.cc
     src/members/corruption.cc
     src/members/divergence.cc
+    src/members/lost_data.cc
     src/members/membership.cc
+    src/members/newcomer_check.cc
     src/members/reconfiguration.cc
     src/members/this_member.cc
     src/members/version_form.cc

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A full disk, for real: the data directory on a tmpfs of some megabytes. The member ends with one line that says so, doesn't
+# A full disk without a reserve: the data directory on a small tmpfs. The member ends with one line that says so, doesn't
 # start as long as it is full or starts whole, and with more space has all that it acknowledged; real etcd opens what is left.
 TRUSS_SOURCE=${TRUSS_SOURCE:-$(cd "$(dirname "$0")/../.." && pwd)}
 if [ -z "${TRUSS_MOUNTS:-}" ]; then
@@ -9,6 +9,7 @@ fi
 source "$(dirname "$0")/lib.sh"
 need_oracle
 
+export ETCD_DISK_RESERVE_BYTES=0
 DISK=$WORK/disk
 mkdir "$DISK"
 mount -t tmpfs -o size=146m none "$DISK" || { echo "SKIPPED: can't mount in a namespace"; exit 0; }

@@ -18,6 +18,8 @@ truss_test(server
     lease_forward_test.cc
     lent_apply_test.cc
     level_test.cc
+    lost_data_test.cc
+    newcomer_test.cc
     outdated_acks_test.cc
     peer_cluster.cc
     purger_test.cc

@@ -36,3 +36,40 @@ TEST_CASE("an alarm of a type that nobody knows harms no member that applies or 
   CHECK(again->alarms().size() == std::size(types));
   CHECK(*again.put("k", "w"));
 }
+
+TEST_CASE("the quota's alarm ends by itself if so configured, once the db is well below") {
+  SimRuntime world(3);
+  SimFileSystem disk;
+  Config config = small_config();
+  config.quota_backend_bytes = 256 << 10;
+  config.auto_disarm = true;
+  {
+    SimServer server(world, disk, config);
+    REQUIRE(server.run_until_ready());
+    while (*server.put("k", std::string(8 << 10, 'v'))) world.run_for(std::chrono::seconds(1));
+    world.run_for(std::chrono::seconds(5));
+    REQUIRE(server->alarms().size() == 1);
+    server->stop();
+  }
+  config.quota_backend_bytes *= 2;
+  for (const bool by_itself : {false, true}) {
+    config.auto_disarm = by_itself;
+    SimServer server(world, disk, config);
+    REQUIRE(server.run_until_ready());
+    world.run_for(std::chrono::seconds(5));
+    CHECK(server.put("k", "v")->has_value() == by_itself);
+    server->stop();
+  }
+}
+
+TEST_CASE("puts that NOSPACE refuses take no space in the log") {
+  SimRuntime world(3);
+  SimFileSystem disk;
+  SimServer server(world, disk, small_config());
+  REQUIRE(server.run_until_ready());
+  REQUIRE(*server.ask(Op::kAlarm, switch_on(static_cast<std::int64_t>(AlarmType::kNoSpace))));
+  world.run_for(std::chrono::seconds(5));
+  const raft::Index before = server->status().committed;
+  CHECK(server.put("k", "v")->error().code == Code::kResourceExhausted);
+  CHECK(server->status().committed == before);
+}

@@ -261,7 +261,7 @@ TEST_CASE("a founder that lost its directory is told so instead of founding once
   cluster.kill("b");
   cluster.wipe("b");
   CHECK(!cluster.start("b"));
-  CHECK(cluster.error("b") == "member " + id + " has already been bootstrapped");
+  CHECK(cluster.error("b").starts_with("member " + id + " has already been bootstrapped"));
 }
 
 TEST_CASE("a founder's peer URLs must be those that it advertises") {

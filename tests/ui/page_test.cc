@@ -36,6 +36,15 @@ TEST_CASE("the worst news come first, each with what to do") {
   }
 }
 
+TEST_CASE("a disk that fills up is reported before puts are refused") {
+  Overview now = calm();
+  now.space.disk_low = true;
+  CHECK(findings(now).at(0).weight == Finding::Weight::kDanger);
+  CHECK(contains(page(now), "The disk is nearly full"));
+  now.space.disk_full = true;
+  CHECK(findings(now).at(0).weight == Finding::Weight::kStopped);
+}
+
 TEST_CASE("without a leader the page says why, and how many must run") {
   Overview now = calm();
   now.no_leader_reason = "It waits for votes.";

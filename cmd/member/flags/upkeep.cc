@@ -49,6 +49,11 @@ constexpr Flag kUpkeepFlags[] = {
     {"memory-limit", kUint, "0", kHonoured,
      "Bytes that the process may take, mapped files aside: what doesn't fit is refused; 0: no "
      "limit."},
+    {"disk-reserve-bytes", kInt, "-1", kHonoured,
+     "Disk space kept for deletions and compactions on a full disk; -1: a log segment and a tenth "
+     "of the database; 0: none."},
+    {"auto-disarm", kBool, "false", kHonoured,
+     "End this member's NOSPACE alarm once its database is below three quarters of the quota."},
     {"force-new-cluster", kBool, "false", kHonoured, "Drop the other members, keep the data."},
     {"unsafe-no-fsync", kBool, "false", kHonoured, "Don't sync: acknowledged writes may be lost."},
 };

@@ -24,6 +24,8 @@ void set_process(const Settings& settings, Options& out) {
     out.net.stream_high_water = api::kUnsentWhenShort;
     out.net.stream_low_water = api::kUnsentWhenShort / 2;
   }
+  out.server.disk_reserve_bytes = settings.integer("disk-reserve-bytes");
+  out.server.auto_disarm = settings.flag("auto-disarm");
   out.profiles = settings.flag("enable-pprof");
   out.defragment_at_start_bytes = settings.number("bootstrap-defrag-threshold-megabytes") << 20;
 }

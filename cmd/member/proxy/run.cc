@@ -42,8 +42,13 @@ std::string host_name() {
   return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
 }
 
+auto discover_members(const ProxyFlags& flags, Logger& logger) {
+  const EndAtStopSignal impatient;
+  return discovered_endpoints(flags, logger);
+}
+
 Result<int> run_gateway(const ProxyFlags& flags, ThreadRuntime& runtime, Logger& logger) {
-  TRUSS_ASSIGN(const auto discovered, discovered_endpoints(flags, logger));
+  TRUSS_ASSIGN(const auto discovered, discover_members(flags, logger));
   TRUSS_ASSIGN(const auto options, gateway_options(flags, discovered));
   SeededRandom random(entropy64());
   net::IoThread thread("gateway", runtime.clock());
@@ -64,7 +69,7 @@ Result<> listen(const GrpcProxySettings& settings, const net::TlsProvider& tls,
 }
 
 Result<int> run_grpc_proxy(const ProxyFlags& flags, ThreadRuntime& runtime, Logger& logger) {
-  TRUSS_ASSIGN(const auto discovered, discovered_endpoints(flags, logger));
+  TRUSS_ASSIGN(const auto discovered, discover_members(flags, logger));
   TRUSS_ASSIGN(GrpcProxySettings settings, grpc_proxy_settings(flags, discovered));
   PosixFileSystem files;
   ProxyTls tls(files, runtime, logger);

@@ -95,6 +95,7 @@ Node::Node(Config config, const Environment& environment)
 /// Without stop() before it this is a crash: threads end, nothing is committed or closed.
 Node::~Node() {
   if (member_) member_->stopping = true;
+  if (space_executor_) space_executor_->stop();
   env_.queries.stop();
   for (Executor* executor :
        {snapshot_executor_.get(), upkeep_executor_.get(), raft_executor_.get(),
@@ -124,6 +125,7 @@ Result<> Node::open() {
   connect_peers();
   raft_->start();
   upkeep_->start();
+  watch_space();
   env_.logger.info("started the server", {{"local-member-id", id_text(member_->id)},
                                           {"cluster-id", id_text(member_->cluster)},
                                           {"local-server-version", server_version(level())},
@@ -165,7 +167,7 @@ Result<> Node::make_loops(Opened opened) {
       WalThread::Parts{*member_, *wal_executor_, std::move(opened.wal), opened.hard_state});
   backend_->set_wal_gate(wal_.get());
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_,
-                                        *removal_, std::move(log), snapshot.index}));
+                                        *removal_, std::move(log), snapshot.index, opened.fresh}));
   snapshots_.reset(
       new SnapshotStore({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
   make_requests();
@@ -194,6 +196,14 @@ void Node::make_upkeep() {
                             *lessor_, *store_, published_}));
 }
 
+void Node::watch_space() {
+  if (!SpaceMonitor::wanted(*member_)) return;
+  space_executor_ = env_.runtime.make_executor("space");
+  space_.reset(new SpaceMonitor(
+      {*member_, *space_executor_, *raft_, *proposer_, alarms_, *quota_, *backend_}));
+  space_->start();
+}
+
 void Node::connect_peers() {
   env_.transport.identify({member_->id, member_->cluster, member_->level});
   for (const Member& peer : member_->other_members()) {
@@ -209,6 +219,7 @@ void Node::stop() {
   stopped_ = true;
   if (apply_) members_->hand_over(*maintenance_executor_);
   if (member_) member_->stopping = true;
+  if (space_executor_) space_executor_->stop();
   upkeep_executor_->stop();
   env_.transport.stop();
   env_.queries.stop();

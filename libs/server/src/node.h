@@ -15,6 +15,7 @@
 #include "serve/slot_requests.h"
 #include "start/bootstrap.h"
 #include "truss/server/server.h"
+#include "upkeep/space_monitor.h"
 #include "upkeep/upkeep.h"
 
 namespace truss::server {
@@ -143,6 +144,7 @@ class Node final : public Server {
   void make_requests();
   void make_upkeep();
   void connect_peers();
+  void watch_space();
 
   Config configured_;  ///< until open()
   const Environment env_;
@@ -156,6 +158,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> upkeep_executor_;
   std::unique_ptr<Executor> maintenance_executor_;
   std::unique_ptr<Executor> snapshot_executor_;
+  std::unique_ptr<Executor> space_executor_;  ///< null without `space_`
 
   Waiters waiters_;
   Notification published_;
@@ -182,6 +185,7 @@ class Node final : public Server {
   std::unique_ptr<SlotRequests> slots_;
 
   std::unique_ptr<Upkeep> upkeep_;
+  std::unique_ptr<SpaceMonitor> space_;  ///< null: not wanted
   std::unique_ptr<ApplyLoop> apply_;
 
   std::mutex stop_mutex_;  // one stop at a time

@@ -47,7 +47,8 @@ void add_alarms(const Overview& now, std::vector<Finding>& out) {
       out.push_back(
           {kStopped,
            "Out of space: only reads and deletes are served",
-           "The database of " + shortened(alarm.member, kNameBytes) + " reached its quota.",
+           "The database of " + shortened(alarm.member, kNameBytes) +
+               " reached its quota, or its disk is full.",
            "Delete keys that nobody needs, drop old revisions, give their pages back on every "
            "member, then end the alarm. Or start the members with a larger --quota-backend-bytes.",
            {"etcdctl compact " + std::to_string(now.space.revision), "etcdctl defrag --cluster",
@@ -174,6 +175,19 @@ void add_space(const Overview& now, std::vector<Finding>& out) {
        std::move(commands)});
 }
 
+void add_disk_space(const Overview& now, std::vector<Finding>& out) {
+  const Space& s = now.space;
+  if (!s.disk_low) return;
+  out.push_back(
+      {s.disk_full ? kStopped : kDanger,
+       s.disk_full ? "The disk is full: this member refuses puts"
+                   : "The disk is nearly full: " + bytes_text(s.disk_free_bytes) + " left",
+       s.disk_full ? "It lives on its reserve, and takes puts again when space is back."
+                   : "When that is used up, this member refuses puts.",
+       "Remove other files from it, make it larger, or delete keys and drop old revisions.",
+       {"etcdctl compact " + std::to_string(s.revision)}});
+}
+
 void add_watches(const Overview& now, std::vector<Finding>& out) {
   if (now.slow_watches == 0) return;
   out.push_back({kNotice,
@@ -188,6 +202,7 @@ void add_watches(const Overview& now, std::vector<Finding>& out) {
 std::vector<Finding> findings(const Overview& now) {
   std::vector<Finding> out;
   add_no_leader(now, out);
+  add_disk_space(now, out);
   add_alarms(now, out);
   add_lost_members(now, out);
   add_unrest(now, out);

@@ -214,7 +214,10 @@ Space Ui::Impl::space(const server::Status& status) const {
           .revision = store.current_revision(),
           .compacted = store.compact_revision(),
           .compacts_itself = server.config().auto_compaction != server::AutoCompaction::kOff,
-          .groups = key_groups(store)};
+          .groups = key_groups(store),
+          .disk_low = status.disk_space != server::DiskSpace::kAmple,
+          .disk_full = status.disk_space == server::DiskSpace::kFull,
+          .disk_free_bytes = status.disk_free_bytes};
 }
 
 Overview Ui::Impl::overview() const {

@@ -205,7 +205,11 @@ void HttpEndpoints::version(net::HttpReply& reply) {
 
 void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply) {
   const auto excluded = request.query_values("exclude");
-  for (const auto& alarm : context_.server.alarms()) {
+  auto alarms = context_.server.alarms();
+  if (context_.server.status().disk_space == server::DiskSpace::kFull) {
+    alarms.push_back({context_.server.member_id(), AlarmType::kNoSpace});
+  }
+  for (const auto& alarm : alarms) {
     const auto name = alarm_name(alarm.alarm);
     if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) continue;
     return answer_health(reply, "ALARM " + std::string(name));
@@ -224,6 +228,12 @@ void HttpEndpoints::answer_health(net::HttpReply& reply, const std::string& reas
   ++(reason.empty() ? health_.successes : health_.failures);
   std::string body = std::string("{\"health\":") + (reason.empty() ? "\"true\"" : "\"false\"");
   if (context_.level() > CompatLevel::k34) body += ",\"reason\":" + json_string(reason);
+  if (const server::Status s = context_.server.status();
+      s.disk_space != server::DiskSpace::kAmple) {
+    const std::string state = s.disk_space == server::DiskSpace::kFull ? "full" : "nearly full";
+    body += ",\"warning\":" + json_string("the disk is " + state + ": " +
+                                          std::to_string(s.disk_free_bytes) + " bytes free");
+  }
   body += "}";
   if (!reason.empty()) return http_error(reply, 503, body);
   reply.send(200, {{"Content-Type", "text/plain; charset=utf-8"}}, body);

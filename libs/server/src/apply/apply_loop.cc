@@ -357,7 +357,9 @@ void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
 /// raised to 3.6 or later they are put behind a snapshot.
 void ApplyLoop::check_snapshot() {
   const bool raised = legacy_seen_ && attached_ && level_ >= CompatLevel::k36;
-  if (applied_ - snapshot_index_ <= snapshot_count_ && !raised && !lowered_) return;
+  const std::uint64_t most = status_.snapshot_wanted ? 0 : snapshot_count_;
+  if (applied_ - snapshot_index_ <= most && !raised && !lowered_) return;
+  status_.snapshot_wanted = false;
   snapshot_index_ = applied_;
   legacy_seen_ = lowered_ = false;
   // A db that is behind its own snapshot is refused by every release.

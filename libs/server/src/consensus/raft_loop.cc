@@ -20,6 +20,11 @@ bool may_pass(raft::Refusal refusal) {
   return refusal == raft::Refusal::kNoLeader || refusal == raft::Refusal::kTransferring;
 }
 
+bool brings_entries(const raft::Message& message) {
+  return !message.entries.empty() &&
+         (message.type == raft::MessageType::kApp || message.type == raft::MessageType::kProp);
+}
+
 }  // namespace
 
 // --- Work from other threads -----------------------------------------------------------------
@@ -137,6 +142,8 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 
 /// A leader takes nothing while it hands over: what others pass on to it waits with its own.
 void RaftLoop::step(raft::Message message) {
+  if (lost_data_.intercepts(message)) return;
+  if (status_.appends_paused.load(std::memory_order_relaxed) && brings_entries(message)) return;
   if (message.type == raft::MessageType::kProp && soft_.role == raft::Role::kLeader &&
       forwarded_.size() < kMostForwarded &&
       node_->basic_status().leader_transferee != raft::kNoNode) {
@@ -144,9 +151,9 @@ void RaftLoop::step(raft::Message message) {
   }
   const auto taken = node_->step(std::move(message));
   if (taken) return;
-  const bool damage = taken.error() == raft::Refusal::kLogTooShort;
-  logger_.log(damage ? LogLevel::kError : LogLevel::kDebug, "refused a raft message",
-              {{"reason", std::string_view(raft::reason(taken.error()))}});
+  if (taken.error() == raft::Refusal::kLogTooShort) return lost_data_.report();
+  logger_.debug("refused a raft message",
+                {{"reason", std::string_view(raft::reason(taken.error()))}});
 }
 
 /// Without peers, few proposals that come while many entries are applied wait for more: they can't

@@ -12,6 +12,7 @@
 
 #include "consensus/disk_watch.h"
 #include "consensus/explainer.h"
+#include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
 #include "consensus/read_index.h"
 #include "consensus/snapshot_sends.h"
@@ -64,6 +65,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
     Removal& removal;
     std::unique_ptr<raft::MemoryStorage> storage;
     raft::Index applied;  ///< of the snapshot that the log begins behind
+    bool fresh = false;   ///< the log was made by this start
   };
   /// Errors: those of raft::RawNode::create.
   static Result<std::unique_ptr<RaftLoop>> create(Parts parts);
@@ -199,6 +201,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   std::unique_ptr<raft::MemoryStorage> storage_;
   std::unique_ptr<raft::RawNode> node_;
   ReadIndexRounds reads_;
+  LostDataGuard lost_data_;
 
   raft::SoftState soft_;
   RepeatedAcks repeated_acks_;

@@ -30,6 +30,14 @@ raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   return config;
 }
 
+/// An empty log is that of a member that joined, which the cluster did not know as started.
+LostDataGuard::Log kind_of_log(const raft::MemoryStorage& log, bool fresh) {
+  const bool founded =
+      log.first_index() == raft::Index{1} && log.term(log.last_index()) == raft::Term{1};
+  if (!founded) return LostDataGuard::Log::kTrusted;
+  return fresh ? LostDataGuard::Log::kFoundedNow : LostDataGuard::Log::kFoundedEarlier;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
@@ -65,6 +73,8 @@ RaftLoop::RaftLoop(Parts parts)
       request_timeout_(parts.member.config.request_timeout()),
       storage_(std::move(parts.storage)),
       reads_(self_, parts.member.request_ids.next(), request_timeout_, status_),
+      lost_data_(parts.member, *this, kind_of_log(*storage_, parts.fresh),
+                 [this](raft::Message message) { step(std::move(message)); }),
       applied_(parts.applied),
       election_timeout_(parts.member.config.election_timeout),
       explainer_(logger_, election_timeout_, election_ticks_),

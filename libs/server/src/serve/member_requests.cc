@@ -46,6 +46,18 @@ void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, Apply
       return done(tl::unexpected(std::move(allowed).error()));
     }
   }
+  if (learner || !member_.config.strict_reconfig_check) {
+    return propose_add(std::move(peer_urls), learner, std::move(done));
+  }
+  newcomers_.check(peer_urls, [this, peer_urls, done = std::move(done)](Result<> fit) mutable {
+    if (fit) fit = reconfiguration().may_add(false);  // another may have been added meanwhile
+    if (!fit) return done(tl::unexpected(std::move(fit).error()));
+    propose_add(std::move(peer_urls), false, std::move(done));
+  });
+}
+
+void MemberRequests::propose_add(std::vector<std::string> peer_urls, bool learner,
+                                 ApplyCallback done) {
   const auto now =
       std::chrono::duration_cast<std::chrono::seconds>(member_.clock().wall().time_since_epoch());
   Member member{.id = compute_member_id(peer_urls, "", now.count())};

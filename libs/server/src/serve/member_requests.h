@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "members/newcomer_check.h"
 #include "members/reconfiguration.h"
 #include "serve/proposer.h"
 
@@ -33,11 +34,13 @@ class MemberRequests {
 
  private:
   Reconfiguration reconfiguration() const;
+  void propose_add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done);
   void promote_here(raft::NodeId id, ApplyCallback done);
   Result<> check_learner(raft::NodeId id);
 
   const Parts p_;
   ThisMember& member_;
+  NewcomerCheck newcomers_{member_};
 };
 
 }  // namespace truss::server

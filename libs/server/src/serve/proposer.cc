@@ -13,16 +13,43 @@ namespace {
 /// Entries that may be committed and not yet applied before new requests are refused.
 constexpr std::uint64_t kMaxApplyLag = 5000;
 
+/// Whether NOSPACE keeps a member of that level from applying it.
+bool takes_space(Op op, ByteView body, CompatLevel level) {
+  if (op != Op::kTxn) return op == Op::kPut || op == Op::kLeaseGrant;
+  const auto txn = decode_txn_request(body);
+  return txn && Quota::cost(*txn, level) > 0;
+}
+
 }  // namespace
 
 void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) {
   if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+  if (member_.status.disk_full && takes_space(op, body, kDefaultLevel)) {
+    return done(tl::unexpected(errors::no_space()));
+  }
   if (!has_space(op, body)) {
     return raise_no_space(
         [done = std::move(done)]() mutable { done(tl::unexpected(errors::no_space())); });
   }
   const std::uint64_t id = member_.request_ids.next();
-  submit(id, encode_internal_request(op, body, id, by), std::move(done));
+  SharedBytes data = encode_internal_request(op, body, id, by);
+  if (p_.alarms.active(AlarmType::kNoSpace) && takes_space(op, body, member_.level)) {
+    return submit_unless_alarmed(id, std::move(data), std::move(done));
+  }
+  submit(id, std::move(data), std::move(done));
+}
+
+/// Puts that are refused when they are applied would still fill everybody's log. The read shows
+/// whether the alarm was just ended through another member. Other refusals come first, as in etcd.
+void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done) {
+  read([this, id, data = std::move(data), done = std::move(done)](const Result<>& current) mutable {
+    if (!current) return done(tl::unexpected(current.error()));
+    if (p_.alarms.active(AlarmType::kNoSpace) && !p_.alarms.active(AlarmType::kCorrupt) &&
+        data.size() <= member_.config.max_request_bytes) {
+      return done(tl::unexpected(errors::no_space()));
+    }
+    submit(id, std::move(data), std::move(done));
+  });
 }
 
 void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited) {

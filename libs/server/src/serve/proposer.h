@@ -45,6 +45,7 @@ class Proposer {
 
  private:
   bool has_space(Op op, ByteView body) const;
+  void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done);
   bool stayed_connected(raft::NodeId leader, MonoTime since) const;
 
   const Parts p_;

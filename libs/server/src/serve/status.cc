@@ -49,6 +49,12 @@ Status MaintenanceRequests::status() const {
   s.quota_bytes = p_.quota.limit_bytes();
   if (s.leader == raft::kNoNode) s.errors.push_back(errors::no_leader().message);
   if (member_.status.disk_dead) s.errors.push_back(errors::disk_dead().message);
+  s.disk_free_bytes = member_.status.disk_free_bytes;
+  if (member_.status.disk_low) s.disk_space = DiskSpace::kLow;
+  if (member_.status.disk_full) {
+    s.disk_space = DiskSpace::kFull;
+    s.errors.emplace_back("etcdserver: the disk is full");
+  }
   for (const AlarmMember& alarm : p_.alarms.list()) {
     std::string& text = s.errors.emplace_back(alarm_text(alarm));
     if (p_.member.level >= CompatLevel::k37 && text.ends_with(' ')) text.pop_back();

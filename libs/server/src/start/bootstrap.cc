@@ -7,6 +7,7 @@
 #include "start/joining.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
+#include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
@@ -140,6 +141,7 @@ ClusterId cluster_id(const std::vector<Member>& founders) {
 Result<> make_directory(const Config& config, FileSystem& files, Process& process,
                         Executor& allocator, Opened& opened) {
   opened.fresh = true;
+  TRUSS_TRY(remove_all(files, lost_data_mark(config)));  // of a log that is gone
   TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
   TRUSS_TRY(make_durable_dirs(files, parent_path(opened.dir.wal)));
   TRUSS_ASSIGN(opened.wal,
@@ -239,6 +241,9 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
 Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
                       FileSystem& files, Process& process, Logger& logger, Executor& allocator) {
   TRUSS_ASSIGN(Verdict verdict, examine(dir, config, files, allocator));
+  if (exists(files, lost_data_mark(config))) {
+    return fail(Code::kFailedPrecondition, lost_data_advice(config, verdict.identity.node_id));
+  }
   // Joined, but told nothing yet: the cluster's level still counts.
   if (!verdict.level_known && !config.new_cluster) {
     verdict.level = ask_level(config, inquiry).value_or(verdict.level);

@@ -6,6 +6,7 @@
 #include <array>
 #include <future>
 
+#include "members/peer_poll.h"
 #include "members/version_poll.h"
 #include "truss/common/await.h"
 #include "truss/common/spelling.h"
@@ -58,8 +59,8 @@ std::vector<std::string> canonical_urls(std::vector<std::string> urls) {
 
 }  // namespace
 
-Result<PeerMembers> ClusterInquiry::members(const std::vector<std::string>& urls, Duration timeout,
-                                            bool quiet) {
+Result<PeerMembers> ClusterInquiry::members(const std::vector<std::string>& urls,
+                                            Duration timeout) {
   for (const std::string& url : urls) {
     auto answer = wait_for<Result<PeerMembers>>(
         executor_, [&](auto done) { queries_.members(url, timeout, std::move(done)); });
@@ -68,11 +69,20 @@ Result<PeerMembers> ClusterInquiry::members(const std::vector<std::string>& urls
                                           url + " lists no members)");
     }
     if (answer) return answer;
-    if (quiet) continue;
     logger_.warn("failed to get cluster response",
                  {{"address", url + "/members"}, {"error", answer.error().message}});
   }
   return fail(Code::kUnavailable, "could not retrieve cluster information from the given URLs");
+}
+
+std::vector<Result<PeerMembers>> ClusterInquiry::member_lists(const std::vector<Member>& members,
+                                                              Duration timeout) {
+  using Poll = PeerPoll<PeerMembers>;
+  const auto question = [this, timeout](const std::string& url, Poll::Answer answer) {
+    queries_.members(url, timeout, std::move(answer));
+  };
+  return wait_for<std::vector<Result<PeerMembers>>>(
+      executor_, [&](auto done) { Poll::begin(members, question, std::move(done)); });
 }
 
 std::vector<std::optional<PeerVersions>> ClusterInquiry::versions(

@@ -26,9 +26,12 @@ class ClusterInquiry {
         logger_(logger),
         told_to_stop_(std::move(told_to_stop)) {}
 
-  /// The answer of the first URL that gives a readable one. `quiet`: failures are expected.
+  /// The answer of the first URL that gives a readable one.
   /// Errors: nobody answered, or the list is empty. Source: etcdserver.getClusterFromRemotePeers.
-  Result<PeerMembers> members(const std::vector<std::string>& urls, Duration timeout, bool quiet);
+  Result<PeerMembers> members(const std::vector<std::string>& urls, Duration timeout);
+  /// Whom each of the members lists, asked at the same time.
+  std::vector<Result<PeerMembers>> member_lists(const std::vector<Member>& members,
+                                                Duration timeout);
   /// Versions of the members, in their order, asked at the same time; nullopt where no URL
   /// answered.
   std::vector<std::optional<PeerVersions>> versions(const std::vector<Member>& members,

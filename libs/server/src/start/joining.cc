@@ -4,6 +4,7 @@
 #include <set>
 
 #include "members/version_poll.h"
+#include "truss/server/lost_data.h"
 
 namespace truss::server {
 namespace {
@@ -137,6 +138,14 @@ Result<CompatLevel> choose_level(const Config& config, const std::vector<Member>
   return config.compat.value_or(level_of(answers).value_or(kDefaultLevel));
 }
 
+Result<> check_never_ran(const Config& config, raft::NodeId self, const PeerMembers& cluster) {
+  for (const Member& member : cluster.members) {
+    if (member.id != self || !has_run(member)) continue;
+    return fail(Code::kFailedPrecondition, lost_data_advice(config, self));
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string text_of(const InitialCluster& cluster) {
@@ -150,9 +159,10 @@ std::string text_of(const InitialCluster& cluster) {
 Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry) {
   TRUSS_TRY(check_config(config));
   auto fetched =
-      inquiry.members(urls_of_others(config.initial_cluster, config.name), kFetchTimeout, false);
+      inquiry.members(urls_of_others(config.initial_cluster, config.name), kFetchTimeout);
   if (!fetched) return fail("cannot fetch cluster info from peer urls", fetched.error());
   TRUSS_ASSIGN(const raft::NodeId self, match_members(config, *fetched, inquiry));
+  TRUSS_TRY(check_never_ran(config, self, *fetched));
   TRUSS_ASSIGN(const CompatLevel level,
                choose_level(config, without(fetched->members, self), inquiry));
   return Joining{self, fetched->cluster, level, std::move(fetched->members)};
@@ -168,18 +178,12 @@ std::optional<CompatLevel> ask_level(const Config& config, ClusterInquiry& inqui
 
 Result<> check_not_bootstrapped(const Config& config, const std::vector<Member>& founders,
                                 ClusterInquiry& inquiry) {
-  const auto urls = urls_of_others(config.initial_cluster, config.name);
-  if (urls.empty()) return {};
-  const auto fetched = inquiry.members(urls, kBootstrapTimeout, true);
-  if (!fetched) return {};
-  for (const Member& founder : founders) {
-    if (founder.name != config.name) continue;
-    const bool bootstrapped =
-        std::any_of(fetched->members.begin(), fetched->members.end(),
-                    [&](const Member& m) { return m.id == founder.id && !m.client_urls.empty(); });
-    if (!bootstrapped) continue;
-    return fail(Code::kFailedPrecondition,
-                "member " + id_text(founder.id) + " has already been bootstrapped");
+  const auto self = std::find_if(founders.begin(), founders.end(),
+                                 [&](const Member& m) { return m.name == config.name; });
+  if (self == founders.end()) return {};
+  // All are asked: the first to answer may have lost its data too.
+  for (const auto& list : inquiry.member_lists(without(founders, self->id), kBootstrapTimeout)) {
+    if (list) TRUSS_TRY(check_never_ran(config, self->id, *list));
   }
   return {};
 }

@@ -21,7 +21,8 @@ struct Joining {
 ///
 /// Errors, with etcd's texts: this member isn't in `--initial-cluster`; a URL twice; nobody
 /// answers; the cluster's members aren't those configured; its version is outside of what this
-/// member can present. Source: etcdserver.NewServer, first case.
+/// member can present; it has run before (lost_data_advice). Source: etcdserver.NewServer, first
+/// case.
 Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry);
 
 /// The level of the cluster that `--initial-cluster` names: of its version, or of its oldest server

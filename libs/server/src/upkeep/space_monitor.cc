@@ -1,0 +1,202 @@
+#include "upkeep/space_monitor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "members/mark_file.h"
+#include "truss/common/coding.h"
+
+namespace truss::server {
+namespace {
+
+constexpr Duration kSpaceLook = std::chrono::milliseconds(100);
+constexpr Duration kSpaceLookWhenLow = std::chrono::milliseconds(20);
+constexpr Duration kSpaceConsultation = std::chrono::seconds(1);
+constexpr std::uint64_t kCompactionRoomStep = 16 << 20;
+
+std::string disk_alarm_mark(const ThisMember& member) {
+  return join_path(member.dir.member, "disk-full");
+}
+
+bool keeps_reserve(const ThisMember& member) {
+  return member.env.reserve != nullptr && member.config.disk_reserve_bytes != 0;
+}
+
+std::string no_space_request(AlarmAction action, raft::NodeId member) {
+  std::string body;
+  PbWriter out(body);
+  out.put_varint(1, static_cast<std::uint64_t>(action));
+  out.put_varint(2, member.value());
+  out.put_varint(3, static_cast<std::uint64_t>(AlarmType::kNoSpace));
+  return body;
+}
+
+}  // namespace
+
+bool SpaceMonitor::wanted(const ThisMember& member) {
+  return member.env.reserve != nullptr || member.config.auto_disarm;
+}
+
+SpaceMonitor::SpaceMonitor(Parts parts)
+    : p_(parts),
+      member_(parts.member),
+      mark_(disk_alarm_mark(member_)),
+      marked_(exists(member_.env.files, mark_)) {}
+
+void SpaceMonitor::start() {
+  p_.executor.post([this] { look(); });
+}
+
+void SpaceMonitor::look() {
+  if (member_.stopping) return;
+  if (keeps_reserve(member_)) {
+    const Disk db = examine(member_.dir.member);
+    const Disk log = examine(member_.dir.wal);
+    publish(log.want > db.want ? log : db);
+  }
+  const MonoTime now = member_.clock().now();
+  if (!busy_ && now >= next_consultation_) {
+    next_consultation_ = now + kSpaceConsultation;
+    consult();
+  }
+  p_.executor.post_at(now + (want_ == Want::kNone ? kSpaceLook : kSpaceLookWhenLow),
+                      [this] { look(); });
+}
+
+// --- This member's disks ---------------------------------------------------------------------
+
+SpaceMonitor::Disk SpaceMonitor::examine(const std::string& dir) {
+  const auto room = member_.env.reserve->room(dir);
+  if (!room) return {};
+  const std::uint64_t reserve = reserve_on(*room);
+  member_.env.reserve->hold(dir, reserve);
+  const std::uint64_t all = room->free_bytes + room->held_bytes;
+  return {want_of(*room, reserve), dir, all - std::min(all, reserve), reserve};
+}
+
+/// A log segment, and a tenth of the db for the pages that deletions and a compaction write before
+/// they free any. A small disk must stay usable: at most a tenth of it.
+std::uint64_t SpaceMonitor::reserve_on(const DiskRoom& room) const {
+  const Config& config = member_.config;
+  if (config.disk_reserve_bytes > 0) return static_cast<std::uint64_t>(config.disk_reserve_bytes);
+  const std::uint64_t steps = p_.backend.size_bytes() / 10 / kCompactionRoomStep + 1;
+  return std::min(config.wal_segment_bytes + steps * kCompactionRoomStep, room.size_bytes / 10);
+}
+
+/// It takes more space to leave a state than to stay out of it, so that none comes and goes.
+SpaceMonitor::Want SpaceMonitor::want_of(const DiskRoom& room, std::uint64_t reserve) const {
+  const std::uint64_t all = room.free_bytes + room.held_bytes;
+  const std::uint64_t spare = all - std::min(all, room.owed_bytes);
+  const std::uint64_t eighth = reserve / 8;
+  if (all < eighth / 2) return Want::kSpent;
+  if (spare < reserve / 2) return Want::kHalfSpent;
+  if (spare < reserve + (want_ >= Want::kFull ? 2 : 1) * eighth) return Want::kFull;
+  if (spare / (want_ >= Want::kLow ? 4 : 3) < reserve) return Want::kLow;
+  return Want::kNone;
+}
+
+void SpaceMonitor::publish(const Disk& disk) {
+  const Want before = std::min(std::exchange(want_, disk.want), Want::kFull);
+  const bool full = want_ >= Want::kFull;
+  if (!full) dispensable_ = false;
+  member_.status.disk_free_bytes = disk.free_bytes;
+  member_.status.disk_low = want_ >= Want::kLow;
+  member_.status.disk_full = full;
+  pause_appends(want_ >= (dispensable_ ? Want::kHalfSpent : Want::kSpent));
+  if (before == std::min(want_, Want::kFull)) return;
+  next_consultation_ = {};
+  const auto say = [&](LogLevel level, std::string_view message) {
+    member_.logger().log(level, message,
+                         {{"path", disk.dir},
+                          {"free-bytes", disk.free_bytes},
+                          {"reserve-bytes", disk.reserve_bytes}});
+  };
+  if (want_ < before) return say(LogLevel::kInfo, "the disk has space again");
+  member_.status.snapshot_wanted = true;
+  if (!full) return say(LogLevel::kWarn, "the disk is nearly full; puts will be refused soon");
+  say(LogLevel::kError,
+      "the disk is full; refusing puts until there is space: free some, or delete keys and "
+      "compact");
+}
+
+void SpaceMonitor::pause_appends(bool paused) {
+  if (member_.status.appends_paused.exchange(paused) == paused) return;
+  member_.logger().warn(paused ? "taking no entries from other members until the disk has space"
+                               : "taking entries from other members again");
+}
+
+// --- The cluster -----------------------------------------------------------------------------
+
+void SpaceMonitor::consult() {
+  if (want_ < Want::kFull) {
+    if (marked_ || (member_.config.auto_disarm && alarm_is_on() && well_below_quota())) end_alarm();
+    return;
+  }
+  std::vector<Member> voters = member_.other_members();
+  std::erase_if(voters, [](const Member& m) { return m.is_learner; });
+  if (voters.empty()) return;  // all puts come through this member
+  busy_ = true;
+  poll_versions(
+      member_.env.queries, voters, member_.poll_timeout(), [this, voters](PolledVersions answers) {
+        p_.executor.post([this, voters, all = std::move(answers)] { decide(voters, all); });
+      });
+}
+
+void SpaceMonitor::decide(const std::vector<Member>& voters, const PolledVersions& answers) {
+  busy_ = false;
+  if (member_.stopping || want_ < Want::kFull) return;
+  std::vector<raft::NodeId> roomy;
+  for (std::size_t i = 0; i < voters.size(); ++i) {
+    if (answers[i] && !answers[i]->disk_full) roomy.push_back(voters[i].id);
+  }
+  const auto members = member_.members();
+  const bool votes = std::any_of(members->begin(), members->end(), [this](const Member& m) {
+    return m.id == member_.id && !m.is_learner;
+  });
+  dispensable_ = !votes || roomy.size() > (voters.size() + 1) / 2;
+  if (!dispensable_) return raise_alarm();
+  if (marked_) end_alarm();
+  if (votes && member_.status.is_leader) {
+    p_.raft.transfer_leader(roomy.front(), [](const Result<>&) {});
+  }
+}
+
+bool SpaceMonitor::alarm_is_on() const {
+  const auto on = p_.alarms.list(AlarmType::kNoSpace);
+  return std::any_of(on.begin(), on.end(),
+                     [this](const AlarmMember& alarm) { return alarm.member == member_.id; });
+}
+
+bool SpaceMonitor::well_below_quota() const {
+  return p_.quota.available(p_.quota.limit_bytes() / 4);
+}
+
+void SpaceMonitor::raise_alarm() {
+  if (alarm_is_on() || member_.status.leader == 0) return;
+  if (!std::exchange(marked_, true)) {
+    // Should the mark fail, only an alarm that outlasts this process has to be ended by hand.
+    (void)make_mark(member_.env.files, mark_);
+    member_.logger().warn("raising NOSPACE: no majority of the members has disk space");
+  }
+  busy_ = true;
+  p_.proposer.propose(
+      Op::kAlarm, no_space_request(AlarmAction::kActivate, member_.id),
+      [this](const Result<ApplyResponse>&) { p_.executor.post([this] { busy_ = false; }); });
+}
+
+void SpaceMonitor::end_alarm() {
+  if (member_.status.leader == 0) return;
+  busy_ = true;
+  const auto finish = [this](bool ended) {
+    busy_ = false;
+    if (!ended) return;
+    if (std::exchange(marked_, false)) (void)member_.env.files.remove(mark_);
+    member_.logger().info("ended this member's NOSPACE alarm: there is space again");
+  };
+  p_.proposer.propose(Op::kAlarm, no_space_request(AlarmAction::kDeactivate, member_.id),
+                      [this, finish](const Result<ApplyResponse>& answer) {
+                        p_.executor.post([finish, ended = answer.has_value()] { finish(ended); });
+                      });
+}
+
+}  // namespace truss::server
