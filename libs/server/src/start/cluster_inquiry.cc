@@ -115,12 +115,13 @@ InitialCluster::const_iterator ClusterInquiry::find_by_urls(const InitialCluster
   auto found = std::find_if(cluster.begin(), cluster.end(), [&](const auto& member) {
     return canonical_urls(member.second) == canonical_urls(urls);
   });
-  if (found != cluster.end()) return found;
-  do {
+  while (found == cluster.end()) {
     name_unknown_ = false;
     found = std::find_if(cluster.begin(), cluster.end(),
                          [&](const auto& member) { return resolve_alike(urls, member.second); });
-  } while (found == cluster.end() && name_unknown_ && pause_for_names());
+    if (found != cluster.end() || !name_unknown_) break;
+    pause_for_names();
+  }
   return found;
 }
 
@@ -143,10 +144,8 @@ bool ClusterInquiry::resolve_alike(std::vector<std::string> a, std::vector<std::
   return canonical_urls(std::move(a)) == canonical_urls(std::move(b));
 }
 
-/// False if the member is to stop instead.
-bool ClusterInquiry::pause_for_names() {
-  if (told_to_stop_ && told_to_stop_()) return false;
-  return wait_for<bool>(executor_, [&](auto done) {
+void ClusterInquiry::pause_for_names() {
+  wait_for<bool>(executor_, [&](auto done) {
     executor_.post_at(clock_.now() + kBetweenResolves,
                       [wake = std::move(done)]() mutable { wake(true); });
   });

@@ -1,9 +1,7 @@
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "members/corruption.h"
@@ -18,13 +16,8 @@ namespace truss::server {
 /// Thread: the one that starts the server; `executor` is only what it waits by.
 class ClusterInquiry {
  public:
-  ClusterInquiry(PeerQueries& queries, Executor& executor, Clock& clock, Logger& logger,
-                 std::function<bool()> told_to_stop = nullptr)
-      : queries_(queries),
-        executor_(executor),
-        clock_(clock),
-        logger_(logger),
-        told_to_stop_(std::move(told_to_stop)) {}
+  ClusterInquiry(PeerQueries& queries, Executor& executor, Clock& clock, Logger& logger)
+      : queries_(queries), executor_(executor), clock_(clock), logger_(logger) {}
 
   /// The answer of the first URL that gives a readable one.
   /// Errors: nobody answered, or the list is empty. Source: etcdserver.getClusterFromRemotePeers.
@@ -51,14 +44,13 @@ class ClusterInquiry {
 
  private:
   bool resolve_alike(std::vector<std::string> a, std::vector<std::string> b);
-  bool pause_for_names();
+  void pause_for_names();
   std::optional<std::string> resolve(const std::string& url);
 
   PeerQueries& queries_;
   Executor& executor_;
   Clock& clock_;
   Logger& logger_;
-  const std::function<bool()> told_to_stop_;
   std::optional<MonoTime> resolve_until_;
   bool name_unknown_ = false;  ///< a look-up has failed since the last pause
 };

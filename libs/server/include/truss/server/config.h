@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -90,8 +89,6 @@ struct Config {
   /// Disk space to set aside in Environment::reserve; negative: by sizes of db and disk; 0: none.
   std::int64_t disk_reserve_bytes = -1;
   bool auto_disarm = false;  ///< end this member's NOSPACE once its db is well below the quota
-  /// Asked each second while a start waits for DNS to know a name; true ends the wait. May be null.
-  std::function<bool()> told_to_stop = nullptr;
 
   /// Ticks without a leader before a follower stands for election.
   std::uint32_t election_ticks() const {
