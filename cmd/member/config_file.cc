@@ -203,15 +203,15 @@ Result<std::string> checked_words(const Flag& flag, const YAML::Node& node) {
   if (node.IsSequence() && !takes_list) return refused("a list where a value is due");
   std::string text = flag_words(flag, node);
   if (text.empty()) return text;
-  const auto quoted = [&](Error why) {
+  const auto with_text = [&](Error why) {
     return Error{why.code, truss::quoted(text_of(node)) + ": " + why.message};
   };
   if (flag.type == FlagType::kDuration) {
     auto words = duration_words(text);
-    if (!words) return Unexpected(quoted(words.error()));
+    if (!words) return Unexpected(with_text(words.error()));
     text = *std::move(words);
   }
-  if (auto fine = Settings::check(flag, text); !fine) return Unexpected(quoted(fine.error()));
+  if (auto fine = Settings::check(flag, text); !fine) return Unexpected(with_text(fine.error()));
   return text;
 }
 

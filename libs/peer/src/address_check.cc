@@ -39,7 +39,7 @@ std::string listed(const std::vector<std::string>& all, std::string_view separat
                    bool in_quotes) {
   std::string out;
   for (const std::string& one : all) {
-    out += std::string(out.empty() ? "" : separator) + (in_quotes ? quoted(one) : one);
+    out += std::string(out.empty() ? "" : separator) + (in_quotes ? truss::quoted(one) : one);
   }
   return out;
 }

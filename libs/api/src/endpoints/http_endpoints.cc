@@ -51,7 +51,7 @@ std::string unknown_host_text(std::string_view host) {
          "- Enable TLS, then any HTTPS request will be allowed.\n"
          "- Add the hostname you want to use to the whitelist in settings.\n"
          "  - e.g. etcd --host-whitelist " +
-         quoted(host) +
+         truss::quoted(host) +
          "\n\n"
          "This requirement has been added to help prevent \"DNS Rebinding\" attacks "
          "(CVE-2018-5702).\n";
