@@ -27,7 +27,8 @@ archive::Host ArchiveOptions::host(const Session& session) const {
   archive::Host out{session.files, session.clock, session.wait, session.variables, scratch};
   if (!out.variable) out.variable = [](const std::string&) { return std::string(); };
   if (out.scratch.empty()) out.scratch = out.variable("TMPDIR");
-  if (out.scratch.empty()) out.scratch = "/var/tmp";  // /tmp is often in memory
+  // /tmp is often in memory, but a container may have no other.
+  if (out.scratch.empty()) out.scratch = exists(session.files, "/var/tmp") ? "/var/tmp" : "/tmp";
   return out;
 }
 

@@ -153,7 +153,7 @@ class Chaos:
         for revision in sample:
             assert self.archive.keys("--rev", revision, "--timeline", timeline_of(revision), *self.key) == self.extras.states[revision], revision
         reasons = [span["reason"] for span in status["spans"][1:]]
-        assert writes and sample and all("compacted" in reason or "had none" in reason for reason in reasons), reasons
+        assert writes and sample and all("compacted" in reason or "had none" in reason or "recognise" in reason for reason in reasons), reasons
         print(f"{len(writes)} writes found in the archive, {len(sample)} past states alike; new timelines: {reasons}")
 
     def check_damage(self):

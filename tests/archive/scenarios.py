@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """scenarios.py ours|real [TEST...]: snapctl archive beside a running member, and what comes back."""
 import glob
+import json
 import os
 import shutil
 import signal
@@ -225,6 +226,27 @@ class Scenarios(unittest.TestCase):
         self.finish(archiver)
         self.archive.snapctl("verify", self.archive.address)
         self.assertEqual(self.archive.keys(), self.member.keys())
+
+    def test_emptied_archive_gets_a_base(self):
+        self.member.put("a", "1")
+        archiver = self.follow()
+        os.rename(self.archive.address, f"{self.folder}/taken away")
+        self.finish(archiver)
+        self.assertIn("is missing", self.reasons()[0])
+        self.assertEqual(self.archive.keys(), self.member.keys())
+
+    def test_format_1_is_read(self):
+        recorded = f"{os.path.dirname(__file__)}/format-1"
+        self.archive, key = rig.Archive(recorded, self.folder), ("--decrypt-with", f"{recorded}/test.key")
+        with open(f"{recorded}/expected.json", encoding="utf-8") as file:
+            expected = json.load(file)
+        for state in expected["states"]:
+            self.assertEqual(self.archive.keys(*state["flags"], *key), {name: tuple(kv) for name, kv in state["keys"].items()})
+        self.archive.snapctl("verify", recorded)
+        self.assertEqual(self.drill(*key)["hash"], expected["hash"])
+        self.replace_member(recorded, *key).serving()
+        self.assertEqual({str(lease): ttl for lease, ttl in self.member.leases().items()}, expected["leases"])
+        self.assertEqual(self.member.call("auth/user/list")["users"], expected["users"])
 
     def test_save_leaves_free_pages_out(self):
         member, dense, whole = self.member, f"{self.folder}/dense.db", f"{self.folder}/whole.db"

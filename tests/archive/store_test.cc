@@ -5,6 +5,7 @@
 
 #include "small_archive.h"
 #include "truss/archive/s3.h"
+#include "truss/common/random.h"
 #include "truss/common/testing/sim_file_system.h"
 
 namespace truss::archive_test {

@@ -87,6 +87,10 @@ check "keeps its settings private" inside sh -c 'stat -c %a /etc/default/truss-m
 check "has its settings" inside grep -q 3000000000 /etc/default/truss-member
 check "heeds them" soon says "quota_backend_bytes 3e+09" inside curl -s http://localhost:2379/metrics
 check "its tools run" says CLEAN inside walctl fsck /var/lib/truss
+check "archives only when told to" says disabled inside systemctl is-enabled truss-archive
+inside systemctl enable --now truss-archive.service truss-drill.timer
+check "archives" soon says hello inside snapctl extract /var/backups/truss
+check "passes a drill" inside systemctl start truss-drill.service
 
 # --- a member that hangs is started anew -------------------------------------------------------------------------------------
 inside sh -c 'mkdir -p /run/systemd/system/truss-member.service.d && printf "[Service]\nWatchdogSec=3s\n" >/run/systemd/system/truss-member.service.d/quick.conf'

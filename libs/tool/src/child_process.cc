@@ -24,7 +24,7 @@ constexpr int kLowestPort = 21'000;
 constexpr int kPorts = 11'000;
 
 [[noreturn]] void exec(const std::vector<std::string>& command, const std::string& log,
-                       const sigset_t& mask) {
+                       const char* folder, const sigset_t& mask) {
   // The handlers of the parent are none of the child's: it would swallow a signal before execv.
   for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGABRT, SIGSEGV}) {
     ::signal(number, SIG_DFL);
@@ -37,7 +37,12 @@ constexpr int kPorts = 11'000;
   std::vector<char*> argv;
   for (const std::string& word : command) argv.push_back(const_cast<char*>(word.c_str()));
   argv.push_back(nullptr);
-  ::execv(argv[0], argv.data());
+  char* const no_variables[] = {nullptr};
+  if (folder == nullptr) {
+    ::execv(argv[0], argv.data());
+  } else if (::chdir(folder) == 0) {
+    ::execve(argv[0], argv.data(), no_variables);
+  }
   std::perror(argv[0]);
   ::_exit(127);
 }
@@ -61,6 +66,16 @@ struct Endpoint {
 ChildProcess::~ChildProcess() { kill9(); }
 
 Result<> ChildProcess::start(const std::vector<std::string>& command, const std::string& log) {
+  return spawn(command, log, nullptr);
+}
+
+Result<> ChildProcess::start_apart(const std::vector<std::string>& command, const std::string& log,
+                                   const std::string& folder) {
+  return spawn(command, log, folder.c_str());
+}
+
+Result<> ChildProcess::spawn(const std::vector<std::string>& command, const std::string& log,
+                             const char* folder) {
   std::vector<std::string> words = command;
   TRUSS_ASSIGN(words.front(), find_program(words.front()));
   sigset_t all;
@@ -68,7 +83,7 @@ Result<> ChildProcess::start(const std::vector<std::string>& command, const std:
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, &before);
   pid_ = ::fork();
-  if (pid_ == 0) exec(words, log, before);
+  if (pid_ == 0) exec(words, log, folder, before);
   const int error = errno;
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (pid_ < 0) return fail_errno("fork", error);

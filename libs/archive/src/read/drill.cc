@@ -51,12 +51,11 @@ class ScratchMember {
   Result<> start(const std::string& program, std::int64_t revision) {
     const std::string client_url = std::string("unix://") + kClientSocket;
     // Without variables: ETCD_WAL_DIR or ETCD_CONFIG_FILE would lead it to a real member's files.
-    TRUSS_TRY(
-        child_.start({"env", "-i", "-C", folder_, program, "--data-dir", "data",
-                      "--listen-client-urls", client_url, "--advertise-client-urls", client_url,
-                      "--listen-peer-urls", kPeerUrl, "--initial-advertise-peer-urls", kPeerUrl,
-                      "--initial-cluster", std::string("default=") + kPeerUrl},
-                     log_path()));
+    TRUSS_TRY(child_.start_apart({program, "--data-dir", "data", "--listen-client-urls", client_url,
+                                  "--advertise-client-urls", client_url, "--listen-peer-urls",
+                                  kPeerUrl, "--initial-advertise-peer-urls", kPeerUrl,
+                                  "--initial-cluster", std::string("default=") + kPeerUrl},
+                                 log_path(), folder_));
     for (const MonoTime end = host_.clock.now() + kMemberPatience;
          child_.alive() && host_.clock.now() < end; host_.wait(kMemberPoll)) {
       const auto read = client_.range("drill", {});
@@ -109,10 +108,12 @@ class ScratchMember {
 
 Result<Drilled> drill(const Archive& archive, Process& process, Logger& log,
                       const std::string& program, const snaptool::Progress& progress) {
-  if (!archive.catalog.damage.empty())
-    return fail(Code::kCorruption, archive.catalog.damage.back().what);
   TRUSS_ASSIGN(const std::vector<Span> spans, spans_with(archive.catalog, {}));
   const Span& span = spans.front();
+  for (const Damage& damage : archive.catalog.damage) {
+    if (damage.id > span.base.id) return fail(Code::kCorruption, damage.what);
+  }
+  warn_of_catalog(archive, span, {});
   const MonoTime start = archive.host.clock.now();
   Drilled drilled{};
   ClusterHash hash;

@@ -65,6 +65,8 @@ class Survey final : public SegmentVisitor {
   bool access_changed_ = false;
 };
 
+}  // namespace
+
 void warn_of_catalog(const Archive& archive, const Span& span, const Point& point) {
   for (const Damage& damage : archive.catalog.damage)
     archive.warn(damage.what + "; it isn't needed for this");
@@ -75,8 +77,6 @@ void warn_of_catalog(const Archive& archive, const Span& span, const Point& poin
                " has no base: the last state that can be restored is of " +
                time_text(span.end.time));
 }
-
-}  // namespace
 
 Result<> with_recipe(const Archive& archive, const Span& span, const Point& point,
                      std::int64_t compact_at, const std::function<Result<>(Recipe&)>& use) {

@@ -33,6 +33,9 @@ Result<> with_recipe(const Archive& archive, const Point& point, std::int64_t co
 Result<> with_recipe(const Archive& archive, const Span& span, const Point& point,
                      std::int64_t compact_at, const std::function<Result<>(Recipe&)>& use);
 
+/// Tells of damage beside the way to `point`, and of a newer timeline that has no base.
+void warn_of_catalog(const Archive& archive, const Span& span, const Point& point);
+
 struct DbShape {
   /// The member compacts up to here when it starts. Above the moment's revision: it also goes on
   /// there.

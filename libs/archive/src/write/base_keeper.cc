@@ -6,6 +6,7 @@
 namespace truss::archive {
 namespace {
 
+constexpr std::uint64_t kAskedPerLook = 24;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
 /// So much may change before a new base is worth its room, for the time it saves a restore.
@@ -21,6 +22,7 @@ void BaseKeeper::found(const Head& base) {
 
 std::string BaseKeeper::reason_for_base(const Head& end) {
   if (busy_ || context_.now() < not_before_) return "";
+  look_for_newest();
   if (!newest_ || newest_->timeline_mark != end.timeline_mark) return first_reason_;
   if (newest_->access != end.access) return "users or roles changed";
   // Either way: the clock may have been set back.
@@ -30,6 +32,15 @@ std::string BaseKeeper::reason_for_base(const Head& end) {
   return changed > most_changed_bytes(*newest_)
              ? tool::human_bytes(changed) + " were written since the last one"
              : "";
+}
+
+/// Somebody may have emptied the archive, or put another disk in its place.
+void BaseKeeper::look_for_newest() {
+  if (!newest_ || ++asked_ % kAskedPerLook != 0) return;
+  const auto head = read_head(context_.store, newest_->id);
+  if (head || head.error().code != Code::kCorruption) return;
+  newest_.reset();
+  want_first(head.error().message);
 }
 
 void BaseKeeper::failed(const Error& error) {

@@ -31,9 +31,11 @@ class BaseKeeper {
  private:
   Result<> store_patiently(const Head& head);
   void remove_old();
+  void look_for_newest();
 
   Context& context_;
   std::string first_reason_ = "its timeline had none";
+  std::uint64_t asked_ = 0;  ///< for a reason: once for each segment
   std::atomic<bool> busy_{false};
   // While busy_, these are the thread's.
   std::unique_ptr<SnapshotCopy> copy_;

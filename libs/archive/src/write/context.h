@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <mutex>
 #include <string>
@@ -51,7 +52,7 @@ inline bool needs_operator(const Error& error) {
   const Code code = error.code;
   return code == Code::kInvalidArgument || code == Code::kNotFound ||
          code == Code::kPermissionDenied || code == Code::kUnauthenticated ||
-         code == Code::kUnimplemented;
+         code == Code::kUnimplemented || error.sys_errno == ENOTDIR;
 }
 
 }  // namespace truss::archive

@@ -36,6 +36,8 @@ Result<ByteView> usable_witnesses(Source& source, const Head& end) {
     if (there) return left;
   }
   if (end.revision == 1) return ByteView();  // all histories begin alike
+  if (end.witnesses.empty())
+    return fail(Code::kDataLoss, "no change was archived by which to recognise the cluster");
   return fail(Code::kDataLoss, "the cluster has compacted revision " +
                                    std::to_string(end.revision) + ", the last one archived");
 }

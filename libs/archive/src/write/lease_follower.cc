@@ -7,7 +7,9 @@
 
 namespace truss::archive {
 
-void LeaseFollower::on_named(std::int64_t id) { ask_ttl(id); }
+void LeaseFollower::on_named(std::int64_t id) {
+  if (!noted_.contains(id)) ask_ttl(id);
+}
 
 void LeaseFollower::on_listed(const std::vector<std::int64_t>& ids, Time time) {
   if (!std::exchange(listed_, true)) {  // nobody knows which ones went while the archiver was away
@@ -36,7 +38,8 @@ void LeaseFollower::ask_ttl(std::int64_t id) {
   const auto ttl = source_.lease_ttl(id);
   left_ = ttl ? left_ - (clock_.now() - start) : Duration(0);
   if (!ttl) return;  // the keys are worth storing even if the cluster has just died
-  asked_.insert(id);
+  // The leader answers, and may not have applied the grant yet: the next listing asks again.
+  if (*ttl > 0) asked_.insert(id);
   noted_.insert(id);
   writer_.note(Tag::kLease, schema::encode_lease({.id = id, .ttl = *ttl}));
 }

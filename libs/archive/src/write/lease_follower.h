@@ -30,7 +30,7 @@ class LeaseFollower {
   Duration left_;
   bool listed_ = false;
   absl::btree_set<std::int64_t> noted_;
-  absl::btree_set<std::int64_t> asked_;  ///< of those
+  absl::btree_set<std::int64_t> asked_;  ///< those of them whose time to live is noted
 };
 
 }  // namespace truss::archive

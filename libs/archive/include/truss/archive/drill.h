@@ -18,8 +18,8 @@ struct Drilled {
 /// Proves an archive. Restores its end as restore() does, and starts `program` (ours or etcd) on
 /// it; then restores the revision at which the cluster was last asked for its HashKV, and compares.
 /// The member runs in the scratch folder, and listens only on sockets there.
-/// *Errors:* as restore(), also for damage that a restore would get around; kDataLoss if the member
-/// doesn't serve, the hashes differ, or there is none to compare.
+/// *Errors:* as restore(), also for a damaged base that a restore would get around; kDataLoss if
+/// the member doesn't serve, the hashes differ, or there is none to compare.
 Result<Drilled> drill(const Archive& archive, Process& process, Logger& log,
                       const std::string& program, const snaptool::Progress& progress = {});
 

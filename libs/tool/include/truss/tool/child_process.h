@@ -24,6 +24,10 @@ class ChildProcess {
   /// Starts `command`, whose first word is a path or a name in PATH; its output is appended to the
   /// file `log`. Errors: kNotFound for no such program, I/O.
   Result<> start(const std::vector<std::string>& command, const std::string& log);
+  /// The same in the working directory `folder`, and without any environment variable. The first
+  /// word is an absolute path.
+  Result<> start_apart(const std::vector<std::string>& command, const std::string& log,
+                       const std::string& folder);
   /// Sends a signal, if it runs.
   void signal(int number);
   /// Kills it and waits until it is gone.
@@ -36,6 +40,9 @@ class ChildProcess {
   pid_t pid() const { return pid_; }
 
  private:
+  /// \param folder  null: this process' own, and its variables
+  Result<> spawn(const std::vector<std::string>& command, const std::string& log,
+                 const char* folder);
   std::optional<int> reap(int flags);
 
   pid_t pid_ = -1;
