@@ -10,6 +10,9 @@ if(TRUSS_CLIENT)
   find_package(OpenSSL REQUIRED)
   pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
   pkg_check_modules(cares REQUIRED IMPORTED_TARGET libcares)
+  if(cares_VERSION VERSION_GREATER_EQUAL 1.28)  # it deprecates calls whose successors Debian 12 lacks
+    target_compile_definitions(PkgConfig::cares INTERFACE CARES_NO_DEPRECATED)
+  endif()
 
   find_path(TRUSS_HTTP_PARSER_INCLUDE http_parser.h REQUIRED)
   find_library(TRUSS_HTTP_PARSER_LIBRARY http_parser REQUIRED)
