@@ -5,6 +5,7 @@
 #include "peer_cluster.h"
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/testing/memory_logger.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/membership.h"
 #include "truss/server/errors.h"
@@ -47,10 +48,12 @@ std::vector<Member> members(std::string_view pattern) {
 /// Peers connected for `seconds` each: -1 not at all.
 struct Check {
   Reach reach;
+  truss::testing::MemoryLogger logger;
   Reconfiguration view;
   Check(std::string_view pattern, const std::vector<int>& seconds,
         CompatLevel level = CompatLevel::k36)
-      : view(members(pattern), raft::NodeId(1), reach, MonoTime(std::chrono::hours(1)), level) {
+      : view(members(pattern), raft::NodeId(1), reach, MonoTime(std::chrono::hours(1)), level,
+             logger) {
     for (std::size_t i = 0; i < seconds.size(); ++i) {
       if (seconds[i] < 0) continue;
       reach.since[raft::NodeId(i + 2)] =
@@ -72,6 +75,21 @@ TEST_CASE("adding a member keeps a quorum of started voters") {
   CHECK(text(Check("SS", {9}).view.may_add(false)).empty());
   CHECK(text(Check("SSu", {9, 9}).view.may_add(false)) == kNotStarted);
   CHECK(text(Check("SSu", {9, 9}).view.may_add(true)).empty());
+}
+
+TEST_CASE("a refused change of members is logged with those who are missing") {
+  Check cut_off("SSS", {9, -1});
+  CHECK(cut_off.view.may_remove(raft::NodeId(3)));
+  CHECK(cut_off.logger.text().empty());
+  CHECK(!cut_off.view.may_add(false));
+  CHECK(!cut_off.view.may_remove(raft::NodeId(2)));
+  Check unstarted("SuuL", {});
+  CHECK(!unstarted.view.may_promote());
+  const std::string log = cut_off.logger.text() + unstarted.logger.text();
+  for (const char* const words :
+       {"member add", "member remove", "member promote", "not-connected=", "not-started="}) {
+    CHECK_MESSAGE(log.find(words) != std::string::npos, log);
+  }
 }
 
 TEST_CASE("adding a member wants the voters connected: all of them at 3.4, a quorum later") {

@@ -1,6 +1,8 @@
 #include "members/reconfiguration.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <string>
 
 #include "truss/server/errors.h"
 
@@ -11,16 +13,21 @@ constexpr Duration kHealthInterval = std::chrono::seconds(5);
 
 std::size_t quorum(std::size_t voters) { return voters / 2 + 1; }
 
-Result<> require(bool fine, Error (*error)()) {
-  if (fine) return {};
-  return tl::unexpected(error());
+template <class Test>
+std::vector<std::string> ids_unless(const std::vector<Member>& members, Test is_fine) {
+  std::vector<std::string> ids;
+  for (const Member& member : members) {
+    if (!is_fine(member)) ids.push_back(id_text(member.id));
+  }
+  return ids;
 }
 
 }  // namespace
 
 Reconfiguration::Reconfiguration(std::vector<Member> members, raft::NodeId self,
-                                 const Transport& transport, MonoTime now, CompatLevel level)
-    : self_(self), transport_(transport), now_(now), level_(level) {
+                                 const Transport& transport, MonoTime now, CompatLevel level,
+                                 Logger& logger)
+    : self_(self), transport_(transport), now_(now), level_(level), logger_(logger) {
   for (Member& member : members) {
     (member.is_learner ? learners_ : voters_).push_back(std::move(member));
   }
@@ -32,10 +39,10 @@ Result<> Reconfiguration::may_add(bool learner) const {
   const std::size_t voters = voters_.size();
   const bool one_of_one = started() == 1 && voters == 1;
   if (!learner && !one_of_one) {
-    TRUSS_TRY(require(started() >= quorum(voters + 1), errors::member_not_enough_started));
+    TRUSS_TRY(require_started(started() >= quorum(voters + 1), "add"));
   }
-  if (level_ == CompatLevel::k34) return require(connected() == voters, errors::unhealthy);
-  return require(voters == 1 || connected() >= quorum(voters + 1), errors::unhealthy);
+  if (level_ == CompatLevel::k34) return require_connected(connected() == voters, "add");
+  return require_connected(voters == 1 || connected() >= quorum(voters + 1), "add");
 }
 
 Result<> Reconfiguration::may_remove(raft::NodeId id) const {
@@ -44,24 +51,44 @@ Result<> Reconfiguration::may_remove(raft::NodeId id) const {
   if (target == voters_.end()) return {};
   const std::size_t remaining = voters_.size() - 1;
   const std::size_t still_started = started() - (target->started() ? 1 : 0);
-  TRUSS_TRY(require(still_started >= quorum(remaining), errors::member_not_enough_started));
+  TRUSS_TRY(require_started(still_started >= quorum(remaining), "remove"));
   const bool down = id != self_ && transport_.active_since(id) == MonoTime{};
   if (down) return {};
-  return require(connected() >= quorum(remaining) + 1, errors::unhealthy);
+  return require_connected(connected() >= quorum(remaining) + 1, "remove");
 }
 
 /// The learner counts as one more voter, and as started.
 Result<> Reconfiguration::may_promote() const {
-  return require(started() + 1 >= quorum(voters_.size() + 1), errors::member_not_enough_started);
+  return require_started(started() + 1 >= quorum(voters_.size() + 1), "promote");
+}
+
+Result<> Reconfiguration::require_started(bool fine, std::string_view request) const {
+  if (fine) return {};
+  const auto missing = ids_unless(voters_, [](const Member& m) { return m.started(); });
+  logger_.warn("rejecting member " + std::string(request) +
+                   " request; too few started voters would be left for a quorum",
+               {{"voters", std::uint64_t{voters_.size()}}, {"not-started", missing}});
+  return tl::unexpected(errors::member_not_enough_started());
+}
+
+Result<> Reconfiguration::require_connected(bool fine, std::string_view request) const {
+  if (fine) return {};
+  const auto missing = ids_unless(voters_, [this](const Member& m) { return is_connected(m); });
+  logger_.warn("rejecting member " + std::string(request) +
+                   " request; too few voters have been connected for five seconds",
+               {{"voters", std::uint64_t{voters_.size()}}, {"not-connected", missing}});
+  return tl::unexpected(errors::unhealthy());
+}
+
+bool Reconfiguration::is_connected(const Member& voter) const {
+  if (voter.id == self_) return true;
+  const MonoTime active = transport_.active_since(voter.id);
+  return active != MonoTime{} && active < now_ - kHealthInterval;
 }
 
 std::size_t Reconfiguration::connected() const {
-  const MonoTime since = now_ - kHealthInterval;
-  return static_cast<std::size_t>(
-      std::count_if(voters_.begin(), voters_.end(), [&](const Member& m) {
-        const MonoTime active = m.id == self_ ? MonoTime{} : transport_.active_since(m.id);
-        return m.id == self_ || (active != MonoTime{} && active < since);
-      }));
+  return static_cast<std::size_t>(std::count_if(
+      voters_.begin(), voters_.end(), [this](const Member& m) { return is_connected(m); }));
 }
 
 std::size_t Reconfiguration::started() const {

@@ -35,8 +35,8 @@ std::optional<Error> promote_verdict(const Error& error) {
 
 /// What the strict checks look at, as of now.
 Reconfiguration MemberRequests::reconfiguration() const {
-  return {*member_.members(), member_.id, member_.env.transport, member_.clock().now(),
-          member_.level};
+  return {*member_.members(),    member_.id,    member_.env.transport,
+          member_.clock().now(), member_.level, member_.logger()};
 }
 
 void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) {
