@@ -7,7 +7,7 @@ truss_test(member
 add_test(NAME member-install COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${CMAKE_BINARY_DIR})
 
 # Beside real etcd: the same settings, what the log says, proxies, and how members find each other.
-foreach(script logs settings proxies proxy-tls discovery standards)
+foreach(script logs settings proxies proxy-tls discovery standards late-names)
   add_test(NAME interop-${script} COMMAND ${PROJECT_SOURCE_DIR}/tests/interop/${script}.sh)
   set_tests_properties(interop-${script} PROPERTIES LABELS "${TRUSS_PROCESS_LABELS}" TIMEOUT 900 COST 100
     ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
