@@ -29,4 +29,5 @@ def read(source):
     return [f for f in flags if f.name not in OURS]
 
 
-OURS = {"auto-defrag", "compat", "enable-ui", "map-populate", "memory-limit", "snapshot-send-rate"}
+OURS = {"auto-defrag", "auto-disarm", "disk-reserve-bytes", "rejoin", "rejoin-cert-file", "rejoin-key-file", "rejoin-password-file",
+        "rejoin-user", "compat", "enable-ui", "map-populate", "memory-limit", "snapshot-send-rate"}
