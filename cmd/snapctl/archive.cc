@@ -1,4 +1,7 @@
 // archive and keygen: a continuous backup, and the key to encrypt it to.
+#include <malloc.h>
+
+#include <optional>
 #include <ostream>
 
 #include "archive_options.h"
@@ -39,6 +42,9 @@ Result<> keep_archive(const Session& session, const ArchiveArguments& args,
   }
   const archive::Host host = args.place.host(session);
   TRUSS_ASSIGN(const auto store, archive::open_store(host, args.to));
+  // Or glibc keeps freed buffers of megabytes for each thread, and memory is the sum of their
+  // peaks.
+  ::mallopt(M_MMAP_THRESHOLD, 256 << 10);
   const tool::InterruptFlag interrupted;
   tool::outlive_closed_pipes();
   options.stop = [&] { return interrupted.raised(); };

@@ -156,7 +156,9 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
     return report(console,
                   {Code::kInvalidArgument, "say what to restore: either FILE or --from ARCHIVE"});
   if (source.empty()) source = args.from;
-  if (archive::names_archive(session.files, source)) return restore_archive(session, args, console);
+  const bool absent = !args.from.empty() && !exists(session.files, source);
+  if (absent || archive::names_archive(session.files, source))
+    return restore_archive(session, args, console);
   if (!args.at.empty() || args.revision != 0 || args.all_members || args.place.timeline != 0) {
     return report(
         console,
@@ -167,6 +169,12 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
 }
 
 void add_archive_flags(tool::Command& command, RestoreArguments& args) {
+  // An empty one, as of an unset variable, must not mean the archive's end.
+  const auto take_time = [&args](const std::string& text) -> Result<> {
+    TRUSS_TRY(archive::parse_time(text, {}));
+    args.at = text;
+    return {};
+  };
   command
       .describe(
           "An archive is restored to its end, or to --at or --revision. The new cluster goes on at "
@@ -175,7 +183,7 @@ void add_archive_flags(tool::Command& command, RestoreArguments& args) {
           "restored to different states get different cluster ids, and refuse each other.")
       .option("--from", "ARCHIVE", "in place of FILE: a folder, or s3://BUCKET/PREFIX", &args.from,
               tool::Hint::kFolder)
-      .option("--at", "TIME", kAtHelp, &args.at)
+      .parsed("--at", "TIME", kAtHelp, take_time)
       .option("--revision,--rev", "REVISION", "of an archive: as of this revision", &args.revision)
       .flag("--keep-revisions",
             "of an archive: go on at the restored revision, with the history before it",

@@ -101,6 +101,7 @@ class Scenarios(unittest.TestCase):
         archive.snapctl("undelete", "--from", address, "--at", tuesday, "--only", "größe", "--to", self.member.address)
         self.assertEqual(self.member.keys()[rig.coded("größe")][0], rig.coded("tuesday"))
         self.assertIn("the first after it", archive.snapctl("extract", address, "--at", "2d ago", code=2).stderr)
+        self.assertIn("want a time", archive.snapctl("restore", address, "--at", "", "--dry-run", code=2).stderr)
         self.assertIn("old", self.drill("--max-age", "1ms", "--metrics", f"{self.folder}/drill.prom", code=1)["error"])
         with open(f"{self.folder}/drill.prom", encoding="utf-8") as metrics:
             self.assertIn("\ntruss_archive_drill_success 0\n", metrics.read())
@@ -189,7 +190,7 @@ class Scenarios(unittest.TestCase):
         self.addCleanup(front.server_close)
         self.addCleanup(front.shutdown)
         self.archive = archive = rig.Archive(f"s3://{s3.BUCKET}/a b/ü+", self.folder, front.env)
-        for i in range(9):
+        for i in range(6):
             self.member.put(f"big/{i}", os.urandom(1 << 20))
         archiver = self.follow()
         bucket.stop()

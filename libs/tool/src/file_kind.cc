@@ -36,6 +36,7 @@ constexpr Signature kSignatures[] = {
     {257, "ustar"sv, "is a tar archive: unpack it first", "tar -tvf"},
     {0, "Salted__"sv, "is encrypted with openssl: decrypt it first"},
     {0, "age-encryption.org/"sv, "is encrypted with age: decrypt it first"},
+    {0, "TRUSSARC"sv, "is one object of an archive: give snapctl the folder above its timeline"},
     {0, "SQLite format 3\0"sv, "is a database of SQLite, not a bolt file"},
     {16, "\xde\xc0\xef\xbe"sv, "is a database of LMDB, not a bolt file"},
     {0, "\177ELF"sv, "is a program or a core dump, not a bolt file"},

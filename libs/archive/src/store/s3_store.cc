@@ -7,8 +7,8 @@
 namespace truss::archive {
 namespace {
 
-/// S3 takes 10 000 parts of at least 5 MiB: objects of up to 78 GiB.
-constexpr std::size_t kS3PartBytes = 8 << 20;
+/// S3 takes 10 000 parts of at least 5 MiB: objects of up to 48 GiB.
+constexpr std::size_t kS3PartBytes = 5 << 20;
 
 /// A small object goes in one request, a large one in parts.
 class S3Upload final : public Upload {

@@ -9,7 +9,7 @@ namespace truss::archive {
 
 struct Inbox::Queue final : net::ClientStreamHandler {
   static constexpr std::size_t kWakeBytes = 256 << 10;
-  static constexpr std::size_t kPauseBytes = 2 << 20;
+  static constexpr std::size_t kPauseBytes = 1 << 20;
 
   explicit Queue(const Clock& time_source) : clock(time_source) {}
 

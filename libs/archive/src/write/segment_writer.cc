@@ -9,7 +9,7 @@ namespace truss::archive {
 namespace {
 
 constexpr std::size_t kWitnesses = 16;
-constexpr std::size_t kFullSegmentBytes = 3 << 20;
+constexpr std::size_t kFullSegmentBytes = 2 << 20;
 
 }  // namespace
 
