@@ -62,6 +62,23 @@ TEST_CASE("the quota's alarm ends by itself if so configured, once the db is wel
   }
 }
 
+TEST_CASE("while puts are refused a compaction alone makes the file smaller") {
+  SimRuntime world(3);
+  SimFileSystem disk;
+  Config config = small_config();
+  config.quota_backend_bytes = 512 << 10;
+  config.auto_disarm = true;
+  SimServer server(world, disk, config);
+  REQUIRE(server.run_until_ready());
+  while (*server.put("k", std::string(8 << 10, 'v'))) world.run_for(std::chrono::seconds(1));
+  std::string compaction;
+  PbWriter(compaction)
+      .put_varint(1, static_cast<std::uint64_t>(server->store().current_revision()));
+  REQUIRE(*server.ask(Op::kCompaction, compaction));
+  world.run_for(std::chrono::seconds(5));
+  CHECK(*server.put("k", "v"));
+}
+
 TEST_CASE("puts that NOSPACE refuses take no space in the log") {
   SimRuntime world(3);
   SimFileSystem disk;

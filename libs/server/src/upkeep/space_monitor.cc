@@ -12,6 +12,8 @@ namespace {
 constexpr Duration kSpaceLook = std::chrono::milliseconds(100);
 constexpr Duration kSpaceLookWhenLow = std::chrono::milliseconds(20);
 constexpr Duration kSpaceConsultation = std::chrono::seconds(1);
+constexpr Duration kBetweenShrinks = std::chrono::seconds(30);
+constexpr std::uint64_t kLeastShrinkBytes = 64 << 10;
 constexpr std::uint64_t kCompactionRoomStep = 16 << 20;
 
 std::string disk_alarm_mark(const ThisMember& member) {
@@ -57,6 +59,7 @@ void SpaceMonitor::look() {
   const MonoTime now = member_.clock().now();
   if (!busy_ && now >= next_consultation_) {
     next_consultation_ = now + kSpaceConsultation;
+    if (want_ >= Want::kFull || (member_.config.auto_disarm && alarm_is_on())) shrink_db(now);
     consult();
   }
   p_.executor.post_at(now + (want_ == Want::kNone ? kSpaceLook : kSpaceLookWhenLow),
@@ -123,6 +126,18 @@ void SpaceMonitor::pause_appends(bool paused) {
   if (member_.status.appends_paused.exchange(paused) == paused) return;
   member_.logger().warn(paused ? "taking no entries from other members until the disk has space"
                                : "taking entries from other members again");
+}
+
+/// The db's own defragmentation counts its pauses in commits, and without puts there are none.
+void SpaceMonitor::shrink_db(MonoTime now) {
+  const std::uint64_t size = p_.backend.size_bytes();
+  const std::uint64_t in_use = p_.backend.in_use_bytes();
+  const bool worthwhile = in_use + std::max(size / 5, kLeastShrinkBytes) <= size;
+  const bool due = now >= next_shrink_ || in_use < in_use_at_shrink_ / 2;
+  if (member_.config.auto_defrag_bytes == 0 || !worthwhile || !due) return;
+  next_shrink_ = now + kBetweenShrinks;
+  in_use_at_shrink_ = in_use;
+  p_.backend.defragment([](const Result<>&) {});
 }
 
 // --- The cluster -----------------------------------------------------------------------------

@@ -27,7 +27,7 @@ class SpaceMonitor {
     Proposer& proposer;
     const Alarms& alarms;
     const Quota& quota;
-    const mvcc::Backend& backend;
+    mvcc::Backend& backend;
   };
   /// Whether there is anything for it to do.
   static bool wanted(const ThisMember& member);
@@ -51,6 +51,7 @@ class SpaceMonitor {
   Want want_of(const DiskRoom& room, std::uint64_t reserve) const;
   void publish(const Disk& disk);
   void pause_appends(bool paused);
+  void shrink_db(MonoTime now);
   void consult();
   void decide(const std::vector<Member>& voters, const PolledVersions& answers);
   bool alarm_is_on() const;
@@ -66,6 +67,8 @@ class SpaceMonitor {
   bool dispensable_ = false;  ///< a majority with space is there without this member
   bool busy_ = false;         ///< a question or proposal is under way
   MonoTime next_consultation_;
+  MonoTime next_shrink_;
+  std::uint64_t in_use_at_shrink_ = 0;
 };
 
 }  // namespace truss::server
