@@ -18,6 +18,7 @@
 #include "options/observation.h"
 #include "options/server.h"
 #include "proxy/run.h"
+#include "secrets.h"
 #include "signals.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/go_bool.h"
@@ -100,6 +101,8 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
 int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
   member::raise_descriptor_limit();
+  member::hide_passwords({argv, argv + argc});
+  member::forbid_cores();
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
   auto read = member::read_settings(words, environment(), files);

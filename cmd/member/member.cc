@@ -1,7 +1,10 @@
 #include "member.h"
 
+#include <algorithm>
+
 #include "descriptors.h"
 #include "options/urls.h"
+#include "secrets.h"
 #include "signals.h"
 
 namespace truss::member {
@@ -44,6 +47,15 @@ net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Opt
   return options;
 }
 
+/// The ceiling hears of new memory only now and then, so a burst is held to a part of the limit.
+void keep_requests_below(MemoryCeiling& memory, std::uint64_t limit, net::ServerOptions& options) {
+  // Room for a database on its way, and for the largest request as JSON.
+  const std::size_t least = (8u << 20) + 2 * options.max_receive_message_bytes;
+  const std::size_t part = std::min<std::size_t>(limit / 8, options.max_unfinished_request_bytes);
+  options.max_unfinished_request_bytes = std::max(least, part);
+  options.has_memory = [&memory](std::size_t bytes) { return memory.has_room(bytes); };
+}
+
 }  // namespace
 
 Member::Member(Options given, Logger& log)
@@ -72,6 +84,7 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
 }
 
 Result<> Member::bind() {
+  if (memory.is_set()) keep_requests_below(memory, options.api.memory_limit, options.net);
   const auto make = [this](std::size_t reserved_descriptors) {
     net::ServerOptions limits = options.net;
     limits.reserved_descriptors = reserved_descriptors;
@@ -109,6 +122,8 @@ Result<> Member::start_server() {
   TRUSS_ASSIGN(server,
                server::Server::start(options.server, {runtime, data_files, random, logger, process,
                                                       peers, queries, *tokens, &data_files}));
+  warn_if_open(files, options.server.data_dir, logger);
+  warn_if_open(files, options.server.wal_dir, logger);
   peer_port.attach(*server);
   if (server->level() == server::CompatLevel::k34) {
     client_listeners->set_grpc_dialect(net::GrpcDialect::kGo126);
@@ -122,6 +137,7 @@ Result<> Member::start_server() {
   options.api.peer_metrics = [this] { return peers.peer_metrics(); };
   api = std::make_unique<api::Api>(*server, runtime, logger, options.api);
   peers.install(*peer_listeners);
+  api->guard_peer_port(*peer_listeners);
   api->install(*client_listeners);
   api->install_metrics(*metrics_listeners);
   install_ui();
@@ -136,9 +152,9 @@ Result<> Member::start_server() {
 
 void Member::install_ui() {
   if (options.listen_metrics_urls.empty() && !options.ui_for_clients) return;
-  ui = std::make_unique<ui::Ui>(*server, runtime, ui::Options{options.api.peer_metrics});
+  ui = std::make_unique<ui::Ui>(*server, runtime, ui::Options{options.api.peer_metrics, &logger});
   ui->install(*metrics_listeners);
-  if (options.ui_for_clients) ui->install(*client_listeners);
+  if (options.ui_for_clients) ui->install(*client_listeners, ui::Visitors::kClients);
 }
 
 void Member::prepare() {

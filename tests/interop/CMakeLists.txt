@@ -38,6 +38,12 @@ interop_test(walctl-remember walctl-remember.sh)
 interop_test(walctl-remember-big walctl-remember-big.sh)
 set_tests_properties(interop-walctl-remember-big PROPERTIES LABELS "interop;long" TIMEOUT 900)
 interop_test(advisories advisories.sh)
+if(TRUSS_SANITIZE)  # whose allocators and speed say nothing about what a request costs
+  interop_test(exposure "exposure.sh;http1_test.Chunks;http1_test.Floods;peer_test;proxy_test;web_test.Browsers")
+  set_tests_properties(interop-exposure PROPERTIES LABELS interop)
+else()
+  interop_test(exposure exposure.sh)
+endif()
 interop_test(dump-logs dump-logs.sh)
 set_tests_properties(interop-dump-logs PROPERTIES LABELS "interop;long" TIMEOUT 900)
 
