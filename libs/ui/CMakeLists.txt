@@ -1,5 +1,6 @@
 truss_library(ui
   SOURCES
+    src/addresses.cc
     src/admission.cc
     src/charts.cc
     src/findings.cc

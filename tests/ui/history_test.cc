@@ -46,6 +46,26 @@ TEST_CASE(
   CHECK(history.now().writes == 200);
 }
 
+TEST_CASE("what a start applies from the log is no load") {
+  History history;
+  history.add({.at = MonoTime(0s), .writes = 0, .starting = true});
+  history.add({.at = MonoTime(1s), .writes = 90'000});
+  history.add({.at = MonoTime(11s), .writes = 90'050});
+  REQUIRE(history.moments().size() == 1);
+  CHECK(history.moments().front().writes == doctest::Approx(5));
+}
+
+TEST_CASE("round trips show from the first probe on") {
+  const raft::NodeId peer(2);
+  DurationCounts counts;
+  counts.add(1ms);
+  History history;
+  history.add({.at = MonoTime(0s)});
+  CHECK(history.round_trip(peer).count == 0);
+  history.add({.at = MonoTime(10s), .round_trips = {{peer, counts.sample()}}});
+  CHECK(history.round_trip(peer).count == 1);
+}
+
 TEST_CASE("numbers have their unit and three digits that matter") {
   CHECK(bytes_text(0) == "0 B");
   CHECK(bytes_text(1536) == "1.50 KiB");

@@ -31,6 +31,16 @@ TEST_CASE("keys are grouped below what nearly all begin with, the largest first"
   CHECK(shown(ui::key_groups(*f.store)) == "/registry/pods/ 20 2000\n/registry/leases/ 40 800\n");
 }
 
+TEST_CASE("a few heavy keys come before many light ones, and the rest is summed up") {
+  mvcc::Fixture f;
+  for (int i = 0; i < 50; ++i)
+    f.put("/small/" + std::to_string(i / 5) + "/" + std::to_string(i % 5), "");
+  f.put("/blobs/1", std::string(9992, 'x'));
+  const auto groups = ui::key_groups(*f.store);
+  CHECK(groups.size() == 8);
+  CHECK(shown(groups).starts_with("/blobs/ 1 10000\n 20 200\n/small/0/ 5 50\n"));
+}
+
 TEST_CASE("whole keys are no groups of their own") {
   mvcc::Fixture f;
   for (int i = 100; i < 120; ++i)

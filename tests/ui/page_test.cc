@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include "addresses.h"
 #include "overviews.h"
 #include "units.h"
 
@@ -26,9 +27,10 @@ TEST_CASE("the worst news come first, each with what to do") {
   REQUIRE(found.size() >= 4);
   CHECK(found.front().weight == Finding::Weight::kStopped);
   CHECK(found.front().what == "Out of space: only reads and deletes are served");
-  CHECK(found.front().commands == std::vector<std::string>{"etcdctl compact 5123456",
-                                                           "etcdctl defrag --cluster",
-                                                           "etcdctl alarm disarm"});
+  const std::string connected = "etcdctl --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379 ";
+  CHECK(found.front().commands == std::vector<std::string>{connected + "compact 5123456",
+                                                           connected + "defrag",
+                                                           connected + "alarm disarm"});
   for (std::size_t i = 1; i < found.size(); ++i) CHECK(found[i - 1].weight <= found[i].weight);
   for (const Finding& f : found) {
     CAPTURE(f.what);
@@ -71,6 +73,43 @@ TEST_CASE("without a majority the page doesn't say that writes go on") {
   REQUIRE(found.size() >= 2);
   CHECK(found[0].what == "No leader: nobody can write");
   CHECK(found[1].why == "Without them there is no majority.");
+}
+
+TEST_CASE("without a majority the page names only commands that need none") {
+  Overview now = stuck();
+  now.alarms = {{AlarmKind::kNoSpace, "s2"}, {AlarmKind::kCorrupt, "s2"}};
+  SUBCASE("no leader") {}
+  SUBCASE("a leader that hasn't noticed yet") { now.no_leader_reason.clear(); }
+  for (const Finding& f : findings(now)) {
+    CHECK_FALSE(contains(f.todo, "best replaced"));
+    for (const std::string& command : f.commands) {
+      CAPTURE(command);
+      CHECK((command.starts_with("peerbench") || command.ends_with(" endpoint status -w table")));
+    }
+  }
+}
+
+TEST_CASE("addresses stay one word of a command, and never become markup") {
+  Overview now = calm();
+  now.members[1].peers = {"http://a';reboot;:1"};
+  CHECK(network_doctor(now) == R"(peerbench doctor --peers 'http://a'\'';reboot;:1')");
+  now.members[1].page = "javascript:alert(1)";
+  now.members[2].page = "http://a\"onclick=\"x:1/ui";
+  CHECK_FALSE(contains(page(now), "<a "));
+}
+
+TEST_CASE("members and the leader are links where their pages can be told") {
+  Overview now = calm();
+  std::swap(now.members[0].leader, now.members[1].leader);
+  now.members[2].clients = {"http://10.0.0.1:22379"};
+  link_members(now, "http://10.0.0.1:2381", false);
+  CHECK(contains(page(now), R"(<a href="http://10.0.0.2:2381/ui"><bdi>s2</bdi></a>)"));
+  CHECK(contains(page(now), R"(<a href="http://10.0.0.2:2381/ui">the leader's page</a>)"));
+  CHECK(now.members[2].page.empty());  // the same machine, so another port
+  link_members(now, "http://localhost:2381", false);
+  CHECK(now.members[1].page.empty());
+  link_members(now, "http://10.0.0.1:2379", true);
+  CHECK(now.members[2].page == "http://10.0.0.1:22379/ui");
 }
 
 TEST_CASE("long names that differ at their ends stay apart") {

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "addresses.h"
 #include "truss/ui/overview.h"
 #include "units.h"
 
@@ -27,6 +28,25 @@ std::string called(const Member& member) {
   return member.name.empty() ? member.id : shortened(member.name, kNameBytes);
 }
 
+/// A member goes on believing in its leader for a moment after the others are gone.
+bool has_quorum(const Overview& now) {
+  int surplus = 0;
+  for (const Member& m : now.members) {
+    if (!m.learner) surplus += m.self || m.connected ? 1 : -1;
+  }
+  return now.no_leader_reason.empty() && surplus > 0;
+}
+
+/// Nearly all that etcdctl does goes through the log, and would only time out.
+void put_off_until_quorum(const Overview& now, Finding& found) {
+  const auto needs_quorum = [&](const std::string& command) {
+    return command.starts_with("etcdctl") && command != status_command(now);
+  };
+  if (std::erase_if(found.commands, needs_quorum) == 0) return;
+  if (found.todo.ends_with(':')) found.todo.erase(found.todo.rfind(". ") + 1);  // it led to them
+  found.todo.insert(0, "Keys, members and alarms can't be changed before a majority is back. ");
+}
+
 void add_no_leader(const Overview& now, std::vector<Finding>& out) {
   if (now.no_leader_reason.empty()) return;
   const auto voters = static_cast<std::uint64_t>(std::count_if(
@@ -38,7 +58,7 @@ void add_no_leader(const Overview& now, std::vector<Finding>& out) {
                      std::to_string(voters) +
                      " voters run, and see that they reach each other's peer URLs. If too many are "
                      "lost for good, walctl survey says which copy to go on with.",
-                 {"etcdctl endpoint status --cluster -w table"}});
+                 {status_command(now)}});
 }
 
 void add_alarms(const Overview& now, std::vector<Finding>& out) {
@@ -51,8 +71,8 @@ void add_alarms(const Overview& now, std::vector<Finding>& out) {
                " reached its quota, or its disk is full.",
            "Delete keys that nobody needs, drop old revisions, give their pages back on every "
            "member, then end the alarm. Or start the members with a larger --quota-backend-bytes.",
-           {"etcdctl compact " + std::to_string(now.space.revision), "etcdctl defrag --cluster",
-            "etcdctl alarm disarm"}});
+           {etcdctl(now, "compact " + std::to_string(now.space.revision)), etcdctl(now, "defrag"),
+            etcdctl(now, "alarm disarm")}});
     } else if (alarm.kind == AlarmKind::kCorrupt) {
       out.push_back(
           {kStopped,
@@ -61,13 +81,13 @@ void add_alarms(const Overview& now, std::vector<Finding>& out) {
                "; the leader's log says more.",
            "Stop that member, remove it, add it again with an empty directory, then end the "
            "alarm. Keep its directory for a look.",
-           {"etcdctl endpoint hashkv --cluster", "etcdctl alarm disarm"}});
+           {etcdctl(now, "endpoint hashkv"), etcdctl(now, "alarm disarm")}});
     } else {
       out.push_back({kDanger,
                      "An alarm that this release doesn't know",
                      "Raised for " + shortened(alarm.member, kNameBytes),
                      "See what the other members, maybe newer ones, say of it.",
-                     {"etcdctl alarm list"}});
+                     {etcdctl(now, "alarm list")}});
     }
   }
 }
@@ -91,9 +111,11 @@ void add_lost_members(const Overview& now, std::vector<Finding>& out) {
        there < majority    ? "Without them there is no majority."
        : there == majority ? "One more that fails stops all writes."
                            : "A majority is there; writes go on.",
-       "Start it, or look at the network between here and its peer URLs. A member that won't "
-       "come back is best replaced: remove it, then add a new one.",
-       {"etcdctl member list -w table"}});
+       std::string("Start it, or look at the network between here and its peer URLs.") +
+           (has_quorum(now)
+                ? " A member that won't come back is best replaced: remove it, then add a new one."
+                : ""),
+       {has_quorum(now) ? etcdctl(now, "member list -w table") : network_doctor(now)}});
 }
 
 void add_lag(const Overview& now, std::vector<Finding>& out) {
@@ -115,7 +137,7 @@ void add_disk(const Overview& now, std::vector<Finding>& out) {
        "The disk is slow: 1 of 100 syncs of the log takes over " + seconds_text(now.log_sync.most),
        bad ? "Each write waits for it, and heartbeats may come late." : "Each write waits for it.",
        "Give the log a disk of its own (--wal-dir), or find who else writes to this one.",
-       {"peerbench doctor --data-dir DIR"}});
+       {disk_doctor(now)}});
 }
 
 void add_network(const Overview& now, std::vector<Finding>& out) {
@@ -130,7 +152,7 @@ void add_network(const Overview& now, std::vector<Finding>& out) {
                    "A write waits for the faster half of the members.",
                    "Set the heartbeat interval to one and a half round trips, and the election "
                    "time-out to ten heartbeats.",
-                   {"peerbench doctor --peers URL"}});
+                   {network_doctor(now)}});
   }
 }
 
@@ -143,7 +165,7 @@ void add_unrest(const Overview& now, std::vector<Finding>& out) {
                      : "Heartbeats get lost or come late.",
                  "Look for a starved processor, a slow disk or a broken network before you raise "
                  "--election-timeout.",
-                 {"peerbench doctor --peers URL"}});
+                 {network_doctor(now)}});
 }
 
 void add_space(const Overview& now, std::vector<Finding>& out) {
@@ -157,8 +179,8 @@ void add_space(const Overview& now, std::vector<Finding>& out) {
   });
   if (alarmed || (!full && !holes)) return;
   std::vector<std::string> commands;
-  if (!holes) commands.push_back("etcdctl compact " + std::to_string(s.revision));
-  commands.emplace_back("etcdctl defrag --cluster");
+  if (!holes) commands.push_back(etcdctl(now, "compact " + std::to_string(s.revision)));
+  commands.push_back(etcdctl(now, "defrag"));
   const std::string free = bytes_text(s.file_bytes - std::min(s.used_bytes, s.file_bytes));
   out.push_back(
       {full ? kDanger : kNotice,
@@ -185,7 +207,7 @@ void add_disk_space(const Overview& now, std::vector<Finding>& out) {
        s.disk_full ? "It lives on its reserve, and takes puts again when space is back."
                    : "When that is used up, this member refuses puts.",
        "Remove other files from it, make it larger, or delete keys and drop old revisions.",
-       {"etcdctl compact " + std::to_string(s.revision)}});
+       {etcdctl(now, "compact " + std::to_string(s.revision))}});
 }
 
 void add_watches(const Overview& now, std::vector<Finding>& out) {
@@ -211,6 +233,9 @@ std::vector<Finding> findings(const Overview& now) {
   add_lag(now, out);
   add_space(now, out);
   add_watches(now, out);
+  if (!has_quorum(now)) {
+    for (Finding& found : out) put_off_until_quorum(now, found);
+  }
   std::stable_sort(out.begin(), out.end(),
                    [](const Finding& a, const Finding& b) { return a.weight < b.weight; });
   return out;

@@ -32,6 +32,7 @@ Latency latency_between(const DurationCounts::Sample& before, const DurationCoun
 }
 
 void History::add(Sample sample) {
+  if (!samples_.empty() && samples_.back().starting) samples_.clear();
   samples_.push_back(std::move(sample));
   if (samples_.size() > kSamples) samples_.pop_front();
 }
@@ -42,6 +43,14 @@ History History::with(Sample sample) const {
   if (samples_.size() < 2 || sample.at - samples_.back().at > kAsGoodAsNew)
     out.add(std::move(sample));
   return out;
+}
+
+Latency History::round_trip(raft::NodeId peer) const {
+  const auto after = now().round_trips.find(peer);
+  if (after == now().round_trips.end()) return {};
+  const auto before = lately().round_trips.find(peer);
+  const bool young = samples_.size() <= kLately || before == lately().round_trips.end();
+  return latency_between(young ? DurationCounts::Sample{} : before->second, after->second);
 }
 
 std::vector<Moment> History::moments() const {

@@ -25,6 +25,8 @@ struct Sample {
   DurationCounts::Sample log_syncs{};
   DurationCounts::Sample commits{};
   std::map<raft::NodeId, DurationCounts::Sample> round_trips{};
+  /// The member has yet to apply what was written before its start: that is no load of now.
+  bool starting = false;
 };
 
 /// The times counted between two samples of the same counts, the earlier one first.
@@ -42,6 +44,8 @@ class History {
   History with(Sample sample) const;
   void add(Sample sample);
   std::vector<Moment> moments() const;
+  /// Lately, or since the first contact if that is younger.
+  Latency round_trip(raft::NodeId peer) const;
   /// The newest; one must have been added.
   const Sample& now() const { return samples_.back(); }
   /// The oldest, to compare with.

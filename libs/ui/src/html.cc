@@ -74,6 +74,15 @@ Html& Html::text(std::string_view bytes, std::size_t most) {
   return *this;
 }
 
+Html& Html::link(std::string_view url, const Html& label) {
+  constexpr std::string_view kHarmless =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/[]";
+  const bool web = url.starts_with("http://") || url.starts_with("https://");
+  if (!web || url.find_first_not_of(kHarmless) != std::string_view::npos) return *this << label;
+  out_.append("<a href=\"").append(url).append("\">");
+  return *this << label << "</a>";
+}
+
 Html& Html::number(std::uint64_t value) {
   out_ += std::to_string(value);
   return *this;

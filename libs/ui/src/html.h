@@ -17,8 +17,8 @@ class Markup {
   std::string_view text_;
 };
 
-/// A page in the making. Text from outside comes in by text() alone, which leaves no way to be
-/// markup: not in a tag, an attribute or an entity.
+/// A page in the making. Text from outside comes in by text() and link() alone, which leave no way
+/// to be markup: not in a tag, an attribute or an entity.
 class Html {
  public:
   Html& operator<<(Markup markup) {
@@ -32,6 +32,8 @@ class Html {
   /// Bytes that nobody would see, or that are no UTF-8, as `\x07`; writing from right to left stays
   /// in its place; beyond `most` characters an ellipsis.
   Html& text(std::string_view bytes, std::size_t most = 200);
+  /// `label`, as a link if `url` is a plain one of http or https.
+  Html& link(std::string_view url, const Html& label);
   Html& number(std::uint64_t value);
   /// With two digits behind the point: for coordinates.
   Html& number(double value);

@@ -1,6 +1,7 @@
 #include "key_groups.h"
 
 #include <algorithm>
+#include <span>
 #include <string>
 
 namespace truss::ui {
@@ -71,28 +72,51 @@ void weigh(mvcc::Store& store, KeyGroup& group) {
   group.bytes = bytes / some->kvs.size() * group.keys;
 }
 
+KeyGroup sum_of(std::span<const KeyGroup> groups) {
+  KeyGroup sum;
+  for (const KeyGroup& group : groups) {
+    sum.keys += group.keys;
+    sum.bytes += group.bytes;
+  }
+  return sum;
+}
+
+void sort_by_weight(std::vector<KeyGroup>& groups) {
+  std::stable_sort(groups.begin(), groups.end(),
+                   [](const auto& a, const auto& b) { return a.bytes > b.bytes; });
+}
+
+/// A group that has nearly all says little: puts its parts in its place. False if there is none.
+bool split_largest(mvcc::Store& store, std::vector<KeyGroup>& groups) {
+  const KeyGroup all = sum_of(groups);
+  for (auto group = groups.begin(); group != groups.end(); ++group) {
+    if (static_cast<double>(group->keys) < kNearlyAll * static_cast<double>(all.keys) &&
+        static_cast<double>(group->bytes) < kNearlyAll * static_cast<double>(all.bytes))
+      continue;
+    auto parts = groups_below(store, group->prefix);
+    // whole keys alone are no groups
+    if (parts.size() >= kMostGroups || std::none_of(parts.begin(), parts.end(), has_end)) continue;
+    for (KeyGroup& part : parts) weigh(store, part);
+    groups.erase(group);
+    groups.insert(groups.end(), parts.begin(), parts.end());
+    return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 std::vector<KeyGroup> key_groups(mvcc::Store& store) {
   std::vector<KeyGroup> groups = groups_below(store, "");
   if (groups.size() >= kMostGroups) groups = {{"", store.live_keys()}};  // keys without an order
-  // one group that has nearly all says little: what is in it?
-  for (int depth = 1; depth < kDeepest && !groups.empty(); ++depth) {
-    const auto most = std::max_element(
-        groups.begin(), groups.end(), [](const auto& a, const auto& b) { return a.keys < b.keys; });
-    if (static_cast<double>(most->keys) < kNearlyAll * static_cast<double>(store.live_keys()))
-      break;
-    auto below = groups_below(store, most->prefix);
-    // whole keys are no groups
-    if (below.size() >= kMostGroups || !std::all_of(below.begin(), below.end(), has_end)) break;
-    groups = std::move(below);
-  }
-  std::sort(groups.begin(), groups.end(),
-            [](const auto& a, const auto& b) { return a.keys > b.keys; });
-  if (groups.size() > kShown) groups.resize(kShown);
   for (KeyGroup& group : groups) weigh(store, group);
-  std::sort(groups.begin(), groups.end(),
-            [](const auto& a, const auto& b) { return a.bytes > b.bytes; });
+  for (int depth = 1; depth < kDeepest && split_largest(store, groups); ++depth) {
+  }
+  sort_by_weight(groups);
+  if (groups.size() <= kShown) return groups;
+  groups[kShown - 1] = sum_of(std::span<const KeyGroup>(groups).subspan(kShown - 1));
+  groups.resize(kShown);
+  sort_by_weight(groups);
   return groups;
 }
 

@@ -8,8 +8,9 @@
 namespace truss::ui {
 
 /// Which keys fill the store, by what they begin with up to a `/`, `:` or `.`: `/registry/pods/`.
-/// Counts come from the key index, sizes from a few keys of each group. Looks at no more than some
-/// hundred keys, however many there are. Thread: any that may wait for the disk.
+/// Counts come from the key index, sizes from a few keys of each group. The heaviest come first,
+/// and a group without a prefix sums up those not named. Looks at a few thousand keys at most,
+/// however many there are. Thread: any that may wait for the disk.
 std::vector<KeyGroup> key_groups(mvcc::Store& store);
 
 }  // namespace truss::ui

@@ -12,6 +12,7 @@ namespace truss::ui {
 namespace {
 
 constexpr std::size_t kShownBytes = 60;
+constexpr std::size_t kLongestCommand = 4000;
 
 template <class Value>
 std::vector<double> series(const Overview& now, Value value) {
@@ -58,7 +59,7 @@ Html finding(const Finding& f) {
   out.text(f.todo, 400) << "</p>";
   for (const std::string& command : f.commands) {
     out << "<code>";
-    out.text(command) << "</code>";
+    out.text(command, kLongestCommand) << "</code>";
   }
   return out << "</div>";
 }
@@ -86,7 +87,8 @@ Html role(const Member& m) {
 Html member_row(const Member& m) {
   Html out;
   out << "<tr><td><b>";
-  out.text(m.name.empty() ? "never started" : shortened(m.name, kShownBytes)) << "</b>";
+  out.link(m.page, Html().text(m.name.empty() ? "never started" : shortened(m.name, kShownBytes)))
+      << "</b>";
   if (m.self) out << " <span class=soft>this one</span>";
   out << "<br><span class=\"soft detail\">";
   out.text(m.id);
@@ -116,9 +118,11 @@ Html members(const Overview& now) {
          "<th class=num>Lag<th class=num>Round trip</tr>";
   for (const Member& m : now.members) out << member_row(m);
   out << "</table></div>";
-  const bool led = std::any_of(now.members.begin(), now.members.end(),
-                               [](const Member& m) { return m.leader && !m.self; });
-  if (led) out << "<p class=soft>How far members lag stands on the leader's page.</p>";
+  for (const Member& m : now.members) {
+    if (!m.leader || m.self) continue;
+    out << "<p class=soft>How far members lag stands on ";
+    out.link(m.page, Html() << "the leader's page") << ".</p>";
+  }
   return out << "</section>";
 }
 
@@ -204,9 +208,10 @@ Html key_groups(const Space& space) {
   const double most = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
   out << "<div class=scroll><table><tr><th>Keys that begin with<th class=num>Keys<th "
          "class=num>About<th></tr>";
+  const std::string rest = space.groups.size() == 1 ? "anything" : "anything else";
   for (const KeyGroup& group : space.groups) {
     out << "<tr><td>";
-    out.text(group.prefix.empty() ? "anything" : shortened(group.prefix, kShownBytes))
+    out.text(group.prefix.empty() ? rest : shortened(group.prefix, kShownBytes))
         << "<td class=num>";
     out.text(count_text(group.keys)) << "<td class=num>";
     out.text(bytes_text(group.bytes)) << "<td width=\"25%\">";
@@ -215,14 +220,10 @@ Html key_groups(const Space& space) {
   return out << "</table></div>";
 }
 
-/// The groups shown have most keys; the others are taken to be like them.
 std::uint64_t live_bytes(const Space& s) {
-  KeyGroup sum;
-  for (const KeyGroup& group : s.groups) {
-    sum.keys += group.keys;
-    sum.bytes += group.bytes;
-  }
-  return sum.keys == 0 ? 0 : sum.bytes / sum.keys * std::max(s.keys, sum.keys);
+  std::uint64_t sum = 0;
+  for (const KeyGroup& group : s.groups) sum += group.bytes;
+  return sum;
 }
 
 Html space(const Overview& now) {

@@ -34,7 +34,7 @@ svg.line{width:100%;height:3.75rem;margin-top:.5rem}svg.line polyline{fill:none;
 svg.line polygon{fill:var(--s0);opacity:.13}svg.bar{width:100%;height:.75rem;border-radius:.3rem;margin:.4rem 0}.rest{fill:var(--line)}
 .s0{fill:var(--s0)}.s1{fill:var(--s1)}.s2{fill:var(--s2)}.s3{fill:var(--s3)}.s4{fill:var(--s4)}
 .key{width:.7rem;height:.7rem;margin-right:.4rem}.legend{display:flex;flex-wrap:wrap;gap:.1rem 1.2rem}
-footer{margin-top:1.2rem}
+a{color:var(--s0)}footer{margin-top:1.2rem}
 td:first-child{min-width:6.5rem}.role{white-space:nowrap}
 @media(max-width:48rem){section{grid-column:1/-1}body{padding:1rem .7rem 2rem}.detail{display:none}td,th{padding-right:.5rem}
 .members,.members tbody{display:block}.members tr{display:grid;grid-template-columns:1fr 7rem 6rem;border-top:1px solid var(--line);padding:.35rem 0}

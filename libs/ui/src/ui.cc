@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <mutex>
 
+#include "addresses.h"
 #include "admission.h"
 #include "history.h"
 #include "key_groups.h"
@@ -14,11 +15,13 @@ namespace truss::ui {
 namespace {
 
 constexpr int kMostWaiting = 16;  // visits; each may cost a password's hash
+constexpr Duration kWhileStarting = std::chrono::milliseconds(250);  // between samples
 constexpr std::size_t kLoggedNameBytes = 128;
 
 struct Visit {
   std::string authorization;
   std::string remote;
+  std::string site;  ///< scheme, host and port, as the visitor names them
   Visitors visitors;
 };
 
@@ -76,10 +79,12 @@ struct Ui::Impl {
   struct Raft {
     std::mutex mutex;
     raft::Status status;
+    std::atomic<bool> ready{false};
   };
 
   Impl(server::Server& s, Runtime& r, Options o)
       : server(s), runtime(r), options(std::move(o)), thread(r.make_executor("ui")) {
+    server.on_ready([shared = raft] { shared->ready = true; });
     thread->post([this] { look(); });
   }
 
@@ -90,7 +95,8 @@ struct Ui::Impl {
       std::lock_guard lock(raft->mutex);
       raft->status = status;
     });
-    thread->post_at(runtime.clock().now() + History::kInterval, [this] { look(); });
+    const Duration pause = history.now().starting ? kWhileStarting : History::kInterval;
+    thread->post_at(runtime.clock().now() + pause, [this] { look(); });
   }
 
   std::vector<cluster::PeerMetrics> peers() const {
@@ -116,6 +122,7 @@ struct Ui::Impl {
     if (verdict.status != 200) return turn_away(visit, verdict, reply);
     Overview now = overview();
     now.space.groups_hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
+    link_members(now, visit.site, on_client_urls);
     reply.send(200, kHeaders, page(now));
   }
 
@@ -145,11 +152,13 @@ struct Ui::Impl {
   const Options options;
   const std::shared_ptr<Raft> raft = std::make_shared<Raft>();
   History history;
+  std::atomic<bool> on_client_urls{false};
   std::atomic<int> waiting{0};  ///< visits that `thread` has yet to answer
   std::unique_ptr<Executor> thread;
 };
 
 Sample Ui::Impl::sample() const {
+  const bool starting = !raft->ready;  // asked before what it speaks of
   const server::Counters counters = server.counters();
   const mvcc::StoreCounters store = server.store().counters();
   Sample out{.at = runtime.clock().now(),
@@ -162,7 +171,8 @@ Sample Ui::Impl::sample() const {
              .leases_expired = counters.leases_expired,
              .log_syncs = counters.wal_sync_durations,
              .commits = counters.backend_commit_durations,
-             .round_trips = {}};
+             .round_trips = {},
+             .starting = starting};
   for (const auto& peer : peers()) out.round_trips[peer.peer] = peer.round_trips;
   return out;
 }
@@ -192,11 +202,8 @@ std::vector<Member> Ui::Impl::members(const raft::Status& seen, const History& p
       if (peer.behind > 0) member.lag_reason = sentence(raft::reason(peer.lag));
     }
     if (member.leader) member.lag = 0;
-    const auto& before = past.lately().round_trips;
-    const auto& after = past.now().round_trips;
-    if (before.contains(m.id) && after.contains(m.id)) {
-      member.round_trip = latency_between(before.at(m.id), after.at(m.id));
-    }
+    member.round_trip = past.round_trip(m.id);
+    member.peers = m.peer_urls;
     out.push_back(std::move(member));
   }
   std::stable_sort(out.begin(), out.end(), [](const Member& a, const Member& b) {
@@ -243,6 +250,8 @@ Overview Ui::Impl::overview() const {
   add_events(past, out);
   out.heartbeat_interval = server.config().heartbeat_interval;
   out.election_timeout = server.config().election_timeout;
+  out.log_dir =
+      server.config().wal_dir.empty() ? server.config().data_dir : server.config().wal_dir;
   out.space = space(status);
   out.watches = watches.watchers;
   out.watch_streams = watches.streams;
@@ -260,14 +269,17 @@ Ui::~Ui() { stop(); }
 void Ui::stop() { impl_->thread->stop(); }
 
 void Ui::install(net::Server& net, Visitors visitors) {
+  if (visitors == Visitors::kClients) impl_->on_client_urls = true;
   net.add_http({.path = "/ui",
                 .handler = [impl = impl_.get(), visitors](const net::HttpRequest& request,
                                                           net::HttpReply reply) {
                   if (request.method != "GET" && request.method != "HEAD") {
                     return reply.send(405, {{"Allow", "GET"}}, "");
                   }
+                  const std::string site = (request.secure ? "https://" : "http://") +
+                                           std::string(request.header("host"));
                   impl->queue(
-                      {std::string(request.header("authorization")), request.peer, visitors},
+                      {std::string(request.header("authorization")), request.peer, site, visitors},
                       std::move(reply));
                 }});
 }

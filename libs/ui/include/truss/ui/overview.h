@@ -27,8 +27,10 @@ struct Member {
   bool connected = true;  ///< to this member
   /// Entries of the leader's log that it lacks; only the leader knows of others.
   std::optional<std::uint64_t> lag{};
-  std::string lag_reason{};  ///< one sentence; empty: none
-  Latency round_trip{};      ///< from this member
+  std::string lag_reason{};          ///< one sentence; empty: none
+  Latency round_trip{};              ///< from this member
+  std::vector<std::string> peers{};  ///< peer URLs
+  std::string page{};                ///< URL of its /ui; empty: not known
 };
 
 enum class AlarmKind : std::uint8_t { kNoSpace, kCorrupt, kOther };
@@ -52,7 +54,7 @@ struct Space {
   std::int64_t revision = 0;
   std::int64_t compacted = 0;  ///< history before it is gone
   bool compacts_itself = false;
-  std::vector<KeyGroup> groups{};  ///< largest first
+  std::vector<KeyGroup> groups{};  ///< largest first; one without a prefix is all the rest
   bool groups_hidden = false;      ///< from this visitor
   bool disk_low = false;           ///< soon full
   bool disk_full = false;          ///< only the member's reserve is left
@@ -95,6 +97,8 @@ struct Overview {
   std::uint64_t pending_events = 0;
   std::uint64_t leases = 0;
   std::uint64_t leases_expired = 0;  ///< lately
+
+  std::string log_dir{};  ///< holds the write-ahead log
 };
 
 /// Something to know about, and what to do.
