@@ -48,6 +48,12 @@ std::string sentence(std::string_view text) {
   return out;
 }
 
+/// `seen` is some seconds old, and may be from before the leader was lost.
+std::string why_no_leader(const raft::Status& seen) {
+  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost moments ago.";
+  return sentence(raft::reason(seen.no_leader));
+}
+
 /// What is counted since the start, as of lately.
 void add_events(const History& past, Overview& out) {
   const Sample& now = past.now();
@@ -240,8 +246,7 @@ Overview Ui::Impl::overview() const {
                .release = status.version,
                .time = time_of_day(runtime.clock().wall())};
   out.term = status.term.value();
-  if (status.leader == raft::kNoNode)
-    out.no_leader_reason = sentence(raft::reason(raft_now.no_leader));
+  if (status.leader == raft::kNoNode) out.no_leader_reason = why_no_leader(raft_now);
   const History past = history.with(sample());
   out.members = members(raft_now, past);
   for (const server::AlarmMember& alarm : server.alarms()) {
