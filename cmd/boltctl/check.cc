@@ -21,6 +21,7 @@ struct CheckWanted {
 struct Faults {
   std::uint64_t count = 0;
   std::vector<std::string> shown;
+  bool only_freelist = false;  ///< nothing is wrong but the number of its page
 };
 
 /// The meta pages: their checksums, their headers, which the checksum doesn't cover, and that the
@@ -82,11 +83,11 @@ Result<Faults> check_still(Session& session, tool::Console& console, const Check
       if (++faults.count <= wanted.show) faults.shown.push_back(schema::with_revisions(fault));
     };
     TRUSS_TRY(check_image(session, console, wanted, image, report));
+    faults.only_freelist =
+        faults.count == 1 && !wanted.from_page && bolt::freelist_out_of_range(image.meta());
     if (!image.moved_on()) return faults;
     if (attempt < kTries) continue;
-    return fail(Code::kUnavailable, "bolt " + image.path() + ": written to during each of " +
-                                        std::to_string(kTries) + " checks" + image.holders() +
-                                        ": check a snapshot, or stop the writer");
+    return Unexpected(moved_on(image.path()));
   }
 }
 
@@ -143,8 +144,13 @@ void add_check(tool::Command& root, Session& session) {
           const int code = failed(session, console, faults.error(), wanted->file);
           return code == tool::kCorruptInput ? tool::kFoundWrong : code;
         }
-        const auto next = faults->count == 0 ? std::vector<std::string>()
-                                             : next_for_damage(session.files, wanted->file);
+        auto next = faults->count == 0 ? std::vector<std::string>()
+                                       : next_for_damage(session.files, wanted->file);
+        if (faults->only_freelist) {
+          const std::string db = db_path(session.files, wanted->file);
+          next = {"boltctl", "surgery", "abandon-freelist",
+                  db,        "--to",    tool::beside(db, ".mended")};
+        }
         show(*faults, next, session.output.format(), console);
         return faults->count == 0 ? tool::kFine : tool::kFoundWrong;
       });

@@ -15,10 +15,12 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   tool::Command& root = impl_->root;
   Session& session = impl_->session;
   root.describe(
-      "FILE is a bolt file (bbolt's format, pages of 1 to 64 KiB), or a data directory of etcd or "
+      "FILE is a bolt file (bbolt's format, pages of 1 KiB to 16 MiB), or a data directory of etcd "
+      "or "
       "of our member. Commands that only read never write a byte: they take a shared lock if "
       "nobody "
-      "writes the file, none otherwise, and say who writes it.");
+      "writes the file, none otherwise, and say who writes it. If the file was written to "
+      "meanwhile, a command reads it again or says so.");
   root.describe(
       "Commands that write make a new file (--to), or replace the old one (--in-place) in one "
       "step: "

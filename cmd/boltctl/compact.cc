@@ -5,6 +5,7 @@
 #include "output_file.h"
 #include "session.h"
 #include "truss/bolttool/census.h"
+#include "truss/tool/next.h"
 
 namespace truss::boltctl {
 namespace {
@@ -56,30 +57,37 @@ void show_plan(Session& session, const Image& image, const CompactWanted& wanted
 Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Console& console) {
   TRUSS_TRY(check_numbers(wanted));
   if (wanted.out.dry_run) {
-    TRUSS_ASSIGN(const Image image, Image::open(session.files, wanted.file, {}));
-    show_plan(session, image, wanted, console);
-    return tool::kFine;
+    return with_image(session, console, wanted.file, [&](const Image& image) -> Result<int> {
+      show_plan(session, image, wanted, console);
+      return tool::kFine;
+    });
   }
   CompactReport report;
+  std::string doubt;
   const auto copy = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
+    doubt = doubt_about_state(image);
+    if (!doubt.empty() && wanted.out.in_place && wanted.out.discard) {
+      return fail(Code::kFailedPrecondition,
+                  "bolt " + path + ": " + doubt + ": keep the original" +
+                      tool::next_line({"boltctl", "compact", wanted.file, "--in-place"}));
+    }
     CompactOptions options = wanted.options(session);
     tool::Progress progress(console, session.clock, !session.output.no_progress, "compacting",
                             image.view().page_limit * image.page_size());
     options.progress = [&](std::uint64_t bytes) { progress.update(bytes); };
     TRUSS_ASSIGN(report, compact(image, result.file(), result.path(), options));
-    if (!wanted.out.in_place && image.moved_on()) {
-      return fail(Code::kUnavailable, "bolt " + path + ": written to meanwhile" + image.holders() +
-                                          ": compact a snapshot, or stop the writer");
-    }
+
     return {};
   };
-  TRUSS_ASSIGN(const Written written, write_output(session, wanted.file, wanted.out, copy));
+  TRUSS_ASSIGN(const Written written,
+               write_output(session, console, wanted.file, wanted.out, copy));
   tool::Record record;
   record.add("compacted", "file", written.path)
       .add("bytes before", "oldBytes", report.old_bytes)
       .add("bytes after", "newBytes", report.new_bytes)
       .add("pairs", "pairs", report.pairs);
+  if (!doubt.empty()) record.add("caution", "caution", doubt);
   if (!written.original.empty()) record.add("original", "original", written.original);
   console.out << record.render(session.output.format());
   return tool::kFine;

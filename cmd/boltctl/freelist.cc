@@ -5,6 +5,7 @@
 #include "session.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolttool/census.h"
+#include "truss/bolttool/surgery.h"
 
 namespace truss::boltctl {
 namespace {
@@ -87,16 +88,24 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
     console.out << plan.render(session.output.format());
     return tool::kFine;
   }
+  std::string doubt;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
+    TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
+    doubt = doubt_about_state(image);
     TRUSS_TRY(copy_file(session.files, path, result.file()));
+    if (bolt::freelist_out_of_range(image.meta()))
+      TRUSS_TRY(abandon_freelist(image, result.file()));
     return result.lend([&](const std::string& copy) -> Result<> {
-      TRUSS_ASSIGN(auto db, bolt::DB::open(session.files, copy, {.no_freelist_sync = !synced}));
+      TRUSS_ASSIGN(auto db,
+                   bolt::DB::open(session.temporaries, copy, {.no_freelist_sync = !synced}));
       return db->rewrite_freelist();
     });
   };
-  TRUSS_ASSIGN(const Written written, write_output(session, wanted.file, wanted.out, write));
+  TRUSS_ASSIGN(const Written written,
+               write_output(session, console, wanted.file, wanted.out, write));
   tool::Record record;
   record.add("written", "file", written.path).add("freelist", "freelist", wanted.form);
+  if (!doubt.empty()) record.add("caution", "caution", doubt);
   if (!written.original.empty()) record.add("original", "original", written.original);
   console.out << record.render(session.output.format());
   return tool::kFine;

@@ -20,17 +20,24 @@ struct OutputFile {
   void add_to(tool::Command& command);
 };
 
+/// Fills the empty temporary file of a result from the file at `path`. It may be run again.
+using Write = std::function<Result<>(const std::string& path, Replacement& result)>;
+
 /// Runs `write(source, file, path)` with the source locked against writers and the temporary file
 /// of the result, then moves that to its name. In place the original is kept as FILE.original
 /// unless told otherwise.
 /// Errors: kFailedPrecondition without --to or --in-place, or if the result's name is taken;
-/// kUnavailable if somebody uses the file.
+/// kUnavailable if somebody uses the file that is to be replaced, or commits during each try.
 struct Written {
   std::string path;      ///< the result
   std::string original;  ///< where the old file went to, "" if nowhere
 };
-Result<Written> write_output(
-    Session& session, const std::string& source, const OutputFile& out,
-    const std::function<Result<>(const std::string& path, Replacement& result)>& write);
+Result<Written> write_output(Session& session, tool::Console& console, const std::string& source,
+                             const OutputFile& out, const Write& write);
+
+/// The same work for --dry-run: the result goes with what is returned.
+Result<Replacement> write_scratch(Session& session, tool::Console& console,
+                                  const std::string& source, const OutputFile& out,
+                                  const Write& write);
 
 }  // namespace truss::boltctl

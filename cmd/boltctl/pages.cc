@@ -80,7 +80,7 @@ Result<int> list_pages(Session& session, const Image& image, const PagesWanted& 
     if (wanted.type.empty() || wanted.type == use_name(census.pages[id])) list.add(id);
   }
   list.finish();
-  return verdict(session, console, census, image.path());
+  return verdict(session, console, census, image);
 }
 
 }  // namespace

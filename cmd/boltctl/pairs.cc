@@ -1,8 +1,10 @@
+#include <algorithm>
 #include <set>
 
 #include "session.h"
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/etcd.h"
+#include "truss/bolttool/typed_names.h"
 #include "truss/schema/revision.h"
 
 // keys, get, dump: pairs of a bucket, decoded where they are etcd's.
@@ -35,12 +37,14 @@ class Printer {
         format_(format),
         values_(values),
         shown_(tool::values_if(wanted.redact)),
-        console_(console) {}
+        console_(console),
+        etcd_(is_db_of_etcd(image)),
+        prefixes_(readings_of(wanted.prefix)) {}
 
   Result<> bucket(const FoundBucket& bucket, std::vector<ByteView>& path) {
     std::vector<bolt::KeyValue> nested;
     TRUSS_TRY(for_each_pair(image_, bucket, wanted_.reverse, [&](const bolt::KeyValue& kv) {
-      if (!kv.key.starts_with(wanted_.prefix)) return true;
+      if (!wanted_.prefix.empty() && !has_prefix(kv.key)) return true;
       if (kv.is_bucket && values_) {
         nested.push_back(kv);
         return true;
@@ -75,11 +79,19 @@ class Printer {
   }
 
  private:
+  bool has_prefix(ByteView key) const {
+    return std::ranges::any_of(prefixes_, [&](ByteView prefix) { return key.starts_with(prefix); });
+  }
+  /// The path by which pairs are decoded.
+  const std::vector<ByteView>& decoded(const std::vector<ByteView>& path) const {
+    return etcd_ ? path : no_path_;
+  }
+
   void print(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
     ++printed_;
     if (format_ == tool::Format::kJson) return print_json(path, kv);
     if (format_ == tool::Format::kText) return print_line(path, kv);
-    const PairText text = wanted_.raw ? raw_text(kv) : pair_text(path, kv, shown_);
+    const PairText text = wanted_.raw ? raw_text(kv) : pair_text(decoded(path), kv, shown_);
     table_.add({shown_path(path), text.key, with_value(kv) ? text.value : std::string()});
   }
 
@@ -93,8 +105,8 @@ class Printer {
       held_ += text.key;
       if (with_value(kv)) held_ += "  " + text.value;
     } else {
-      append_key_text(held_, path, kv);
-      if (with_value(kv)) append_value_text(held_ += "  ", path, kv, shown_);
+      append_key_text(held_, decoded(path), kv);
+      if (with_value(kv)) append_value_text(held_ += "  ", decoded(path), kv, shown_);
     }
     held_ += '\n';
     if (held_.size() >= kHeldBytes) flush();
@@ -116,8 +128,8 @@ class Printer {
     } else if (values_) {
       tool::write_value(json, "value", kv.value, wanted_.raw ? shown_ : shown_values(kv, shown_));
     }
-    if (!wanted_.raw && values_) write_decoded(json, path, kv, shown_);
-    if (!wanted_.raw && !values_) write_decoded_key(json, path, kv);
+    if (!wanted_.raw && values_) write_decoded(json, decoded(path), kv, shown_);
+    if (!wanted_.raw && !values_) write_decoded_key(json, decoded(path), kv);
     json.end_object();
     console_.out << text << "\n";
   }
@@ -128,6 +140,9 @@ class Printer {
   const bool values_;
   const tool::Values shown_;
   tool::Console& console_;
+  const bool etcd_;
+  const std::vector<std::string> prefixes_;
+  const std::vector<ByteView> no_path_;
   tool::Table table_{{{"bucket", "bucket"}, {"key", "key"}, {"value", "value"}}};
   std::string held_;
   std::uint64_t printed_ = 0;
@@ -136,8 +151,9 @@ class Printer {
 
 Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::Format format,
                         bool values, tool::Console& console) {
-  TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, wanted.words));
-  std::vector<ByteView> path = views(wanted.words);
+  TRUSS_ASSIGN(const auto names, resolve_bucket(image, wanted.words));
+  TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, names));
+  std::vector<ByteView> path = views(names);
   Printer printer(image, wanted, format, values, console);
   const Result<> walked = printer.bucket(bucket, path);
   printer.flush();  // what comes before damage shows
@@ -150,11 +166,15 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
                       tool::Console& console) {
   if (wanted.words.size() < 2)
     return fail(Code::kInvalidArgument, "say a bucket and a key, as in: get FILE key 12");
-  const std::vector<std::string> names(wanted.words.begin(), wanted.words.end() - 1);
-  const std::vector<ByteView> path = views(names);
+  const std::vector<std::string> words(wanted.words.begin(), wanted.words.end() - 1);
+  TRUSS_ASSIGN(const auto names, resolve_bucket(image, words));
+  const auto path = is_db_of_etcd(image) ? views(names) : std::vector<ByteView>();
   TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, names));
-  TRUSS_ASSIGN(const std::string key, parse_key(path, wanted.words.back(), wanted.hex));
-  TRUSS_ASSIGN(const auto kv, find_pair(image, bucket, key));
+  const std::string& word = wanted.words.back();
+  const auto by_bytes = [&](const std::string& key) { return find_pair(image, bucket, key); };
+  TRUSS_ASSIGN(const auto kv, wanted.hex ? parse_key(path, word, true).and_then(by_bytes)
+                                         : resolve_pair(image, bucket, path, word));
+  if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // a wrong escape may be why
   if (!kv || kv->is_bucket) {
     console.err << "boltctl: " << (kv ? "a bucket, not a value: " : "no such key: ")
                 << wanted.words.back() << "\n";
@@ -227,7 +247,9 @@ void add_pairs(tool::Command& root, Session& session) {
       .flag("--hex", "the key is written in hex digits", &get->hex)
       .flag("--raw", "write the bytes of the value, nothing else", &get->raw)
       .describe(
-          "A key is text; \\xNN stands for a byte. In etcd's bucket key a revision will do (12, "
+          "Buckets and keys are typed as they are printed: \\xNN stands for a byte, a/b for bucket "
+          "b inside a; put -- before a word that begins with a dash. In etcd's bucket key a "
+          "revision will do (12, "
           "12_3, 12_3t), in lease the id in hex. Hashes of passwords come with --raw only.")
       .example("What revision 12 wrote:", "boltctl get db key 12")
       .example("The consistent index:", "boltctl get db meta consistent_index");

@@ -174,9 +174,11 @@ int run_plot(Session& session, const PlotWanted& wanted, tool::Console& console)
     return code ? *code : failed(session, console, code.error(), wanted.file);
   }
   return with_image(session, console, wanted.file,
-                    [&](const Image& image) {
+                    [&](const Image& image) -> Result<int> {
                       const Census census = census_of(session, console, image);
-                      return deliver(session, wanted, draw_map(image, census), console);
+                      const std::string picture = draw_map(image, census);
+                      if (!wanted.to.empty() && image.moved_on()) return tool::kFoundWrong;
+                      return deliver(session, wanted, picture, console);
                     },
                     {.slot = static_cast<int>(wanted.slot)});
 }

@@ -22,6 +22,12 @@ struct Salvaged {
   SalvageReport report;
   Refilled refilled;
   std::optional<schema::MissingHistory> missing;  ///< of an etcd db, refilled or not
+  std::string made;                               ///< the result; empty after a dry run
+
+  /// Nothing tells how far the revisions went.
+  bool end_unknown() const {
+    return !refilled.why_not.empty() || (report.end_unknown && !refilled.has_log);
+  }
 };
 
 std::string revisions_text(const std::vector<schema::RevisionRange>& ranges) {
@@ -55,8 +61,13 @@ void add_history(tool::Record& record, const Salvaged& salvaged) {
   if (!refilled.why_not.empty())
     record.add("nothing from the log, since", "notRefilled", refilled.why_not);
   std::string missing = revisions_text(salvaged.missing->revisions);
-  if (!refilled.why_not.empty())
-    missing += "; what came after " + std::to_string(salvaged.missing->last) + " is not known";
+  const std::int64_t last = salvaged.missing->last;
+  if (salvaged.end_unknown()) {
+    if (salvaged.missing->revisions.empty()) missing += " before the cut";
+    missing += "; what came after " + std::to_string(last) + " is not known";
+    if (salvaged.report.named_revision > last)
+      missing += ", and went on to " + std::to_string(salvaged.report.named_revision) + " at least";
+  }
   record.add("revisions missing", "missing", missing)
       .add("keys that lack a version", "lacking", keys_text(*salvaged.missing));
 }
@@ -70,7 +81,7 @@ void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
   for (const auto& [first, last] : salvaged.missing->revisions)
     json.begin_array().value(first).value(last).end_array();
   json.end_array();
-  if (!salvaged.refilled.why_not.empty()) json.field("unknownAfter", salvaged.missing->last);
+  if (salvaged.end_unknown()) json.field("unknownAfter", salvaged.missing->last);
   json.key("keysLackingVersions").begin_array();
   for (const std::string& key : salvaged.missing->keys)
     json.begin_object().bytes("key", key).end_object();
@@ -105,6 +116,46 @@ tool::Record summary(const SalvageReport& r) {
   return record;
 }
 
+/// How a bucket of the result gets its right name, which only its owner knows.
+std::string rename_command(const Salvaged& salvaged) {
+  const SalvageReport& r = salvaged.report;
+  if (r.apart.empty() && (r.guessed.empty() || salvaged.missing)) return {};
+  std::string bucket = r.apart.empty() ? tool::printable(r.guessed.front()) : r.apart.back().bucket;
+  if (!r.apart.empty() && r.apart.back().by_page) bucket += "/PAGE";
+  return tool::command_line({"boltctl", "surgery", "rename-bucket",
+                             salvaged.made.empty() ? "FILE" : salvaged.made, "--bucket", bucket,
+                             "--as", "NAME", "--in-place"});
+}
+
+void print_guesses(const Salvaged& salvaged, std::ostream& out) {
+  const SalvageReport& r = salvaged.report;
+  if (r.homeless) {
+    out << "no top level was found" << (r.guessed.empty() ? "" : ": buckets are guessed:");
+    for (const std::string& name : r.guessed) out << " " << tool::printable(name);
+    out << "\n";
+  }
+  for (const auto& apart : r.apart) {
+    out << "bucket " << apart.bucket << ": " << apart.pairs << " pairs stand apart"
+        << (apart.by_page ? ", a bucket for each page" : "")
+        << ": nothing proves where they belonged, and they may have been deleted\n";
+  }
+  const std::string rename = rename_command(salvaged);
+  if (!rename.empty()) out << "to give a bucket its name: " << rename << "\n";
+}
+
+void write_guesses(tool::JsonWriter& json, const Salvaged& salvaged) {
+  json.key("guessedBuckets").begin_array();
+  for (const std::string& name : salvaged.report.guessed) json.value(tool::printable(name));
+  json.end_array().key("apart").begin_array();
+  for (const auto& apart : salvaged.report.apart)
+    json.begin_object()
+        .field("bucket", apart.bucket)
+        .field("pairs", apart.pairs)
+        .field("byPage", apart.by_page)
+        .end_object();
+  json.end_array().field("rename", rename_command(salvaged));
+}
+
 void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::Format format,
           tool::Console& console) {
   const SalvageReport& r = salvaged.report;
@@ -118,7 +169,7 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
       console.out << ": " << note.what << "\n";
     }
     if (r.notes_left_out > 0) console.out << "... and " << r.notes_left_out << " more\n";
-    if (r.homeless) console.out << "no top level was found: buckets are guessed\n";
+    print_guesses(salvaged, console.out);
     if (!next.empty()) console.out << "next: " << tool::command_line(next) << "\n";
     return;
   }
@@ -127,6 +178,7 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
   json.begin_object();
   summary(r).write_fields(json);
   write_history(json, salvaged);
+  write_guesses(json, salvaged);
   json.key("notes").begin_array();
   for (const auto& note : r.notes) {
     json.begin_object()
@@ -157,20 +209,26 @@ Result<> mark_missing(FileSystem& fs, const std::string& path,
 Result<> complete(Session& session, const std::string& source, bool with_seal, Replacement& result,
                   Salvaged& salvaged) {
   TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
-    if (!missing_of(session.files, made)) return {};
-    auto refilled = refill(session.files, source, made);
+    if (!missing_of(session.temporaries, made)) return {};
+    auto refilled = refill(session.temporaries, source, made);
     salvaged.refilled =
         refilled ? *std::move(refilled) : Refilled{.why_not = refilled.error().message};
-    salvaged.missing = missing_of(session.files, made);
-    return salvaged.missing ? mark_missing(session.files, made, *salvaged.missing) : Result<>();
+    salvaged.missing = missing_of(session.temporaries, made);
+    return salvaged.missing ? mark_missing(session.temporaries, made, *salvaged.missing)
+                            : Result<>();
   }));
   return with_seal && salvaged.missing ? seal(result.file()) : Result<>();
 }
 
 /// What to do with the result.
 std::vector<std::string> next_of(Session& session, const SalvageWanted& wanted,
-                                 const Salvaged& salvaged, const std::string& made) {
-  if (made.empty() || !salvaged.missing) return {};
+                                 const Salvaged& salvaged) {
+  const std::string& made = salvaged.made;
+  if (made.empty()) return {};
+  if (!salvaged.missing) {
+    if (rename_command(salvaged).empty()) return {};
+    return {"boltctl", "buckets", made};
+  }
   if (wanted.out.in_place) return {"walctl", "fsck", wanted.file};
   const auto source = session.files.stat(wanted.file);
   const std::string& near = source && source->directory ? wanted.file : made;
@@ -178,8 +236,11 @@ std::vector<std::string> next_of(Session& session, const SalvageWanted& wanted,
 }
 
 Result<int> run_salvage(Session& session, const SalvageWanted& wanted, tool::Console& console) {
+  if (wanted.page_size != 0 && !bolt::readable_page_size(wanted.page_size))
+    return fail(Code::kInvalidArgument, "--page-size must be a power of two from 1 KiB to 16 MiB");
   Salvaged salvaged;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
+    salvaged = {};
     {
       TRUSS_ASSIGN(const Image image,
                    Image::open(session.files, path,
@@ -191,21 +252,19 @@ Result<int> run_salvage(Session& session, const SalvageWanted& wanted, tool::Con
       options.stale = !wanted.no_stale;
       options.progress = [&](std::uint64_t pages) { progress.update(pages * image.page_size()); };
       TRUSS_ASSIGN(salvaged.report, salvage(image, result.file(), result.path(), options));
+      if (image.moved_on()) return Unexpected(moved_on(path));
     }
     return complete(session, path, !wanted.out.in_place, result, salvaged);
   };
-  std::string made;
   if (wanted.out.dry_run) {
-    const std::string path = db_path(session.files, wanted.file);
-    TRUSS_ASSIGN(Replacement scratch,
-                 Replacement::begin(session.files, wanted.out.to.empty() ? path : wanted.out.to));
-    TRUSS_TRY(write(path, scratch));
+    TRUSS_TRY(write_scratch(session, console, wanted.file, wanted.out, write));
   } else {
-    TRUSS_ASSIGN(const Written written, write_output(session, wanted.file, wanted.out, write));
+    TRUSS_ASSIGN(const Written written,
+                 write_output(session, console, wanted.file, wanted.out, write));
     console.err << "boltctl: written " << written.path << "\n";
-    made = written.path;
+    salvaged.made = written.path;
   }
-  show(salvaged, next_of(session, wanted, salvaged, made), session.output.format(), console);
+  show(salvaged, next_of(session, wanted, salvaged), session.output.format(), console);
   return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;
 }
 
@@ -218,10 +277,10 @@ void add_salvage(tool::Command& root, Session& session) {
   command
       .describe(
           "Walks the tree as far as it goes, reads damaged leaf pages element by element, and "
-          "fills "
-          "the gaps below lost pages with leaf pages of the whole file whose keys fit. Those may "
-          "be "
-          "of an older state. Exit code 0 if nothing was wrong, 1 if the report has losses.")
+          "fills the gaps below lost pages with leaf pages that are proved to be of that bucket. "
+          "Those may be of an older state. Pages that only might belong into a gap stand apart, in "
+          "the buckets lost+found and lost+found-trees: see surgery rename-bucket. Exit code 0 if "
+          "nothing was wrong, 1 if the report has losses.")
       .describe(
           "An etcd db in its member's directory gets back what the log still holds, and the report "
           "names the revisions that are missing all the same. With --to the result is a snapshot, "

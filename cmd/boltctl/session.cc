@@ -4,6 +4,7 @@
 
 #include "truss/bolt/format.h"
 #include "truss/schema/readable.h"
+#include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 
@@ -27,6 +28,7 @@ std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& pat
 }
 
 int failed(Session& session, tool::Console& console, Error error, const std::string& path) {
+  error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
   const auto typed = tool::typed_with({});
   const bool salvaged = std::ranges::count(typed, "salvage") > 0;  // nothing goes beyond that
   if (tool::exit_code_of(error) == tool::kCorruptInput && tool::next_after(error).empty())
@@ -34,6 +36,23 @@ int failed(Session& session, tool::Console& console, Error error, const std::str
                                               : next_for_damage(session.files, path));
   error.message = schema::with_revisions(error.message);
   return tool::report_error(console, "boltctl", error);
+}
+
+Error moved_on(const std::string& path) {
+  return {Code::kUnavailable,
+          "bolt " + path + ": written to each time it was read" + tool::held_by(path) +
+              ": nothing is known of it, and nothing was made. Take a copy first, or its program's "
+              "own backup" +
+              tool::next_line({"snapctl", "cut", "--in-use", path, tool::beside(path, ".copy")})};
+}
+
+std::string doubt_about_state(const Image& image) {
+  const int other = 1 - image.slot();
+  const MetaPage& page = image.metas()[static_cast<std::size_t>(other)];
+  if (page.meta) return {};
+  return "meta page " + std::to_string(other) + " is damaged (" + page.fault +
+         "): what was read is the state of transaction " + std::to_string(image.meta().txid) +
+         ", perhaps not the last";
 }
 
 int with_image(Session& session, tool::Console& console, const std::string& path,
@@ -46,9 +65,14 @@ int with_image(Session& session, tool::Console& console, const std::string& path
                 << ": reading the state of transaction " << image->meta().txid
                 << " without a lock\n";
   }
+  if (image->meta().page_size == 0) {
+    if (const auto other = tool::other_file(session.files, image->path()))
+      console.err << "boltctl: " << image->path() << ": " << other->what << "\n";
+  } else if (const std::string doubt = doubt_about_state(*image); !doubt.empty()) {
+    console.err << "boltctl: " << image->path() << ": " << doubt << "\n";
+  }
   auto code = body(*image);
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
-  if (!code) failed(session, console, code.error(), path);
   console.err << "boltctl: " << image->path()
               << ": written to meanwhile, so the output may mix two states\nnext: "
               << tool::command_line({"snapctl", "cut", "--in-use", image->path(),
@@ -64,12 +88,13 @@ Census census_of(Session& session, tool::Console& console, const Image& image) {
                      [&](std::uint64_t pages) { progress.update(pages * image.page_size()); });
 }
 
-int verdict(Session& session, tool::Console& console, const Census& census,
-            const std::string& path) {
+int verdict(Session& session, tool::Console& console, const Census& census, const Image& image) {
   if (census.faults == 0) return tool::kFine;
+  if (image.moved_on()) return tool::kFoundWrong;  // no damage; with_image() says what it is
   console.err << "boltctl: " << census.faults << (census.faults == 1 ? " fault" : " faults")
               << ", what lies behind is not counted: " << census.first_fault
-              << "\nnext: " << tool::command_line(next_for_damage(session.files, path)) << "\n";
+              << "\nnext: " << tool::command_line(next_for_damage(session.files, image.path()))
+              << "\n";
   return tool::kFoundWrong;
 }
 

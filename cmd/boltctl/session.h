@@ -12,6 +12,7 @@
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
 #include "truss/tool/session.h"
+#include "truss/tool/unlocked_files.h"
 
 namespace truss::boltctl {
 
@@ -23,6 +24,7 @@ struct Session : tool::Session {
       : tool::Session{with.files, with.clock}, environment(with) {}
 
   Environment environment;
+  tool::PrivateFiles temporaries{files};  ///< for a result that has no name yet
 };
 
 // Each adds one command, or a few of a kind, to the root.
@@ -56,6 +58,12 @@ std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& pat
 /// \param path  the file that was asked for
 int failed(Session& session, tool::Console& console, Error error, const std::string& path);
 
+/// The refusal for a file that was written to each time it was read.
+Error moved_on(const std::string& path);
+
+/// Why the state that is read may not be the last one that was committed; empty if it is.
+std::string doubt_about_state(const Image& image);
+
 /// Opens the file, runs `body`, and says so if the file is or was being written meanwhile.
 /// Exit code kFoundWrong if what was shown may mix two states.
 int with_image(Session& session, tool::Console& console, const std::string& path,
@@ -66,8 +74,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
 Census census_of(Session& session, tool::Console& console, const Image& image);
 
 /// Says on stderr what the census met with, and what to do about it. Returns the exit code.
-int verdict(Session& session, tool::Console& console, const Census& census,
-            const std::string& path);
+int verdict(Session& session, tool::Console& console, const Census& census, const Image& image);
 
 /// Name of a page's type by its flags.
 const char* type_name(std::uint16_t flags);

@@ -14,6 +14,7 @@ Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::st
   const auto where = waltool::locate(fs, source);
   if (!own || !where || where->db != *own) return out;  // a copy: the log beside it is another's
   TRUSS_ASSIGN(waltool::Refill given, waltool::refill(fs, *where, db));
+  out.has_log = true;
   out.first_entry = given.first.value();
   out.last_entry = given.last.value();
   out.why_not = std::move(given.why_not);

@@ -12,6 +12,7 @@ struct Refilled {
   std::uint64_t first_entry = 0;  ///< applied again; 0: none
   std::uint64_t last_entry = 0;
   std::string why_not{};  ///< if the log can't give back what is missing
+  bool has_log = false;
 };
 
 /// Gives `db`, salvaged from `source`, what the log beside that still holds; nothing if there is

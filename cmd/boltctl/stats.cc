@@ -111,7 +111,7 @@ void add(tool::Command& command, Session& session, const Show& show) {
                           [&](const Image& image) -> Result<int> {
                             const Census census = census_of(session, console, image);
                             console.out << show(image, census);
-                            return verdict(session, console, census, image.path());
+                            return verdict(session, console, census, image);
                           },
                           {.slot = static_cast<int>(wanted->slot)});
       });

@@ -1,9 +1,14 @@
 #include "truss/bolttool/surgery.h"
 
+#include <sstream>
+
 #include "output_file.h"
 #include "session.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/check.h"
+#include "truss/bolttool/etcd.h"
+#include "truss/bolttool/move_bucket.h"
+#include "truss/bolttool/typed_names.h"
 
 namespace truss::boltctl {
 namespace {
@@ -14,6 +19,9 @@ struct SurgeryWanted {
   std::uint64_t from = 0, to = 0, page = 0, first = 0, last = 0, slot = 0;
   std::optional<std::uint64_t> root, freelist, high_water, txid;
   bool no_freelist = false;
+  std::string bucket, new_name;
+  bool flatten = false;
+  std::uint64_t stayed = 0;  ///< pairs that a renaming left where they were
 };
 
 using Cut = std::function<Result<>(Session&, const Image&, const SurgeryWanted&, Replacement&)>;
@@ -27,6 +35,8 @@ void add_state(tool::Record& record, Session& session, const std::string& path) 
                                [&](const std::string& fault) {
                                  if (first.empty()) first = fault;
                                });
+    if (const std::string doubt = doubt_about_state(*image); !doubt.empty() && ++faults == 1)
+      first = doubt;
   } else {
     first = image.error().message;
   }
@@ -46,16 +56,19 @@ Result<int> operate(Session& session, const SurgeryWanted& wanted, const Cut& cu
     // The same work, and its result thrown away.
     const std::string path = db_path(session.files, wanted.file);
     const std::string target = wanted.out.to.empty() ? path : wanted.out.to;
-    TRUSS_ASSIGN(Replacement scratch, Replacement::begin(session.files, target));
-    TRUSS_TRY(write(path, scratch));
+    TRUSS_ASSIGN(Replacement scratch,
+                 write_scratch(session, console, wanted.file, wanted.out, write));
     record.add("would write", "file", target);
     add_state(record, session, scratch.path());
   } else {
-    TRUSS_ASSIGN(const Written written, write_output(session, wanted.file, wanted.out, write));
+    TRUSS_ASSIGN(const Written written,
+                 write_output(session, console, wanted.file, wanted.out, write));
     record.add("written", "file", written.path);
     if (!written.original.empty()) record.add("original", "original", written.original);
     add_state(record, session, written.path);
   }
+  if (wanted.stayed > 0)
+    record.add("pairs not moved, their keys being taken", "stayed", wanted.stayed);
   console.out << record.render(session.output.format());
   return tool::kFine;
 }
@@ -86,7 +99,7 @@ Result<> update_meta(const Image& image, const SurgeryWanted& w, File& file) {
 Result<> rebuild(Session& session, const Image& image, Replacement& result) {
   TRUSS_TRY(abandon_freelist(image, result.file()));
   return result.lend([&](const std::string& path) -> Result<> {
-    TRUSS_ASSIGN(auto db, bolt::DB::open(session.files, path, {.no_freelist_sync = false}));
+    TRUSS_ASSIGN(auto db, bolt::DB::open(session.temporaries, path, {.no_freelist_sync = false}));
     return {};
   });
 }
@@ -170,10 +183,68 @@ void add_freelist_cuts(tool::Command& surgery, Session& session) {
       .example("Beside the damaged file:", "boltctl surgery rebuild-freelist db --to mended.db");
 }
 
+/// The names of a bucket that need not be there yet.
+Result<std::vector<std::string>> names_of_target(const Image& image, const std::string& word) {
+  if (auto there = resolve_bucket(image, {word})) return there;
+  std::vector<std::string> names;
+  std::istringstream parts(word);
+  for (std::string part; std::getline(parts, part, '/');) {
+    TRUSS_ASSIGN(names.emplace_back(), parse_key({}, part, false));
+  }
+  return names;
+}
+
+Result<> move_in_copy(Session& session, const Image& image, SurgeryWanted& w, Replacement& result) {
+  if (w.bucket.empty()) return fail(Code::kInvalidArgument, "say which bucket: --bucket");
+  BucketMove move;
+  move.flatten = w.flatten;
+  TRUSS_ASSIGN(move.from, resolve_bucket(image, {w.bucket}));
+  TRUSS_ASSIGN(move.to, names_of_target(image, w.new_name));
+  // A snapshot's SHA-256 would no longer be right.
+  TRUSS_TRY(result.file().truncate(image.file_pages() * image.page_size()));
+  return result.lend([&](const std::string& path) -> Result<> {
+    const bool unsynced = image.meta().freelist == bolt::kNoFreelist;
+    TRUSS_ASSIGN(const auto db,
+                 bolt::DB::open(session.temporaries, path, {.no_freelist_sync = unsynced}));
+    TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+    TRUSS_ASSIGN(w.stayed, move_bucket(image, tx, move));
+    return tx.commit();
+  });
+}
+
+void add_bucket_cuts(tool::Command& surgery, Session& session) {
+  constexpr const char* kBucketHelp = "as `boltctl buckets` prints it";
+  auto renamed = std::make_shared<SurgeryWanted>();
+  add(surgery, session, "rename-bucket", "give a bucket another name or place", renamed,
+      [renamed](Session& with, const Image& image, const SurgeryWanted& w,
+                Replacement& result) -> Result<> {
+        if (w.new_name.empty()) return fail(Code::kInvalidArgument, "say the new name: --as");
+        return move_in_copy(with, image, *renamed, result);
+      })
+      .describe(
+          "A bucket that is there already gets the keys that it lacks. A pair whose key has "
+          "another value there stays where it was, and is counted.")
+      .option("--bucket", "NAME", kBucketHelp, &renamed->bucket)
+      .option("--as", "NAME", "the new name; a/b is b inside a", &renamed->new_name)
+      .flag("--flatten", "move what the buckets directly inside hold, not them", &renamed->flatten)
+      .example(
+          "What salvage has set apart, once you know where it belongs:",
+          "boltctl surgery rename-bucket salvaged.db --bucket lost+found --as index --in-place");
+  auto removed = std::make_shared<SurgeryWanted>();
+  add(surgery, session, "remove-bucket", "take a bucket out, with all in it", removed,
+      [removed](Session& with, const Image& image, const SurgeryWanted&, Replacement& result) {
+        return move_in_copy(with, image, *removed, result);
+      })
+      .option("--bucket", "NAME", kBucketHelp, &removed->bucket)
+      .example("What salvage has set apart, if none of it is wanted:",
+               "boltctl surgery remove-bucket salvaged.db --bucket lost+found --to clean.db");
+}
+
 }  // namespace
 
 void add_surgery(tool::Command& root, Session& session) {
-  tool::Command& surgery = root.command("surgery", "change single pages, in a copy of the file");
+  tool::Command& surgery =
+      root.command("surgery", "change single pages or buckets, in a copy of the file");
   surgery
       .describe(
           "For files that nothing else helps: salvage is nearly always the better way. Each "
@@ -186,6 +257,7 @@ void add_surgery(tool::Command& root, Session& session) {
   add_page_cuts(surgery, session);
   add_meta_cuts(surgery, session);
   add_freelist_cuts(surgery, session);
+  add_bucket_cuts(surgery, session);
 }
 
 }  // namespace truss::boltctl

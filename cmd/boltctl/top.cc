@@ -5,6 +5,7 @@
 #include "session.h"
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/etcd.h"
+#include "truss/bolttool/typed_names.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 #include "truss/tool/next.h"
@@ -274,10 +275,17 @@ std::string text_of(const Rows& rows, const Image& image, bool revisions, tool::
          tool::human_bytes(image.file_bytes()) + "\n";
 }
 
-Result<std::string> top_of(Session& session, const Image& image, const TopWanted& wanted,
+Result<std::string> top_of(Session& session, const Image& image, TopWanted wanted,
                            tool::Console& console) {
   const Census census = census_of(session, console, image);
   if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
+  if (!is_db_of_etcd(image)) {
+    if (wanted.by == "age" || wanted.by == "versions")
+      return fail(Code::kInvalidArgument,
+                  image.path() + ": not a db of etcd, so it has no revisions" +
+                      tool::next_line(tool::typed_with({"--by", "bucket"})));
+    wanted.by = "bucket";
+  }
   TRUSS_ASSIGN(Rows rows, measured_rows(image, census, wanted));
   std::uint64_t counted = 0;
   for (const Row& row : rows) counted += row.weight.total();
@@ -305,11 +313,7 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     return tool::kFine;
   }
   if (text.empty()) {
-    return fail(
-        Code::kUnavailable,
-        db_path(session.files, wanted.file) + ": written to during each look at it" +
-            tool::next_line({"snapctl", "cut", "--in-use", db_path(session.files, wanted.file),
-                             tool::beside(db_path(session.files, wanted.file), ".copy")}));
+    return Unexpected(moved_on(db_path(session.files, wanted.file)));
   }
   console.err << "boltctl: written to during each look: the figures may mix two states\n";
   console.out << text;
@@ -326,7 +330,8 @@ void add_top(tool::Command& root, Session& session) {
       .describe(
           "By prefix (the first parts of etcd's keys), by bucket, by age (tenths of the revisions) "
           "or by versions (keys with most revisions in the file). Each byte of the file is in one "
-          "row: the rows add up to its size. live: what a compaction of all history would leave.")
+          "row: the rows add up to its size. live: what a compaction of all history would leave. "
+          "The file of another program is shown by bucket.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .choice("--by", "WHAT", "what makes a row", &wanted->by,
               {"prefix", "bucket", "age", "versions"})

@@ -28,6 +28,8 @@ _boltctl() {
     'boltctl surgery update-meta') path='boltctl surgery update-meta' ;;
     'boltctl surgery abandon-freelist') path='boltctl surgery abandon-freelist' ;;
     'boltctl surgery rebuild-freelist') path='boltctl surgery rebuild-freelist' ;;
+    'boltctl surgery rename-bucket') path='boltctl surgery rename-bucket' ;;
+    'boltctl surgery remove-bucket') path='boltctl surgery remove-bucket' ;;
     'boltctl freelist') path='boltctl freelist' ;;
     'boltctl freelist show') path='boltctl freelist show' ;;
     'boltctl freelist convert') path='boltctl freelist convert' ;;
@@ -61,6 +63,8 @@ _boltctl() {
   --root) return ;;
   --high-water) return ;;
   --txid) return ;;
+  --bucket) return ;;
+  --as) return ;;
   --form) COMPREPLY=($(compgen -W 'synced unsynced' -- "$word")); return ;;
   --no-freelist-sync) COMPREPLY=($(compgen -W 'on off both' -- "$word")); return ;;
   --map-populate) COMPREPLY=($(compgen -W 'on off both' -- "$word")); return ;;
@@ -103,7 +107,7 @@ _boltctl() {
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --page-size --fill --freelist --no-verify --help' -- "$word")) ;;
   'boltctl salvage') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --no-stale --page-size --help' -- "$word")) ;;
-  'boltctl surgery') COMPREPLY=($(compgen -W 'copy-page clear-elements clear-page revert-meta update-meta abandon-freelist rebuild-freelist --output --no-progress --help' -- "$word")) ;;
+  'boltctl surgery') COMPREPLY=($(compgen -W 'copy-page clear-elements clear-page revert-meta update-meta abandon-freelist rebuild-freelist rename-bucket remove-bucket --output --no-progress --help' -- "$word")) ;;
   'boltctl surgery copy-page') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --from --onto --help' -- "$word")) ;;
   'boltctl surgery clear-elements') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
@@ -118,6 +122,10 @@ _boltctl() {
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
   'boltctl surgery rebuild-freelist') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
+  'boltctl surgery rename-bucket') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --bucket --as --flatten --help' -- "$word")) ;;
+  'boltctl surgery remove-bucket') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --bucket --help' -- "$word")) ;;
   'boltctl freelist') COMPREPLY=($(compgen -W 'show convert --output --no-progress --help' -- "$word")) ;;
   'boltctl freelist show') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --runs --state --help' -- "$word")) ;;

@@ -12,7 +12,14 @@ truss_library(bolttool
     src/surgery.cc
     src/loose_leaf.cc
     src/orphans.cc
+    src/doubted_pages.cc
+    src/tree_marks.cc
+    src/top_level.cc
+    src/gap_proofs.cc
     src/salvage.cc
+    src/salvage_gaps.cc
+    src/typed_names.cc
+    src/move_bucket.cc
     src/svg.cc
     src/growth.cc
     src/bench.cc

@@ -5,6 +5,7 @@ truss_test(boltctl
     damage_test.cc
     documents_test.cc
     golden_test.cc
+    other_programs_test.cc
   LINK boltctl_commands bolttool bolt tool common common_testing truss_test_support)
 truss_test(boltctl_surgery
   SOURCES

@@ -155,8 +155,9 @@ class Truth {
     for (const auto& [name, value] : all_) bare_.insert(bare(name) + value);
   }
 
-  /// Pairs that aren't on `destroyed` and yet aren't in `salvaged`: the first, or "". Of those on
-  /// the pages `excused` (all of them) a pair may be lost or have an older value.
+  /// Pairs that aren't on `destroyed` and yet aren't in `salvaged`, in place or apart: the first,
+  /// or "". Of those on the pages `excused` (all of them) a pair may be lost or have an older
+  /// value.
   std::string missing(const Pairs& salvaged, std::uint64_t destroyed,
                       const std::set<std::uint64_t>& excused = {}) const {
     for (const auto& [key, on] : leaves_) {
@@ -164,9 +165,15 @@ class Truth {
       if (std::ranges::any_of(on, [&](std::uint64_t page) { return excused.contains(page); })) {
         continue;
       }
+      const std::string& name = key;
       const auto found = salvaged.find(key);
-      if (found == salvaged.end()) return key + " is lost";
-      if (found->second != all_.at(key)) return key + " has another value";
+      const auto apart = [&](const auto& other) {
+        return other.first.starts_with("lost+found") && bare(other.first) == bare(name) &&
+               other.second == all_.at(name);
+      };
+      if (found != salvaged.end() && found->second == all_.at(key)) continue;
+      if (std::ranges::any_of(salvaged, apart)) continue;
+      return key + (found == salvaged.end() ? " is lost" : " has another value");
     }
     return {};
   }

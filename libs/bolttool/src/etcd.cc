@@ -117,7 +117,11 @@ void append_record(std::string& out, const Revised& r, tool::Values values) {
   out += ')';
 }
 
+Result<std::string> from_hex(const std::string& text);
+
 Result<std::string> unescape(const std::string& text) {
+  constexpr ByteView kLetters = "abfnrtv";
+  constexpr ByteView kControls = "\a\b\f\n\r\t\v";
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] != '\\') {
@@ -134,9 +138,14 @@ Result<std::string> unescape(const std::string& text) {
     } else if (next == '\\' || next == '"') {
       out += next;
       ++i;
-    } else if (next == 'n' || next == 't' || next == 'r') {
-      out += next == 'n' ? '\n' : next == 't' ? '\t' : '\r';
+    } else if (const std::size_t letter = kLetters.find(next); letter != ByteView::npos) {
+      out += kControls[letter];
       ++i;
+    } else if (const auto code = next == 'u' ? from_hex(text.substr(i + 2, 4)).value_or("") : "";
+               code.size() == 2) {
+      append_utf8(out,
+                  static_cast<unsigned char>(code[0]) * 256U + static_cast<unsigned char>(code[1]));
+      i += 5;
     } else {
       return fail(
           Code::kInvalidArgument,
@@ -201,7 +210,7 @@ void append_value_text(std::string& out, const std::vector<ByteView>& buckets,
       return;
     }
   }
-  if (shown_values(kv, values) == tool::Values::kShown) return append_printable(out, kv.value);
+  if (shown_values(kv, values) == tool::Values::kShown) return tool::append_unquoted(out, kv.value);
   out += tool::hidden_value(kv.value);
 }
 

@@ -8,13 +8,11 @@
 namespace truss::bolttool {
 namespace {
 
-constexpr std::uint64_t kHeadBytes = bolt::kMaxPageSize + bolt::kMetaBytes;
-
 /// The page size at which the most pages name themselves, for a file without a sound meta page.
 std::uint32_t guess_page_size(const char* base, std::uint64_t bytes) {
   std::uint32_t best = bolt::kDefaultPageSize;
   std::uint64_t most = 0;
-  for (std::uint32_t size = bolt::kMinPageSize; size <= bolt::kMaxPageSize; size *= 2) {
+  for (std::uint32_t size = bolt::kMinPageSize; size <= bolt::kMaxReadPageSize; size *= 2) {
     std::uint64_t named = 0;
     for (std::uint64_t id = bolt::kFirstDataPage; (id + 1) * size <= bytes; ++id) {
       named += load_le<std::uint64_t>(base + id * size) == id ? 1U : 0U;
@@ -29,7 +27,7 @@ std::uint32_t guess_page_size(const char* base, std::uint64_t bytes) {
 
 MetaPage read_meta(ByteView head, std::uint64_t offset) {
   if (offset + bolt::kMetaBytes > head.size()) return {std::nullopt, "the file is too short"};
-  auto meta = bolt::decode_meta(head.substr(offset));
+  auto meta = bolt::decode_tree_meta(head.substr(offset));
   if (!meta) return {std::nullopt, meta.error().message};
   return {*meta, {}};
 }
@@ -41,9 +39,7 @@ std::string db_path(FileSystem& fs, const std::string& path) {
 }
 
 Result<> Image::read_metas(const Options& options) {
-  std::string head(std::min(file_bytes_, kHeadBytes), '\0');
-  TRUSS_ASSIGN(const std::size_t read, file_->pread(head, 0));
-  head.resize(read);
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(*file_));
   auto choice = bolt::choose_meta(head, *path_);
   if (choice) {
     view_.page_size = choice->meta.page_size;
@@ -64,6 +60,8 @@ Result<> Image::read_metas(const Options& options) {
 }
 
 Result<> Image::choose(const Options& options) {
+  if (options.slot > 1) return fail(Code::kInvalidArgument, "there are meta pages 0 and 1 only");
+  older_ = options.slot >= 0 && options.slot != slot_;
   if (options.slot >= 0) slot_ = options.slot;
   const MetaPage& page = metas_[static_cast<std::size_t>(slot_)];
   if (page.meta) {
@@ -79,21 +77,18 @@ Result<> Image::choose(const Options& options) {
 }
 
 Result<Image> Image::open(FileSystem& fs, const std::string& path, const Options& options) {
+  const auto info = fs.stat(path);
+  TRUSS_ASSIGN(std::string db,
+               info && info->directory ? tool::db_of(fs, path) : Result<std::string>(path));
   Image image;
-  image.path_ = std::make_unique<std::string>(db_path(fs, path));
+  image.path_ = std::make_unique<std::string>(std::move(db));
   image.view_.path = image.path_.get();
-  const auto info = fs.stat(*image.path_);
-  if (info && info->directory) {
-    return fail(Code::kNotFound, *image.path_ +
-                                     ": is a directory, but not a data directory: no "
-                                     "member/snap/db or snap/db in it");
-  }
   TRUSS_ASSIGN(image.file_, fs.open(*image.path_, {}));
   auto locked = image.file_->try_lock(LockKind::kFlock, false);
-  if (!locked && locked.error().code != Code::kUnavailable) {
-    return tl::unexpected(std::move(locked).error());
-  }
-  image.live_ = !locked;
+  image.live_ = !locked && locked.error().code == Code::kUnavailable;
+  if (!image.live_ && !locked && !bolt::has_no_locks(locked.error()))
+    return Unexpected(locked.error());
+  TRUSS_ASSIGN(image.watch_, bolt::CommitWatch::begin(*image.file_));
   TRUSS_ASSIGN(image.file_bytes_, image.file_->size());
   TRUSS_ASSIGN(auto map, image.file_->map(std::max<std::uint64_t>(image.file_bytes_, 1), {}));
   image.view_.map = std::move(map);
@@ -101,16 +96,6 @@ Result<Image> Image::open(FileSystem& fs, const std::string& path, const Options
   TRUSS_TRY(image.read_metas(options));
   TRUSS_TRY(image.choose(options));
   return image;
-}
-
-bool Image::overtaken() const {
-  for (std::size_t slot = 0; slot < 2; ++slot) {
-    std::string page(bolt::kMetaBytes, '\0');
-    const auto read = file_->pread(page, slot * view_.page_size);
-    const auto now = bolt::decode_meta(page);
-    if (!read || !now || now->txid > meta_.txid) return true;
-  }
-  return false;
 }
 
 }  // namespace truss::bolttool

@@ -1,5 +1,7 @@
 #include "truss/bolttool/replace.h"
 
+#include "truss/bolt/meta_pages.h"
+
 namespace truss::bolttool {
 
 Replacement::Replacement(FileSystem& fs, std::string target)
@@ -11,7 +13,8 @@ Replacement::Replacement(FileSystem& fs, std::string target)
 Result<Replacement> Replacement::begin(FileSystem& fs, const std::string& target) {
   Replacement out(fs, target);
   TRUSS_ASSIGN(auto file, fs.open(out.temporary_, {.write = true, .create = true}));
-  if (auto locked = file->try_lock(LockKind::kFlock, true); !locked) {
+  if (auto locked = file->try_lock(LockKind::kFlock, true);
+      !locked && !bolt::has_no_locks(locked.error())) {
     return fail(out.temporary_ + ": in use", std::move(locked).error());
   }
   TRUSS_TRY(file->truncate(0));

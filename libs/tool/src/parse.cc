@@ -51,6 +51,24 @@ Result<> store(const Option& option, const std::string& text) {
   return std::get<std::function<Result<>(const std::string&)>>(option.to)(text);
 }
 
+/// CLI11 gives some words a meaning that a key or a file's name must not have: it splits `[a,b]`,
+/// ends a subcommand at `++` and `--`, and drops others. They pass it with this before them.
+constexpr char kShield = '\x1f';
+
+bool needs_shield(const std::string& word) {
+  return word.starts_with('[') || word.starts_with(kShield) || word == "++" || word == "%%" ||
+         word == "{}";
+}
+
+std::string unshielded(const std::string& word) {
+  return word.substr(word.starts_with(kShield) ? 1 : 0);
+}
+
+std::vector<std::string> unshielded(std::vector<std::string> words) {
+  for (std::string& word : words) word = unshielded(word);
+  return words;
+}
+
 // Gives CLI11 the description, which stays the only one: its own help is not used.
 class Parser {
  public:
@@ -62,7 +80,8 @@ class Parser {
 
   /// Exit code, or -1: run chosen().
   int parse(const std::vector<std::string>& words, Console& console) {
-    std::vector<std::string> reversed(words.rbegin(), words.rend());  // as CLI11 takes them
+    std::vector<std::string> reversed = shielded(words);
+    std::ranges::reverse(reversed);  // as CLI11 takes them
     try {
       app_.parse(reversed);
     } catch (const CLI::ExtrasError& error) {
@@ -105,6 +124,27 @@ class Parser {
     bool help = false;
   };
 
+  bool takes_value(const std::string& word) const {
+    for (const auto& node : nodes_) {
+      for (const Option& option : node->what.command->options())
+        if (word == "--" + option.long_name()) return !std::holds_alternative<bool*>(option.to);
+    }
+    return false;
+  }
+
+  std::vector<std::string> shielded(const std::vector<std::string>& words) const {
+    std::vector<std::string> out;
+    bool options_ended = false;
+    for (const std::string& word : words) {
+      if (word == "--" && !options_ended && (out.empty() || !takes_value(out.back()))) {
+        options_ended = true;
+      } else {
+        out.push_back(options_ended || needs_shield(word) ? kShield + word : word);
+      }
+    }
+    return out;
+  }
+
   void add(CLI::App& app, const Command& command, const std::string& path,
            const std::vector<const Command*>& around) {
     auto& node = nodes_.emplace_back(std::make_unique<Node>(Node{&app, {&command, path, around}}));
@@ -124,7 +164,9 @@ class Parser {
   static void add_argument(CLI::App& app, const Argument& argument) {
     std::visit(
         [&](auto* to) {
-          CLI::Option* added = app.add_option(argument.name, *to, argument.help);
+          using Words = std::remove_pointer_t<decltype(to)>;
+          CLI::Option* added = app.add_option_function<Words>(
+              argument.name, [to](const Words& given) { *to = unshielded(given); }, argument.help);
           if constexpr (std::is_same_v<decltype(to), std::vector<std::string>*>) {
             added->expected(static_cast<int>(argument.at_least), 1 << 20);
           }
@@ -144,7 +186,7 @@ class Parser {
     };
     CLI::Option* added = app.add_option_function<std::vector<std::string>>(
         option.names, [take](const std::vector<std::string>& texts) {
-          for (const std::string& text : texts) take(text);
+          for (const std::string& text : texts) take(unshielded(text));
         });
     const auto* target = std::get_if<Target>(&option.to);
     const bool list = target && std::holds_alternative<std::vector<std::string>*>(*target);
@@ -192,7 +234,7 @@ class Parser {
   /// What is to be said of the first of the words that mean nothing here.
   std::string unexpected(const std::vector<std::string>& words, const std::string& otherwise) {
     find_chosen();
-    const auto extra = app_.remaining(true);
+    const auto extra = unshielded(app_.remaining(true));
     const auto first = std::ranges::find_if(words, [&](const std::string& word) {
       return std::ranges::find(extra, word) != extra.end();
     });

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "truss/bolt/meta.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/bolt/page.h"
 #include "truss/tool/lock_holder.h"
 
@@ -44,9 +45,10 @@ class Image {
   bool live() const { return live_; }
   std::string holders() const { return tool::held_by(*path_); }
   /// True if a writer has committed since open(): pages of this state may have been reused.
-  bool moved_on() const { return live_ && overtaken(); }
-  /// The same for who takes no lock, and so can't tell whether there is a writer.
-  bool overtaken() const;
+  /// Also where no lock shows it. The older state of a file in use is never safe from that.
+  bool moved_on() const { return overtaken() || (live_ && older_); }
+  /// True if a meta page or the size of the file has changed since open().
+  bool overtaken() const { return watch_->moved_on(); }
 
   /// The whole pages of the file, also those past the high-water mark.
   std::uint64_t file_pages() const { return file_bytes_ / view_.page_size; }
@@ -63,7 +65,9 @@ class Image {
   bolt::Meta meta_;
   int slot_ = 0;
   std::array<MetaPage, 2> metas_;
+  std::optional<bolt::CommitWatch> watch_;
   bool live_ = false;
+  bool older_ = false;  ///< the state that is read is not the newest
 };
 
 /// `DIR/member/snap/db` for a data directory, `path` itself otherwise.

@@ -24,7 +24,7 @@ struct SalvageReport {
   std::uint64_t orphan_pairs = 0;    ///< pairs from orphan pages: perhaps of an older state
   std::uint64_t conflicts = 0;       ///< keys for which orphans gave different values
   std::uint64_t lost_elements = 0;   ///< of pages that were read otherwise
-  bool homeless = false;             ///< pairs whose bucket isn't known are in `lost+found`
+  bool homeless = false;             ///< no meta page led to a top level
 
   struct Note {
     std::uint64_t page = 0;
@@ -36,14 +36,28 @@ struct SalvageReport {
   static constexpr std::size_t kMaxNotes = 1000;
   /// Gaps that nothing filled.
   std::uint64_t open_gaps = 0;
+  /// Buckets at the top of the result that no meta page vouches for.
+  std::vector<std::string> guessed{};
+  /// A bucket at the top of the result for pairs of which nothing proves where they belonged.
+  struct Apart {
+    std::string bucket;
+    std::uint64_t pairs = 0;
+    bool by_page = false;  ///< it holds a bucket for each page, not the pairs themselves
+  };
+  std::vector<Apart> apart{};
+  bool end_unknown = false;  ///< the newest revisions of an etcd db may be gone without a trace
+  std::int64_t named_revision = 0;  ///< the highest with which a lost page is known to have begun
 
   bool whole() const { return notes.empty() && notes_left_out == 0; }
 };
 
 /// Writes all that can be gathered from a damaged file as a fresh one into `file` (empty): walks
 /// the tree as far as it goes, reads damaged leaf pages element by element, and fills gaps below
-/// lost pages with leaf pages found in the whole file whose keys fit. \param image  opened with
-/// pages_only Durability: the bytes are on disk when it returns. Errors: those of the new file;
+/// lost pages with leaf pages that are proved to be of that bucket. Those that only might be stand
+/// apart (SalvageReport::apart).
+/// \param image  opened with pages_only; ask it afterwards whether it has moved on
+/// Durability: the bytes are on disk when it returns.
+/// Errors: those of the new file;
 /// kCorruption if nothing at all could be gathered.
 Result<SalvageReport> salvage(const Image& image, File& file, const std::string& path,
                               const SalvageOptions& options);

@@ -1,0 +1,77 @@
+#include "truss/bolttool/move_bucket.h"
+
+#include <algorithm>
+#include <span>
+
+#include "truss/bolt/walk.h"
+#include "truss/bolttool/census.h"
+
+namespace truss::bolttool {
+namespace {
+
+Result<bolt::Bucket> make_buckets(bolt::Tx& tx, std::span<const std::string> names) {
+  bolt::Bucket at = tx.top();
+  for (const std::string& name : names) {
+    TRUSS_ASSIGN(at, at.create_bucket_if_absent(name));
+  }
+  return at;
+}
+
+/// Reads from the image, writes to the transaction.
+struct Mover {
+  const Image& image;
+  bolt::Tx& tx;
+  std::vector<std::string> source;  ///< of the bucket being read
+  std::uint64_t stayed = 0;
+
+  Result<> pour(const FoundBucket& from, bolt::Bucket to, bool flatten) {
+    if (from.sequence > to.sequence()) TRUSS_TRY(to.set_sequence(from.sequence));
+    Result<> done;
+    TRUSS_TRY(for_each_pair(image, from, false, [&](const bolt::KeyValue& kv) {
+      done = kv.is_bucket ? bucket(kv, to, flatten) : pair(kv, to);
+      return done.has_value();
+    }));
+    return done;
+  }
+
+  Result<> bucket(const bolt::KeyValue& kv, bolt::Bucket to, bool flatten) {
+    TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image, kv));
+    if (!flatten) {
+      TRUSS_ASSIGN(to, to.create_bucket_if_absent(kv.key));
+    }
+    source.emplace_back(kv.key);
+    TRUSS_TRY(pour(inside, to, false));
+    source.pop_back();
+    return {};
+  }
+
+  Result<> pair(const bolt::KeyValue& kv, bolt::Bucket to) {
+    TRUSS_ASSIGN(const auto there, to.get(kv.key));
+    if (there && *there != kv.value) {
+      ++stayed;
+      TRUSS_ASSIGN(to, make_buckets(tx, source));
+    }
+    return to.put(kv.key, kv.value);
+  }
+};
+
+}  // namespace
+
+Result<std::uint64_t> move_bucket(const Image& image, bolt::Tx& tx, const BucketMove& move) {
+  const auto [from_end, to_end] = std::ranges::mismatch(move.from, move.to);
+  if (from_end == move.from.end() || (!move.to.empty() && to_end == move.to.end()))
+    return fail(Code::kInvalidArgument,
+                "one of the two buckets lies inside the other: go by way of a third name");
+  TRUSS_TRY(bolt::reachable_pages(image.view(), image.meta()));  // no bucket holds itself
+  TRUSS_ASSIGN(const FoundBucket from, find_bucket(image, move.from));
+  TRUSS_ASSIGN(bolt::Bucket parent,
+               make_buckets(tx, std::span(move.from).first(move.from.size() - 1)));
+  TRUSS_TRY(parent.remove_bucket(move.from.back()));
+  if (move.to.empty()) return 0;
+  TRUSS_ASSIGN(const bolt::Bucket to, make_buckets(tx, move.to));
+  Mover mover{image, tx, move.from};
+  TRUSS_TRY(mover.pour(from, to, move.flatten));
+  return mover.stayed;
+}
+
+}  // namespace truss::bolttool

@@ -1,0 +1,200 @@
+#include <algorithm>
+#include <bit>
+
+#include "salvager.h"
+#include "truss/schema/revision.h"
+
+namespace truss::bolttool {
+namespace {
+
+bool one_bit_apart(ByteView a, ByteView b) {
+  if (a.size() != b.size()) return a.starts_with(b) || b.starts_with(a);  // a bit of the size
+  int bits = 0;
+  for (std::size_t i = 0; i < a.size(); ++i)
+    bits += std::popcount(static_cast<unsigned char>(a[i] ^ b[i]));
+  return bits == 1;
+}
+
+/// With zeros before it, so that names sort as their numbers do.
+std::string padded(std::uint64_t number, std::uint64_t largest) {
+  const std::string digits = std::to_string(number);
+  return std::string(std::to_string(largest).size() - digits.size(), '0') + digits;
+}
+
+}  // namespace
+
+std::uint32_t Salvager::keys_out_of_place(const bolt::PageRef& page, const Place& place) const {
+  std::uint32_t count = 0;
+  for (std::uint32_t i = 0; i < page.count; ++i) {
+    const ByteView key = key_at(page, i);
+    const bool between = in_bounds(key, place.outer) && (last_.empty() || key > last_.back());
+    count += between || in_bounds(key, place.bounds) ? 0U : 1U;
+  }
+  return count;
+}
+
+/// A wrong link, or a write that never reached the disk, leads to a page that is sound by itself
+/// and may be another bucket's. Whoever writes a child gives its branch the child's first key.
+bool Salvager::stranger(std::uint64_t id, const Place& place) const {
+  if (!marks_.faulty() || apart_) return false;
+  if (marks_.disputed(id, bucket_mark())) return true;
+  bolt::PageRef page;
+  if (!pages_.view().load(id, page) || page.count == 0) return false;
+  if (top_.source == TopLevel::Source::kOldOfEtcd && page.leaf && proves_bucket(place.kind)) {
+    const auto found = read_loosely(image_, id, false);
+    if (!found || kind_of(*found) != place.kind) return true;
+  }
+  const ByteView first = key_at(page, 0);
+  const bool begins = place.first.empty() || first == place.first;
+  if (begins && in_bounds(first, place.bounds) &&
+      in_bounds(key_at(page, page.count - 1), place.bounds))
+    return false;
+  if (!pages_.sound(id, {}, page)) return false;  // damaged, and read as such
+  if (!begins && page.leaf && options_.stale &&
+      orphans_.begins(place.first, place.bounds, place.kind))
+    return true;
+  if (place.kind == LeafKind::kRevisions && schema::decode_revision(first)) return false;
+  return (!begins && !one_bit_apart(first, place.first)) || keys_out_of_place(page, place) > 1;
+}
+
+/// Revisions that are lost at the end leave no hole behind to be found.
+void Salvager::note_end(const Place& place) {
+  if (place.kind != LeafKind::kRevisions) return;
+  report_.end_unknown |= !place.bounds.has_high;
+  if (const auto named = schema::decode_revision(place.first))
+    report_.named_revision = std::max(report_.named_revision, named->revision.main);
+}
+
+Orphans::Gathered Salvager::proved_for(const Place& place) {
+  if (proves_bucket(place.kind)) {
+    auto found = Orphans::gather(orphans_.inside(place.bounds, place.kind));
+    if (!found.pairs.empty() || top_.etcd) return found;
+  }
+  const TreeMarks::Link link{bucket_mark(), place.bounds, place.first, place.depth == 0};
+  wanted_.push_back(place.bounds);
+  buckets_lost_ |= !top_.etcd && marks_.may_hold_buckets(link);
+  if (top_.source != TopLevel::Source::kNewest) return {};
+  auto found = proofs_.by_elimination(link);
+  if (found.pairs.empty()) return proofs_.by_older_state(names_, place.bounds);
+  if (marks_.breaks().size() <= 1) wanted_.pop_back();  // all that was below it is back
+  return found;
+}
+
+Result<> Salvager::gap(std::uint64_t id, const Place& place) {
+  if (apart_) return {};
+  note_end(place);
+  const auto found = options_.stale ? proved_for(place) : Orphans::Gathered();
+  if (found.pairs.empty()) {
+    ++report_.open_gaps;
+    if (options_.stale) note(id, "no leaf page in the file is proved to belong into the gap");
+    return {};
+  }
+  note(id, "gap filled with " + std::to_string(found.pairs.size()) + " pairs of " +
+               std::to_string(found.pages) + " pages that were this bucket's; " +
+               std::to_string(found.conflicts) + " had several values");
+  return fill(found, id);
+}
+
+Result<> Salvager::fill(const Orphans::Gathered& found, std::uint64_t page) {
+  report_.orphan_pages += found.pages;
+  report_.orphan_pairs += found.pairs.size();
+  report_.conflicts += found.conflicts;
+  for (const bolt::KeyValue& kv : found.pairs) TRUSS_TRY(element(kv, page));
+  return {};
+}
+
+/// A guessed top level may be older than the newest revisions in the file.
+Result<> Salvager::later_revisions() {
+  const ByteView last = last_.back();
+  Pages later = orphans_.inside({}, LeafKind::kRevisions);
+  std::erase_if(later, [&](const auto* page) { return page->leaf.last() <= last; });
+  auto found = Orphans::gather(std::move(later));
+  std::erase_if(found.pairs, [&](const auto& kv) { return kv.key <= last; });
+  return fill(found, 0);
+}
+
+Result<> Salvager::homeless_revisions() {
+  if (orphans_.inside({}, LeafKind::kRevisions).empty()) return {};
+  TRUSS_TRY(enter("key"));
+  TRUSS_TRY(later_revisions());
+  return leave();
+}
+
+/// The leaves that were written nowhere, and may belong into a gap.
+Salvager::Pages Salvager::unplaced(bool with_buckets) {
+  Pages out;
+  for (Orphans::Page& page : orphans_.pages()) {
+    if (page.used || written_.contains(page.leaf.id) || holds_buckets(page.leaf) != with_buckets)
+      continue;
+    if (top_.etcd && page.kind != LeafKind::kOther) continue;
+    const auto meets = [&](const bolt::KeyBounds& b) {
+      return (!b.has_low || page.leaf.last() >= b.low) &&
+             (!b.has_high || page.leaf.first() < b.high);
+    };
+    const bool anywhere = (buckets_lost_ && (!page.listed_free || top_.guessed())) ||
+                          marks_.reached().contains(page.leaf.id);
+    if (anywhere || std::ranges::any_of(wanted_, meets)) out.push_back(&page);
+  }
+  return out;
+}
+
+ByteView Salvager::free_name(const std::string& name) {
+  std::string out = name;
+  for (int n = 1; top_names_.contains(out); ++n) out = name + "." + std::to_string(n);
+  return own_names_.emplace_back(std::move(out));
+}
+
+Result<> Salvager::page_apart(std::string name, Orphans::Page& page) {
+  if (!written_.insert({page.leaf.id, 1})) return {};  // below a tree that came before
+  TRUSS_TRY(enter(own_names_.emplace_back(std::move(name))));
+  TRUSS_TRY(fill(Orphans::gather({&page}), page.leaf.id));
+  return leave();
+}
+
+/// Leaves with buckets in them, each with what it still leads to; the largest first.
+Result<> Salvager::trees_apart() {
+  Pages trees = unplaced(true);
+  if (trees.empty()) return {};
+  const auto weight = [&](const Orphans::Page* page) {
+    return std::pair(orphans_.in_use(*page), subtrees_.below(page->leaf.id).elements);
+  };
+  std::stable_sort(trees.begin(), trees.end(),
+                   [&](const auto* a, const auto* b) { return weight(a) > weight(b); });
+  const std::uint64_t before = report_.pairs;
+  TRUSS_TRY(enter(free_name("lost+found-trees")));
+  for (std::size_t i = 0; i < trees.size(); ++i)
+    TRUSS_TRY(page_apart(padded(i + 1, trees.size()), *trees[i]));
+  report_.apart.push_back({std::string(names_.back()), report_.pairs - before, true});
+  return leave();
+}
+
+/// Together where no two pages differ on a key; else a bucket a page, so that none hides another.
+Result<> Salvager::pairs_apart() {
+  Pages leaves = unplaced(false);
+  if (leaves.empty()) return {};
+  std::ranges::sort(leaves, {}, [](const Orphans::Page* page) { return page->leaf.id; });
+  const Orphans::Gathered together = Orphans::gather(leaves);
+  const std::uint64_t before = report_.pairs;
+  TRUSS_TRY(enter(free_name("lost+found")));
+  if (together.conflicts == 0) {
+    TRUSS_TRY(fill(together, 0));
+  } else {
+    report_.conflicts += together.conflicts;
+    for (Orphans::Page* page : leaves)
+      TRUSS_TRY(page_apart("page-" + padded(page->leaf.id, image_.file_pages()), *page));
+  }
+  report_.apart.push_back(
+      {std::string(names_.back()), report_.pairs - before, together.conflicts > 0});
+  return leave();
+}
+
+Result<> Salvager::set_apart() {
+  if (wanted_.empty() && !buckets_lost_) return {};
+  apart_ = true;
+  for (std::uint64_t id = 0; id < image_.file_pages(); ++id)
+    if (marks_.reached().contains(id) && !written_.contains(id)) orphans_.add(image_, id);
+  TRUSS_TRY(trees_apart());
+  return pairs_apart();
+}
+
+}  // namespace truss::bolttool

@@ -1,0 +1,87 @@
+#include "truss/bolttool/typed_names.h"
+
+#include <span>
+
+#include "truss/bolttool/etcd.h"
+#include "truss/schema/revision.h"
+
+namespace truss::bolttool {
+namespace {
+
+/// Appends to `names` the way from `from` that `word` and then `more` spell. A name may have
+/// slashes of its own, so the longest is tried first.
+Result<bool> spell_out(const Image& image, const FoundBucket& from, const std::string& word,
+                       std::span<const std::string> more, std::vector<std::string>& names) {
+  if (names.size() > bolt::kMaxNesting) return false;
+  for (std::size_t end = word.size(); end != 0 && end != std::string::npos;
+       end = word.rfind('/', end - 1)) {
+    TRUSS_ASSIGN(const auto kv, resolve_pair(image, from, {}, word.substr(0, end)));
+    if (!kv || !kv->is_bucket) continue;
+    TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image, *kv));
+    names.emplace_back(kv->key);
+    if (end == word.size() && more.empty()) return true;
+    TRUSS_ASSIGN(const bool found, end < word.size()
+                                       ? spell_out(image, inside, word.substr(end + 1), more, names)
+                                       : spell_out(image, inside, more[0], more.subspan(1), names));
+    if (found) return true;
+    names.pop_back();
+  }
+  return false;
+}
+
+}  // namespace
+
+bool is_db_of_etcd(const Image& image) {
+  if (find_bucket(image, {"members_removed"}) || find_bucket(image, {"authUsers"})) return true;
+  const auto keys = find_bucket(image, {"key"});
+  bool revisions = false;
+  const auto first = [&](const bolt::KeyValue& kv) {
+    revisions = schema::decode_revision(kv.key).has_value();
+    return false;
+  };
+  return keys && for_each_pair(image, *keys, false, first) && revisions;
+}
+
+std::vector<std::string> readings_of(const std::string& word) {
+  std::vector<std::string> out;
+  if (auto bytes = parse_key({}, word, false); bytes && *bytes != word) out.push_back(*bytes);
+  out.push_back(word);
+  if (word.size() > 2 && word.starts_with('"') && word.ends_with('"')) {  // as --raw prints it
+    if (auto bytes = parse_key({}, word.substr(1, word.size() - 2), false)) out.push_back(*bytes);
+  }
+  return out;
+}
+
+Result<std::vector<std::string>> resolve_bucket(const Image& image,
+                                                const std::vector<std::string>& words) {
+  std::vector<std::string> names;
+  if (words.empty()) return names;
+  TRUSS_ASSIGN(const FoundBucket top, find_bucket(image, {}));
+  TRUSS_ASSIGN(const bool found,
+               spell_out(image, top, words[0], std::span(words).subspan(1), names));
+  if (found) return names;
+  TRUSS_TRY(find_bucket(image, words));  // says which one isn't there
+  return words;
+}
+
+Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const FoundBucket& bucket,
+                                                   const std::vector<ByteView>& decoded,
+                                                   const std::string& word) {
+  std::vector<std::string> keys = readings_of(word);
+  if (auto key = parse_key(decoded, word, false); key && *key != keys.front())
+    keys.insert(keys.begin(), *key);
+  std::optional<bolt::KeyValue> found;
+  for (const std::string& key : keys) {
+    TRUSS_ASSIGN(found, find_pair(image, bucket, key));
+    if (found) return found;
+  }
+  if (decoded.size() != 1 || decoded[0] != "alarm") return found;
+  // These few keys are printed in words.
+  TRUSS_TRY(for_each_pair(image, bucket, false, [&](const bolt::KeyValue& kv) {
+    if (pair_text(decoded, kv).key == word) found = kv;
+    return !found;
+  }));
+  return found;
+}
+
+}  // namespace truss::bolttool
