@@ -182,3 +182,16 @@ TEST_CASE("a verdict that isn't good names the command that looks closer") {
   busy.members.push_back({.name = "s2", .url = "http://a:2379", .seconds = 5, .not_applied = 9000});
   CHECK(next(busy, "/data") == "peerbench channels --target http://a:2379");
 }
+
+TEST_CASE("a handshake that fails is no fault of the network") {
+  Findings findings = good();
+  findings.peers[0] = {.url = "https://a:2380",
+                       .sent = 200,
+                       .failed = 200,
+                       .error = "the certificate of O=etcd is signed by an authority unknown here"};
+  const Diagnosis found = diagnose(findings);
+  CHECK(found.bottleneck == "none");
+  CHECK(worst(found) == Verdict::kFail);
+  CHECK(render(found, tool::Format::kText).find("network") == std::string::npos);
+  CHECK(next_after(found, findings, "").ends_with("--cacert CA.pem"));
+}

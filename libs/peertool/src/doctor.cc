@@ -112,6 +112,36 @@ Check judge_disk(const DiskFindings& disk) {
   return out;
 }
 
+/// The peer was reached, and no handshake went through.
+bool fails_at_tls(const PeerFindings& peer) {
+  const auto says = [&](const char* part) { return peer.error.find(part) != std::string::npos; };
+  if (!peer.round_trips.empty()) return false;
+  // A port that speaks TLS hangs up on plain HTTP.
+  return peer.url.starts_with("http://") ? says("unexpected EOF")
+                                         : says("certificate") || says("tls: ");
+}
+
+Check judge_tls(const PeerFindings& peer) {
+  return judge("tls " + peer.url, {measure_of("handshakes failed", 100, "%", kLossPercent)},
+               "it can be reached, but nothing was measured: for TLS use https, name its authority "
+               "with --cacert, and "
+               "with --cert and --key a certificate that it takes; " +
+                   peer.error);
+}
+
+/// The same command with what the handshake lacked; the files are for the user to name.
+std::vector<std::string> with_certificates(const std::string& url, const Findings& findings) {
+  const std::string& error = std::ranges::find(findings.peers, url, &PeerFindings::url)->error;
+  if (error.find("does not look like a TLS handshake") != std::string::npos)
+    return {"peerbench", "doctor", "--peers", "http" + url.substr(url.find("://"))};
+  std::vector<std::string> out = {"peerbench", "doctor",
+                                  "--peers",   "https" + url.substr(url.find("://")),
+                                  "--cacert",  "CA.pem"};
+  if (error.find("remote error") != std::string::npos)
+    out.insert(out.end(), {"--cert", "PEER.pem", "--key", "PEER-KEY.pem"});
+  return out;
+}
+
 Check judge_network(const PeerFindings& peer) {
   const double p50 = us(peer.round_trips.quantile(0.5));
   const double p99 = us(peer.round_trips.quantile(0.99));
@@ -185,14 +215,15 @@ bool is_cause(const Check& check) {
 }
 
 /// The worst cause. Apply and channels suffer from those, so they are named only if none is found;
-/// clocks hold nothing back.
+/// clocks hold nothing back, nor do certificates that this command lacks.
 std::string bottleneck_of(const std::vector<Check>& checks) {
   const Check* cause = nullptr;
   const Check* sufferer = nullptr;
   const Check* processor = nullptr;
   for (const Check& check : checks) {
     if (check.name == "processor") processor = &check;
-    if (check.severity <= 1 || check.name.starts_with("clock ")) continue;
+    if (check.severity <= 1 || check.name.starts_with("clock ") || check.name.starts_with("tls "))
+      continue;
     const Check*& worst = is_cause(check) ? cause : sufferer;
     if (worst == nullptr || check.severity > worst->severity) worst = &check;
   }
@@ -267,7 +298,7 @@ Diagnosis diagnose(const Findings& findings) {
   Diagnosis out;
   if (findings.disk) out.checks.push_back(judge_disk(*findings.disk));
   for (const PeerFindings& peer : findings.peers) {
-    out.checks.push_back(judge_network(peer));
+    out.checks.push_back(fails_at_tls(peer) ? judge_tls(peer) : judge_network(peer));
     if (peer.clock_ahead) out.checks.push_back(judge_clock(peer));
   }
   out.checks.push_back(judge_processor(findings.processor));
@@ -293,6 +324,8 @@ namespace {
 
 /// What the next look is at: the bottleneck, or the worst check if nothing holds the cluster back.
 std::string subject_of(const Diagnosis& diagnosis) {
+  for (const Check& check : diagnosis.checks)
+    if (check.name.starts_with("tls ")) return check.name;  // before all: it keeps the rest unknown
   if (diagnosis.bottleneck != "none") return diagnosis.bottleneck;
   const auto worst_first = [](const Check& a, const Check& b) { return a.severity < b.severity; };
   const auto worst = std::ranges::max_element(diagnosis.checks, worst_first);
@@ -330,6 +363,8 @@ std::string next_after(const Diagnosis& diagnosis, const Findings& findings,
   if (what == "processor")
     return tool::command_line({"ps", "-eo", "pcpu,pid,args", "--sort=-pcpu"});
   if (what.starts_with("clock ")) return "timedatectl";
+  if (what.starts_with("tls "))
+    return tool::command_line(with_certificates(what.substr(4), findings));
   if (what.starts_with("network "))
     return tool::command_line(look_at_link(what.substr(8), findings));
   const bool ours = what == "disk" || findings.members.empty();
