@@ -19,13 +19,21 @@ void write_touch(tool::JsonWriter& json, const waltool::Touch& touch, tool::Valu
   json.end_object();
 }
 
-std::vector<tool::Column> columns(bool decoded) {
+std::string revision_text(const Effect& effect) {
+  return effect.revision == 0 ? "-" : std::to_string(effect.revision);
+}
+
+std::vector<tool::Column> columns(const EntryForm& form) {
   std::vector<tool::Column> out = {{"TERM", "term"},
                                    {"INDEX", "index"},
                                    {"TYPE", "type"},
                                    {"COMMITTED", "committed"},
                                    {"OPERATION", "text"}};
-  if (!decoded) return out;
+  if (form.effects) {
+    out.push_back({"REVISION", "revision"});
+    out.push_back({"VALUE", "value"});
+  }
+  if (!form.decoded) return out;
   out.push_back({"DECODER STATUS", "decoderStatus"});
   out.push_back({"DECODED DATA", "decodedData"});
   return out;
@@ -34,7 +42,7 @@ std::vector<tool::Column> columns(bool decoded) {
 }  // namespace
 
 EntryOutput::EntryOutput(tool::Format format, std::ostream& out, const EntryForm& form)
-    : format_(format), out_(out), form_(form), table_(columns(form.decoded)) {}
+    : format_(format), out_(out), form_(form), table_(columns(form)) {}
 
 std::string EntryOutput::text_of(const waltool::LogEntry& entry,
                                  const waltool::Operation& op) const {
@@ -46,7 +54,7 @@ std::string EntryOutput::text_of(const waltool::LogEntry& entry,
 }
 
 void EntryOutput::add_json(const waltool::LogEntry& entry, const waltool::Operation& op,
-                           const Decoded* decoded) {
+                           const Decoded* decoded, const Effect* effect) {
   const bool normal = entry.type == raft::EntryType::kNormal;
   tool::JsonWriter json(held_);
   json.begin_object().field("term", entry.term.value()).field("index", entry.index.value());
@@ -60,25 +68,29 @@ void EntryOutput::add_json(const waltool::LogEntry& entry, const waltool::Operat
   for (const waltool::Touch& touch : op.touches) write_touch(json, touch, form_.values);
   if (!op.touches.empty()) json.end_array();
   if (form_.fields && normal) waltool::write_fields(json.key("fields"), entry.data, form_.values);
+  if (effect && effect->revision != 0) json.field("revision", effect->revision);
   if (decoded) json.field("decoderStatus", decoded->status).field("decodedData", decoded->data);
   json.end_object();
   held_ += '\n';
 }
 
 void EntryOutput::add(const waltool::LogEntry& entry, const waltool::Operation& op,
-                      const Decoded* decoded) {
+                      const Decoded* decoded, const Effect* effect) {
   const char* type = entry.type == raft::EntryType::kNormal ? "norm" : "conf";
   if (format_ == tool::Format::kJson) {
-    add_json(entry, op, decoded);
+    add_json(entry, op, decoded, effect);
   } else if (format_ == tool::Format::kTable) {
     std::vector<tool::Cell> row = {entry.term.value(), entry.index.value(), std::string(type),
                                    entry.committed, text_of(entry, op)};
+    if (effect) row.insert(row.end(), {revision_text(*effect), effect->value});
     if (decoded) row.insert(row.end(), {decoded->status, decoded->data});
     table_.add(std::move(row));
   } else {
     held_ += std::to_string(entry.term.value()) + "\t" + std::to_string(entry.index.value()) +
              "\t" + type + "\t" + text_of(entry, op) +
              (entry.committed || form_.live ? "" : "\t(not committed)");
+    if (effect) held_ += "\trevision " + revision_text(*effect);
+    if (effect && !effect->value.empty()) held_ += "\t" + effect->value;
     if (decoded) held_ += "\t" + decoded->status + "\t" + decoded->data;
     held_ += "\n";
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <iosfwd>
 #include <string>
 
@@ -18,6 +19,13 @@ struct EntryForm {
   bool decoded = false;  ///< each entry comes with what a decoder says
   bool fields = false;   ///< the protobuf fields instead of the operation in words
   tool::Values values = tool::Values::kShown;
+  bool effects = false;  ///< each entry comes with an Effect
+};
+
+/// What an entry did to one key.
+struct Effect {
+  std::int64_t revision = 0;  ///< 0: none, or not known
+  std::string value;          ///< as shown
 };
 
 /// Prints entries as they come: text a line each, JSON an object a line; a table at the end.
@@ -26,7 +34,7 @@ class EntryOutput {
   EntryOutput(tool::Format format, std::ostream& out, const EntryForm& form);
   /// \param decoded  what a --stream-decoder says, null without one
   void add(const waltool::LogEntry& entry, const waltool::Operation& operation,
-           const Decoded* decoded = nullptr);
+           const Decoded* decoded = nullptr, const Effect* effect = nullptr);
   /// Prints what is held back.
   void flush();
   void finish();
@@ -34,7 +42,7 @@ class EntryOutput {
  private:
   std::string text_of(const waltool::LogEntry& entry, const waltool::Operation& operation) const;
   void add_json(const waltool::LogEntry& entry, const waltool::Operation& operation,
-                const Decoded* decoded);
+                const Decoded* decoded, const Effect* effect);
 
   const tool::Format format_;
   std::ostream& out_;

@@ -59,6 +59,8 @@ const char* repair_name(waltool::RepairKind kind) {
       return "adopt";
     case waltool::RepairKind::kGoBack:
       return "go-back";
+    case waltool::RepairKind::kMembers:
+      return "members";
     case waltool::RepairKind::kRefused:
       break;
   }
@@ -132,6 +134,8 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
   write_lines(json, "why", judgement.why);
   write_lines(json, "cannotExclude", judgement.cannot_exclude);
   json.field("before37", judgement.before_3_7);
+  json.key("releases");
+  release_table(evidence).write_json(json);
   const auto& plan = judgement.repair;
   json.key("repair").begin_object().field("kind", repair_name(plan.kind));
   if (plan.kind == waltool::RepairKind::kTrim) json.field("offset", plan.trim_offset);
@@ -160,7 +164,8 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   if (!judgement.cannot_exclude.empty()) out << "\nCan't be excluded:\n";
   for (const std::string& line : judgement.cannot_exclude) out << "  " << line << "\n";
   if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";
-  if (judgement.verdict == waltool::Verdict::kClean) return;
+  if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
+  if (judgement.repair.kind == waltool::RepairKind::kNone) return;
   out << "\nrepair: " << repair_name(judgement.repair.kind);
   if (judgement.repair.kind == waltool::RepairKind::kTrim)
     out << " the last segment at offset " << judgement.repair.trim_offset;
@@ -198,7 +203,8 @@ void add_fsck(tool::Command& root, Session& session) {
                  "COVERED: committed entries are missing from the log, the db has them already: "
                  "walctl repair mends it")
       .exit_code(12, "LOST: committed or synced entries are gone")
-      .exit_code(13, "UNKNOWN: the evidence does not decide")
+      .exit_code(
+          13, "UNKNOWN: the evidence does not decide, or db, log and .snap don't belong together")
       .example("Of a member that does not start:", "walctl fsck /var/lib/etcd/default")
       .example("The verdict for a script:", "walctl fsck -o json DIR | jq -r .verdict")
       .run([&session, dir](tool::Console& console) {
@@ -206,8 +212,13 @@ void add_fsck(tool::Command& root, Session& session) {
           TRUSS_ASSIGN(const auto where, session.locate(*dir));
           session.tell_holder(where, console);
           TRUSS_ASSIGN(const Evidence evidence, session.examine(*dir, console));
-          const Judgement judgement = waltool::judge(evidence);
-          const auto next = next_after(*dir, evidence, judgement);
+          Judgement judgement = waltool::judge(evidence);
+          const auto next = next_after(session, *dir, evidence, judgement);
+          const auto restore = restore_of(session, *dir, evidence);
+          if (judgement.verdict == waltool::Verdict::kUnknown && !restore.empty() &&
+              restore != next)
+            judgement.why.push_back("the db is whole; a new cluster with its keys: " +
+                                    tool::command_line(restore));
           if (session.format() == tool::Format::kJson) {
             write_json(console.out, evidence, judgement, next);
           } else {

@@ -11,6 +11,7 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/key_history.h"
 #include "truss/waltool/revisions.h"
 
 namespace truss::walctl {
@@ -111,6 +112,40 @@ Result<int> log(Session& session, const LogOptions& options, tool::Console& cons
     print_wanted(options, first, entry, output);
     return true;
   }));
+  output.finish();
+  return tool::kFine;
+}
+
+/// What the operation puts under the key; of a transaction, in either branch.
+std::string value_text(const LogOptions& options, const Operation& operation) {
+  std::string out;
+  for (const Touch& touch : operation.touches) {
+    if (touch.kind != OperationKind::kPut || touch.key != options.key) continue;
+    out += (out.empty() ? "" : " or ") +
+           (options.redact ? tool::hidden_value(touch.value) : tool::printable(touch.value));
+  }
+  return out;
+}
+
+Result<int> history(Session& session, const LogOptions& options, tool::Console& console) {
+  TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+  session.tell_holder(where, console);
+  TRUSS_ASSIGN(const std::uint64_t total, session.log_bytes(where));
+  tool::Progress progress(console, session.clock, !session.output.no_progress, "reading", total);
+  const auto touches = [&](const LogEntry& entry) {
+    return !puts_another(entry, options.key) &&
+           wanted(options, waltool::decode_operation(entry.type, entry.data));
+  };
+  TRUSS_ASSIGN(const auto events,
+               waltool::key_history(session.files, where, options.key, touches,
+                                    [&](std::uint64_t done) { progress.update(done); }));
+  EntryOutput output(session.format(), console.out,
+                     {.values = tool::values_if(options.redact), .effects = true});
+  for (const waltool::KeyEvent& event : events) {
+    const auto operation = waltool::decode_operation(raft::EntryType::kNormal, event.data);
+    const Effect effect{event.revision, session.json() ? "" : value_text(options, operation)};
+    output.add(event.entry(), operation, nullptr, &effect);
+  }
   output.finish();
   return tool::kFine;
 }
@@ -236,13 +271,17 @@ void add_history(tool::Command& root, Session& session) {
   auto one = std::make_shared<LogOptions>();
   one->exact = true;
   root.command("history", "print what happened to one key, as far as the log goes back")
+      .describe(
+          "Each entry with the value that it puts and the revision that it made. The revision is "
+          "the db's: - where the entry changed nothing, isn't applied yet, is compacted away, or "
+          "can't be told from others.")
       .argument("DIR", "data directory, member folder or folder of segments", &one->dir,
                 tool::Hint::kFolder)
       .argument("KEY", "the key", &one->key)
       .flag("--redact", tool::kRedactHelp, &one->redact)
       .example("Who deleted it:", "walctl history /var/lib/etcd/default /registry/pods/default/web")
       .run([&session, one](tool::Console& console) {
-        return session.run(console, [&] { return log(session, *one, console); });
+        return session.run(console, [&] { return history(session, *one, console); });
       });
   auto most = std::make_shared<TopOptions>();
   root.command("top", "say who writes what: sum up the log's entries, or what comes now")

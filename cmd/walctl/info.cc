@@ -98,6 +98,7 @@ void print_json(std::ostream& out, const Evidence& e) {
   snapshots(e).write_json(json);
   json.key("snapFiles");
   snap_files(e).write_json(json);
+  release_table(e).write_json(json.key("releases"));
   if (e.has_db) {
     json.key("db").begin_object();
     database(e).write_fields(json);
@@ -113,6 +114,7 @@ void print_text(std::ostream& out, const Evidence& e, tool::Format format) {
   if (!e.marks.empty()) out << "\n" << snapshots(e).render(format);
   if (!e.snaps.empty()) out << "\n" << snap_files(e).render(format);
   if (e.has_db) out << "\ndb\n" << database(e).render(format);
+  if (e.has_snap_dir) out << "\n" << release_table(e).render(format);
 }
 
 Result<int> info(Session& session, const std::string& dir, tool::Console& console) {
@@ -121,6 +123,7 @@ Result<int> info(Session& session, const std::string& dir, tool::Console& consol
     print_json(console.out, evidence);
   } else {
     print_text(console.out, evidence, session.format());
+    if (!waltool::member_drift(evidence).empty()) print_next(console, session.command("fsck", dir));
   }
   return tool::kFine;
 }
@@ -146,7 +149,7 @@ Result<int> verify(Session& session, const std::string& dir, tool::Console& cons
     console.out << out.render(session.format());
     return tool::kFine;
   }
-  const std::vector<std::string> next = {"walctl", "fsck", dir};
+  const std::vector<std::string> next = session.command("fsck", dir);
   console.out << out.also("next", tool::command_line(next)).render(session.format());
   if (!session.json()) print_next(console, next);
   return tool::kFoundWrong;

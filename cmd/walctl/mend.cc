@@ -41,7 +41,7 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
     print(session, console, judgement.verdict, false,
           waltool::repair_steps(where, evidence, judgement),
           refused || judgement.repair.kind != waltool::RepairKind::kNone
-              ? next_after(options.dir, evidence, judgement)
+              ? next_after(session, options.dir, evidence, judgement)
               : std::vector<std::string>());
     return refused ? tool::kRefused : tool::kFine;
   }
@@ -63,7 +63,8 @@ void add_mend(tool::Command& root, Session& session) {
           "is "
           "cut off, after a copy of the segment; damage further in, or .snap files and a db that "
           "etcd won't start on, make it write a new log of what is good and exchange the two. What "
-          "it replaces is kept under a name with .broken. The member must be stopped.")
+          "it replaces is kept under a name with .broken. Members that the db lists wrongly are "
+          "corrected. The member must be stopped.")
       .argument("DIR", "data directory", &options->dir, tool::Hint::kFolder)
       .flag("-n,--dry-run", "say what would be done, change nothing", &options->dry_run)
       .example("Look first:", "walctl repair --dry-run /var/lib/etcd/default")

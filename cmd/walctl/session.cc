@@ -5,9 +5,11 @@
 
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
+#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/start.h"
 
 namespace truss::walctl {
 namespace {
@@ -20,6 +22,11 @@ std::string holder_of(FileSystem& files, const std::string& wal_dir) {
 
 }  // namespace
 
+std::vector<std::string> Session::command(const char* verb, const std::string& dir) const {
+  if (wal_dir.empty()) return {"walctl", verb, dir};
+  return {"walctl", verb, "--wal-dir", wal_dir, dir};
+}
+
 int Session::run(tool::Console& console, const std::function<Result<int>()>& body) {
   const auto code = body();
   if (code) return *code;
@@ -27,7 +34,7 @@ int Session::run(tool::Console& console, const std::function<Result<int>()>& bod
   const int end = tool::exit_code_of(error);
   const bool refused = end == tool::kRefused || end == tool::kCorruptInput;
   if (refused && !asked.empty() && tool::next_after(error).empty())
-    error.message += tool::next_line({"walctl", "fsck", asked});
+    error.message += tool::next_line(command("fsck", asked));
   return tool::report_error(console, "walctl", error);
 }
 
@@ -90,11 +97,49 @@ Error Session::with_holder(Error error, const waltool::DataDir& where) {
   return error;
 }
 
-std::vector<std::string> next_after(const std::string& dir, const waltool::Evidence& evidence,
+std::vector<std::string> restore_of(Session& session, const std::string& dir,
+                                    const waltool::Evidence& evidence) {
+  if (!evidence.db || evidence.db_lost()) return {};
+  return {"snapctl", "restore", tool::member_files(session.files, dir).db, "--data-dir",
+          tool::beside(dir, ".restored")};
+}
+
+tool::Table release_table(const waltool::Evidence& evidence) {
+  tool::Table table({{"ETCD", "release"}, {"ON THIS DIRECTORY", "does"}});
+  for (const auto& start : waltool::starts_by_release(evidence))
+    table.add({start.release, start.does});
+  return table;
+}
+
+namespace {
+
+/// Neither ids nor addresses can be relied on then, so no cluster is told anything.
+std::vector<std::string> next_after_mismatch(Session& session, const std::string& dir,
+                                             const waltool::Evidence& evidence,
+                                             const waltool::Mismatch& first) {
+  const tool::MemberFiles own = tool::member_files(session.files, dir);
+  // A restore without --wal-dir has put the right log into the directory itself.
+  if (!session.wal_dir.empty() && !own.wal.empty()) return {"walctl", "fsck", dir};
+  const std::string snap = join_path(own.snap, first.snap);
+  if (!first.snap.empty()) return {"mv", snap, snap + ".broken"};
+  return evidence.db_lost() ? session.command("log", dir) : restore_of(session, dir, evidence);
+}
+
+}  // namespace
+
+std::vector<std::string> next_after(Session& session, const std::string& dir,
+                                    const waltool::Evidence& evidence,
                                     const waltool::Judgement& judgement) {
-  if (judgement.verdict == waltool::Verdict::kClean) return {};
-  if (judgement.repair.kind != waltool::RepairKind::kRefused) return {"walctl", "repair", dir};
-  if (!evidence.has_db || evidence.db_empty) return {"walctl", "log", dir};
+  if (judgement.repair.kind == waltool::RepairKind::kNone) return {};
+  if (judgement.repair.kind != waltool::RepairKind::kRefused) return session.command("repair", dir);
+  if (!evidence.packed_segment.empty())
+    return {"ls", "-l", parent_path(evidence.segments.front().path)};
+  if (!judgement.mismatches.empty())
+    return next_after_mismatch(session, dir, evidence, judgement.mismatches.front());
+  if (evidence.db_other && !evidence.db_other->next.starts_with("walctl"))
+    return {"sh", "-c", evidence.db_other->next};
+  if (!evidence.has_db || evidence.db_empty || evidence.db_other)
+    return session.command("log", dir);
   const auto addresses = evidence.db ? evidence.db->addresses : decltype(evidence.db->addresses)();
   const std::uint64_t self = evidence.identity ? evidence.identity->node_id.value() : 0;
   // Those that run have what this one has lost.
@@ -105,6 +150,10 @@ std::vector<std::string> next_after(const std::string& dir, const waltool::Evide
     out.insert(out.end(), {"remove", hex_id(self)});
     return out;
   }
+  // Salvage is worth it only where the db is damaged, or the log has something to add.
+  auto restore = restore_of(session, dir, evidence);
+  if (!restore.empty() && evidence.entries.last().value() <= evidence.db->consistent_index)
+    return restore;
   return {"boltctl", "salvage", dir, "--to", tool::beside(dir, ".salvaged")};
 }
 

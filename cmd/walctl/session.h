@@ -7,6 +7,7 @@
 #include "commands.h"
 #include "truss/tool/command.h"
 #include "truss/tool/json_writer.h"
+#include "truss/tool/report.h"
 #include "truss/tool/session.h"
 #include "truss/waltool/data_dir.h"
 #include "truss/waltool/entries.h"
@@ -24,6 +25,8 @@ struct Session : tool::Session {
   std::string wal_dir;
   std::string asked;  ///< the directory last looked for
 
+  /// `walctl VERB DIR`, with the --wal-dir that was given.
+  std::vector<std::string> command(const char* verb, const std::string& dir) const;
   /// Runs `body` and turns its error into a line and an exit code.
   int run(tool::Console& console, const std::function<Result<int>()>& body);
   Result<waltool::DataDir> locate(const std::string& dir);
@@ -55,9 +58,15 @@ void add_survey(tool::Command& root, Session& session);
 void add_remember(tool::Command& root, Session& session);
 void add_migrate(tool::Command& root, Session& session);
 
-/// The next command after a verdict on `dir`; none after CLEAN.
-std::vector<std::string> next_after(const std::string& dir, const waltool::Evidence& evidence,
+/// The next command after a verdict on `dir`; none if nothing is to be done.
+std::vector<std::string> next_after(Session& session, const std::string& dir,
+                                    const waltool::Evidence& evidence,
                                     const waltool::Judgement& judgement);
+/// The command that makes a new directory of the keys in the db; none unless that is whole.
+std::vector<std::string> restore_of(Session& session, const std::string& dir,
+                                    const waltool::Evidence& evidence);
+/// waltool::starts_by_release()
+tool::Table release_table(const waltool::Evidence& evidence);
 /// `next: …`, if there is one.
 void print_next(tool::Console& console, const std::vector<std::string>& next);
 

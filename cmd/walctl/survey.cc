@@ -57,7 +57,7 @@ std::string json_of(const std::vector<waltool::Survivor>& survivors) {
     table.write_row(json, i);
     write_ids(json, survivors[i].members);
     json.field("differsFrom", parting.first.value()).field("majority", parting.majority);
-    json.field("alone", parting.alone);
+    json.field("alone", parting.alone).field("dbDiffersFrom", survivors[i].other_db);
     write_keys(json, "wrote", parting.wrote);
     write_keys(json, "lacks", parting.lacks);
     json.end_object();
@@ -68,7 +68,8 @@ std::string json_of(const std::vector<waltool::Survivor>& survivors) {
 
 /// Go on with the first choice, as a cluster of one.
 std::vector<std::string> next_of(const waltool::Survivor& first) {
-  if (first.address.peer_url.empty()) return {"walctl", "fsck", first.dir};
+  if (!first.other_db.empty()) return {"snapctl", "diff", first.dir, first.other_db};
+  if (first.unusable || first.address.peer_url.empty()) return {"walctl", "fsck", first.dir};
   const std::string name = first.address.name.empty() ? "default" : first.address.name;
   return {"walctl", "remember", "--members", name + "=" + first.address.peer_url, first.dir};
 }
@@ -85,6 +86,9 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
   }
   TRUSS_ASSIGN(const auto partings, waltool::compare_histories(session.files, logs));
   for (std::size_t i = 0; i < survivors.size(); ++i) survivors[i].parting = partings[i];
+  std::vector<waltool::DataDir> places;
+  for (const waltool::LogOfMember& log : logs) places.push_back(log.dir);
+  TRUSS_TRY(waltool::compare_dbs(session.files, places, survivors));
   TRUSS_TRY(waltool::rank(survivors));
   console.out << (session.json() ? json_of(survivors)
                                  : choices(survivors).render(session.format()));
@@ -101,7 +105,8 @@ void add_survey(tool::Command& root, Session& session) {
           "Compares the logs entry by entry. Where two hold different ones, as after "
           "--force-new-cluster on one of them, those come first that a majority committed; else "
           "the term of the last entry counts, then how far the log goes. Of each it says what "
-          "choosing it loses, by key where logs differ.")
+          "choosing it loses, by key where logs differ. The dbs are compared too: members that "
+          "were restored from different backups have equal logs.")
       .arguments("DIR", "data directories of one cluster's members", dirs.get(), 1,
                  tool::Hint::kFolder)
       .example("Two of three are gone for good, one more has an old copy:",

@@ -1,6 +1,10 @@
 truss_library(waltool
   SOURCES
+    src/belonging.cc
+    src/changes.cc
     src/data_dir.cc
+    src/db_against_log.cc
+    src/db_comparison.cc
     src/db_facts.cc
     src/db_examination.cc
     src/db_history.cc
@@ -12,6 +16,8 @@ truss_library(waltool
     src/frame.cc
     src/histories.cc
     src/judge.cc
+    src/key_history.cc
+    src/member_drift.cc
     src/migrate.cc
     src/new_log.cc
     src/operation.cc

@@ -39,11 +39,29 @@ truncate -s 8192 "$DB"
 judged "nothing but its metas is left of the db, and the log is purged" "UNKNOWN 1..$((purged_to - 1))" '' 'damaged'
 from made
 gzip -c "$WORK/made/member/snap/db" >"$DB"
-judged "the db is compressed" SAFE-TRIM 150 'damaged'
+judged "the db is compressed" SAFE-TRIM 150 'compressed with gzip'
 from made
 head -c 20000 "$WORK/half/member/snap/db" | dd of="$DB" conv=notrunc status=none
 judged "the first pages of an older db lie over the newer" SAFE-TRIM 150
 from made
 head -c 32 /dev/urandom >>"$DB"
 judged "a snapshot's hash behind the db" CLEAN 150
+
+# --- files that are sound, and don't belong together
+from made
+snapctl restore "$WORK/half" --data-dir "$WORK/backup" >/dev/null
+cp "$WORK/backup/member/snap/db" "$DB"
+judged "a restored db beside the old log" UNKNOWN 75 "doesn't belong to this log"
+
+# --- bits that no reader looks at
+from made
+at=$(($(offset_of 60) + 7))
+printf '%b' "\\x$(printf %02x $(($(od -An -tu1 -j$at -N1 "$LOG") ^ 0x78)))" | dd of="$LOG" bs=1 seek=$at conv=notrunc status=none
+judged "spare bits of a frame's length" CLEAN 150
+
+# --- a db that is cut short, without its log
+head -c $(($(boltctl pages "$DB" | awk '$2 == "leaf" { last = $1 } END { print last }') * 4096)) "$DB" >"$WORK/short.db"
+boltctl salvage "$WORK/short.db" --dry-run >"$WORK/said" 2>&1
+grep -qE 'what came after [0-9]+ is not known|^revisions missing: *[0-9]' "$WORK/said" ||
+  fail "salvage says nothing of what came after the cut: $(cat "$WORK/said")"
 [ "$FAILED" = 0 ]

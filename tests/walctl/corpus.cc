@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "truss/common/testing/sim_file_system.h"
 
 namespace truss::walctl_test {
@@ -24,6 +26,11 @@ waltool::Evidence evidence_of(const Files& files, const Beside& beside) {
   if (beside.snapshot > 0) {
     waltool::SnapFacts snap;
     snap.mark = {raft::Index(beside.snapshot), raft::Term(1)};
+    // Of the log's own history, as far as that is left.
+    if (const auto* run = evidence.entries.find(snap.mark.index))
+      snap.mark.term = std::max(run->term, raft::Term(1));
+    for (const auto& mark : evidence.marks)
+      if (mark.index == snap.mark.index) snap.mark = mark;
     snap.readable = true;
     snap.members = {{7, false}};
     evidence.snaps.push_back(snap);

@@ -112,7 +112,7 @@ TEST_CASE("start: without a db the log alone must go back to the first entry") {
 TEST_CASE("start: the keys of a snapshot that founded the cluster are lost with the db") {
   Evidence e = member();
   e.conf_changes = {{raft::Index(1), {}}};
-  e.marks = {{}, {raft::Index(1), raft::Term(1)}};
+  e.marks = {{}, snap_at(1).mark};
   e.snaps = {snap_at(1)};
   CHECK(judge(e).verdict == Verdict::kClean);
   without_db(e);
@@ -183,4 +183,26 @@ TEST_CASE("start: a db whose last transaction is damaged goes back to the one be
   CHECK(says(judgement, "applied up to entry 93"));
   torn_db(e, 20);  // the log doesn't go back so far
   CHECK(judge(e).repair.kind != RepairKind::kGoBack);
+}
+
+TEST_CASE("start: a .snap or a db of another term or other members isn't this log's") {
+  Evidence e = member();
+  SUBCASE("the term of a .snap") { e.snaps[0].mark.term = raft::Term(3); }
+  SUBCASE("the term of the db") {
+    e.db->cluster_version = "3.6.0";
+    e.db->term = 3;
+  }
+  SUBCASE("the members of the db") { e.db->members = {{kSelf + 1, false}}; }
+  CHECK(judge(e).verdict == Verdict::kUnknown);
+  CHECK(judge(e).repair.kind == RepairKind::kRefused);
+  CHECK(says(judge(e), "doesn't belong to this log"));
+}
+
+TEST_CASE("start: a health check of 3.4 behind the snapshot ends 3.6 too") {
+  Evidence e = member();
+  e.last_v2_request = raft::Index(99);
+  CHECK(starts_by_release(e).at(2).does == "starts");
+  e.last_v2_of_client = raft::Index(99);
+  CHECK(starts_by_release(e).at(1).does == "starts");
+  CHECK(starts_by_release(e).at(2).does.starts_with("doesn't start yet: entry 99"));
 }

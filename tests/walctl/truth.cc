@@ -94,7 +94,11 @@ class Teller {
     Fate out;
     out.head = same(r.offset, r.data_begin);
     out.data = same(r.data_begin, r.data_end);
-    if (out.head || !same(r.offset, r.offset + 8)) return out;
+    // Of the length's top byte the three low bits are read, if the highest is set.
+    const auto padding = [&](const std::string& bytes) {
+      return (bytes[r.offset + 7] & 0x80) != 0 ? bytes[r.offset + 7] & 7 : 0;
+    };
+    if (out.head || !same(r.offset, r.offset + 7) || padding(was) != padding(is)) return out;
     const auto now = parse(is.substr(r.offset + 8, r.data_end - r.offset - 8));
     const auto then = parse(was.substr(r.offset + 8, r.data_end - r.offset - 8));
     if (!now) return out;

@@ -1,5 +1,6 @@
 #include "truss/waltool/data_dir.h"
 
+#include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/wal/segment.h"
@@ -29,15 +30,24 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
 }  // namespace
 
 Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string& wal_dir) {
+  TRUSS_TRY(tool::check_access(fs, dir));
   tool::MemberFiles member = tool::member_files(fs, dir);
+  const std::string of_swarm = join_path(dir, "wal-v3-encrypted");  // Docker's name for it
+  if (member.wal.empty() && exists(fs, of_swarm)) member.wal = of_swarm;
   DataDir out{!wal_dir.empty()        ? wal_dir
               : wal::has_wal(fs, dir) ? dir
                                       : std::move(member.wal),
               std::move(member.snap), std::move(member.db)};
   TRUSS_TRY(refuse_folders(fs, out));
   if (!out.wal.empty() && wal::has_wal(fs, out.wal)) return out;
+  if (const auto names = fs.list(out.wal.empty() ? dir : out.wal);
+      !names && names.error().code == Code::kPermissionDenied)
+    return Unexpected(names.error());
   const auto there = fs.stat(dir);
   if (!there) return Unexpected(there.error());
+  if (const auto other = there->directory ? std::nullopt : tool::other_file(fs, dir))
+    return fail(Code::kNotFound,
+                dir + ": a log is a folder; this file " + other->what + "\nnext: " + other->next);
   if (!there->directory)
     return fail(Code::kNotFound, dir + ": is a file; a log is a folder" +
                                      tool::next_line({"snapctl", "verify", dir}));

@@ -1,6 +1,8 @@
+#include "db_against_log.h"
 #include "db_history.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/freelist_page.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
 #include "truss/schema/membership.h"
@@ -28,20 +30,16 @@ Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
   return {};
 }
 
-struct Look {
-  Result<> sound;
-  std::uint64_t transaction = 0;
-};
-
-Result<Look> look(FileSystem& fs, const DataDir& dir, const std::function<void(double)>& progress) {
+Result<LogFit> look(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                    const std::function<void(double)>& progress) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(auto tx, db->begin_read());
-  Look out{read_pages(tx, progress), tx.id().value()};
-  if (out.sound) out.sound = check_history(fs, dir, tx);
-  if (out.sound) out.sound = schema::read_leases(tx).map([](const auto&) {});
-  if (out.sound) out.sound = schema::read_alarms(tx).map([](const auto&) {});
-  if (out.sound) out.sound = schema::read_membership(tx).map([](const auto&) {});
-  return out;
+  TRUSS_TRY(read_pages(tx, progress));
+  TRUSS_TRY(check_history(tx));
+  TRUSS_TRY(schema::read_leases(tx));
+  TRUSS_TRY(schema::read_alarms(tx));
+  TRUSS_TRY(schema::read_membership(tx));
+  return hold_against_log(fs, dir, evidence, tx);
 }
 
 Result<std::uint64_t> newest_transaction(FileSystem& fs, const std::string& path) {
@@ -64,13 +62,17 @@ void look_before(FileSystem& files, const std::string& path, Evidence& evidence)
 Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidence,
                         const std::function<void(double)>& progress) {
   for (int i = 1; i <= kExaminations; ++i) {
-    const auto seen = look(files, dir, progress);
-    const Result<> sound = seen ? seen->sound : Result<>(Unexpected(seen.error()));
-    if (sound) return {};
-    if (sound.error().code != Code::kCorruption) return sound;
-    const auto now = newest_transaction(files, dir.db);
-    if (seen && now && *now != seen->transaction) continue;
-    evidence.db_error = schema::with_revisions(sound.error().message);
+    TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
+    TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
+    const auto fit = look(files, dir, evidence, progress);
+    if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
+    if ((!fit || !fit->mismatch.empty()) && watch.moved_on()) continue;
+    if (fit) {
+      evidence.db_mismatch = fit->mismatch;
+      evidence.db_unproved = fit->unproved;
+    } else {
+      evidence.db_error = schema::with_revisions(fit.error().message);
+    }
     return {};
   }
   evidence.db_unsettled = true;

@@ -6,6 +6,7 @@
 #include "truss/common/field_reader.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snap_file.h"
+#include "truss/tool/next.h"
 
 namespace truss::waltool {
 namespace {
@@ -26,6 +27,13 @@ bool is_v2_request(ByteView data) {
   const ByteView method = in.bytes();
   return in.ok() && (method == "PUT" || method == "POST" || method == "DELETE" ||
                      method == "QGET" || method == "SYNC" || method == "GET");
+}
+
+/// Of a request of the v2 API. Format: field 3 is its path; the cluster's own lie below `/0/`.
+bool is_about_cluster(ByteView data) {
+  for (FieldReader in(data); in.next();)
+    if (in.field() == 3) return in.bytes().starts_with("/0/");
+  return false;
 }
 
 /// A place where entries may have been, until the next entry tells.
@@ -53,6 +61,7 @@ class Folder {
       case RecordType::kMetadata:
         if (auto identity = wal::decode_identity(scanned.record.data); identity && !out_.identity)
           out_.identity = *identity;
+        out_.other_programs = !out_.identity;
         break;
       case RecordType::kEntry:
         add_entry(scanned.record.data, good);
@@ -146,8 +155,10 @@ class Folder {
     out_.entry_bytes += entry->data.size();
     while (!out_.conf_changes.empty() && out_.conf_changes.back().index >= head.index)
       out_.conf_changes.pop_back();
-    if (good && head.type == raft::EntryType::kNormal && is_v2_request(entry->data))
+    if (good && head.type == raft::EntryType::kNormal && is_v2_request(entry->data)) {
       out_.last_v2_request = head.index;
+      if (!is_about_cluster(entry->data)) out_.last_v2_of_client = head.index;
+    }
     if (!good || head.type != raft::EntryType::kConfChange) return;
     if (auto change = raft::decode_conf_change(entry->data))
       out_.conf_changes.push_back({head.index, *std::move(change)});
@@ -205,6 +216,7 @@ class Folder {
     const auto record = wal::decode_snapshot_record(data);
     if (!record || !good) return;
     out_.marks.push_back(record->mark);
+    if (record->conf_state) out_.mark_members[record->mark.index] = *record->conf_state;
     if (record->mark.index > out_.entries.last() && !hole_)
       out_.entries.extend(record->mark.index, EntryKind::kInSnapshot);
   }
@@ -258,6 +270,75 @@ Result<> read_log(FileSystem& fs, const std::string& dir,
   return {};
 }
 
+Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
+  out.has_snap_dir = !dir.snap.empty();
+  if (out.has_snap_dir) {
+    TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
+    TRUSS_ASSIGN(const auto files, fs.list(dir.snap));
+    for (const std::string& name : files) {
+      if (const auto index = snap::parse_snap_db_file_name(name))
+        out.received_dbs.push_back(*index);
+    }
+  }
+  out.has_db = !dir.db.empty();
+  if (!out.has_db) return {};
+  TRUSS_ASSIGN(const FileInfo file, fs.stat(dir.db));
+  out.db_empty = file.size == 0;
+  auto db = read_db(fs, dir.db);
+  if (db) {
+    out.db = *std::move(db);
+    return {};
+  }
+  if (db.error().code == Code::kPermissionDenied) return Unexpected(db.error());
+  if (!out.db_empty) out.db_other = tool::other_file(fs, dir.db);
+  out.db_error = out.db_other ? "it " + out.db_other->what : db.error().message;
+  return {};
+}
+
+Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
+                          const std::vector<wal::SegmentName>& names,
+                          const std::function<void(std::uint64_t)>& progress,
+                          const Evidence& beside) {
+  Evidence out = beside;
+  TRUSS_TRY(read_log(fs, dir.wal, names, progress, out));
+  if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
+    out = beside;
+    TRUSS_TRY(read_log(fs, dir.wal, *order, progress, out));
+  }
+  for (const SegmentFacts& segment : out.segments) {
+    const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
+    if (other && other->what.starts_with("is compressed"))
+      out.packed_segment = segment.path + " " + other->what;
+  }
+  return out;
+}
+
+/// A record that was being written while it was read is whole by now; damage stays.
+bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  const auto fault = std::ranges::find_if(
+      e.faults, [&](const Fault& f) { return f.segment + 1 == e.segments.size() && f.begin > 0; });
+  if (fault == e.faults.end() || fault->kind == FaultKind::kBadType ||
+      fault->kind == FaultKind::kMissingEntries)
+    return false;
+  const auto file = fs.open(e.segments.back().path, {});
+  if (!file) return false;
+  FileWindow window(**file, (*file)->size().value_or(0), kWindowBytes);
+  const auto now = read_frame(window, fault->begin);
+  if (!now || !now->frame) return false;
+  bool stays = false;
+  const ScanSink sink{
+      [](const ScannedRecord&) {}, [&](const Fault& f) { stays |= f.begin <= fault->begin; }, {}};
+  return scan(fs, dir.wal, {e.segments.back().name}, sink) && !stays;
+}
+
+/// A snapshot that was taken after the db was read looks as if the db were too old for it.
+bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->consistent_index)
+    return false;
+  const auto now = read_db(fs, dir.db);
+  return now && now->consistent_index != e.db->consistent_index;
+}
+
 }  // namespace
 
 std::uint64_t Evidence::bytes() const {
@@ -279,34 +360,19 @@ raft::Index founded_through(const Evidence& evidence) {
 
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress) {
-  Evidence out;
-  TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
-  TRUSS_TRY(read_log(fs, dir.wal, names, progress, out));
-  if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
-    Evidence again;
-    TRUSS_TRY(read_log(fs, dir.wal, *order, progress, again));
-    out = std::move(again);
+  constexpr int kReadings = 8;
+  for (int i = 0; i < kReadings; ++i) {
+    // In this order: a member that runs has a log that is ahead of its db, and that of its .snap.
+    Evidence beside;
+    TRUSS_TRY(read_snap_folder(fs, dir, beside));
+    TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
+    auto out = with_log(fs, dir, names, progress, beside);
+    const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
+                              : segments_of(fs, dir.wal).value_or(names) != names;
+    if (!moved_on) return out;
   }
-  out.has_snap_dir = !dir.snap.empty();
-  if (out.has_snap_dir) {
-    TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
-    TRUSS_ASSIGN(const auto files, fs.list(dir.snap));
-    for (const std::string& name : files) {
-      if (const auto index = snap::parse_snap_db_file_name(name))
-        out.received_dbs.push_back(*index);
-    }
-  }
-  out.has_db = !dir.db.empty();
-  if (!out.has_db) return out;
-  TRUSS_ASSIGN(const FileInfo file, fs.stat(dir.db));
-  out.db_empty = file.size == 0;
-  auto db = read_db(fs, dir.db);
-  if (db) {
-    out.db = *std::move(db);
-  } else {
-    out.db_error = db.error().message;
-  }
-  return out;
+  return fail(Code::kUnavailable, dir.wal + ": written to each time it was read" +
+                                      tool::next_line(tool::typed_with({})));
 }
 
 }  // namespace truss::waltool

@@ -13,8 +13,9 @@ Result<FrameOrNot> read_frame(FileWindow& window, std::uint64_t offset) {
   const auto field = load_le<std::uint64_t>(head.data());
   if (field == 0) return FrameOrNot{{}, NoFrame::kZeroLength, 0};
   const wal::FrameLength length = wal::parse_frame_length(field);
-  // Readers of etcd ignore bits that no writer sets, but then look for the next frame elsewhere.
-  if (length.record_bytes == 0 || field != wal::frame_length_field(length.record_bytes))
+  // Bits that no reader looks at don't count. With a wrong padding etcd looks for the next frame
+  // elsewhere.
+  if (length.record_bytes == 0 || length.padding_bytes != (-length.record_bytes & 7))
     return FrameOrNot{{}, NoFrame::kMalformed, 0};
   if (length.frame_bytes() > window.file_bytes() - offset)
     return FrameOrNot{{}, NoFrame::kTooLong, 0};

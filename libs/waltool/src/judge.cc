@@ -32,8 +32,10 @@ class Judge {
     find_committed();
     out_.needed = std::max(out_.committed, e_.synced_through);
     sort_missing();
+    out_.mismatches = mismatches_of(e_);
     decide();
     plan();
+    plan_members();
     const bool rebuilt = out_.repair.kind == RepairKind::kRebuild;
     if (out_.repair.kind != RepairKind::kRefused)
       out_.before_3_7 = before_3_7(
@@ -147,7 +149,11 @@ class Judge {
   void decide() {
     const bool gave_up = std::ranges::any_of(e_.faults, &Fault::gave_up);
     const bool missing = !out_.lost.empty() || !out_.covered.empty();
-    if (!e_.identity) {
+    if (!e_.packed_segment.empty()) {
+      unknown(e_.packed_segment);
+    } else if (!out_.mismatches.empty()) {
+      for (const Mismatch& mismatch : out_.mismatches) unknown(mismatch.why);
+    } else if (!e_.identity && (!e_.other_programs || e_.has_db)) {
       unknown("no METADATA record is readable: whose log it is can't be told");
     } else if (last_segment_headless()) {
       unknown(
@@ -156,7 +162,8 @@ class Judge {
     } else if (gave_up) {
       unknown("the search for records behind the damage was given up");
     } else if (missing && e_.db_lost()) {
-      unknown("the db is damaged, and the log doesn't go back to the first entry: " + e_.db_error);
+      unknown(std::string(e_.db_other ? "the db can't be read" : "the db is damaged") +
+              ", and the log doesn't go back to the first entry: " + e_.db_error);
     } else if (!out_.lost.empty()) {
       out_.verdict = Verdict::kLost;
     } else if (!out_.covered.empty()) {
@@ -174,6 +181,9 @@ class Judge {
   }
 
   void explain() {
+    if (e_.other_programs)
+      out_.why.emplace_back(
+          "the log is another program's, in etcd's format: only its records are judged");
     if (e_.faults.empty() && !out_.refusal.empty())
       out_.why.push_back("etcd doesn't start on it: " + out_.refusal);
     for (const SnapFacts& snap : e_.snaps)
@@ -208,6 +218,15 @@ class Judge {
     if (!only_the_end || !plan_trim()) plan_rebuild();
   }
 
+  void plan_members() {
+    RepairPlan& plan = out_.repair;
+    if (plan.kind == RepairKind::kRefused) return;
+    plan.members = member_drift(e_);
+    if (plan.members.empty()) return;
+    out_.why.push_back("the db " + drift_text(e_, plan.members));
+    if (plan.kind == RepairKind::kNone) plan.kind = RepairKind::kMembers;
+  }
+
   bool plan_trim() {
     if (e_.faults.size() != 1) return false;
     const Fault& fault = e_.faults.front();
@@ -219,6 +238,7 @@ class Judge {
   }
 
   void plan_rebuild() {
+    if (!e_.identity) return;  // a new log would lose another program's metadata
     RepairPlan& plan = out_.repair;
     const auto base = rebuild_base();
     if (!base) {
@@ -253,7 +273,9 @@ class Judge {
       return from >= out_.needed || e_.entries.not_good({from + 1, out_.needed}).empty();
     };
     if (snap_ && whole_from(snapshot_index())) return snap_->mark;
-    if (!snap_ && whole_from(Index(0))) return SnapshotMark{};
+    // A log from 0 on would no longer tell that the cluster began with a snapshot's keys.
+    if (!snap_ && (!has_state() || founded_through(e_) == Index(0)) && whole_from(Index(0)))
+      return SnapshotMark{};
     if (!e_.has_snap_dir) {
       for (auto it = e_.marks.rbegin(); it != e_.marks.rend(); ++it)
         if (whole_from(it->index)) return *it;
@@ -303,6 +325,8 @@ class Judge {
     }
     if (!e_.has_snap_dir)
       out_.cannot_exclude.push_back("no db lies beside the log to compare with");
+    if (e_.db_unproved)
+      out_.cannot_exclude.push_back("a db of another history: it holds none of the log's writes");
     if (e_.db_unsettled)
       out_.cannot_exclude.push_back("damage of the db: it was written to each time it was read");
   }
@@ -333,6 +357,7 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
   Evidence before = evidence;
   before.db = evidence.db_before;
   before.db_error.clear();
+  before.db_mismatch.clear();  // found in the damaged transaction
   Judgement out = Judge(before).run();
   if (out.verdict != Verdict::kClean) return std::nullopt;
   out.verdict = Verdict::kSafeTrim;

@@ -4,6 +4,7 @@
 
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
+#include "truss/tool/next.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
@@ -15,11 +16,7 @@ namespace {
 constexpr unsigned kFirstStored = 6;
 
 Result<unsigned> stored_minor(const DbFacts& db) {
-  if (db.storage_version.empty()) {
-    if (db.term != 0 && db.has_conf_state) return kFirstStored - 1;
-    return fail(Code::kFailedPrecondition,
-                "the db is of etcd 3.4, or 3.5 has written too little to it: start 3.5 on it once");
-  }
+  if (db.storage_version.empty()) return db.term != 0 && db.has_conf_state ? 5U : 4U;
   const std::string& text = db.storage_version;  // 3.6.0
   unsigned minor = 0;
   const auto [end, bad] = std::from_chars(text.data() + std::min<std::size_t>(2, text.size()),
@@ -52,9 +49,15 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
     return fail(Code::kFailedPrecondition,
                 evidence.has_db && !evidence.db_empty
                     ? "the db can't be read: " + evidence.db_error
-                    : "there is no db yet: start the release that wrote the log on it once");
+                    : "there is no db yet: start the release that wrote the log on it once" +
+                          tool::next_line({"walctl", "info", dir.wal}));
   Migration out{.to_minor = to_minor};
   TRUSS_ASSIGN(out.from_minor, stored_minor(*evidence.db));
+  if (out.from_minor < kFirstStored - 1 && to_minor >= kFirstStored) {
+    return fail(Code::kFailedPrecondition,
+                "the db is of etcd 3.4, or 3.5 has written too little to it: start 3.5 on it once" +
+                    tool::next_line(tool::typed_with({"--target-version", "3.5"})));
+  }
   if (to_minor < kFirstStored) {
     TRUSS_ASSIGN(out.too_new, first_too_new(fs, dir, evidence));
   }

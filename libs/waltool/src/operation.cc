@@ -1,5 +1,6 @@
 #include "truss/waltool/operation.h"
 
+#include <algorithm>
 #include <array>
 
 #include "truss/common/coding.h"
@@ -238,7 +239,8 @@ class Decoder {
       if (in.field() == 3) path = in.bytes();
       if (in.field() == 4) value = in.bytes();
     }
-    if (!in.ok() || method.empty()) return false;
+    const bool word = std::ranges::all_of(method, [](char c) { return c >= 'A' && c <= 'Z'; });
+    if (!in.ok() || method.empty() || !word) return false;
     out_.kind = OperationKind::kRequest;
     out_.text = "method=" + tool::printable(method) + " path=" + truss::quoted(path);
     if (!value.empty()) out_.text += " value=" + truss::quoted(ByteView(value).substr(0, 256));

@@ -144,7 +144,12 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
       out.push_back("give " + join_path(dir.snap, snap::snap_db_file_name(plan.base.index)) +
                     " the name db: it came with the newest snapshot");
       break;
+    case RepairKind::kMembers:
+      break;
   }
+  if (!plan.members.empty())
+    out.push_back("correct the members in " + dir.db + ", which " +
+                  drift_text(evidence, plan.members));
   return out;
 }
 
@@ -165,11 +170,15 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
     TRUSS_ASSIGN(kept, go_back(fs, names, dir));
   } else if (plan.kind == RepairKind::kAdopt) {
     TRUSS_TRY(adopt(fs, dir, plan.base.index));
-  } else {
+  } else if (plan.kind == RepairKind::kRebuild) {
     TRUSS_ASSIGN(kept, rebuild(fs, names, process, dir, evidence, judgement));
     TRUSS_TRY(put_aside(fs, dir, plan.aside));
   }
   if (!kept.empty()) steps.push_back("kept: " + kept);
+  if (!plan.members.empty()) {
+    TRUSS_ASSIGN(kept, set_members_right(fs, names, process, dir, plan.members));
+    steps.push_back("kept: " + kept);
+  }
   if (!judgement.before_3_7.empty()) steps.push_back(judgement.before_3_7);
   return steps;
 }

@@ -23,7 +23,7 @@ std::string Sense::take(const wal::Record& record, std::uint64_t position) {
     return "a segment's second record must be METADATA";
   switch (record.type) {
     case RecordType::kMetadata:
-      return take_metadata(record.data);
+      return take_metadata(record.data, position == 1);
     case RecordType::kEntry:
       return take_entry(record.data);
     case RecordType::kState:
@@ -71,9 +71,10 @@ std::string Sense::take_state(ByteView data) {
   return {};
 }
 
-std::string Sense::take_metadata(ByteView data) {
+std::string Sense::take_metadata(ByteView data, bool at_head) {
   if (!metadata_) {
-    if (!wal::decode_identity(data)) return "metadata that does not decode";
+    // Other programs keep logs of this format, with metadata of their own.
+    if (!at_head && !wal::decode_identity(data)) return "metadata that does not decode";
     metadata_ = std::string(data);
     return {};
   }

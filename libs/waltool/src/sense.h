@@ -24,7 +24,7 @@ class Sense {
  private:
   std::string take_entry(ByteView data);
   std::string take_state(ByteView data);
-  std::string take_metadata(ByteView data);
+  std::string take_metadata(ByteView data, bool at_head);
   std::string take_snapshot(ByteView data);
 
   bool hole_ = true;  // a log may begin anywhere

@@ -19,6 +19,7 @@ Result<> read_into(FileSystem& fs, const std::string& path, SnapFacts& facts) {
   TRUSS_ASSIGN(const auto membership, snap::parse_v2_store(snapshot.data.view()));
   for (const auto& member : membership.members)
     facts.members[member.id.value()] = member.is_learner;
+  facts.described = membership.members;
   return {};
 }
 
@@ -32,6 +33,7 @@ Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir
     if (!mark) continue;
     SnapFacts facts{.name = name, .mark = *mark};
     const auto read = read_into(fs, join_path(dir, name), facts);
+    if (!read && read.error().code == Code::kPermissionDenied) return Unexpected(read.error());
     facts.readable = read.has_value();
     if (!read) facts.error = read.error().message;
     out.push_back(std::move(facts));

@@ -90,6 +90,10 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
     out.cluster_id = e.identity->cluster_id;
   }
   out.verdict = judgement.verdict;
+  const bool refused = judgement.repair.kind == RepairKind::kRefused;
+  out.db_whole = e.db && !e.db_lost();
+  out.unusable = !judgement.mismatches.empty() || (refused && e.has_snap_dir && !out.db_whole);
+  out.founded = founded_through(e) > Index(0);
   out.term = e.state.term;
   out.commit = judgement.committed;
   if (e.db) {
@@ -105,6 +109,9 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   Index from = first > Index(0) ? first - 1 : Index(0);
   // What the db has applied needs no log.
   from = std::max(from, Index(out.consistent_index));
+  // Nor is a log of use that begins behind what the db lacks.
+  if (!judgement.lost.empty())
+    from = std::max(std::min(from, judgement.lost.front().first - 1), Index(out.consistent_index));
   out.usable_last = std::max(e.entries.good_through(from), from);
   out.last_term = term_of(e, judgement, out.usable_last);
   return out;
@@ -122,8 +129,10 @@ Result<> rank(std::vector<Survivor>& survivors) {
   }
   const auto dirs = names_of(survivors);
   std::ranges::sort(survivors, [](const Survivor& a, const Survivor& b) {
-    return std::tie(a.parting.majority, a.last_term, a.usable_last, a.consistent_index) >
-           std::tie(b.parting.majority, b.last_term, b.usable_last, b.consistent_index);
+    if (a.unusable != b.unusable) return b.unusable;
+    return std::tie(a.parting.majority, a.last_term, a.usable_last, a.consistent_index,
+                    a.revision) >
+           std::tie(b.parting.majority, b.last_term, b.usable_last, b.consistent_index, b.revision);
   });
   const Reach reach = reach_of(survivors);
   for (Survivor& s : survivors) {
@@ -133,6 +142,10 @@ Result<> rank(std::vector<Survivor>& survivors) {
       const std::string more = further_entries(s, reach);
       if (!more.empty()) s.loses += (s.loses.empty() ? "" : "; ") + more;
     }
+    if (!s.other_db.empty())
+      s.loses += (s.loses.empty() ? "" : "; ") + ("what only the db of " + s.other_db) +
+                 " holds: " + s.db_difference + ", as after restores from different backups";
+    if (s.unusable) s.loses = "perhaps anything: walctl fsck says what is wrong with its files";
     if (s.loses.empty()) s.loses = "nothing that any of them knows to be committed";
   }
   return {};

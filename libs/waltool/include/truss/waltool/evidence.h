@@ -7,10 +7,12 @@
 #include <string>
 #include <vector>
 
+#include "truss/cluster/member.h"
 #include "truss/common/error.h"
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
+#include "truss/tool/file_kind.h"
 #include "truss/wal/record.h"
 #include "truss/waltool/data_dir.h"
 #include "truss/waltool/entry_runs.h"
@@ -30,6 +32,7 @@ struct SnapFacts {
   std::string error{};  ///< if not
   raft::ConfState conf_state{};
   MemberIds members{};
+  std::vector<cluster::Member> described{};  ///< the same, with names and addresses
 };
 
 /// How others reach a member.
@@ -93,15 +96,29 @@ struct Evidence {
   /// goes back to it.
   std::optional<DbFacts> db_before;
   bool db_unsettled = false;  ///< written to during each try of examine_db()
+  /// What the file in the db's place is, if no bolt file.
+  std::optional<tool::OtherFile> db_other{};
+  /// What examine_db() found in the db's revisions that the log's entries can't have made.
+  std::string db_mismatch{};
+  /// The log has changes of keys, and examine_db() found none of them in the db.
+  bool db_unproved = false;
+  /// The members in the SNAPSHOT records, from 3.5 on.
+  std::map<raft::Index, raft::ConfState> mark_members{};
+  bool other_programs = false;   ///< the log's metadata isn't etcd's
+  std::string packed_segment{};  ///< says which segment is compressed, and with what
+  /// The last request of the v2 API that is not about versions or members, as /health of 3.4 writes
+  /// them; 0: none.
+  raft::Index last_v2_of_client{};
 
   std::uint64_t bytes() const;
   /// There is a db, and a start can't use it.
   bool db_lost() const { return has_db && !db_empty && !db_error.empty(); }
 };
 
-/// Reads all but the db's keys; never writes, takes no lock.
+/// Reads all but the db's keys; never writes, takes no lock. Reads again if what looks
+/// like damage was a running member's doing.
 /// \param progress  as ScanSink's; may be empty
-/// *Errors:* kNotFound without segments; I/O.
+/// *Errors:* kNotFound without segments; kUnavailable if it was so each time; I/O.
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress = {});
 

@@ -5,7 +5,9 @@
 #include <vector>
 
 #include "truss/raft/snapshot_mark.h"
+#include "truss/waltool/belonging.h"
 #include "truss/waltool/evidence.h"
+#include "truss/waltool/member_drift.h"
 
 /// The verdict on a member's files: log, `.snap` files and db together, as etcd opens them. Pure:
 /// the same evidence gives the same verdict.
@@ -31,6 +33,7 @@ enum class RepairKind : std::uint8_t {
   kAdopt,    ///< make the db that came with the snapshot `base` the member's own
   kGoBack,   ///< take the root of the db that was before the newest
   kRefused,  ///< not without losing what was committed
+  kMembers,  ///< only correct the members that the db lists
 };
 struct RepairPlan {
   RepairKind kind = RepairKind::kNone;
@@ -40,6 +43,7 @@ struct RepairPlan {
   raft::Index last;                  ///< last entry kept
   std::vector<IndexRange> given_up;  ///< readable entries beyond what is kept, never committed
   std::vector<std::string> aside;    ///< useless files of the snap folder: `.snap` files, the db
+  MemberDrift members{};             ///< corrected with any kind of repair
 };
 
 struct Judgement {
@@ -58,6 +62,7 @@ struct Judgement {
   RepairPlan repair;
   /// What the db has applied last, if the term of that entry can be told.
   std::optional<raft::SnapshotMark> applied;
+  std::vector<Mismatch> mismatches{};  ///< files of another history: the verdict is UNKNOWN then
 };
 
 Judgement judge(const Evidence& evidence);

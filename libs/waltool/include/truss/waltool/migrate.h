@@ -14,7 +14,8 @@ struct Migration {
 };
 
 /// \param to_minor  5 to 7
-/// *Errors:* kFailedPrecondition for a db of 3.4, which doesn't tell term and voters yet; I/O.
+/// *Errors:* kFailedPrecondition for a db of 3.4, which doesn't tell term and voters yet, unless
+/// the target is 3.5, which takes it as it is; I/O.
 /// *Source:* etcd server/storage/schema DetectSchemaVersion, etcdutl migrate.
 Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                  unsigned to_minor);

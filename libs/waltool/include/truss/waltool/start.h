@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "truss/raft/snapshot_mark.h"
 #include "truss/waltool/evidence.h"
@@ -31,5 +32,13 @@ std::string refusal_of(const Evidence& evidence);
 /// What has to be done before etcd 3.7 starts where earlier releases do: it can't read requests in
 /// the form of the v2 API, and ends on one behind the snapshot that it begins with. Empty: nothing.
 std::string before_3_7(const Evidence& evidence, raft::Index snapshot);
+
+/// What one release of etcd would do with the files.
+struct ReleaseStart {
+  std::string release;  ///< `3.6`
+  std::string does;     ///< `starts`, or one line on what goes wrong
+};
+/// Of 3.4 to 3.7, as far as the evidence goes; empty for a bare log.
+std::vector<ReleaseStart> starts_by_release(const Evidence& evidence);
 
 }  // namespace truss::waltool

@@ -26,9 +26,23 @@ struct Survivor {
   MemberAddress address{};
   Parting parting{};    ///< as compare_histories() has it
   std::string loses{};  ///< filled by rank()
+  /// Its files don't belong together, or its db is damaged beyond repair.
+  bool unusable = false;
+  bool db_whole = false;
+  bool founded = false;  ///< from a snapshot, as far as the log goes back
+  /// By compare_dbs(): the directory of one whose db holds something else, and how.
+  std::string other_db{};
+  std::string db_difference{};
 };
 
 Survivor survivor_of(std::string dir, const Evidence& evidence);
+
+/// Equal logs don't prove equal keys: members restored from different backups have the same ids and
+/// entries. Compares the dbs with each other, after `parting` is filled.
+/// \param dirs  of the survivors, in their order
+/// *Errors:* kUnavailable if a db was written to each time; I/O.
+Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
+                     std::vector<Survivor>& survivors);
 
 /// Sorts the best to the front: where logs differ, who has what a majority committed; then raft's
 /// own rule, last term, then last index; then what the db has applied. Fills `loses`.

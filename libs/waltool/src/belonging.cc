@@ -1,0 +1,123 @@
+#include "truss/waltool/belonging.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+
+#include "number.h"
+#include "truss/schema/membership.h"
+
+namespace truss::waltool {
+namespace {
+
+using IdSet = std::set<std::uint64_t>;
+
+IdSet ids_in(const raft::ConfState& conf) {
+  IdSet out;
+  for (const raft::NodeId id : conf.voters) out.insert(id.value());
+  for (const raft::NodeId id : conf.learners) out.insert(id.value());
+  return out;
+}
+
+/// Every member that the log mentions.
+IdSet ids_in_log(const Evidence& e) {
+  IdSet out = {e.identity->node_id.value()};
+  for (const ConfChangeAt& at : e.conf_changes) out.insert(at.change.node_id.value());
+  for (const auto& [index, conf] : e.mark_members) out.merge(ids_in(conf));
+  return out;
+}
+
+bool db_knows_any(const DbFacts& db, const IdSet& ids) {
+  return std::ranges::any_of(ids, [&](std::uint64_t id) {
+    return db.members.contains(id) || std::ranges::count(db.removed, id) > 0;
+  });
+}
+
+/// The term that the log knows an entry to have been committed with.
+std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index) {
+  for (const raft::SnapshotMark& mark : e.marks)
+    if (mark.index == index && index > raft::Index(0)) return mark.term;
+  const auto* run = e.entries.find(index);
+  const bool sure = run && run->kind == EntryKind::kGood && index <= e.state.commit &&
+                    index > superseded_through(e);
+  return sure ? std::optional(run->term) : std::nullopt;
+}
+
+/// A restore by 3.4 leaves members and term of the old cluster in the db until it is next written.
+bool db_has_run(const Evidence& e) {
+  return e.db && !e.db->members.empty() && e.db->consistent_index > founded_through(e).value();
+}
+
+std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
+  const raft::Index at = snap.mark.index;
+  if (const auto term = committed_term(e, at); term && *term != snap.mark.term)
+    return "entry " + number(at) + " is of term " + number(*term) + " there";
+  const IdSet ids = ids_in(snap.conf_state);
+  if (const auto record = e.mark_members.find(at); record != e.mark_members.end())
+    return ids == ids_in(record->second) ? ""
+                                         : "the log's record of that snapshot has other members";
+  const bool from_start = !e.conf_changes.empty() && e.entries.good_through(raft::Index(0)) >= at;
+  if (from_start && at <= e.state.commit && superseded_through(e) == raft::Index(0) &&
+      !std::ranges::includes(ids_in_log(e), ids))
+    return "it has a member that the log never added";
+  const bool agreed =
+      db_has_run(e) && at.value() <= e.db->consistent_index && db_knows_any(*e.db, ids_in_log(e));
+  const bool newest = !e.marks.empty() && e.marks.back() == snap.mark;
+  return agreed && newest && !ids.empty() && !db_knows_any(*e.db, ids)
+             ? "the db knows none of its members"
+             : "";
+}
+
+std::string db_term_mismatch(const Evidence& e) {
+  // 3.4 leaves the term as it finds it.
+  if (!db_has_run(e) || e.db->term == 0 || e.db->cluster_version < "3.5") return {};
+  const raft::Index applied(e.db->consistent_index);
+  const auto term = committed_term(e, applied);
+  if (!term || term->value() == e.db->term) return {};
+  return "it has applied entry " + number(applied) + " of term " + std::to_string(e.db->term) +
+         ", the log's is of term " + number(*term);
+}
+
+std::string db_members_mismatch(const Evidence& e) {
+  // A log that is damaged may have lost the entries that tell.
+  if (e.db->members.empty() || !e.faults.empty() || (!db_has_run(e) && e.db->term != 1)) return {};
+  const std::uint64_t self = e.identity->node_id.value();
+  const std::string whose = "the log is that of member " + schema::member_key(self);
+  if (!db_knows_any(*e.db, ids_in_log(e))) return whose + ", of whose cluster it knows nobody";
+  const bool logged = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
+    return at.change.type == raft::ConfChangeType::kRemoveNode && at.change.node_id.value() == self;
+  });
+  const bool removed = !e.db->members.contains(self) && std::ranges::count(e.db->removed, self) > 0;
+  const bool would_tell = e.entries.last().value() >= e.db->consistent_index &&
+                          superseded_through(e).value() < e.db->consistent_index;
+  return removed && !logged && would_tell
+             ? whose + ", which it lists as removed, and no entry removes"
+             : "";
+}
+
+}  // namespace
+
+raft::Index superseded_through(const Evidence& evidence) {
+  raft::Index out{};
+  for (const raft::SnapshotMark& mark : evidence.marks) {
+    const auto* run = evidence.entries.find(mark.index);
+    if (!run || run->term != mark.term) out = std::max(out, mark.index);
+  }
+  return out;
+}
+
+std::vector<Mismatch> mismatches_of(const Evidence& e) {
+  std::vector<Mismatch> out;
+  if (!e.identity) return out;
+  if (e.db) {
+    for (const std::string& why : {e.db_mismatch, db_term_mismatch(e), db_members_mismatch(e)})
+      if (!why.empty()) out.push_back({"the db doesn't belong to this log: " + why});
+  }
+  for (const SnapFacts& snap : e.snaps) {
+    const std::string why = snap.readable ? snap_mismatch(e, snap) : "";
+    if (!why.empty()) out.push_back({snap.name + " doesn't belong to this log: " + why, snap.name});
+  }
+  return out;
+}
+
+}  // namespace truss::waltool

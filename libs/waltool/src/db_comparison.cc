@@ -1,0 +1,142 @@
+#include <algorithm>
+#include <memory>
+
+#include "changes.h"
+#include "number.h"
+#include "truss/bolt/meta_pages.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/meta.h"
+#include "truss/schema/revision.h"
+#include "truss/tool/unlocked_files.h"
+#include "truss/waltool/survey.h"
+
+namespace truss::waltool {
+namespace {
+
+struct ComparedDb {
+  const DataDir& dir;
+  std::unique_ptr<bolt::DB> db{};
+  std::optional<bolt::Tx> tx{};
+  std::optional<bolt::Bucket> keys{};
+  raft::Index applied{};
+  std::int64_t compacted = 0;
+  std::int64_t revision = 1;
+
+  Result<> open(FileSystem& fs) {
+    TRUSS_ASSIGN(db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
+    TRUSS_ASSIGN(tx, db->begin_read());
+    TRUSS_ASSIGN(keys, tx->bucket(schema::bucket_name(schema::BucketId::kKey)));
+    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(*tx));
+    applied = raft::Index(meta.consistent_index);
+    compacted = std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
+    revision = std::max(revision, compacted);
+    if (!keys) return {};
+    TRUSS_ASSIGN(const auto last, keys->cursor().last());
+    if (!last) return {};
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(last->key));
+    revision = std::max(revision, at.revision.main);
+    return {};
+  }
+};
+
+/// Goes back through the revisions that both have reached, over `count` records at most. Gives one
+/// that differs, or 0. What a compaction may have taken from one of them is no difference.
+Result<std::int64_t> differing_revision(ComparedDb& a, ComparedDb& b, std::uint64_t count) {
+  bolt::Cursor in_a = a.keys->cursor(), in_b = b.keys->cursor();
+  TRUSS_ASSIGN(auto x, in_a.last());
+  TRUSS_ASSIGN(auto y, in_b.last());
+  while (x && y && count > 0) {
+    const int order = x->key.compare(y->key);
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(order > 0 ? x->key : y->key));
+    const ComparedDb& without = order > 0 ? b : a;
+    const std::int64_t main = at.revision.main;
+    if (order == 0 ? !at.tombstone && x->value != y->value
+                   : main > without.compacted && main <= without.revision)
+      return main;
+    count -= order == 0 ? 1 : 0;
+    if (order >= 0) {
+      TRUSS_ASSIGN(x, in_a.prev());
+    }
+    if (order <= 0) {
+      TRUSS_ASSIGN(y, in_b.prev());
+    }
+  }
+  return 0;
+}
+
+/// Whether the entries that only one has applied can have made the revisions that only it has.
+Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb& ahead) {
+  const std::int64_t more = ahead.revision - behind.revision;
+  if (more < 0 || static_cast<std::uint64_t>(more) > ahead.applied.value() - behind.applied.value())
+    return false;
+  if (ahead.applied == behind.applied) return true;
+  TRUSS_ASSIGN(const auto log, read_changes(fs, ahead.dir, *ahead.tx, behind.applied + 1,
+                                            behind.applied, ahead.applied));
+  if (log.after != behind.applied || log.through != ahead.applied) return true;  // it can't tell
+  if (more < std::ranges::count_if(log.changes, &LoggedChange::sure) ||
+      more > std::ssize(log.changes))
+    return false;
+  TRUSS_ASSIGN(const auto first, first_write_of(*ahead.keys, behind.revision + 1));
+  return !first ||
+         std::ranges::any_of(log.changes, [&](const auto& c) { return c.may_have_made(*first); });
+}
+
+/// \param all  not only the newest records
+Result<std::string> difference_of(FileSystem& fs, const DataDir& one, const DataDir& other,
+                                  bool all) {
+  constexpr std::uint64_t kNewest = 4096;
+  ComparedDb a{one}, b{other};
+  TRUSS_TRY(a.open(fs));
+  TRUSS_TRY(b.open(fs));
+  if (!a.keys || !b.keys || std::min(a.applied, b.applied) == raft::Index(0)) return "";
+  TRUSS_ASSIGN(const std::int64_t differing, differing_revision(a, b, all ? UINT64_MAX : kNewest));
+  if (differing != 0) return "revision " + std::to_string(differing) + " is another in each";
+  TRUSS_ASSIGN(const bool bridged,
+               a.applied < b.applied ? entries_bridge(fs, a, b) : entries_bridge(fs, b, a));
+  if (bridged) return "";
+  return "one has revision " + std::to_string(a.revision) + " at entry " + number(a.applied) +
+         ", the other " + std::to_string(b.revision) + " at entry " + number(b.applied);
+}
+
+Result<std::string> settled_difference(FileSystem& fs, const DataDir& one, const DataDir& other,
+                                       bool all) {
+  constexpr int kReadings = 5;
+  TRUSS_ASSIGN(const auto file_a, fs.open(one.db, {}));
+  TRUSS_ASSIGN(const auto file_b, fs.open(other.db, {}));
+  for (int i = 0; i < kReadings; ++i) {
+    TRUSS_ASSIGN(const auto a, bolt::CommitWatch::begin(*file_a));
+    TRUSS_ASSIGN(const auto b, bolt::CommitWatch::begin(*file_b));
+    auto found = difference_of(fs, one, other, all);
+    if ((found && found->empty()) || (!a.moved_on() && !b.moved_on())) return found;
+  }
+  return fail(Code::kUnavailable,
+              one.db + " or " + other.db + ": written to each time it was read");
+}
+
+/// Its db has applied entries that others have differently: survey says that by itself.
+bool has_parted(const Survivor& s) {
+  return s.parting.first > raft::Index(0) && s.parting.first.value() <= s.consistent_index;
+}
+
+}  // namespace
+
+Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
+                     std::vector<Survivor>& survivors) {
+  tool::UnlockedFiles files(fs);
+  for (std::size_t i = 0; i < survivors.size(); ++i) {
+    for (std::size_t n = 0; n < i; ++n) {
+      Survivor& a = survivors[n];
+      Survivor& b = survivors[i];
+      if (!a.db_whole || !b.db_whole || (has_parted(a) && has_parted(b))) continue;
+      TRUSS_ASSIGN(const std::string how,
+                   settled_difference(files, dirs[n], dirs[i], a.founded || b.founded));
+      if (how.empty()) continue;
+      a.other_db = b.dir;
+      b.other_db = a.dir;
+      a.db_difference = b.db_difference = how;
+    }
+  }
+  return {};
+}
+
+}  // namespace truss::waltool

@@ -1,0 +1,133 @@
+#include "truss/waltool/member_drift.h"
+
+#include <algorithm>
+#include <set>
+
+#include "db_members.h"
+#include "truss/bolt/bolt.h"
+#include "truss/cluster/member_json.h"
+#include "truss/schema/membership.h"
+#include "truss/schema/meta.h"
+#include "truss/tool/json_writer.h"
+#include "truss/waltool/belonging.h"
+#include "truss/waltool/repair.h"
+#include "truss/waltool/start.h"
+
+namespace truss::waltool {
+namespace {
+
+/// Who may be a member by the snapshot and the changes behind it. An addition may have been
+/// refused, and 3.4 stores one before it counts as applied: so all of them count, and only applied
+/// removals.
+std::set<std::uint64_t> possible_members(const Evidence& e, const SnapFacts& snap) {
+  std::set<std::uint64_t> out;
+  for (const raft::NodeId id : snap.conf_state.voters) out.insert(id.value());
+  for (const raft::NodeId id : snap.conf_state.learners) out.insert(id.value());
+  for (const auto& [index, change] : e.conf_changes) {
+    if (index <= snap.mark.index || change.type == raft::ConfChangeType::kUpdateNode) continue;
+    if (change.type != raft::ConfChangeType::kRemoveNode) {
+      out.insert(change.node_id.value());
+    } else if (index.value() <= e.db->consistent_index) {
+      out.erase(change.node_id.value());
+    }
+  }
+  return out;
+}
+
+/// Of the snapshot's members that no later entry changes.
+void find_unlisted(const Evidence& e, const SnapFacts& snap,
+                   const std::set<std::uint64_t>& possible, MemberDrift& out) {
+  for (const cluster::Member& member : snap.described) {
+    const bool changed = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
+      return at.index > snap.mark.index && at.change.node_id == member.id;
+    });
+    if (changed || !possible.contains(member.id.value())) continue;
+    const auto listed = e.db->members.find(member.id.value());
+    if (listed == e.db->members.end()) {
+      out.missing.push_back(member);
+    } else if (listed->second && std::ranges::count(snap.conf_state.voters, member.id) > 0) {
+      out.promoted.push_back(member.id.value());
+    }
+  }
+}
+
+DbMembers corrected(DbMembers stored, std::vector<cluster::Member> members,
+                    const MemberDrift& drift) {
+  std::erase_if(members, [&](const cluster::Member& m) {
+    return std::ranges::count(drift.gone, m.id.value()) > 0;
+  });
+  members.insert(members.end(), drift.missing.begin(), drift.missing.end());
+  std::ranges::sort(members, {}, &cluster::Member::id);
+  schema::ConfState conf;
+  stored.members.clear();
+  for (cluster::Member& member : members) {
+    const std::string key = schema::member_key(member.id);
+    if (std::ranges::count(drift.promoted, member.id.value()) > 0) member.is_learner = false;
+    stored.members.emplace_back(key, cluster::member_json(member));
+    std::erase_if(stored.removed, [&](const auto& pair) { return pair.first == key; });
+    (member.is_learner ? conf.learners : conf.voters).push_back(member.id.value());
+  }
+  if (stored.conf_state) stored.conf_state = schema::encode_conf_state(conf);
+  return stored;
+}
+
+Result<std::string> keep_list(FileSystem& fs, tool::Names& names, const DataDir& dir,
+                              const std::vector<cluster::Member>& members) {
+  std::string path = free_name(fs, join_path(parent_path(dir.snap), "members.broken"));
+  TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true, .create = true, .exclusive = true}));
+  TRUSS_TRY(file->pwrite(cluster::members_json(members), 0));
+  TRUSS_TRY(names.keep_owner(dir.db, path));
+  TRUSS_TRY(file->sync());
+  TRUSS_TRY(fs.sync_dir(parent_path(path)));
+  return path;
+}
+
+}  // namespace
+
+MemberDrift member_drift(const Evidence& e) {
+  MemberDrift out;
+  if (!e.db || e.db_lost() || e.segments.empty() || !mismatches_of(e).empty()) return out;
+  const Start start = start_of(e, Bootstrap::kSnapFiles);
+  const raft::Index needed =
+      std::max({e.entries.last(), e.state.commit, raft::Index(e.db->consistent_index)});
+  if (!start.refusal.empty() || start.received_db ||
+      e.entries.good_through(start.snapshot.index) < needed)
+    return out;
+  const auto file = std::ranges::find(e.snaps, start.snapshot, &SnapFacts::mark);
+  const SnapFacts snap = file == e.snaps.end() ? SnapFacts() : *file;
+  const std::set<std::uint64_t> possible = possible_members(e, snap);
+  if (possible.empty()) return out;
+  for (const auto& [id, learner] : e.db->members)
+    if (!possible.contains(id)) out.gone.push_back(id);
+  find_unlisted(e, snap, possible, out);
+  return out;
+}
+
+std::string drift_text(const Evidence& evidence, const MemberDrift& drift) {
+  std::string out;
+  const auto add = [&](const char* before, std::uint64_t id, const char* behind) {
+    out += (out.empty() ? "" : "; ") + std::string(before) + " member " + schema::member_key(id);
+    if (evidence.db && evidence.db->addresses.contains(id))
+      out += " (" + tool::printable(evidence.db->addresses.at(id).peer_url) + ")";
+    out += behind;
+  };
+  for (const std::uint64_t id : drift.gone) add("still lists", id, ", which is gone");
+  for (const cluster::Member& member : drift.missing) add("lacks", member.id.value(), "");
+  for (const std::uint64_t id : drift.promoted) add("has", id, " as a learner, though it votes");
+  return out;
+}
+
+Result<std::string> set_members_right(FileSystem& fs, tool::Names& names, Process& process,
+                                      const DataDir& dir, const MemberDrift& drift) {
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.low_memory = true},
+                                             [&](std::string_view why) { process.fatal(why); }));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+  TRUSS_ASSIGN(const DbMembers stored, read_db_members(tx));
+  TRUSS_ASSIGN(const schema::Membership listed, schema::read_membership(tx));
+  TRUSS_ASSIGN(std::string kept, keep_list(fs, names, dir, listed.members));
+  TRUSS_TRY(write_db_members(tx, corrected(stored, listed.members, drift)));
+  TRUSS_TRY(tx.commit());
+  return kept;
+}
+
+}  // namespace truss::waltool
