@@ -15,7 +15,7 @@ target_link_libraries(truss_member_options
   PRIVATE CLI11::CLI11 yaml-cpp truss_flags)
 target_compile_definitions(truss_member_options PRIVATE
   TRUSS_VERSION="${PROJECT_VERSION}"
-  TRUSS_ARCH="$<IF:$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},x86_64>,amd64,${CMAKE_SYSTEM_PROCESSOR}>")
+  TRUSS_ARCH="${TRUSS_ARCH}")
 
 truss_command(member
   SOURCES discover.cc peer_port.cc main.cc member.cc member_tls.cc processor_profile.cc profiles.cc sd_notify.cc

@@ -182,6 +182,12 @@ void Member::serve() {
   client_listeners->start();
   logger.info("ready to serve client requests", {});
   log_doors();
+  if (options.server.initial_cluster.size() > 1 && server->members()->size() == 1) {
+    logger.warn(
+        "this member is a cluster of its own: --initial-cluster names others, but counts only "
+        "at the first start; to found a cluster with them, start on an empty data directory",
+        {{"data-dir", std::string_view(options.server.data_dir)}});
+  }
   notify_ready(peer_thread, runtime.clock());
   start_watchdog();
 }
