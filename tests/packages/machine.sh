@@ -50,7 +50,7 @@ boot() {
   return 1
 }
 
-inside() { nsenter --target "$MACHINE" --all env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"; }
+inside() { nsenter --target "$MACHINE" --all env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"; }
 
 halt() {
   [ -n "$MACHINE" ] || return 0

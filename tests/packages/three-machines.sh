@@ -58,7 +58,7 @@ check "certificates are made" env -C "$WORK" bash -Pec "export SHELLOPTS; $(page
 cp -r "$WORK/pki" "$root/packages"
 
 boot_all
-check "installed before the settings" on_all "$(page install settings); systemctl restart truss-member"
+check "installed before the settings" on_all "$(page install settings; echo systemctl restart truss-member)"
 check "the log says so" soon says "this member is a cluster of its own" on 0 "journalctl -u truss-member"
 check "begun anew" on_all "$(page anew)"
 check "they are one cluster" soon one_cluster

@@ -103,7 +103,11 @@ void Lookup::ask_addresses() {
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
   const auto answered = [](void* self, int status, int /*timeouts*/, ares_addrinfo* found) {
-    static_cast<Lookup*>(self)->finish(status, records_of(found));
+    auto& lookup = *static_cast<Lookup*>(self);
+    std::vector<NameRecord> records = records_of(found);
+    // The default URLs work in a root without /etc/hosts too (RFC 6761).
+    if (records.empty() && lookup.name_ == "localhost") records.push_back({"127.0.0.1"});
+    lookup.finish(status, std::move(records));
     if (found != nullptr) ::ares_freeaddrinfo(found);
   };
   ::ares_getaddrinfo(channel_, name_.c_str(), nullptr, &hints, answered, this);
