@@ -14,6 +14,7 @@ FOLDER = pathlib.Path(sys.argv[1])
 def context(name=None, authority="ca"):
     """etcd's door for members has HTTP/1.1 alone, though it offers HTTP/2."""
     out = ssl.create_default_context(cafile=FOLDER / f"{authority}.pem")
+    out.verify_flags &= ~ssl.VERIFY_X509_STRICT  # on since Python 3.13; the certificates here are plainer
     out.set_alpn_protocols(["http/1.1"])
     if name:
         out.load_cert_chain(FOLDER / f"{name}.pem", FOLDER / f"{name}.key")

@@ -16,6 +16,7 @@ def certificate(name, subject, issuer=None):
 
 def client(chain, key):
     context = ssl.create_default_context(cafile=f"{WORK}/ca.pem")
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # on since Python 3.13; the certificates here are plainer
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.load_cert_chain(f"{WORK}/{chain}.pem", f"{WORK}/{key}.key")
     return context
