@@ -28,6 +28,7 @@ truss_library(mvcc
     src/store/write_txn.cc
     src/watch/watch_broadcast.cc
     src/watch/watch_hub.cc
+    src/watch/watch_publish.cc
     src/watch/watch_queue.cc
     src/watch/watch_replay.cc
     src/watch/watch_stream.cc

@@ -89,6 +89,8 @@ TEST_CASE("a range in pieces refuses what it can't do") {
   sorted.set_sort_order(pb::RangeRequest::DESCEND);
   CHECK(Stream(api, sorted).port->finished ==
         Error{Code::kUnimplemented, "RangeStream does not support custom sort orders"});
+  sorted.set_sort_order(static_cast<pb::RangeRequest::SortOrder>(9));
+  CHECK(Stream(api, sorted).port->finished == mvcc::errors::invalid_sort_option());
   pb::RangeRequest filtered = everything();
   filtered.set_min_mod_revision(1);
   CHECK(Stream(api, filtered).port->finished ==

@@ -129,3 +129,22 @@ TEST_CASE("a record without a key, left by a restore with bumped revision, stays
   CHECK(f.revisions() == std::vector<std::string>{"1000/0", "1002/0"});
   CHECK(f.get({.key = kAll, .range_end = kAll, .count_only = true}).count == 1);
 }
+
+TEST_CASE("records that stay cost a compaction no commit") {
+  Fixture f({.compaction_batch_limit = 10});
+  for (int i = 0; i < 505; ++i) f.put("k" + std::to_string(i % 500), std::string(4096, 'v'));
+  f.compact(506);
+  CHECK(f.store->metrics().compacted_records == 5);
+  CHECK(f.store->metrics().slices.sample().counts[0] == 0);  // but for the last one
+}
+
+TEST_CASE("a compaction deletes faster than clients write") {
+  Fixture f({.compaction_batch_limit = 10});
+  for (int i = 0; i < 1000; ++i) f.put("k", "v");
+  REQUIRE(f.store->compact(1001));
+  while (f.store->compacting()) {
+    for (int i = 0; i < 50; ++i) f.put("k", "v");
+    f.world.run_for(f.options.compaction_pause);
+  }
+  CHECK(f.revisions().size() < 700);
+}

@@ -485,3 +485,44 @@ TEST_CASE("many random watches each see exactly the changes of their range") {
     }
   }
 }
+
+TEST_CASE(
+    "gathered events come as one response, each once, and before what is said of later times") {
+  Fixture f;
+  Watching w(f);
+  w.stream->create({.key = "a"});
+  w.stream->create({.key = "a", .start_revision = 3});
+  w.all();
+  f.store->gather_events(true);
+  f.put("a", "1");
+  f.put("a", "2");
+  f.put("b", "1");
+  CHECK(w.all().empty());
+  const Strings gathered{"0: put a=1@2 put a=2@3 r3", "1: put a=2@3 r3"};
+  const auto then = [&](Strings later) {
+    later.insert(later.begin(), gathered.begin(), gathered.end());
+    return later;
+  };
+  SUBCASE("the end of the batch") {
+    f.store->gather_events(false);
+    CHECK(w.all() == gathered);
+  }
+  SUBCASE("progress") {
+    w.stream->request_progress();
+    CHECK(w.all() == then({"-1: r4"}));
+  }
+  SUBCASE("a new watch of the same") {
+    w.stream->create({.key = "a"});
+    f.store->gather_events(false);
+    CHECK(w.all() == then({"2: created r4"}));
+  }
+  SUBCASE("a watch that catches up") {
+    w.stream->cancel(1);
+    w.stream->create({.key = "a", .start_revision = 3});
+    f.put("a", "3");
+    f.world.run_until_idle();
+    f.store->gather_events(false);
+    CHECK(w.all() == then({"1: canceled r4", "2: created r4", "0: put a=3@5 r5",
+                           "2: put a=2@3 put a=3@5 r5"}));
+  }
+}

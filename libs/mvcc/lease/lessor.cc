@@ -13,8 +13,6 @@ namespace {
 
 constexpr MonoTime kNever = MonoTime::max();
 constexpr Duration kSecond = std::chrono::seconds(1);
-/// etcd spreads expiries after a change of leader to three quarters of what it may revoke.
-constexpr std::int64_t kExpiriesPerSecond = 750;
 constexpr std::size_t kSpreadFrom = 1000;  // leases
 
 /// The longest TTL nearly fills the clock's range; the rest is room for spread().
@@ -234,7 +232,7 @@ void Lessor::promote(Duration extend) {
   if (impl_->leases.size() >= kSpreadFrom) impl_->spread(extend);
 }
 
-/// Delays expiries so that no second holds more than kExpiriesPerSecond of them.
+/// Delays expiries so that no second holds more than options.expiries_per_second of them.
 void Lessor::Impl::spread(Duration extend) {
   std::vector<std::pair<MonoTime, LeaseId>> order;
   for (const auto& [id, lease] : leases) order.emplace_back(lease.expiry, id);
@@ -249,8 +247,8 @@ void Lessor::Impl::spread(Duration extend) {
       expires = 1;
       continue;
     }
-    if (++expires <= kExpiriesPerSecond) continue;
-    const Duration delay = kSecond * expires / kExpiriesPerSecond - (expiry - base);
+    if (++expires <= options.expiries_per_second) continue;
+    const Duration delay = kSecond * expires / options.expiries_per_second - (expiry - base);
     next_window = base + delay;
     start(id, leases.at(id), clock.now() + delay + extend);
   }

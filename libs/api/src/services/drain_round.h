@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "codec/kv_codec.h"
 #include "truss/common/executor.h"
 
 namespace truss::api {
@@ -32,7 +33,29 @@ class DrainRound {
     executor_.dispatch([this] { run(); });
   }
 
+  Executor& executor() const { return executor_; }
+
+  /// The encoding of a response with events: made once for all streams that send these in one
+  /// round. Lives on: the executor.
+  WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response) {
+    for (const Encoded& known : encoded_) {
+      if (known.events.shares(response.events) && known.revision == response.revision)
+        return known.frame;
+    }
+    WatchFrame frame = encode_watch_frame(header, response);
+    if (others_follow_ && encoded_.size() < kMostEncoded)
+      encoded_.push_back({response.events, response.revision, frame});
+    return frame;
+  }
+
  private:
+  static constexpr std::size_t kMostEncoded = 32;
+  struct Encoded {
+    mvcc::EventList events;
+    std::int64_t revision;
+    WatchFrame frame;
+  };
+
   void run() {
     std::vector<std::weak_ptr<Stream>> streams;
     {
@@ -40,12 +63,16 @@ class DrainRound {
       streams.swap(streams_);
     }
     for (const auto& weak : streams) {
+      others_follow_ = &weak != &streams.back();
       if (const auto stream = weak.lock()) stream->drain();
     }
+    encoded_.clear();
   }
 
   Executor& executor_;
-  std::mutex mutex_;
+  std::vector<Encoded> encoded_;
+  bool others_follow_ = false;
+  std::mutex mutex_;  // guards streams_
   std::vector<std::weak_ptr<Stream>> streams_;
 };
 

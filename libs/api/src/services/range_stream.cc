@@ -21,7 +21,8 @@ constexpr std::size_t kPauseAt = 1u << 20;  // bytes that wait for the client
 Result<> check(const pb::RangeRequest& r) {
   const bool known = pb::RangeRequest::SortOrder_IsValid(r.sort_order()) &&
                      pb::RangeRequest::SortTarget_IsValid(r.sort_target());
-  if (r.key().empty() || !known) return {};  // KV/Range says what is wrong
+  if (r.key().empty()) return {};  // KV/Range says what is wrong
+  if (!known) return Unexpected(mvcc::errors::invalid_sort_option());
   const bool natural =
       r.sort_order() == pb::RangeRequest::NONE ||
       (r.sort_target() == pb::RangeRequest::KEY && r.sort_order() == pb::RangeRequest::ASCEND);

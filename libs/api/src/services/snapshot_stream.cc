@@ -4,6 +4,7 @@
 
 #include <array>
 #include <span>
+#include <thread>
 #include <vector>
 
 #include "codec/wire_write.h"
@@ -15,6 +16,8 @@ namespace {
 constexpr std::size_t kPieceBytes = 32 * 1024;
 constexpr std::size_t kSnapshotHighWater = 1u << 20;
 constexpr std::size_t kMostUnhashed = 4u << 20;
+// Then a writer that waits for this processor gets it, rather than at the next tick of the kernel.
+constexpr std::size_t kPiecesAtOnce = 8;
 
 class Sha256 {
  public:
@@ -88,6 +91,7 @@ class SnapshotStream final : public net::StreamHandler,
       port_->send(piece->message);
       unhashed_ += piece->blob.size();
       burst.push_back(*std::move(piece));
+      if (burst.size() % kPiecesAtOnce == 0) std::this_thread::yield();
     }
     if (!burst.empty()) return hash(std::move(burst));
     if (remaining_ == 0 && unhashed_ == 0) end();
@@ -122,6 +126,7 @@ class SnapshotStream final : public net::StreamHandler,
       for (const Piece& piece : burst) {
         self->hash_.add(piece.blob);
         size += piece.blob.size();
+        if (size % (kPiecesAtOnce * kPieceBytes) == 0) std::this_thread::yield();
       }
       self->context_.bulk.post([self, size] {
         self->unhashed_ -= size;

@@ -29,7 +29,7 @@ std::string status_text(const Error& error) {
 }
 
 // One client stream and its watches.
-// Lives on: the watch executor; the StreamHandler callbacks only post.
+// Lives on: the executor of its round; the StreamHandler callbacks only post.
 class WatchSession final : public net::StreamHandler,
                            public DrainRound::Stream,
                            public std::enable_shared_from_this<WatchSession> {
@@ -62,8 +62,8 @@ class WatchSession final : public net::StreamHandler,
   void drain() override {
     while (!closed_ && port_->queued_bytes() < send_limit()) {
       if (!sending_ && !next_response()) return;
-      const bool alone = sending_->others.empty() || splits(*sending_);
-      alone ? send_one() : send_alike();
+      const bool worth_sharing = !sending_->others.empty() || sending_->events.size() > 1;
+      worth_sharing && !splits(*sending_) ? send_alike() : send_one();
       if (sent_ <= sending_->others.size()) continue;
       note_sent(*sending_);
       const bool was_long = sending_->events.size() > kLongResponse;
@@ -76,7 +76,7 @@ class WatchSession final : public net::StreamHandler,
  private:
   template <class Work>
   void post(Work work) {
-    context_.watches.post([self = shared_from_this(), work = std::move(work)]() mutable {
+    round_.executor().post([self = shared_from_this(), work = std::move(work)]() mutable {
       if (!self->closed_) work(*self);
     });
   }
@@ -211,7 +211,7 @@ class WatchSession final : public net::StreamHandler,
 
   // ... to as many of them as there is room for, one at least.
   void send_alike() {
-    if (!frame_) frame_ = encode_watch_frame(context_.header(), *sending_);
+    if (!frame_) frame_ = round_.frame_of(context_.header(), *sending_);
     const std::size_t each = frame_->head.size() + frame_->tail.size();
     const std::size_t limit = send_limit();
     const std::size_t queued = std::min(port_->queued_bytes(), limit);
@@ -255,7 +255,7 @@ class WatchSession final : public net::StreamHandler,
   // Every interval: watches that were quiet since the last one get an empty response.
   void schedule_progress() {
     const Duration interval = context_.options.watch_progress_interval;
-    timer_ = context_.watches.post_at(context_.clock.now() + interval, [weak = weak_from_this()] {
+    timer_ = round_.executor().post_at(context_.clock.now() + interval, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->report_progress();
     });
   }
@@ -271,7 +271,7 @@ class WatchSession final : public net::StreamHandler,
 
   void close() {
     closed_ = true;
-    context_.watches.cancel(timer_);
+    round_.executor().cancel(timer_);
     watches_.reset();
   }
 

@@ -5,8 +5,7 @@ namespace truss::mvcc {
 
 void Backend::replace(std::string received, std::shared_ptr<const bolt::KnownLeaves> leaves,
                       Prepare prepare, Task done) {
-  // The implementation keeps this until it runs: owning it in turn would leave both behind when the
-  // process ends before.
+  // No owning pointer: Impl holds this task, and the cycle would leak if it never ran.
   commit([impl = impl_.get(), received = std::move(received), leaves = std::move(leaves),
           prepare = std::move(prepare), done = std::move(done)]() mutable {
     impl->run_replace(received, leaves.get(), prepare);

@@ -55,8 +55,9 @@ class KeyEntry {
   bool has(Revision revision) const;
   bool live() const { return !items_.empty() && !items_.back().tombstone; }
   bool empty() const { return items_.empty(); }
-  /// When it changed first; it isn't empty.
+  /// When it changed first and last; it isn't empty.
   Revision first() const { return items_.front().revision(); }
+  Revision last() const { return items_.back().revision(); }
   std::int64_t created() const { return created_; }
   std::int64_t version() const { return version_; }
 

@@ -7,27 +7,35 @@ namespace truss::mvcc {
 KeyIndex::Put KeyIndex::put(ByteView key, Revision revision) {
   KeyTree::Place place = tree_.lower_bound(key);
   KeyEntry* entry = place.at(key);
-  const bool born = entry == nullptr || !entry->live();
+  if (entry != nullptr && entry->live()) return put(*entry, revision);
   if (entry != nullptr) {
     entry->put(revision);
-    if (born) tree_.set_live(place, true);
+    tree_.set_live(place, true);
   } else {
     KeyEntry::Ptr made = KeyEntry::make(key);
     entry = made.get();
     entry->put(revision);
     tree_.insert(place, std::move(made));
   }
-  if (born) log_.add(revision.main, *entry, true);
+  log_.add(revision.main, *entry, true);
   return {entry->created(), entry->version()};
 }
 
-void KeyIndex::tombstone(ByteView key, Revision revision) {
+KeyIndex::Put KeyIndex::put(KeyEntry& live, Revision revision) {
+  const Revision previous = live.last();
+  live.put(revision);
+  return {live.created(), live.version(), previous};
+}
+
+Revision KeyIndex::tombstone(ByteView key, Revision revision) {
   const KeyTree::Place place = tree_.lower_bound(key);
   KeyEntry* entry = place.at(key);
   TRUSS_CHECK(entry != nullptr && entry->live());
+  const Revision previous = entry->last();
   entry->tombstone(revision);
   tree_.set_live(place, false);
   log_.add(revision.main, *entry, false);
+  return previous;
 }
 
 std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, std::int64_t at) const {

@@ -19,6 +19,7 @@ class KeyIndex {
   struct Put {
     std::int64_t created;
     std::int64_t version;
+    std::optional<Revision> previous{};  ///< of the put that it replaces
   };
   KeyIndex() = default;
   /// Of keys of which none changed after `newest`.
@@ -26,8 +27,11 @@ class KeyIndex {
 
   /// Notes a put and returns what its record must say.
   Put put(ByteView key, Revision revision);
-  /// Notes a deletion of a live key.
-  void tombstone(ByteView key, Revision revision);
+  /// The same for a live key that was found already.
+  static Put put(KeyEntry& live, Revision revision);
+  /// Notes a deletion of a live key; returns the revision of its last put.
+  Revision tombstone(ByteView key, Revision revision);
+  KeyEntry* find(ByteView key) { return tree_.lower_bound(key).at(key); }
   const KeyEntry* find(ByteView key) const { return tree_.lower_bound(key).at(key); }
 
   /// Calls visit(entry, item) for each key of the range that is live at `at`, in key order, until

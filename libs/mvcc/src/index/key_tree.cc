@@ -11,6 +11,21 @@ namespace {
 std::uint64_t bit(std::uint32_t slot) { return std::uint64_t{1} << slot; }
 std::uint64_t below(std::uint32_t slot) { return bit(slot) - 1; }
 
+/// A binary search: of how many of the first `size` entries the key `leads`. In a large tree each
+/// probe would wait for memory, so those of the next three steps are fetched side by side.
+template <class EntryAt, class Leads>
+std::uint32_t count_leading(std::uint32_t size, EntryAt entry_at, Leads leads) {
+  std::uint32_t count = 0;
+  for (const std::uint32_t stride : {8U, 1U}) {
+    const std::uint32_t end = std::min(size, count + 7 * stride);
+    for (std::uint32_t n = count + stride; n <= end; n += stride) prefetch_entry(entry_at(n - 1));
+    for (std::uint32_t step = 4 * stride; step >= stride; step /= 2) {
+      if (count + step <= size && leads(entry_at(count + step - 1)->key())) count += step;
+    }
+  }
+  return count;
+}
+
 }  // namespace
 
 void KeyTree::Builder::add(KeyEntry::Ptr entry) {
@@ -88,19 +103,15 @@ void KeyTree::destroy(Node* node, std::size_t height) {
 
 /// The last child whose least key isn't greater, or the first.
 std::uint32_t KeyTree::child_of(const Inner& node, ByteView key) {
-  const auto begin = node.children.begin();
-  const auto above =
-      std::upper_bound(begin + 1, begin + node.size, key,
-                       [](ByteView k, const Child& child) { return k < child.first->key(); });
-  return static_cast<std::uint32_t>(above - begin) - 1;
+  return count_leading(
+      node.size - 1, [&](std::uint32_t i) { return node.children[i + 1].first; },
+      [&](ByteView first) { return first <= key; });
 }
 
 std::uint32_t KeyTree::slot_of(const Leaf& leaf, ByteView key) {
-  const auto begin = leaf.entries.begin();
-  const auto at =
-      std::lower_bound(begin, begin + leaf.size, key,
-                       [](const KeyEntry* entry, ByteView k) { return entry->key() < k; });
-  return static_cast<std::uint32_t>(at - begin);
+  return count_leading(
+      leaf.size, [&](std::uint32_t i) { return leaf.entries[i]; },
+      [&](ByteView other) { return other < key; });
 }
 
 KeyTree::Place KeyTree::lower_bound(ByteView key) const {

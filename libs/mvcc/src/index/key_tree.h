@@ -85,6 +85,7 @@ class KeyTree {
  private:
   static constexpr std::uint32_t kLeafKeys = 60;
   static constexpr std::uint32_t kFanout = 32;
+  static_assert(kLeafKeys < 64 && kFanout <= 64, "a search of a node takes six steps");
   static constexpr std::uint32_t kAhead = 6;  ///< entries that a walk prefetches
 
   struct Leaf : Node {

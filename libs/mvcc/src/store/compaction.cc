@@ -1,12 +1,15 @@
 #include "store/store_impl.h"
 #include "truss/common/log_text.h"
 
-/// Compaction: noted and committed at once, then the index and the records in slices.
+/// Compaction: noted and committed at once, then the index and the records in slices. Records
+/// are read beside the writer, which only deletes: those that stay cost no commit.
 namespace truss::mvcc {
 namespace {
 
 constexpr std::size_t kIndexSlice = 2'000;  // keys compacted under one hold of the lock
-constexpr std::size_t kSliceBytes = std::size_t{4} << 20;  // read between two commits
+constexpr std::size_t kSliceBytes = std::size_t{1} << 20;  // read between two rests
+constexpr std::size_t kBytesOfLookup = 512;                // what a look into the index counts as
+constexpr std::uint64_t kMostGrowth = 32;  // of a slice, beyond `compaction_batch_limit`
 
 std::string compaction_mark(std::int64_t revision) {
   return std::string(RevisionKey({revision, 0}).view());
@@ -43,7 +46,8 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
   return {};
 }
 
-/// As in etcd, one of the past waits for those before it even though it is refused.
+/// As in etcd, the refusal of a revision that is compacted already waits for the running
+/// compactions.
 void Store::Impl::refuse_compaction(bool past, const Result<>& why, CompactionCallback done) {
   if (!done) return;
   past ? enqueue_compaction({-1, -1, false, why, std::move(done)}) : done(why);
@@ -88,6 +92,8 @@ void Store::Impl::run_compaction() {
   compaction_slice = {};
   compaction_slice.hash = KeysHash(previous_compaction());
   compaction_slice.slots.revision = revision;
+  compaction_slice.limit = std::max<std::uint64_t>(options.compaction_batch_limit, 1);
+  compaction_slice.puts_before = counters.puts;
   compaction_slice.with_slots = hash_slots;
   // A reader pinned before the compaction was asked for still needs the index as it is.
   if (reader_before(revision)) return retry_compaction(options.compaction_pause);
@@ -113,17 +119,23 @@ void Store::Impl::compact_index() {
 }
 
 void Store::Impl::compact_records() {
-  if (compaction_slice.next == Revision{}) compaction_started = clock.now();
-  const auto slice = std::make_shared<CompactionSlice>();
-  backend->update(
-      [impl = shared_from_this(), slice](bolt::Tx& tx) -> Result<> {
-        TRUSS_ASSIGN(*slice,
-                     impl->compact_slice(tx, impl->running_compaction(), impl->compaction_slice));
-        return {};
-      },
-      [impl = shared_from_this(), slice](Result<> outcome) {
-        impl->records_sliced(std::move(outcome), *slice);
-      });
+  const std::int64_t at = running_compaction();
+  if (at < 0) return compaction_finished();  // the store went over to another database
+  const MonoTime start = clock.now();
+  if (compaction_slice.next == Revision{}) compaction_started = start;
+  if (Result<> read = find_doomed(at); !read) return compaction_failed(std::move(read).error());
+  if (!compaction_slice.finished && compaction_slice.doomed.size() < compaction_slice.limit) {
+    return continue_compaction(clock.now() - start);
+  }
+  backend->update([impl = shared_from_this()](bolt::Tx& tx) { return impl->remove_doomed(tx); },
+                  [impl = shared_from_this(), start](Result<> outcome) {
+                    outcome ? impl->doomed_removed(start)
+                            : impl->compaction_failed(std::move(outcome).error());
+                  });
+}
+
+void Store::Impl::continue_compaction(Duration after) {
+  background.post_at(clock.now() + after, [impl = shared_from_this()] { impl->compact_records(); });
 }
 
 Result<std::optional<ByteView>> Store::Impl::survivor(std::int64_t at,
@@ -132,73 +144,80 @@ Result<std::optional<ByteView>> Store::Impl::survivor(std::int64_t at,
   // Of deletions the index keeps one at `at` itself at most, so the others needn't be looked up.
   if (record.tombstone && record.revision.main != at) return std::nullopt;
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
-  // Not over the reading of pages: they may have to come from the disk.
+  // Locked per record, not per slice: reading the next page may wait for the disk.
   const std::shared_lock lock(mutex);
   const KeyEntry* entry = index.find(kv.key);
   if (entry == nullptr || !entry->has(record.revision)) return std::nullopt;
   return kv.key;
 }
 
-Result<CompactionSlice> Store::Impl::compact_slice(bolt::Tx& tx, std::int64_t at,
-                                                   CompactionSlice slice) {
-  slice.removed = 0;
-  slice.finished = at < 0;  // the store was reset meanwhile
-  if (slice.finished) return slice;
+Result<> Store::Impl::find_doomed(std::int64_t at) {
+  CompactionSlice& slice = compaction_slice;
+  TRUSS_ASSIGN(ReadView records, backend->view());
+  std::size_t bytes = 0;
+  slice.finished = true;
+  return records.scan(slice.next, {at, INT64_MAX}, [&](const ReadView::Record& r) -> Result<bool> {
+    slice.finished = bytes < kSliceBytes && slice.doomed.size() < slice.limit;
+    if (!slice.finished) return false;
+    slice.next = {r.revision.main, r.revision.sub + 1};
+    bytes += kBytesOfLookup + r.value.size();
+    const schema::DecodedRevision record{r.revision, r.tombstone};
+    TRUSS_ASSIGN(const auto kept, survivor(at, record, r.value));
+    if (options.keep_hashes) slice.hash.add(record, r.key, r.value, kept.has_value());
+    if (slice.with_slots && kept && !r.tombstone) add_record(slice.slots, *kept, r.key, r.value);
+    if (!kept) slice.doomed.push_back(record);
+    return true;
+  });
+}
+
+Result<> Store::Impl::remove_doomed(bolt::Tx& tx) {
+  const std::int64_t at = running_compaction();
+  if (at < 0) return {};
   const MonoTime start = clock.now();
   TRUSS_ASSIGN(auto keys, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
-  auto cursor = keys.cursor();
-  TRUSS_ASSIGN(auto pair, cursor.seek(RevisionKey(slice.next).view()));
-  slice.finished = !pair;
-  std::size_t bytes = 0;
-  for (std::uint64_t n = 0;
-       !slice.finished && n < options.compaction_batch_limit && bytes < kSliceBytes; ++n) {
-    TRUSS_ASSIGN(const auto decoded, schema::decode_revision(pair->key));
-    slice.finished = decoded.revision.main > at;
-    if (slice.finished) break;
-    slice.next = {decoded.revision.main, decoded.revision.sub + 1};
-    TRUSS_ASSIGN(const auto kept, survivor(at, decoded, pair->value));
-    if (options.keep_hashes) slice.hash.add(decoded, pair->key, pair->value, kept.has_value());
-    if (slice.with_slots && kept && !decoded.tombstone) {
-      add_record(slice.slots, *kept, pair->key, pair->value);
-    }
-    bytes += pair->value.size();
-    if (!kept) {
-      TRUSS_TRY(cursor.remove());
-      ++slice.removed;
-    }
-    TRUSS_ASSIGN(pair, cursor.next());
-    slice.finished = !pair;
+  for (const schema::DecodedRevision& record : compaction_slice.doomed) {
+    TRUSS_TRY(keys.remove(RevisionKey(record.revision, record.tombstone).view()));
   }
-  if (!slice.finished) {
+  if (!compaction_slice.finished) {
     metrics.slices.add(clock.now() - start);
-    return slice;
+    return {};
   }
   TRUSS_ASSIGN(auto meta, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kMeta)));
-  TRUSS_TRY(meta.put(schema::kFinishedCompactKey, compaction_mark(at)));
-  return slice;
+  return meta.put(schema::kFinishedCompactKey, compaction_mark(at));
 }
 
-void Store::Impl::records_sliced(Result<> outcome, CompactionSlice slice) {
-  if (!outcome) {
-    logger.error("compaction stopped; it is resumed at the next start",
-                 {{"error", ByteView(outcome.error().message)}});
-    return compaction_finished(std::move(outcome));
-  }
-  metrics.compacted_records.fetch_add(slice.removed, std::memory_order_relaxed);
-  if (slice.finished) {
-    const Duration took = clock.now() - compaction_started;
-    metrics.compactions.add(took);
-    log_finished(logger, running_compaction(), took, *backend);
-    metrics.last_compaction_seconds = clock.wall().time_since_epoch() / std::chrono::seconds(1);
-    keep_hashes(std::move(slice));
-    return compaction_finished();
-  }
-  compaction_slice = slice;
-  background.post_at(clock.now() + options.compaction_pause,
-                     [impl = shared_from_this()] { impl->compact_records(); });
+void Store::Impl::doomed_removed(MonoTime slice_started) {
+  CompactionSlice& slice = compaction_slice;
+  metrics.compacted_records.fetch_add(slice.doomed.size(), std::memory_order_relaxed);
+  slice.doomed.clear();
+  if (!slice.finished) return pace_compaction(clock.now() - slice_started);
+  const Duration took = clock.now() - compaction_started;
+  metrics.compactions.add(took);
+  log_finished(logger, running_compaction(), took, *backend);
+  metrics.last_compaction_seconds = clock.wall().time_since_epoch() / std::chrono::seconds(1);
+  keep_hashes(std::exchange(slice, {}));
+  compaction_finished();
 }
 
-/// One that an earlier run began has seen all that stays, but not every record.
+/// While clients write, it rests at least as long as the last slice took, which leaves them the
+/// disk half of the time. The next slice grows by twice what they wrote, so they can't outrun it.
+void Store::Impl::pace_compaction(Duration slice_took) {
+  const std::uint64_t puts = counters.puts.load(std::memory_order_relaxed);
+  const std::uint64_t written = puts - std::exchange(compaction_slice.puts_before, puts);
+  const std::uint64_t usual = std::max<std::uint64_t>(options.compaction_batch_limit, 1);
+  compaction_slice.limit = std::min(usual + 2 * written, kMostGrowth * usual);
+  continue_compaction(written > 0 ? std::max(options.compaction_pause, slice_took)
+                                  : options.compaction_pause);
+}
+
+void Store::Impl::compaction_failed(Error error) {
+  logger.error("compaction stopped; it is resumed at the next start",
+               {{"error", ByteView(error.message)}});
+  compaction_finished(Unexpected(std::move(error)));
+}
+
+/// A resumed compaction has not seen the records removed before the restart, so its HashKV is not
+/// kept.
 void Store::Impl::keep_hashes(CompactionSlice slice) {
   std::lock_guard lock(jobs_mutex);
   const CompactionJob& job = jobs.front();

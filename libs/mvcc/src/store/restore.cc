@@ -34,7 +34,8 @@ class alignas(64) PartReader final : public bolt::LeafReader {
   KeyRuns take() { return std::move(runs_); }
 
  private:
-  /// So a long history of few keys takes little memory.
+  /// Sorting merges the changes of a key, so doing it in portions bounds the memory for long
+  /// histories.
   static constexpr std::size_t kMostUnsorted = std::size_t{1} << 20;
   static constexpr std::size_t kMany = std::size_t{1} << 12;
 

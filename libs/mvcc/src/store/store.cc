@@ -58,6 +58,7 @@ Result<> Store::compact(std::int64_t revision, CompactionCallback done) {
 std::unique_ptr<WatchStream> Store::watch_stream(std::shared_ptr<WatchSink> sink) {
   return impl_->hub->open_stream(std::move(sink));
 }
+void Store::gather_events(bool on) { impl_->hub->set_gathering(on); }
 WatchStats Store::watch_stats() const { return impl_->hub->stats(); }
 bool Store::watches_previous() const { return impl_->hub->wants_previous(); }
 
@@ -70,6 +71,13 @@ std::optional<KeyValue> Store::Impl::value_at(ByteView key, std::int64_t revisio
   auto answer = range({.key = key, .revision = revision}, current_revision());
   if (revision <= 0 || !answer || answer->kvs.empty()) return std::nullopt;
   return std::move(answer->kvs.front());
+}
+
+std::optional<KeyValue> Store::Impl::record_at(Revision revision) {
+  auto records = backend->view(revision);
+  std::vector<KeyValue> found;
+  if (!records || !records->fetch({&revision, 1}, found)) return std::nullopt;
+  return std::move(found.front());
 }
 
 void Store::Impl::add_reader_locked(std::int64_t revision) {

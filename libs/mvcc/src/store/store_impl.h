@@ -32,14 +32,16 @@ struct CompactionJob {
   Store::CompactionCallback done{};
 };
 
-/// What one slice of a compaction found.
+/// How far a compaction has read the records, and what it has found.
 struct CompactionSlice {
   Revision next;
   KeysHash hash;              ///< of the records before `next`
   cluster::SlotHashes slots;  ///< of those that stay
   bool with_slots = false;
   bool finished = false;
-  std::uint64_t removed = 0;
+  std::vector<schema::DecodedRevision> doomed;  ///< read, and to be deleted
+  std::uint64_t limit = 0;                      ///< of `doomed` in one commit
+  std::uint64_t puts_before = 0;                ///< of the store, at the last commit
 };
 
 struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl> {
@@ -110,14 +112,18 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   void retry_compaction(Duration after);
   void compact_index();
   void compact_records();
-  void records_sliced(Result<> outcome, CompactionSlice slice);
+  void continue_compaction(Duration after);
+  Result<> find_doomed(std::int64_t at);
+  Result<> remove_doomed(bolt::Tx& tx);
+  void doomed_removed(MonoTime slice_started);
+  void pace_compaction(Duration slice_took);
+  void compaction_failed(Error error);
   void keep_hashes(CompactionSlice slice);
   void compaction_finished(Result<> outcome = {});
   /// The key of a record up to `at` that a compaction there keeps; nullopt: it removes the record.
   /// Takes the lock; needs the index compacted.
   Result<std::optional<ByteView>> survivor(std::int64_t at, const schema::DecodedRevision& record,
                                            ByteView value) const;
-  Result<CompactionSlice> compact_slice(bolt::Tx& tx, std::int64_t at, CompactionSlice slice);
   bool reader_before(std::int64_t revision);
 
   // Hashes by slot (slots.cc).
@@ -147,6 +153,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   }
   Result<ReadView> view(Revision oldest) override;
   std::optional<KeyValue> value_at(ByteView key, std::int64_t revision) override;
+  std::optional<KeyValue> record_at(Revision revision) override;
 
   /// Pins the index against compactions asked for later.
   void add_reader_locked(std::int64_t revision);

@@ -1,16 +1,14 @@
 #include "truss/mvcc/txn.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
-#include <functional>
 
 #include "store/deleted_keys.h"
 
 /// Execution of put, delete and txn as etcd's apply does it.
 namespace truss::mvcc {
 namespace {
-
-/// Reads for compares and checks: a ReadTxn or a WriteTxn.
-using RangeFn = std::function<Result<RangeResult>(const RangeRequest&)>;
 
 template <class T>
 int order(const T& a, const T& b) {
@@ -49,9 +47,16 @@ bool holds_for(const Compare& compare, const schema::KeyValueView& kv) {
   return true;  // an unknown result holds
 }
 
-Result<bool> holds(const Compare& compare, const RangeFn& range) {
+template <class Txn>
+Result<bool> holds(const Compare& compare, Txn& txn) {
+  if constexpr (std::is_same_v<Txn, WriteTxn>) {
+    const bool in_record =
+        compare.target == CompareTarget::kValue || compare.target == CompareTarget::kLease;
+    if (compare.range_end.empty() && !in_record)
+      return holds_for(compare, txn.numbers_of(compare.key));
+  }
   TRUSS_ASSIGN(const RangeResult found,
-               range({.key = compare.key, .range_end = compare.range_end}));
+               txn.range({.key = compare.key, .range_end = compare.range_end}));
   if (found.kvs.empty()) {
     // An absent key has no value to compare; its numbers count as zero.
     if (compare.target == CompareTarget::kValue) return false;
@@ -62,22 +67,23 @@ Result<bool> holds(const Compare& compare, const RangeFn& range) {
 }
 
 /// Which branch each txn of the tree takes, in the order execution meets them.
-using Path = std::vector<bool>;
+using Path = absl::InlinedVector<bool, 16>;
 
 const std::vector<RequestOp>& branch_of(const TxnRequest& request, bool succeeded) {
   return succeeded ? request.success : request.failure;
 }
 
-Result<> choose_path(const TxnRequest& request, const RangeFn& range, Path& path) {
+template <class Txn>
+Result<> choose_path(const TxnRequest& request, Txn& txn, Path& path) {
   bool succeeded = true;
   for (const Compare& compare : request.compare) {
-    TRUSS_ASSIGN(succeeded, holds(compare, range));
+    TRUSS_ASSIGN(succeeded, holds(compare, txn));
     if (!succeeded) break;
   }
   path.push_back(succeeded);
   for (const RequestOp& op : branch_of(request, succeeded))
     if (const auto* nested = std::get_if<TxnRequest>(&op.op))
-      TRUSS_TRY(choose_path(*nested, range, path));
+      TRUSS_TRY(choose_path(*nested, txn, path));
   return {};
 }
 
@@ -214,8 +220,7 @@ Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequ
 Result<TxnResult> apply_txn(Store& store, const TxnRequest& request) {
   WriteTxn txn = store.write();
   Path path;
-  TRUSS_TRY(choose_path(
-      request, [&](const RangeRequest& r) { return txn.range(r); }, path));
+  TRUSS_TRY(choose_path(request, txn, path));
   TRUSS_TRY(check_path(store, txn, request, path));
   std::size_t at = 0;
   TRUSS_ASSIGN(TxnResult result, execute(txn, request, path, at));
@@ -227,8 +232,7 @@ Result<TxnResult> apply_txn(Store& store, const TxnRequest& request) {
 Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
   ReadTxn txn = store.read();
   Path path;
-  TRUSS_TRY(choose_path(
-      request, [&](const RangeRequest& r) { return txn.range(r); }, path));
+  TRUSS_TRY(choose_path(request, txn, path));
   TxnResult result;
   result.revision = txn.revision();
   result.succeeded = path.front();

@@ -146,8 +146,11 @@ Result<> check_delete_range(const DeleteRangeRequest& request) {
 
 Result<> check_txn(const TxnRequest& request, std::uint64_t max_ops, bool strict_sort) {
   TRUSS_TRY(check_tree(request, max_ops, strict_sort));
-  TRUSS_TRY(touched_by(request.success));
-  TRUSS_TRY(touched_by(request.failure));
+  for (const auto* branch : {&request.success, &request.failure}) {
+    const bool lone_op =
+        branch->size() == 1 && !std::holds_alternative<TxnRequest>(branch->front().op);
+    if (!lone_op) TRUSS_TRY(touched_by(*branch));
+  }
   TRUSS_TRY(follow_deletions(request, {}));
   return {};
 }

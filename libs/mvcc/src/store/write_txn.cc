@@ -13,12 +13,16 @@ struct WriteTxn::Impl {
   void move_lease(ByteView key, LeaseId lease);
   std::vector<std::string> live_keys(const KeyRange& range) const;
   void publish();
-  std::vector<Event> events();
+  void record(Revision revision, Change change);
 
   std::shared_ptr<Store::Impl> store;
   Backend::Hold hold;
   const std::int64_t begin;
   std::int64_t next_sub = 0;
+  absl::InlinedVector<Change, 1> changes;
+  /// The live key that numbers_of() found last, which is most often put next. No compaction frees
+  /// its entry while this txn lasts.
+  KeyEntry* compared = nullptr;
   int operations = 0;
   bool ended = false;
 };
@@ -46,6 +50,18 @@ bool WriteTxn::contains(ByteView key) const {
   return entry && entry->live();
 }
 
+schema::KeyValueView WriteTxn::numbers_of(ByteView key) {
+  ++impl_->operations;
+  impl_->store->counters.ranges.fetch_add(1, std::memory_order_relaxed);
+  std::shared_lock lock(impl_->store->mutex);
+  KeyEntry* entry = impl_->store->index.find(key);
+  if (entry == nullptr || !entry->live()) return {};
+  impl_->compared = entry;
+  return {.create_revision = entry->created(),
+          .mod_revision = entry->last().main,
+          .version = entry->version()};
+}
+
 void WriteTxn::put(ByteView key, ByteView value, LeaseId lease) {
   TRUSS_CHECK(!impl_->ended);
   ++impl_->operations;
@@ -59,12 +75,18 @@ void WriteTxn::put(ByteView key, ByteView value, LeaseId lease) {
 void WriteTxn::Impl::write(ByteView key, ByteView value, LeaseId lease) {
   const Revision revision = next_revision();
   std::unique_lock lock(store->mutex);
-  const KeyIndex::Put put = store->index.put(key, revision);
+  const bool known = compared != nullptr && compared->live() && compared->key() == key;
+  const KeyIndex::Put put =
+      known ? KeyIndex::put(*compared, revision) : store->index.put(key, revision);
   lock.unlock();
-  store->backend->put_revision(
-      revision, false,
-      schema::encode_key_value(
-          {key, put.created, revision.main, put.version, value, static_cast<std::int64_t>(lease)}));
+  const schema::KeyValueView kv{key,         put.created, revision.main,
+                                put.version, value,       static_cast<std::int64_t>(lease)};
+  record(revision, {schema::encode_key_value(kv), false, put.previous});
+}
+
+void WriteTxn::Impl::record(Revision revision, Change change) {
+  store->backend->put_revision(revision, change.tombstone, change.record);
+  changes.push_back(std::move(change));
 }
 
 void WriteTxn::Impl::move_lease(ByteView key, LeaseId lease) {
@@ -97,9 +119,9 @@ std::vector<std::string> WriteTxn::Impl::live_keys(const KeyRange& range) const 
 void WriteTxn::Impl::erase(ByteView key) {
   const Revision revision = next_revision();
   std::unique_lock lock(store->mutex);
-  store->index.tombstone(key, revision);
+  const Revision previous = store->index.tombstone(key, revision);
   lock.unlock();
-  store->backend->put_revision(revision, true, schema::encode_key_value({.key = key}));
+  record(revision, {schema::encode_key_value({.key = key}), true, previous});
   move_lease(key, kNoLease);
 }
 
@@ -107,28 +129,12 @@ void WriteTxn::end() {
   if (std::exchange(impl_->ended, true)) return;
   if (impl_->operations > 1) impl_->store->counters.txns.fetch_add(1, std::memory_order_relaxed);
   if (impl_->next_sub == 0) return;
-  impl_->store->hub->publish([this] { impl_->publish(); }, [this] { return impl_->events(); },
-                             impl_->begin + 1);
+  impl_->store->hub->publish([this] { impl_->publish(); }, impl_->changes, impl_->begin + 1);
 }
 
 void WriteTxn::Impl::publish() {
   std::unique_lock lock(store->mutex);
   store->current = begin + 1;
-}
-
-std::vector<Event> WriteTxn::Impl::events() {
-  std::vector<Event> out;
-  // The records of this transaction are still in the open batch, so bolt isn't touched.
-  auto view = store->backend->view(Revision{begin + 1, 0});
-  TRUSS_CHECK(view.has_value());
-  const auto scanned = view->scan({begin + 1, 0}, {begin + 2, 0},
-                                  [&](const ReadView::Record& record) -> Result<bool> {
-                                    TRUSS_ASSIGN(Event event, make_event(record));
-                                    out.push_back(std::move(event));
-                                    return true;
-                                  });
-  TRUSS_CHECK(scanned.has_value());
-  return out;
 }
 
 }  // namespace truss::mvcc

@@ -13,9 +13,6 @@ constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchS
 
 constexpr ByteView kZero{"\0", 1};
 
-/// Old values of so many events of one revision are read while writers wait; the rest when sent.
-constexpr std::size_t kMostPreviousAtOnce = 1000;
-
 bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
 
 ByteView watched_key(const WatchRequest& request) {
@@ -49,6 +46,7 @@ std::unique_ptr<WatchStream> WatchHub::open_stream(std::shared_ptr<WatchSink> si
 
 void WatchHub::close_stream(std::uint64_t stream) {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   const auto it = streams_.find(stream);
   for (auto& [id, watcher] : it->second->watchers) forget(*watcher);
   streams_.erase(it);
@@ -106,6 +104,7 @@ void WatchHub::add_synced(Watcher& w, std::int64_t current) {
 
 std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& request) {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   if (down_) return -1;
   WatchStreamState& stream = *streams_.at(stream_id);
   WatchResponse response;
@@ -128,6 +127,7 @@ std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& reque
 
 bool WatchHub::cancel(std::uint64_t stream_id, std::int64_t watch_id) {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   WatchStreamState& stream = *streams_.at(stream_id);
   const auto it = stream.watchers.find(watch_id);
   if (down_ || it == stream.watchers.end()) return false;
@@ -159,6 +159,7 @@ bool WatchHub::reached(const Watcher& watcher) const {
 
 void WatchHub::request_progress(std::uint64_t stream_id) {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   if (down_) return;
   WatchStreamState& stream = *streams_.at(stream_id);
   for (const auto& [id, watcher] : stream.watchers)
@@ -171,6 +172,7 @@ void WatchHub::request_progress(std::uint64_t stream_id) {
 
 bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   WatchStreamState& stream = *streams_.at(stream_id);
   const auto it = stream.watchers.find(watch_id);
   if (down_ || it == stream.watchers.end() || !reached(*it->second)) return false;
@@ -178,89 +180,19 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
   return stream.sink->offer(response, false);
 }
 
-void WatchHub::look_up_previous(Event& event) {
-  if (lacks_previous(event))
-    event.prev_kv = source_->value_at(event.kv->key, event.kv->mod_revision - 1);
-}
-
 void WatchHub::fill_prev_kv(WatchResponse& response) {
   if (std::none_of(response.events.begin(), response.events.end(), lacks_previous)) return;
   std::vector<Event> events = response.events.copy();
-  for (Event& event : events) look_up_previous(event);
+  for (Event& event : events) {
+    if (lacks_previous(event))
+      event.prev_kv = source_->value_at(event.kv->key, event.kv->mod_revision - 1);
+  }
   response.events = std::move(events);
 }
 
 std::size_t WatchHub::stream_size(std::uint64_t stream_id) const {
   std::lock_guard lock(mutex_);
   return streams_.at(stream_id)->watchers.size();
-}
-
-void WatchHub::publish(const std::function<void()>& make_visible,
-                       const std::function<std::vector<Event>()>& events, std::int64_t revision) {
-  std::lock_guard lock(mutex_);
-  make_visible();
-  if (!synced_.empty() && !down_) notify(events(), revision);
-}
-
-/// An event that a broadcast wants. Those of a broadcast follow each other.
-struct WatchHub::Hit {
-  WatchBroadcast* broadcast;
-  std::size_t event;
-  bool operator<(const Hit& other) const { return broadcast->serial < other.broadcast->serial; }
-};
-
-std::vector<WatchHub::Hit> WatchHub::hits(const std::vector<Event>& events,
-                                          std::int64_t revision) const {
-  std::vector<Hit> out;
-  for (std::size_t i = 0; i < events.size(); ++i) {
-    synced_.match(events[i].kv->key, [&](WatchBroadcast& broadcast) {
-      if (broadcast.kind.from <= revision && broadcast.front().wants(events[i]))
-        out.push_back({&broadcast, i});
-    });
-  }
-  if (!std::is_sorted(out.begin(), out.end())) std::stable_sort(out.begin(), out.end());
-  return out;
-}
-
-/// Old values are read here, once for all watchers: the next entry may be a compaction.
-void WatchHub::notify(std::vector<Event> events, std::int64_t revision) {
-  const std::vector<Hit> all = hits(events, revision);
-  EventList list;  // of the last broadcast, most often that of the next as well
-  std::vector<std::size_t> chosen;
-  std::vector<std::size_t> wanted;
-  bool with_previous = false;
-  for (auto hit = all.begin(); hit != all.end();) {
-    WatchBroadcast& broadcast = *hit->broadcast;
-    wanted.clear();
-    for (; hit != all.end() && hit->broadcast == &broadcast; ++hit) wanted.push_back(hit->event);
-    if (wanted != chosen || broadcast.front().prev_kv != with_previous) {
-      with_previous = broadcast.front().prev_kv;
-      chosen = wanted;
-      std::vector<Event> own;
-      own.reserve(chosen.size());
-      for (const std::size_t i : chosen) {
-        if (with_previous && i < kMostPreviousAtOnce) look_up_previous(events[i]);
-        own.push_back(
-            {events[i].type, events[i].kv, with_previous ? events[i].prev_kv : std::nullopt});
-      }
-      list = std::move(own);
-    }
-    offer(broadcast, list, revision);
-  }
-}
-
-void WatchHub::offer(WatchBroadcast& broadcast, const EventList& events, std::int64_t revision) {
-  WatchResponse response = broadcast.response(revision, events);
-  if (broadcast.front().stream->sink->offer(response, false)) {
-    events_total_ += events.size() * broadcast.watchers().size();
-    return;
-  }
-  const std::vector<Watcher*> slow = broadcast.watchers();  // it ends with the last one's removal
-  for (Watcher* watcher : slow) {
-    synced_.remove(*watcher);
-    watcher->next_revision = revision + 1;
-    hold(*watcher, events, revision);
-  }
 }
 
 void WatchHub::hold(Watcher& watcher, const EventList& events, std::int64_t revision) {
@@ -278,6 +210,7 @@ void WatchHub::arm_victims() {
 
 void WatchHub::retry_victims() {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   victims_armed_ = false;
   if (down_) return;
   const std::int64_t current = source_->current_revision();
@@ -299,6 +232,7 @@ void WatchHub::retry_victims() {
 
 void WatchHub::start_over(const std::function<void()>& replace) {
   std::lock_guard lock(mutex_);
+  offer_gathered();
   const std::int64_t told = source_->current_revision();
   replace();
   for (auto& [serial, watcher] : watchers_) {

@@ -5,7 +5,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <set>
+#include <span>
 #include <vector>
 
 #include "truss/common/clock.h"
@@ -24,9 +24,17 @@ class WatchSource {
   virtual std::int64_t compact_revision() const = 0;
   virtual Result<ReadView> view(Revision oldest) = 0;
   virtual std::optional<KeyValue> value_at(ByteView key, std::int64_t revision) = 0;
+  virtual std::optional<KeyValue> record_at(Revision revision) = 0;
 
  protected:
   ~WatchSource() = default;
+};
+
+/// What a write did to one key.
+struct Change {
+  SharedBytes record;
+  bool tombstone = false;
+  std::optional<Revision> previous;  ///< of the record that it replaced
 };
 
 /// A record of bucket `key` as an event.
@@ -42,9 +50,11 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
       : source_(&source), executor_(executor), clock_(clock), victim_retry_(victim_retry) {}
 
   std::unique_ptr<WatchStream> open_stream(std::shared_ptr<WatchSink> sink);
-  /// Makes a revision visible by `make_visible`, then tells its `events` to the synced watchers.
-  void publish(const std::function<void()>& make_visible,
-               const std::function<std::vector<Event>()>& events, std::int64_t revision);
+  /// Makes a revision visible by `make_visible`, then tells its `changes` to the synced watchers.
+  void publish(const std::function<void()>& make_visible, std::span<const Change> changes,
+               std::int64_t revision);
+  /// See Store::gather_events().
+  void set_gathering(bool on);
   /// The store goes over to another database by `replace`: synced watchers replay.
   void start_over(const std::function<void()>& replace);
   /// The store goes away: nothing is offered any more.
@@ -72,14 +82,25 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   bool reached(const Watcher& watcher) const;
   /// A watcher without room becomes a victim that holds what it was not given.
   void hold(Watcher& watcher, const EventList& events, std::int64_t revision);
-  struct Hit;
-  std::vector<Hit> hits(const std::vector<Event>& events, std::int64_t revision) const;
-  void notify(std::vector<Event> events, std::int64_t revision);
-  void look_up_previous(Event& event);
-  void offer(WatchBroadcast& broadcast, const EventList& events, std::int64_t revision);
   void add_unsynced(Watcher& watcher);
   void arm_victims();
   void retry_victims();
+
+  // watch_publish.cc; all need the lock.
+  /// An event that a broadcast wants.
+  struct Hit {
+    WatchBroadcast* broadcast;
+    std::size_t event;
+  };
+  struct Gathered {
+    std::vector<Event> events;
+    std::vector<Hit> hits;
+    std::size_t bytes = 0;
+  };
+  void gather(const Change& change, std::int64_t revision, bool may_read);
+  /// Invariant: called before the synced set changes or a watcher is told the current revision.
+  void offer_gathered();
+  void offer(WatchBroadcast& broadcast, const EventList& events);
 
   // watch_replay.cc
   struct Replay;
@@ -107,6 +128,8 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::map<std::uint64_t, std::unique_ptr<WatchStreamState>> streams_;
   std::map<std::uint64_t, Watcher*> watchers_;  // by serial
   WatcherSet synced_;
+  Gathered gathered_;  // published, and not offered yet
+  bool gathering_ = false;
   std::map<std::uint64_t, Watcher*> unsynced_;  // by serial
   std::map<std::uint64_t, Watcher*> victims_;   // by serial
   std::uint64_t next_stream_ = 1;

@@ -5,10 +5,7 @@ namespace {
 
 std::size_t bytes_of(const EventList& events) {
   std::size_t bytes = 0;
-  for (const Event& event : events) {
-    bytes += sizeof(Event) + event.kv.record.size();
-    if (event.prev_kv) bytes += event.prev_kv->record.size();
-  }
+  for (const Event& event : events) bytes += event.size_bytes();
   return bytes;
 }
 

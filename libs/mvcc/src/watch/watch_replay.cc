@@ -50,7 +50,7 @@ struct WatchHub::Replay {
 
 WatchHub::Replay::Replay(const std::vector<Watcher*>& picked, std::int64_t now) : current(now) {
   oldest = now + 1;
-  // Those that want the same follow each other, most often already.
+  // Sorts equal watchers next to each other, so that they share a Target.
   std::vector<const Watcher*> order(picked.begin(), picked.end());
   std::stable_sort(order.begin(), order.end(), [](const Watcher* a, const Watcher* b) {
     return std::tie(a->key, a->end, a->next_revision) < std::tie(b->key, b->end, b->next_revision);
@@ -230,6 +230,7 @@ void WatchHub::cancel_damaged(Watcher& watcher, const Error& error) {
 }
 
 void WatchHub::apply_replay(Replay& replay, std::int64_t current) {
+  offer_gathered();
   WatchBatch batch;
   for (Replay::Target& target : replay.targets) {
     const EventList events = target.events.empty() ? EventList() : std::move(target.events);

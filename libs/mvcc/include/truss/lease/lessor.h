@@ -21,7 +21,7 @@ using mvcc::LeaseId;
 inline constexpr std::int64_t kMaxTtl = 9'000'000'000;
 /// How often the leader's loop should call take_expired and due_checkpoints.
 inline constexpr Duration kTick = std::chrono::milliseconds(500);
-/// Most leases a tick hands out for revocation.
+/// Most leases handed out for revocation at a time.
 inline constexpr std::size_t kExpiredPerTick = 500;
 /// Most checkpoints of one raft entry.
 inline constexpr std::size_t kCheckpointBatch = 1000;
@@ -32,6 +32,9 @@ struct LessorOptions {
   bool checkpoints = false;          ///< hand out due checkpoints (feature LeaseCheckpoint)
   bool persist_checkpoints = false;  ///< write remaining TTLs to the db, whoever asks
   Duration expired_retry = std::chrono::seconds(3);  ///< hand an unrevoked lease out again after
+  /// A new leader spreads expiries out to so many a second; etcd to three quarters of what it
+  /// revokes.
+  std::int64_t expiries_per_second = 750;
 };
 
 struct LeaseInfo {
@@ -94,8 +97,8 @@ class Lessor final : public mvcc::LeaseLinks {
   /// Sets the remaining TTL, seconds, if the lease is still there; `persist`: in the db, too.
   void checkpoint(const Checkpoint& checkpoint, bool persist);
 
-  /// Becomes primary: every lease gets its full (or checkpointed) time and `extend`; more than 750
-  /// a second are spread out.
+  /// Becomes primary: every lease gets its full (or checkpointed) time and `extend`; more than
+  /// `expiries_per_second` are spread out.
   void promote(Duration extend);
   void demote();
   bool is_primary() const;

@@ -40,6 +40,10 @@ struct Event {
   KeyValue kv;                      ///< of a delete: key and mod_revision only
   std::optional<KeyValue> prev_kv;  ///< complete after WatchStream::fill_prev_kv
 
+  /// The memory that it holds.
+  std::size_t size_bytes() const {
+    return sizeof(Event) + kv.record.size() + (prev_kv ? prev_kv->record.size() : 0);
+  }
   /// True for the put that made the key.
   bool is_create() const { return type == Type::kPut && kv->create_revision == kv->mod_revision; }
 };

@@ -8,10 +8,9 @@
 
 namespace truss::mvcc {
 
-/// Builds what can be built of the key index while a database comes in, so that nobody has to read
-/// all of it again to go over to it. It knows nothing of trees: whatever looks like a leaf of
-/// bucket `key` at its own place is noted under that place, old pages that nothing refers to any
-/// more included. What is noted of a page that the tree does refer to is what the page says.
+/// Prepares the key index while a database is received, so that the file need not be read again. It
+/// can't follow the tree yet, so it notes every page that looks like a leaf of bucket `key`, stale
+/// ones too. The later walk of the tree uses only the notes of pages that it reaches.
 ///
 /// Thread: one at a time.
 class ReceivedIndex {

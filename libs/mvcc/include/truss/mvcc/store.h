@@ -36,7 +36,7 @@ class LeaseLinks {
 };
 
 struct StoreOptions {
-  std::uint64_t compaction_batch_limit = 1000;  ///< revisions of one slice
+  std::uint64_t compaction_batch_limit = 1000;  ///< deletions a commit; more under writes
   Duration compaction_pause = std::chrono::milliseconds(10);
   /// HashKV at the revisions of the last compactions answers what each found there (3.5 and later).
   bool keep_hashes = false;
@@ -113,6 +113,8 @@ class WriteTxn {
   /// Deletes the keys in range; each becomes one sub revision, in key order. Returns their number.
   std::int64_t delete_range(ByteView key, ByteView range_end);
   bool contains(ByteView key) const;
+  /// Version and revisions of a key from the index alone, all 0 if it is absent. Counts as a range.
+  schema::KeyValueView numbers_of(ByteView key);
   /// Publishes the changes and notifies watchers.
   void end();
 
@@ -200,6 +202,9 @@ class Store {
   void install(std::string received, Task done, std::shared_ptr<ReceivedIndex> noted = nullptr);
 
   std::unique_ptr<WatchStream> watch_stream(std::shared_ptr<WatchSink> sink);
+  /// While on, events of several revisions may wait to reach a watch in one response; turning it
+  /// off sends them. Thread: apply.
+  void gather_events(bool on);
   WatchStats watch_stats() const;
   /// Some watch wants `prev_kv`, so a write may read the db. Takes no lock.
   bool watches_previous() const;

@@ -124,10 +124,10 @@ class WatchQueue final : public WatchSink {
 /// The watches of one client stream.
 ///
 /// Every response with events has all events of each of its main revisions (never splits one).
-/// Live: one response a revision and watch. Replay from history: up to 1000 distinct revisions a
-/// response. A watch whose sink is full becomes a victim: nothing is lost, it is offered again
-/// every 10 ms, and then caught up from history.
-/// Thread: any, one at a time (the sink is called from others).
+/// Live: one response for the revisions that were applied together. Replay from history: up to 1000
+/// distinct revisions a response. A watch whose sink is full becomes a victim: nothing is lost, it
+/// is offered again every 10 ms, and then caught up from history. Thread: any, one at a time (the
+/// sink is called from others).
 class WatchStream {
  public:
   WatchStream(std::shared_ptr<WatchHub> hub, std::uint64_t id) : hub_(std::move(hub)), id_(id) {}
