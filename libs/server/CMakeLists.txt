@@ -21,6 +21,7 @@ truss_library(server
     src/upkeep/compaction_monitor.cc
     src/upkeep/corruption_monitor.cc
     src/upkeep/divergence_monitor.cc
+    src/upkeep/lease_clock.cc
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
     src/upkeep/record_repair.cc
@@ -28,9 +29,9 @@ truss_library(server
     src/upkeep/upkeep.cc
     src/upkeep/version_monitor.cc
     src/apply/alarms.cc
-    src/apply/apply_auth.cc
+    src/apply/applier_auth.cc
     src/apply/apply_loop.cc
-    src/apply/apply_request.cc
+    src/apply/applier.cc
     src/apply/apply_snapshot.cc
     src/apply/permissions.cc
     src/snapshots/db_facts.cc
@@ -42,6 +43,7 @@ truss_library(server
     src/consensus/explainer.cc
     src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc
+    src/consensus/proposal_queue.cc
     src/consensus/raft_disk.cc
     src/consensus/raft_inbox.cc
     src/consensus/raft_loop.cc

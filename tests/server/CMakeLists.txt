@@ -34,7 +34,9 @@ truss_test(server
     version_test.cc
     voting_test.cc
     wire_queries.cc
-  LINK server wal snap schema bolt mvcc lease common_testing test_support)
+    applier_test.cc
+    proposal_queue_test.cc
+  LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/server/src)
 
 truss_test(server_threads

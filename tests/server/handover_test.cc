@@ -58,3 +58,16 @@ TEST_CASE("a member that sees no leader for three election time-outs says so, on
   cluster.world.run_for(std::chrono::seconds(20));
   CHECK(lost == 2);
 }
+
+TEST_CASE(
+    "a write that comes after the leader's death waits for its successor, and is applied once") {
+  PeerCluster cluster;
+  const std::string leader = cluster.leader();
+  const std::string follower = cluster.follower();
+  cluster.settle();
+  cluster.kill(leader);
+  const auto answer = cluster[follower].put("k", "v");
+  REQUIRE(answer.value());
+  cluster.settle();
+  CHECK(cluster[follower]->store().current_revision() == 2);
+}

@@ -226,3 +226,17 @@ TEST_CASE("a new leader gives every lease its time anew, and the old one expires
   CHECK(cluster.run_until([&] { return !has_lease("a") && !has_lease("b") && !has_lease("c"); }));
   CHECK(cluster.same_hash());
 }
+
+TEST_CASE("thousands of leases that expire together leave within one tick") {
+  PeerCluster cluster(1);
+  REQUIRE(cluster.leader() == "a");
+  int granted = 0;
+  for (int id = 1; id <= 3000; ++id)
+    cluster["a"]->lease_grant(id, 10,
+                              [&](const Result<ApplyResponse>& r) { granted += r ? 1 : 0; });
+  REQUIRE(cluster.run_until([&] { return granted == 3000; }));
+  cluster.world.run_for(std::chrono::seconds(9));
+  CHECK(cluster["a"]->lessor().leases().size() == 3000);
+  cluster.world.run_for(std::chrono::seconds(2));
+  CHECK(cluster["a"]->lessor().leases().empty());
+}

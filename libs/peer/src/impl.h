@@ -31,8 +31,8 @@ struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
     });
   }
 
-  /// As post(), for short work that others wait for. Always queued: who lends itself to another
-  /// loop brings that loop's work here, some of which may be queued from before.
+  /// For short work that others wait for. Always queued, even on the transport's own thread, so
+  /// that it can't overtake earlier work.
   template <class Body>
   void dispatch(Body body) {
     context->thread.dispatch([weak = weak_from_this(), body = std::move(body)]() mutable {
@@ -51,7 +51,7 @@ struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
               net::HttpReply reply);
   /// Null for somebody unknown. Thread: any.
   std::shared_ptr<LinkCounts> counts_of(raft::NodeId id) const;
-  /// Somebody unknown who says where it can be reached gets its answers there.
+  /// Adds an unknown sender as a remote by the URLs in its request, so that raft can answer it.
   void meet_stranger(const net::HttpRequest& request);
 
   const std::shared_ptr<Context> context;

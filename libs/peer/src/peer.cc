@@ -5,7 +5,7 @@
 namespace truss::peer {
 namespace {
 
-/// What the shorter framing of appends keeps.
+/// Whether msgappv2 can carry the message without losing a field.
 bool is_plain_append(const raft::Message& m) {
   return m.type == raft::MessageType::kApp && !m.reject && m.context.empty() && !m.has_snapshot;
 }

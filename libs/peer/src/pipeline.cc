@@ -56,8 +56,8 @@ void Pipeline::post(const raft::Message& message) {
   call.times.write = context_->options.pipeline_timeout;
   call.times.response = context_->options.pipeline_timeout;
   call.max_response_bytes = 64u << 10;
-  // Raft takes a message twice, so it may go again on a fresh connection.
-  call.repeatable = true;
+  // Raft ignores a repeated message, but would log a repeated proposal twice.
+  call.repeatable = message.type != raft::MessageType::kProp;
   context_->requests->fetch(std::move(call),
                             on_thread(*context_, shared_from_this(),
                                       [url](Pipeline& self, const Result<net::HttpResponse>& a) {

@@ -23,7 +23,7 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
         arrival_(std::make_shared<SnapshotArrival>(impl, std::move(request), std::move(reply))),
         reader_(context_.options.max_snapshot_envelope_bytes) {}
 
-  /// What came stays for a while. Thread: any.
+  /// The inbox keeps the received part for a resume. Thread: any.
   ~ChunkedSnapshot() {
     context_.files->post_at(context_.now() + context_.options.snapshot_keep,
                             [&context = context_] { context.inbox.drop_unused(); });

@@ -24,7 +24,7 @@ std::string why(const Result<net::HttpResponse>& answer) {
   return "answered " + std::to_string(answer->status) + ": " + answer->body.substr(0, 200);
 }
 
-/// The line or the receiver's process, not its verdict.
+/// Whether the transfer was interrupted rather than refused, so that resuming makes sense.
 bool is_break(const Result<net::HttpResponse>& answer) {
   if (answer) return answer->status == 409 || answer->status == 503;
   const Code code = answer.error().code;

@@ -12,9 +12,9 @@
 
 namespace truss::peer {
 
-/// One snapshot's way to one peer. Who answers how much of it he has gets the rest in chunks, and
-/// again after each break until all is there or a while has brought nothing more. Everybody else
-/// gets one plain POST, as etcd does it. The image stays the same all the time: its source pins it.
+/// Sends one snapshot to one peer. A member of ours says how many bytes it has and gets the rest in
+/// chunks, resuming after each break until progress stops. etcd gets one plain POST. The source
+/// pins the image meanwhile.
 ///
 /// Lives on: the transport's thread.
 class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDelivery> {
@@ -45,7 +45,7 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   void post(const std::string& path, SnapshotUpload::Form form, const std::string& before,
             std::uint64_t offset);
   void posted(const Answer& answer);
-  /// For too long already nothing has arrived that wasn't there.
+  /// Whether the receiver has gained no bytes for too long.
   bool is_stuck() const;
   void broke_off(const std::string& why);
   void failed(const std::string& why);

@@ -10,7 +10,7 @@ namespace {
 /// A transfer that brings nothing for so long keeps no other out, however new it claims to be.
 constexpr Duration kPrecedence = std::chrono::seconds(10);
 
-/// A later leader's comes first, then what it made later.
+/// Orders snapshots: by the sender's term, then by age.
 auto age(const raft::Message& m) { return std::tuple(m.term, m.snapshot.metadata.index); }
 
 }  // namespace

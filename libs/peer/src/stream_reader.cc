@@ -69,7 +69,7 @@ class StreamReader::Stream final : public net::HttpResponseHandler {
           }
         },
         codec_);
-    // A failed POST may have made the peer inactive, but here it is.
+    // A failed POST may have marked the peer inactive; a message proves it alive.
     if (!messages_.empty()) reader->activity_->works(reader->context_->now());
     reader->context_->deliver(messages_);
     if (read) return;
@@ -166,7 +166,7 @@ void StreamReader::ended(Stream& stream, const Result<void>& how) {
     urls_->failed(stream.url());
     refused(stream.status(), stream.reason());
   } else if (!how) {
-    // Which URL is at fault shows before the stream is there, not after.
+    // Only a failed dial counts against the URL, not the end of an established stream.
     if (stream.status() != 200) urls_->failed(stream.url());
     activity_->failed(reader_kind(kind_), how.error().message);
     log_change("lost: " + how.error().message);

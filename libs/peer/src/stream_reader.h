@@ -36,7 +36,7 @@ class StreamReader final : public std::enable_shared_from_this<StreamReader> {
   void dial();
   void dial_later();
   net::HttpCall call(const std::string& url) const;
-  /// The answer that was no stream.
+  /// The peer answered the dial with an error.
   void refused(int status, std::string_view body);
   void ended(Stream& stream, const Result<void>& how);
   void log_change(std::string what);

@@ -7,6 +7,7 @@ namespace {
 
 constexpr std::uint64_t kInitialMapBytes = std::uint64_t{10} << 30;
 constexpr std::uint64_t kPagesMovedByCommit = 64;
+constexpr std::int64_t kExpiriesPerSecond = 20'000;  // well below what LeaseClock revokes
 
 mvcc::BackendOptions backend_options(const ThisMember& member) {
   const Config& config = member.config;
@@ -50,6 +51,7 @@ lease::LessorOptions lessor_options(const Config& config) {
   const Duration least = config.election_ticks() * 3 / 2 * config.heartbeat_interval;
   const Duration second = std::chrono::seconds(1);
   options.min_ttl = (least + second - Duration(1)) / second;
+  options.expiries_per_second = kExpiriesPerSecond;
   options.checkpoints = config.lease_checkpoint;
   options.persist_checkpoints = config.lease_checkpoint_persist;
   return options;

@@ -1,90 +1,89 @@
-#include "apply/apply_loop.h"
+#include "apply/applier.h"
+
 #include "truss/mvcc/txn.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
+namespace {
 
-Result<> ApplyLoop::check_alarms(bool grows) const {
-  if (p_.alarms.active(AlarmType::kCorrupt)) return tl::unexpected(errors::corrupt());
-  if (grows && p_.alarms.active(AlarmType::kNoSpace)) return tl::unexpected(errors::no_space());
-  return {};
+template <class KvResult>
+Applier::Answer as_answer(Result<KvResult>&& result) {
+  if (!result) return Unexpected(std::move(result).error());
+  const std::int64_t revision = result->revision;
+  return ApplyResponse{revision, *std::move(result)};
 }
 
-/// An operation that no longer fitted was executed all the same (every member must do alike), but
-/// its client hears of the shortage, and an alarm stops the next one.
-ApplyLoop::Answer ApplyLoop::settle(Answer answer, bool fits) {
-  if (!answer) {
-    check_damage(answer.error());
-    return answer;
-  }
-  if (fits) return answer;
-  p_.listener.out_of_space();
-  return tl::unexpected(errors::no_space());
+}  // namespace
+
+/// Files differ in size between members, so a change beyond the quota is made all the same. Its
+/// client hears of the shortage, and the alarm that follows stops the next one on all members
+/// alike.
+template <class Change>
+Applier::Answer Applier::guarded(std::int64_t cost, Change change) {
+  if (p_.alarms.active(AlarmType::kCorrupt)) return Unexpected(errors::corrupt());
+  if (cost > 0 && p_.alarms.active(AlarmType::kNoSpace)) return Unexpected(errors::no_space());
+  const bool fits = p_.quota.available(cost);
+  Answer answer = change();
+  if (answer && !fits) return Unexpected(errors::no_space());
+  return answer;
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const LogRequest& request) {
+Applier::Answer Applier::apply(const LogRequest& request, raft::Index index) {
   return std::visit(
-      [&](const auto& op) -> Answer {
-        if constexpr (requires { execute(request.by, op); }) {
+      [&]<class Request>(const Request& op) -> Answer {
+        if constexpr (std::is_same_v<Request, auth::Request>) {
+          return execute(request.by, op, index);
+        } else if constexpr (requires { execute(request.by, op); }) {
           return execute(request.by, op);
         } else if constexpr (requires { execute(op); }) {
           return execute(op);
         } else {
-          return answer();
+          return bare_answer();
         }
       },
       request.op);
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const mvcc::PutRequest& request) {
-  TRUSS_TRY(check_alarms(true));
-  TRUSS_TRY(permissions_.check(by, request));
-  const bool fits = p_.quota.available(mvcc::put_cost(request));
-  return settle(mvcc::apply_put(p_.store, request).map([](mvcc::PutResult&& result) {
-    const std::int64_t revision = result.revision;
-    return ApplyResponse{revision, std::move(result)};
-  }),
-                fits);
+Applier::Answer Applier::execute(const auth::AuthInfo& by, const mvcc::PutRequest& request) {
+  return guarded(mvcc::put_cost(request), [&]() -> Answer {
+    TRUSS_TRY(permissions_.check(by, request));
+    return as_answer(mvcc::apply_put(p_.store, request));
+  });
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by,
-                                     const mvcc::DeleteRangeRequest& request) {
-  TRUSS_TRY(check_alarms(false));
-  TRUSS_TRY(permissions_.check(by, request));
-  return settle(
-      mvcc::apply_delete_range(p_.store, request).map([](mvcc::DeleteRangeResult&& result) {
-        const std::int64_t revision = result.revision;
-        return ApplyResponse{revision, std::move(result)};
-      }),
-      true);
+Applier::Answer Applier::execute(const auth::AuthInfo& by,
+                                 const mvcc::DeleteRangeRequest& request) {
+  return guarded(0, [&]() -> Answer {
+    TRUSS_TRY(permissions_.check(by, request));
+    return as_answer(mvcc::apply_delete_range(p_.store, request));
+  });
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
-  const std::int64_t cost = Quota::cost(request, level_);
-  TRUSS_TRY(check_alarms(cost > 0));
-  const bool fits = p_.quota.available(cost);
-  Answer done = run_txn(by, request);
-  if (done || level_ >= CompatLevel::k37) return settle(std::move(done), fits);
-  return Unexpected(write_all_the_same(by, request, std::move(done).error()));
+Applier::Answer Applier::execute(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
+  return guarded(Quota::cost(request, p_.level), [&]() -> Answer {
+    Answer answer = run_txn(by, request);
+    if (answer || p_.level >= CompatLevel::k37) return answer;
+    return Unexpected(write_all_the_same(by, request, std::move(answer).error()));
+  });
 }
 
-ApplyLoop::Answer ApplyLoop::run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
+Applier::Answer Applier::run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
   TRUSS_TRY(permissions_.check(by, request));
-  auto result = mvcc::apply_txn(p_.store, request);
-  if (!result) return settle(Unexpected(std::move(result).error()), true);
-  const std::int64_t revision = result->revision;
-  return ApplyResponse{revision, *std::move(result)};
+  return as_answer(mvcc::apply_txn(p_.store, request));
 }
 
 /// Up to 3.6, members of etcd where no client waits drop a txn's top-level ranges before they judge
 /// it. So they write what is refused for such a range alone, and they are the majority. Our own
 /// API logs no such txn (KvService::write_txn). Returns what to tell a client that waits here.
-Error ApplyLoop::write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
-                                    Error refusal) {
+Error Applier::write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                                  Error refusal) {
   const std::int64_t before = p_.store.current_revision();
   const auto writes = mvcc::without_ranges(request);
-  if (!writes || !run_txn(by, *writes) || p_.store.current_revision() == before) return refusal;
-  logger_.warn(
+  if (!writes || refusal.code == Code::kCorruption) return refusal;
+  const Answer written = run_txn(by, *writes);
+  if (!written && written.error().code == Code::kCorruption) return written.error();
+  if (p_.store.current_revision() == before) return refusal;
+  p_.logger.warn(
       "applied a transaction without its refused range; an etcd that answered its client has not, "
       "and holds other data: compare `etcdctl endpoint hashkv --cluster`",
       {{"revision", before + 1}, {"refusal", refusal.message}});
@@ -92,40 +91,37 @@ Error ApplyLoop::write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnReq
           "etcdserver: the transaction has written, but can't read: " + refusal.message};
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const DeepTxn& request) {
-  const auto flat = mvcc::flatten_txn(p_.store, request.encoded);
-  return flat ? execute(by, *flat) : settle(Unexpected(flat.error()), true);
+Applier::Answer Applier::execute(const auth::AuthInfo& by, const DeepTxn& request) {
+  TRUSS_ASSIGN(const mvcc::TxnRequest flat, mvcc::flatten_txn(p_.store, request.encoded));
+  return execute(by, flat);
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const LeaseGrantRequest& request) {
-  TRUSS_TRY(check_alarms(true));
-  const bool fits = p_.quota.available(mvcc::kLeaseGrantCost);
-  const auto ttl = p_.lessor.grant(lease::LeaseId{request.id}, request.ttl_seconds);
-  if (!ttl) return settle(tl::unexpected(ttl.error()), fits);
-  return settle(ApplyResponse{p_.store.current_revision(), LeaseGrantResult{request.id, *ttl}},
-                fits);
+Applier::Answer Applier::execute(const LeaseGrantRequest& request) {
+  return guarded(mvcc::kLeaseGrantCost, [&]() -> Answer {
+    TRUSS_ASSIGN(const auto ttl, p_.lessor.grant(lease::LeaseId{request.id}, request.ttl_seconds));
+    return ApplyResponse{p_.store.current_revision(), LeaseGrantResult{request.id, ttl}};
+  });
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const LeaseRevokeRequest& request) {
-  TRUSS_TRY(check_alarms(false));
-  TRUSS_TRY(permissions_.check_lease(by, lease::LeaseId{request.id}));
-  if (auto done = p_.lessor.revoke(lease::LeaseId{request.id}, p_.store); !done) {
-    return settle(tl::unexpected(std::move(done).error()), true);
-  }
-  return answer();
+Applier::Answer Applier::execute(const auth::AuthInfo& by, const LeaseRevokeRequest& request) {
+  return guarded(0, [&]() -> Answer {
+    TRUSS_TRY(permissions_.check_lease(by, lease::LeaseId{request.id}));
+    TRUSS_TRY(p_.lessor.revoke(lease::LeaseId{request.id}, p_.store));
+    return bare_answer();
+  });
 }
 
-/// From 3.6 on all members write down what is left, as soon as they have agreed on that version.
-ApplyLoop::Answer ApplyLoop::execute(const LeaseCheckpointRequest& request) {
-  const auto version = parse_version(membership_.version());
+/// From 3.6 on all members store the remaining time in the db, once the cluster has that version.
+Applier::Answer Applier::execute(const LeaseCheckpointRequest& request) {
+  const auto version = parse_version(p_.cluster_version());
   const bool persist = version && *version >= Version{3, 6, 0};
   for (const lease::Checkpoint& checkpoint : request.checkpoints) {
     p_.lessor.checkpoint(checkpoint, persist);
   }
-  return answer();
+  return bare_answer();
 }
 
-ApplyLoop::Answer ApplyLoop::execute(const AlarmRequest& request) {
+Applier::Answer Applier::execute(const AlarmRequest& request) {
   AlarmResult result;
   switch (request.action) {
     case AlarmAction::kGet:
@@ -141,21 +137,14 @@ ApplyLoop::Answer ApplyLoop::execute(const AlarmRequest& request) {
   return ApplyResponse{p_.store.current_revision(), std::move(result)};
 }
 
-void ApplyLoop::compact(std::uint64_t id, const CompactionRequest& request) {
-  if (const auto allowed = check_alarms(false); !allowed) {
-    p_.waiters.answer(id, tl::unexpected(allowed.error()));
-    return;
-  }
-  const auto tell = [&waiters = p_.waiters, &store = p_.store, id](const Result<>& done) {
-    if (!done) return waiters.answer(id, tl::unexpected(done.error()));
-    return waiters.answer(id, ApplyResponse{store.current_revision(), {}});
+void Applier::compact(const CompactionRequest& request, ApplyCallback done) {
+  if (p_.alarms.active(AlarmType::kCorrupt)) return done(Unexpected(errors::corrupt()));
+  auto tell = [&store = p_.store, done = std::move(done)](const Result<>& compacted) mutable {
+    if (!compacted) return done(Unexpected(compacted.error()));
+    done(ApplyResponse{store.current_revision(), {}});
   };
-  if (request.physical) {
-    p_.waiters.keep(id);
-    (void)p_.store.compact(request.revision, tell);
-  } else {
-    tell(p_.store.compact(request.revision));
-  }
+  if (!request.physical) return tell(p_.store.compact(request.revision));
+  (void)p_.store.compact(request.revision, std::move(tell));
 }
 
 }  // namespace truss::server

@@ -1,4 +1,4 @@
-#include "apply/apply_loop.h"
+#include "apply/applier.h"
 #include "truss/auth/errors.h"
 
 /// Operations on users and roles. Source: server/etcdserver/apply/apply_auth.go and apply.go.
@@ -88,11 +88,12 @@ struct Execution {
 
 }  // namespace
 
-ApplyLoop::Answer ApplyLoop::execute(const auth::AuthInfo& by, const auth::Request& request) {
-  if (!for_all(request, level_)) TRUSS_TRY(p_.auth_store.is_admin_permitted(by));
+Applier::Answer Applier::execute(const auth::AuthInfo& by, const auth::Request& request,
+                                 raft::Index index) {
+  if (!for_all(request, p_.level)) TRUSS_TRY(p_.auth_store.is_admin_permitted(by));
   // A simple token ends with the index of its entry; from 3.5 on with that of the entry before.
-  const std::uint64_t index = p_.backend.consistent_index() - (level_ >= CompatLevel::k35 ? 1 : 0);
-  TRUSS_ASSIGN(AuthResult result, std::visit(Execution{p_.auth_store, by, index}, request));
+  const std::uint64_t in_token = index.value() - (p_.level >= CompatLevel::k35 ? 1 : 0);
+  TRUSS_ASSIGN(AuthResult result, std::visit(Execution{p_.auth_store, by, in_token}, request));
   return ApplyResponse{p_.store.current_revision(), std::move(result)};
 }
 

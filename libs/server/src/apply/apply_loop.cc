@@ -21,7 +21,7 @@ constexpr Duration kBrief = std::chrono::milliseconds(1);
 /// etcd gives the answer of the removal a second to reach its client.
 constexpr Duration kLeaveAfter = std::chrono::seconds(1);
 
-/// What is applied in no time: a few small puts that read nothing.
+/// A job is light if it has no more puts, and none larger.
 constexpr std::size_t kLightEntries = 2;
 constexpr std::size_t kLightBytes = 4096;
 
@@ -64,7 +64,8 @@ ApplyLoop::ApplyLoop(Parts parts)
       logger_(parts.member.logger()),
       status_(parts.member.status),
       level_(parts.member.level),
-      permissions_(p_.auth_store, p_.lessor, Permissions::rule_of(level_)),
+      applier_({level_, p_.store, p_.lessor, p_.auth_store, p_.alarms, p_.quota, logger_,
+                [this] { return membership_.version(); }}),
       snapshot_count_(snapshot_count(parts.member)),
       applied_(parts.snapshot.index),
       term_(parts.snapshot.term),
@@ -88,7 +89,7 @@ void ApplyLoop::schedule(bool light) {
   light ? p_.executor.dispatch(std::move(task)) : p_.executor.post(std::move(task));
 }
 
-/// One job: what it dispatched (answers) need not wait for the next one.
+/// Applies one job per task, so that its answers go out before the next job begins.
 void ApplyLoop::turn() {
   if (paused_) return;
   if (!p_.backend.has_room()) {
@@ -129,9 +130,12 @@ void ApplyLoop::resume() {
 
 void ApplyLoop::apply_job(ApplyJob& job) {
   const MonoTime start = member_.clock().now();
+  const bool several = job.entries.size() > 1;
+  if (several) p_.store.gather_events(true);
   for (const raft::Entry& entry : job.entries) apply_entry(entry);
+  if (several) p_.store.gather_events(false);
   p_.raft.applied(applied_, std::move(job.responses));
-  check_snapshot();
+  snapshot_if_due();
   const Duration took = member_.clock().now() - start;
   brief_.store(took <= kBrief, std::memory_order_relaxed);
 }
@@ -167,7 +171,8 @@ void ApplyLoop::enter_fresh(const raft::Entry& entry) {
   store_versions();
 }
 
-/// In etcd's words, which people look for: `stale` are put right, the others were.
+/// Logs promotions in etcd's words, which operators search for. `stale`: learners in the db that
+/// were just corrected.
 void ApplyLoop::tell_promotions(const std::vector<raft::NodeId>& stale) {
   for (const raft::NodeId id : stale) {
     const bool replayed = promoted_before_.erase(id) > 0;
@@ -230,20 +235,32 @@ bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
     return true;
   } else if (const auto* downgrade = std::get_if<DowngradeInfoSet>(&request.op)) {
     set_downgrade(downgrade->info);
-  } else if (const auto* compaction = std::get_if<CompactionRequest>(&request.op)) {
-    compact(request.id, *compaction);
-    return true;
   } else {
-    Answer done = execute(request);
-    const bool fine = done.has_value();
-    p_.waiters.answer(request.id, std::move(done));
-    return fine;
+    return apply_to_data(request);
   }
-  p_.waiters.answer(request.id, answer());
+  p_.waiters.answer(request.id, applier_.bare_answer());
   return true;
 }
 
-/// Everything before its own term is applied: from now on it answers for leases and the version.
+bool ApplyLoop::apply_to_data(const LogRequest& request) {
+  if (const auto* compaction = std::get_if<CompactionRequest>(&request.op)) {
+    p_.waiters.keep(request.id);
+    applier_.compact(*compaction, [&waiters = p_.waiters, id = request.id](Applier::Answer answer) {
+      waiters.answer(id, std::move(answer));
+    });
+    return true;
+  }
+  Applier::Answer answer = applier_.apply(request, applied_ + 1);
+  const bool fine = answer.has_value();
+  if (!fine && answer.error().code == Code::kCorruption) {
+    member_.env.process.fatal("db is damaged: " + answer.error().message);
+  }
+  if (!fine && answer.error() == errors::no_space()) p_.listener.out_of_space();
+  p_.waiters.answer(request.id, std::move(answer));
+  return fine;
+}
+
+/// A new leader has now applied all earlier terms, so it may expire leases and decide the version.
 void ApplyLoop::take_the_lead() {
   p_.lessor.promote(member_.config.election_timeout);
   p_.listener.leads();
@@ -353,9 +370,9 @@ void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
   }
 }
 
-/// Beside etcd's rule: 3.7 can't read v2 requests, so at the first chance after a directory was
-/// raised to 3.6 or later they are put behind a snapshot.
-void ApplyLoop::check_snapshot() {
+/// A snapshot is due every `snapshot_count` entries. It is also due after a raise to 3.6 or a
+/// downgrade, so that the next release never replays entries that it can't read.
+void ApplyLoop::snapshot_if_due() {
   const bool raised = legacy_seen_ && attached_ && level_ >= CompatLevel::k36;
   const std::uint64_t most = status_.snapshot_wanted ? 0 : snapshot_count_;
   if (applied_ - snapshot_index_ <= most && !raised && !lowered_) return;
@@ -365,10 +382,6 @@ void ApplyLoop::check_snapshot() {
   // A db that is behind its own snapshot is refused by every release.
   membership_.touch();
   p_.snapshots.save(present_snapshot());
-}
-
-void ApplyLoop::check_damage(const Error& error) const {
-  if (error.code == Code::kCorruption) member_.env.process.fatal("db is damaged: " + error.message);
 }
 
 void ApplyLoop::diverged(const raft::Entry& entry, const std::string& why) const {

@@ -6,21 +6,16 @@
 #include <set>
 #include <vector>
 
-#include "apply/alarms.h"
-#include "apply/quota.h"
+#include "apply/applier.h"
 #include "consensus/raft_loop.h"
-#include "requests/log_request.h"
 #include "requests/waiters.h"
 #include "snapshots/snapshot_store.h"
-#include "truss/auth/store.h"
-#include "truss/lease/lessor.h"
-#include "truss/server/permissions.h"
 
 namespace truss::server {
 
-/// Applies committed entries in order: to the store, the leases, the alarms and the membership, and
-/// answers who waits for them. All changes of one entry go into one bolt transaction, with its
-/// consistent index.
+/// Takes committed entries in order. Those about members and versions change the membership; all
+/// others go to the Applier. Then it answers the waiting client. All changes of one entry go into
+/// one bolt transaction, with its consistent index.
 ///
 /// Entries at or below the db's consistent index (a replay after a restart) change the membership
 /// in memory only: the db has them.
@@ -29,10 +24,9 @@ namespace truss::server {
 /// place. While its database is being opened, or a batch is being committed for a snapshot to be
 /// sent, nothing else is applied.
 ///
-/// A few small puts may be applied by the thread that committed them, at the end of its turn. It
-/// may be one that carries heartbeats, so they are such that read nothing of the db, and after a
-/// job that took longer than a millisecond (many watchers, a lock that was held) the apply thread
-/// does all by itself until one was brief again.
+/// To save a thread switch, the thread that committed a few small puts may apply them itself. That
+/// thread also carries heartbeats, so this holds only for puts that don't read the db, and only
+/// while the last job took less than a millisecond.
 ///
 /// Full-behaviour: waits while the backend has no room; raft's quota of handed-out bytes bounds
 /// what queues up meanwhile.
@@ -77,8 +71,6 @@ class ApplyLoop final : public StateMachine {
   }
 
  private:
-  using Answer = Result<ApplyResponse>;
-
   void turn();
   void go_on();
   /// `light`: by whoever committed it, if the apply thread sleeps.
@@ -93,13 +85,14 @@ class ApplyLoop final : public StateMachine {
   void apply_normal(const raft::Entry& entry, bool fresh);
   void note_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
   bool apply_request(const LogRequest& request, bool fresh);
+  bool apply_to_data(const LogRequest& request);
   void take_the_lead();
   void apply_conf_change(const raft::Entry& entry);
   void note_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
   void apply_legacy(const LegacyRequest& request);
   void note_v2_key(const std::string& path);
-  void check_snapshot();
+  void snapshot_if_due();
   void store_versions();
 
   // apply_snapshot.cc
@@ -111,29 +104,9 @@ class ApplyLoop final : public StateMachine {
   void finish_install(const raft::Snapshot& snapshot);
   Result<> load_installed(const raft::Snapshot& snapshot);
 
-  Answer execute(const LogRequest& request);
-  Answer execute(const auth::AuthInfo& by, const mvcc::PutRequest& request);
-  Answer execute(const auth::AuthInfo& by, const mvcc::DeleteRangeRequest& request);
-  Answer execute(const auth::AuthInfo& by, const mvcc::TxnRequest& request);
-  Answer execute(const auth::AuthInfo& by, const DeepTxn& request);
-  Answer run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request);
-  Error write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
-                           Error refusal);
-  Answer execute(const auth::AuthInfo& by, const LeaseRevokeRequest& request);
-  Answer execute(const auth::AuthInfo& by, const auth::Request& request);
-  Answer execute(const LeaseGrantRequest& request);
-  Answer execute(const LeaseCheckpointRequest& request);
-  Answer execute(const AlarmRequest& request);
-  void compact(std::uint64_t id, const CompactionRequest& request);
   void set_version(const std::string& version);
   void set_downgrade(const schema::Downgrade& info);
   void note_lower_version(const Version& before, const Version& now);
-  Answer answer() const { return ApplyResponse{p_.store.current_revision(), {}}; }
-  /// Fails under the alarms that forbid a change; `grows`: it may make the db larger.
-  Result<> check_alarms(bool grows) const;
-  Answer settle(Answer answer, bool fits);
-  /// An error of the store that the log can't explain: this member's data is damaged.
-  void check_damage(const Error& error) const;
   [[noreturn]] void diverged(const raft::Entry& entry, const std::string& why) const;
 
   const Parts p_;
@@ -142,7 +115,7 @@ class ApplyLoop final : public StateMachine {
   Logger& logger_;
   LiveStatus& status_;
   const CompatLevel level_;
-  const Permissions permissions_;
+  Applier applier_;
   const std::uint64_t snapshot_count_;
   raft::Index applied_;
   raft::Term term_;  // of the last entry applied

@@ -27,7 +27,8 @@ bool ApplyLoop::send_snapshot(raft::Message message) {
   return true;
 }
 
-/// What raft chose is replaced by the present state: the database can't be had at any other.
+/// Sends the present state rather than the snapshot that raft chose: the db exists at no other
+/// index.
 void ApplyLoop::serve_sends() {
   std::vector<raft::Message> sends;
   {

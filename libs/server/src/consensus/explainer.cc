@@ -39,9 +39,9 @@ void Explainer::look_for_leader(const raft::Status& status, MonoTime now) {
                                       {"refusals", std::uint64_t{status.votes.refused}}});
 }
 
-/// What of a peer's state deserves a word: appends under way do only where many are missing.
+/// Whether to log a follower's state. Appends in flight are normal unless it lacks many entries.
 raft::LagReason Explainer::worth_a_word(const raft::PeerStatus& peer) const {
-  // Every quorum check begins with nobody heard.
+  // Raft resets this flag at each quorum check, so by itself it means nothing.
   if (peer.progress.silent_ticks >= election_ticks_) return raft::LagReason::kInactive;
   if (peer.progress.state == raft::ProgressState::kSnapshot) {
     return raft::LagReason::kWaitingForSnapshot;

@@ -19,8 +19,8 @@ class Explainer {
   /// A follower that misses fewer entries is about to have them.
   static constexpr std::uint64_t kFewEntries = 5000;
 
-  /// Looks once in an `election_timeout`, of so many `ticks`; a new leader has three of them before
-  /// a word is said.
+  /// Checks once per `election_timeout`, which is `ticks` long. A new leader logs nothing for three
+  /// of them.
   Explainer(Logger& logger, Duration election_timeout, std::uint64_t ticks)
       : logger_(logger), election_timeout_(election_timeout), election_ticks_(ticks) {}
 

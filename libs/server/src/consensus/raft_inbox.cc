@@ -22,8 +22,8 @@ void RaftLoop::schedule(Hurry hurry) {
   hurry == Hurry::kNo ? executor_.post(std::move(task)) : executor_.dispatch(std::move(task));
 }
 
-/// While the disk is busy a batch gathers: behind the loop's own thread, which tells the peers of
-/// it meanwhile, or, if there are none, until the disk is free.
+/// Proposals are batched while the disk is busy. With peers the loop's own thread takes them, so
+/// that they are replicated meanwhile; alone they wait for the end of the sync.
 RaftLoop::Hurry RaftLoop::hurry_of_proposal() const {
   if (status_.alone) return Hurry::kWithAppended;
   return quiet_.load(std::memory_order_relaxed) ? Hurry::kYes : Hurry::kNo;
@@ -42,7 +42,10 @@ bool RaftLoop::propose(std::uint64_t id, SharedBytes data) {
 }
 
 void RaftLoop::propose(raft::ConfChange change) {
-  run([this, change = std::move(change)]() mutable { propose_change(std::move(change)); });
+  run([this, change = std::move(change)]() mutable {
+    proposals_.add(std::move(change));
+    propose_changes();
+  });
 }
 
 void RaftLoop::read(ReadIndexRounds::Callback done) {
@@ -125,8 +128,6 @@ void RaftLoop::shut() {
   for (Task& task : in.tasks) task();
   reads_.add(std::move(in.reads), clock_.now());
   reads_.stop();
-  parked_.clear();
-  forwarded_.clear();
   check_transfers(true);
 }
 

@@ -8,17 +8,7 @@
 namespace truss::server {
 namespace {
 
-const Error& dropped() {
-  static const Error error{Code::kUnknown, "raft proposal dropped", 0};
-  return error;
-}
-
 constexpr std::size_t kMostForwarded = 1024;
-
-/// Whether the same proposal may be taken a little later.
-bool may_pass(raft::Refusal refusal) {
-  return refusal == raft::Refusal::kNoLeader || refusal == raft::Refusal::kTransferring;
-}
 
 bool brings_entries(const raft::Message& message) {
   return !message.entries.empty() &&
@@ -67,7 +57,7 @@ void RaftLoop::take_applied(raft::Index index, std::vector<raft::Message> respon
   send_back(std::move(responses));
   reads_.applied(index);
   note_memory_snapshot();
-  propose_parked_changes();
+  propose_changes();
 }
 
 void RaftLoop::apply_conf_change(raft::ConfChange change) {
@@ -100,8 +90,13 @@ void RaftLoop::turn() {
   }
   for (Task& task : in.tasks) task();
   if (in.messages_lost > 0) note_lost(in.messages_lost);
-  for (raft::Message& message : in.messages) step(std::move(message));
-  propose_fresh(std::move(in.proposals));
+  for (raft::Message& message : in.messages) {
+    if (message.from == soft_.leader) heard_leader_ = true;
+    step(std::move(message));
+  }
+  proposals_.add(std::move(in.proposals));
+  propose_entries();
+  heard_leader_ = false;
   if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
   stand_if_alone();
   pump();
@@ -114,9 +109,9 @@ void RaftLoop::tick() {
   node_->tick();
   stand_if_alone();
   reads_.tick(*node_, now);
-  while (!parked_.empty() && !waiters_.waiting(parked_.front().id)) parked_.pop_front();
   check_transfers();
-  propose_parked();
+  propose_entries();
+  step_forwarded();
   compact_log();
   pump();
   if (explainer_.due(now)) explainer_.look(node_->status(), now);
@@ -125,7 +120,7 @@ void RaftLoop::tick() {
   executor_.post_at(next_tick_, [this] { tick(); });
 }
 
-/// After a gap the others may have gone on without this member: what it knows of its role is old.
+/// Notes a gap between ticks: this member was suspended, and may have lost its role meanwhile.
 void RaftLoop::note_tick(MonoTime now) {
   const MonoTime before{Duration(status_.ticked_at.load(std::memory_order_relaxed))};
   const auto count = now.time_since_epoch().count();
@@ -140,7 +135,8 @@ void RaftLoop::note_lost(std::uint64_t messages) {
   logger_.warn("dropped messages of peers: too many wait", {{"messages", messages}});
 }
 
-/// A leader takes nothing while it hands over: what others pass on to it waits with its own.
+/// Raft drops proposals during a transfer of leadership, so forwarded ones are kept until it is
+/// over.
 void RaftLoop::step(raft::Message message) {
   if (lost_data_.intercepts(message)) return;
   if (status_.appends_paused.load(std::memory_order_relaxed) && brings_entries(message)) return;
@@ -156,78 +152,35 @@ void RaftLoop::step(raft::Message message) {
                 {{"reason", std::string_view(raft::reason(taken.error()))}});
 }
 
-/// Without peers, few proposals that come while many entries are applied wait for more: they can't
-/// be applied any sooner, and each batch costs a sync.
-void RaftLoop::propose_fresh(std::vector<Proposal> fresh) {
-  std::move(fresh.begin(), fresh.end(), std::back_inserter(gathered_));
-  if (status_.alone) {
-    pump();  // what is committed now is to be applied first
-    if (2 * gathered_.size() < status_.committed_index() - applied_) return;
-  }
-  propose_queued(std::exchange(gathered_, {}));
-}
-
-/// What waits for a leader, or for one that isn't handing over.
-void RaftLoop::propose_parked() {
-  if (soft_.leader == raft::kNoNode) return;
-  if (!parked_.empty()) propose_queued({});
-  for (raft::Message& message : std::exchange(forwarded_, {})) step(std::move(message));
-}
-
-void RaftLoop::propose_queued(std::vector<Proposal> fresh) {
-  if (soft_.leader == raft::kNoNode) {
-    std::move(fresh.begin(), fresh.end(), std::back_inserter(parked_));
-    return;
-  }
-  if (!parked_.empty()) {
-    std::vector<Proposal> late;
-    for (Proposal& p : parked_) {
-      if (waiters_.waiting(p.id)) late.push_back(std::move(p));
-    }
-    parked_.clear();
-    propose_batch(late);
-  }
-  propose_batch(fresh);
-}
-
-/// A leader turns a membership change into an empty entry, unanswered, until it has applied the
-/// first entry of its term.
-bool RaftLoop::may_change_members() const {
+/// A proposal forwarded to a dead leader is lost, and its client waits for a time-out. So while the
+/// connection to the leader is down, proposals wait for its next message or for its successor.
+bool RaftLoop::reaches_leader() const {
   if (soft_.leader == raft::kNoNode) return false;
+  return soft_.leader == self_ || heard_leader_ ||
+         transport_.active_since(soft_.leader) != MonoTime{};
+}
+
+/// In a cluster of one, a few proposals wait for more while many entries are being applied: they
+/// could not be applied any sooner, and each batch costs a sync.
+void RaftLoop::propose_entries() {
+  if (status_.alone) {
+    pump();
+    if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;
+  }
+  if (!proposals_.empty()) reaches_leader() ? proposals_.propose(*node_) : proposals_.park();
+}
+
+/// Until a leader has applied the first entry of its term, it would replace a membership change by
+/// an empty entry, and the client would get no answer.
+void RaftLoop::propose_changes() {
+  if (!proposals_.has_changes() || soft_.leader == raft::kNoNode) return;
   const auto term = storage_->term(applied_);
-  return term && term->value() == status_.term;
+  if (term && term->value() == status_.term) proposals_.propose_changes(*node_);
 }
 
-void RaftLoop::propose_change(raft::ConfChange change) {
-  if (!waiters_.waiting(change.id)) return;
-  if (!may_change_members()) return parked_changes_.push_back(std::move(change));
-  const auto taken = node_->propose_conf_change(change);
-  if (taken) return;
-  if (may_pass(taken.error())) {
-    return parked_changes_.push_back(std::move(change));
-  }
-  waiters_.answer(change.id, tl::unexpected(dropped()));
-}
-
-void RaftLoop::propose_parked_changes() {
-  if (parked_changes_.empty() || !may_change_members()) return;
-  for (raft::ConfChange& change : std::exchange(parked_changes_, {})) {
-    propose_change(std::move(change));
-  }
-}
-
-void RaftLoop::propose_batch(std::span<Proposal> batch) {
-  if (batch.empty()) return;
-  std::vector<SharedBytes> data;
-  data.reserve(batch.size());
-  for (const Proposal& p : batch) data.push_back(p.data);
-  const auto taken = node_->propose(data);
-  if (taken) return;
-  if (may_pass(taken.error())) {
-    std::move(batch.begin(), batch.end(), std::back_inserter(parked_));
-    return;
-  }
-  for (const Proposal& p : batch) waiters_.answer(p.id, tl::unexpected(dropped()));
+void RaftLoop::step_forwarded() {
+  if (soft_.leader == raft::kNoNode) return;
+  for (raft::Message& message : std::exchange(forwarded_, {})) step(std::move(message));
 }
 
 void RaftLoop::pump() {
@@ -339,7 +292,7 @@ void RaftLoop::note_soft_state(const raft::SoftState& state) {
     logger_.info("elected leader",
                  {{"leader", id_text(state.leader)}, {"term", status_.term.load()}});
     reads_.leader_changed();
-    run([this] { propose_parked(); });
+    run([this] { step_forwarded(); });  // that turn also proposes what is parked
   }
   if (!leads) lessor_.demote();
   check_transfers();
@@ -387,16 +340,19 @@ void RaftLoop::check_transfers(bool give_up_all) {
   const MonoTime now = clock_.now();
   std::erase_if(transfers_, [&](Transfer& t) {
     const bool changed = soft_.leader != raft::kNoNode && soft_.leader != t.from;
+    // Raft gives up after an election time-out; a target that is gone can't be elected later.
+    const bool gone = transport_.active_since(t.target) == MonoTime{};
+    const bool late = now - t.since >= (gone ? election_timeout_ : request_timeout_);
     if (soft_.leader == t.target) {
       t.done({});
     } else if (changed) {
       t.done(tl::unexpected(errors::leader_changed()));
     } else if (give_up_all) {
       t.done(tl::unexpected(errors::stopped()));
-    } else if (now - t.since >= request_timeout_) {
+    } else if (late) {
       t.done(tl::unexpected(errors::timeout()));
     }
-    return changed || give_up_all || now - t.since >= request_timeout_;
+    return changed || give_up_all || late;
   });
 }
 

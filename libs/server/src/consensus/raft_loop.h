@@ -1,19 +1,18 @@
 #pragma once
 
 #include <atomic>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <span>
 #include <vector>
 
 #include "consensus/disk_watch.h"
 #include "consensus/explainer.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
+#include "consensus/proposal_queue.h"
 #include "consensus/read_index.h"
 #include "consensus/snapshot_sends.h"
 #include "consensus/state_machine.h"
@@ -50,8 +49,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   struct Retention {
     std::uint64_t keep;   ///< entries before the newest snapshot
     std::uint64_t every;  ///< a snapshot in memory each so many applied entries
-    /// A leader forgets no entry by them that a member may still need; as etcd before 3.6, where
-    /// only saved snapshots let the log be forgotten.
+    /// Snapshots in memory let a leader drop no entry that a follower still needs, as in etcd
+    /// before 3.6.
     bool wait_for_all;
     /// Of payload: more only for a member that a leader knows to need it.
     std::uint64_t bytes = 64 << 20;
@@ -111,14 +110,10 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void appended(std::vector<WalThread::Job> jobs) override;
 
  private:
-  struct Proposal {
-    std::uint64_t id;
-    SharedBytes data;
-  };
   struct Inbox {
     std::vector<Task> tasks;
     std::vector<raft::Message> messages;
-    std::vector<Proposal> proposals;
+    std::vector<ProposalQueue::Proposal> proposals;
     std::vector<ReadIndexRounds::Callback> reads;
     std::size_t message_bytes = 0;    // payload
     std::uint64_t messages_lost = 0;  // there was no room
@@ -150,13 +145,10 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void note_tick(MonoTime now);
   void step(raft::Message message);
   void note_lost(std::uint64_t messages);
-  void propose_fresh(std::vector<Proposal> fresh);
-  void propose_queued(std::vector<Proposal> fresh);
-  void propose_parked();
-  void propose_batch(std::span<Proposal> batch);
-  bool may_change_members() const;
-  void propose_change(raft::ConfChange change);
-  void propose_parked_changes();
+  bool reaches_leader() const;
+  void propose_entries();
+  void propose_changes();
+  void step_forwarded();
   void pump();
   void handle(raft::Ready& ready);
   void dispatch(raft::MessageList& messages);
@@ -189,7 +181,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Logger& logger_;
   Transport& transport_;
   LiveStatus& status_;
-  Waiters& waiters_;
+  ProposalQueue proposals_;
   WalThread& wal_;
   lease::Lessor& lessor_;
   Removal& removal_;
@@ -207,13 +199,11 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   RepeatedAcks repeated_acks_;
   std::map<raft::NodeId, MonoTime> heartbeats_;  // the last one sent to each, while leading
   raft::ConfState conf_;
-  raft::Index replayed_;            // committed at start: conf changes up to here may be missing
-  raft::Index applied_;             // as the apply thread reported
-  raft::Index first_own_;           // first entry of the term that this member leads
-  std::vector<Proposal> gathered_;  // while it applies, in a cluster of one
-  std::deque<Proposal> parked_;     // no leader yet, or this one hands over
-  std::vector<raft::Message> forwarded_;          // proposals of others meanwhile
-  std::vector<raft::ConfChange> parked_changes_;  // likewise, or one not settled yet
+  raft::Index replayed_;       // committed at start: conf changes up to here may be missing
+  raft::Index applied_;        // as the apply thread reported
+  raft::Index first_own_;      // first entry of the term that this member leads
+  bool heard_leader_ = false;  // in this turn
+  std::vector<raft::Message> forwarded_;  // proposals of others, while this leader hands over
   std::vector<Transfer> transfers_;
   MonoTime next_tick_;
 

@@ -59,8 +59,8 @@ void RaftLoop::note_memory_snapshot() {
   compact_log();
 }
 
-/// In portions: what piled up behind a snapshot on its way would hold up heartbeats. Each tick goes
-/// on with it.
+/// Drops old entries from memory, a portion per tick. Many pile up while a snapshot is sent, and
+/// freeing them at once would delay heartbeats.
 void RaftLoop::compact_log() {
   constexpr std::uint64_t kMostEntries = 20'000;
   const raft::Index most = storage_->first_index() + kMostEntries;

@@ -4,10 +4,10 @@
 namespace truss::server {
 namespace {
 
-/// Of a leader that can't commit: more is refused.
+/// A leader that can't commit refuses proposals beyond this.
 constexpr std::uint64_t kMaxUncommittedBytes = std::uint64_t{512} << 20;
-/// To one peer, without its answer. Less than the transport queues for it: what doesn't fit there
-/// is dropped, and a follower far behind would have most of the log gathered anew for each answer.
+/// Unacknowledged appends to one peer. Below the transport's queue, which drops the excess: raft
+/// would then read and send the same entries again after each answer.
 constexpr std::uint64_t kMaxInflightBytes = 8 << 20;
 /// Entries; what 3.6 and later do.
 constexpr std::uint64_t kMemorySnapshotEvery = 100;
@@ -46,7 +46,7 @@ Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
   std::unique_ptr<RaftLoop> loop(new RaftLoop(std::move(parts)));
   TRUSS_ASSIGN(loop->node_,
                raft::RawNode::create(config, *loop->storage_, member.env.random, member.logger()));
-  // Who is alone skips most of the first election time-out at once.
+  // A sole member need not wait for a leader, so it skips most of the first election time-out.
   const bool advance = member.members()->size() == 1;
   for (std::uint64_t i = 1; advance && i < config.election_tick; ++i) loop->node_->tick();
   loop->conf_ = loop->node_->conf_state();
@@ -63,7 +63,7 @@ RaftLoop::RaftLoop(Parts parts)
       logger_(parts.member.logger()),
       transport_(parts.member.env.transport),
       status_(parts.member.status),
-      waiters_(parts.waiters),
+      proposals_(parts.waiters),
       wal_(parts.wal),
       lessor_(parts.lessor),
       removal_(parts.removal),

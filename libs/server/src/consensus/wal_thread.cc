@@ -71,7 +71,7 @@ void WalThread::snapshot_installed(raft::Index index) {
   });
 }
 
-/// Outside of the lock: who is woken wants it.
+/// Called without the lock, which the woken thread needs at once.
 void WalThread::schedule() {
   executor_.post([this] { turn(); });
 }
@@ -100,7 +100,7 @@ void WalThread::turn() {
   }
   if (!jobs.empty()) listener_->appended(std::move(jobs));
   note_counts();
-  // By a task of its own: a gate may want a sync, and those who wait for the jobs must not.
+  // In a separate task, so that finished jobs don't wait for a sync that only a gate needs.
   if (!gates_.empty()) executor_.post([this] { open_gates(); });
 }
 

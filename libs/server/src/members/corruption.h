@@ -23,17 +23,18 @@ void poll_hashes(PeerQueries& queries, const std::vector<Member>& members, Clust
                  std::int64_t revision, Duration timeout,
                  absl::AnyInvocable<void(std::vector<PeerHash>)> done);
 
-/// Before a member serves: the others whose hash at its revision differs though they compacted
-/// alike. Who can't tell, being behind or compacted further, is no witness.
+/// The members whose hash at this one's revision differs although they have the same compact
+/// revision. One that is behind or has compacted further proves nothing and is left out.
 std::vector<raft::NodeId> differing(const mvcc::HashKv& own, const std::vector<PeerHash>& others);
 
-/// What a leader's look at the others came to.
+/// The result of a leader's comparison with the other members.
 struct CorruptionVerdict {
   raft::NodeId member;  ///< whose data is in doubt
   std::string why;
 };
-/// `before` was taken first, then the others answered at its revision, then everything agreed by
-/// then was applied here, and `after` taken. The first doubt, or nullopt.
+/// Finds the first member that can't share this one's history. `before` is our hash, at whose
+/// revision the others answered; `after` is ours again after a linearizable read, so no sound
+/// member can have been ahead of it.
 std::optional<CorruptionVerdict> judge_hashes(raft::NodeId self, const mvcc::HashKv& before,
                                               const mvcc::HashKv& after,
                                               const std::vector<PeerHash>& others);
@@ -41,7 +42,7 @@ std::optional<CorruptionVerdict> judge_hashes(raft::NodeId self, const mvcc::Has
 /// What members found of their data at one compaction, put side by side.
 struct CompactionVerdict {
   std::size_t compared = 0;  ///< of the others: those that have compacted there
-  /// Who differs from most members; if none are most, any may be wrong: kNoNode alone.
+  /// The members outside the majority; kNoNode alone if there is no majority.
   std::vector<raft::NodeId> differing;
 };
 CompactionVerdict judge_compaction(raft::NodeId self, const mvcc::HashKv& own,

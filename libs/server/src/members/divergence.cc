@@ -21,7 +21,8 @@ using StoredChanges = std::vector<StoredChange>;
 /// The beginning of a key, and the hash of all of it.
 using SlotKeyName = std::pair<std::string, std::uint32_t>;
 
-/// Beyond it some list was cut off, so that a key missing there may be there; nullopt: nowhere.
+/// The first key beyond the end of a truncated list: from there on, absence from a list proves
+/// nothing. nullopt: no list was truncated.
 std::optional<std::string> first_unknown(const std::vector<MemberKeys>& members) {
   std::optional<std::string> first;
   for (const MemberKeys& m : members) {

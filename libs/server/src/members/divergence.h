@@ -15,7 +15,7 @@ struct MemberSlots {
   raft::NodeId member;
   cluster::SlotHashes found;
 };
-/// Those in which not all members are alike.
+/// The slots whose hashes differ between members.
 std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& members);
 
 struct MemberKeys {

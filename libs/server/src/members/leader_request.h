@@ -26,7 +26,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
   struct Question {
     std::function<void(Callback)> here;
     std::function<void(const std::string& url, Duration timeout, Callback)> there;
-    /// What a refusal means to the client; nullopt: somebody else may know better.
+    /// The error to give the client for a refusal; nullopt: try again.
     std::function<std::optional<Error>(const Error&)> final_here;
     std::function<std::optional<Error>(const Error&)> final_there;
   };

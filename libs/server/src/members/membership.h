@@ -30,7 +30,7 @@ class Membership {
   void load(const snap::V2Membership& document);
   /// Reads what only bolt keeps: whether the cluster is being downgraded. Errors: kCorruption.
   Result<> recover(mvcc::Backend& backend);
-  /// Of a cluster that this member joins: shown as the members until the log brings them.
+  /// Sets the list that members() returns while a joining member has not applied the log yet.
   void show(std::vector<Member> fetched);
   /// From now on changes go to `backend` too; what differs there is corrected at once (a directory
   /// restored by 3.4 keeps its old members in bolt). Returns: whom bolt had as learners after their

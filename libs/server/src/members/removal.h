@@ -15,7 +15,7 @@ class Removal {
   /// `executor` runs what the owner wants done.
   Removal(const ThisMember& member, Executor& executor) : member_(member), executor_(executor) {}
 
-  /// Somebody knows that it was removed. `after`: until the owner is told.
+  /// Tells the owner, `after` a delay, that this member was removed.
   void leave(std::string_view why, Duration after) {
     member_.logger().warn("this member was removed from the cluster for good; stopping",
                           {{"local-member-id", id_text(member_.id)}, {"reason", why}});

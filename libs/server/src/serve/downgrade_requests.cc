@@ -27,7 +27,7 @@ void DowngradeRequests::downgrade(DowngradeAction action, const std::string& ver
   const bool cancels = action == DowngradeAction::kCancel;
   const auto target = cancels ? Version{} : target_of(version);
   if (!target) return done(tl::unexpected(errors::downgrade_version_format()));
-  // What is agreed on elsewhere must have arrived here.
+  // The checks below need the latest version and downgrade state.
   proposer_.read(
       [this, action, cancels, target = *target, done = std::move(done)](Result<> read) mutable {
         if (!read) return done(tl::unexpected(std::move(read).error()));

@@ -72,10 +72,10 @@ void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallb
   p_.proposer.propose(Op::kLeaseRevoke, encode_two(id, 0), by, std::move(done));
 }
 
-void LeaseRequests::revoke_expired(lease::LeaseId id) {
+void LeaseRequests::revoke_expired(lease::LeaseId id, ApplyCallback done) {
   auth::AuthInfo root;
   if (p_.auth_store.enabled()) root = {std::string(auth::kRoot), p_.auth_store.revision()};
-  revoke(static_cast<std::int64_t>(id), root, [](const Result<ApplyResponse>&) {});
+  revoke(static_cast<std::int64_t>(id), root, std::move(done));
 }
 
 // --- Renewal ---------------------------------------------------------------------------------
@@ -107,11 +107,10 @@ void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
   });
 }
 
-/// A leader that is cut off steps down within two election time-outs, and whoever follows it gives
-/// every lease its whole life and one time-out more: what it promised meanwhile is kept. So it need
-/// ask nobody while its ticks have run for that long and everything agreed, leases too, is applied.
-/// One that was stopped for a while may have been deposed meanwhile. Source: the thought of
-/// EtcdServer.ensureLeadership, which trusts the first tick after a stop.
+/// Whether a renewal may be answered without asking a quorum. A cut-off leader steps down within
+/// two election time-outs, and its successor restarts every lease with a time-out to spare, so what
+/// it promised holds. That fails only if this process was suspended, or has entries yet to apply.
+/// Source: the thought of EtcdServer.ensureLeadership, which trusts the first tick after a stop.
 bool LeaseRequests::surely_leads() const {
   return member_.awake() && member_.status.applied >= member_.status.committed;
 }
@@ -173,7 +172,7 @@ void LeaseRequests::time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallb
   });
 }
 
-/// Whoever asks may have been told by another member of what this one has still to apply.
+/// Reads first if this member is behind: the lease may have been granted through another one.
 void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
   if (member_.stopping) return done(tl::unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(tl::unexpected(mvcc::errors::not_primary_lessor()));

@@ -33,7 +33,7 @@ class LeaseRequests {
   void time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done);
 
   /// On nobody's behalf: its time is over.
-  void revoke_expired(lease::LeaseId id);
+  void revoke_expired(lease::LeaseId id, ApplyCallback done);
 
  private:
   /// As the leader. Errors: also mvcc's lease_not_found and not_primary_lessor.

@@ -70,8 +70,8 @@ void MemberRequests::propose_add(std::vector<std::string> peer_urls, bool learne
                       std::move(done));
 }
 
-/// Whether there is such a member is for the log to say: it may have been added through another
-/// one, and this one have still to apply it.
+/// An unknown id is not refused here: it may have been added by an entry that this member has yet
+/// to apply.
 void MemberRequests::remove(raft::NodeId id, ApplyCallback done) {
   if (member_.config.strict_reconfig_check) {
     if (auto allowed = reconfiguration().may_remove(id); !allowed) {
@@ -117,8 +117,7 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
   Ask::begin(member_, p_.executor, std::move(question), std::move(done));
 }
 
-/// Whoever asks may have been told by another member that the learner was added, which this one has
-/// still to apply.
+/// Reads first: the learner may have been added by an entry that this member has yet to apply.
 void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done) {
   auto promote = [this, id, done = OnceCallback<ApplyResponse>(std::move(done))]() mutable {
     if (auto ready = check_learner(id); !ready) {

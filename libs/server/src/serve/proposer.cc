@@ -72,8 +72,8 @@ void Proposer::propose(raft::ConfChange change, ApplyCallback&& done) {
   p_.raft.propose(std::move(change));
 }
 
-/// A put costs 256 bytes beside its key and value, and each put of a txn takes two bytes of the
-/// request or more: while this bound fits, nothing need be decoded.
+/// A put costs at most 256 bytes more than its encoding, which has two bytes or more. So 129 times
+/// the request's size bounds its cost, and only near the quota need it be decoded.
 bool Proposer::has_space(Op op, ByteView body) const {
   if (op != Op::kPut && op != Op::kTxn && op != Op::kLeaseGrant) return true;
   if (p_.quota.available(static_cast<std::int64_t>(body.size()) * 129 + 256)) return true;

@@ -7,9 +7,9 @@
 
 namespace truss::server {
 
-/// How long a read of all data, slice by slice, rests between two of them: four times as long as
-/// the last one took, which leaves a slow disk and a busy processor to others, and less if the
-/// whole would take longer than it should; but never less than half of the time.
+/// Paces a scan of all data so that it leaves disk and processor to clients. After each slice it
+/// rests four times as long as the slice took; if that would miss its deadline it rests less, but
+/// at least as long as it worked.
 class ScanPace {
  public:
   static constexpr Duration kWhole = std::chrono::seconds(20);

@@ -37,7 +37,8 @@ void SlotRequests::records(StoredRecords request, Maintenance::StoredRecordsCall
   });
 }
 
-/// A compaction under way finds them by itself; of two scans the newer one counts.
+/// Starts no scan while a compaction runs, which yields the hashes anyway. A newer scan replaces an
+/// older one.
 Result<SlotHashes> SlotRequests::find(std::int64_t revision) {
   if (const auto known = store_.slot_hashes(revision)) return *known;
   if (scan_ && scan_->found.revision < revision) {
@@ -61,7 +62,7 @@ Result<> SlotRequests::scan() {
   if (!finished || *finished) scan_.reset();
   if (!finished) return tl::unexpected(finished.error());
   if (!scan_ || member_.stopping) return {};
-  // Revisions stand for the data, though some have more of it.
+  // Progress is estimated by revisions, not bytes.
   const double done =
       static_cast<double>(scan_->next.main) / static_cast<double>(scan_->found.revision);
   executor_.post_at(pace_.next(done, start, member_.clock().now()), [this] { (void)scan(); });

@@ -13,12 +13,12 @@ constexpr double kSlow = 1.5;
 constexpr double kShortSeconds = 0.01;
 constexpr double kYield = 0.7;
 constexpr double kRecover = 1.15;
-/// What has lasted for so long is usual.
+/// The time over which the usual duration of a sync is averaged.
 constexpr double kLearnSeconds = 5;
 constexpr double kLearnSecondsWhileSending = 60;
 /// A database must arrive at last, whatever else the disk has to do.
 constexpr double kLeastRate = 1 << 20;
-/// Who was held up may catch up by this much.
+/// A sender that was delayed may burst for this long.
 constexpr Duration kBurst = std::chrono::milliseconds(50);
 
 double in_seconds(Duration d) { return std::chrono::duration<double>(d).count(); }

@@ -9,9 +9,9 @@
 
 namespace truss::server {
 
-/// How fast databases may go out beside the log: as fast as anybody takes them while its syncs are
-/// short or take as long as usual, slower while they don't, and faster again step by step. What is
-/// usual it learns while nothing is sent; what lasts becomes usual.
+/// Limits the rate at which databases are sent, to protect the log's syncs. There is no limit while
+/// syncs are short or as long as usual. When they grow slow the rate drops, and then recovers step
+/// by step. The usual duration is learned while nothing is sent.
 ///
 /// Thread: any.
 class SendPace {

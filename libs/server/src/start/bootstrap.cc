@@ -30,8 +30,8 @@ bool is_directory(FileSystem& files, const std::string& path) {
   return info && info->directory;
 }
 
-/// Whether the log being made at `tmp` got as far as entries: a power failure during the first
-/// start leaves less, and such a start simply begins anew. Damage counts as no.
+/// Whether the half-made log at `tmp` holds readable entries. If not, a power failure interrupted
+/// the first start, which can simply begin anew.
 Result<bool> has_entries(FileSystem& files, const std::string& tmp) {
   TRUSS_ASSIGN(const auto names, files.list(tmp));
   for (const std::string& name : names) {
@@ -77,8 +77,7 @@ Result<> make_durable_dirs(FileSystem& files, const std::string& path) {
   return files.sync_dir(parent);
 }
 
-/// Names directories, made before the member came, into which others may look.
-/// Source: fileutil.CheckDirPermission.
+/// Warns of existing directories that other users may read. Source: fileutil.CheckDirPermission.
 void check_modes(const DataDir& dir, FileSystem& files, Logger& logger) {
   for (const std::string& path : {dir.data, dir.member, dir.snap}) {
     const auto info = files.stat(path);
@@ -207,8 +206,7 @@ void raise_commit(std::uint64_t applied, raft::HardState& state, Logger& logger)
   state.commit = raft::Index(applied);
 }
 
-/// What a crash kept the member from doing: the database that came with the snapshot becomes its
-/// own.
+/// Renames a received database to `db`, if a crash came just before that.
 Result<> put_in_place(const std::string& received, const DataDir& dir, FileSystem& files,
                       Logger& logger) {
   if (received.empty()) return {};
@@ -244,7 +242,7 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   if (exists(files, lost_data_mark(config))) {
     return fail(Code::kFailedPrecondition, lost_data_advice(config, verdict.identity.node_id));
   }
-  // Joined, but told nothing yet: the cluster's level still counts.
+  // This member has joined but received no entry yet, so only the cluster knows its level.
   if (!verdict.level_known && !config.new_cluster) {
     verdict.level = ask_level(config, inquiry).value_or(verdict.level);
   }

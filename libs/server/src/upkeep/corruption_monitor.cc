@@ -19,8 +19,7 @@ void CorruptionMonitor::ask_others(const mvcc::HashKv& before) {
               });
 }
 
-/// The others may have been ahead: only once this member has applied what is agreed by now does it
-/// know better than they.
+/// A member that seems ahead may just be faster. Compare again after a linearizable read.
 void CorruptionMonitor::look_again(const mvcc::HashKv& before, std::vector<PeerHash> others) {
   proposer_.read([this, before, others = std::move(others)](Result<> read) mutable {
     if (!read) return executor_.post([this, why = read.error()] { give_up(why); });

@@ -14,7 +14,7 @@ constexpr std::size_t kMostNamed = 10;                // keys in one line of the
 constexpr std::size_t kMostSearched = 64;             // slots, of those that differ
 constexpr std::size_t kKeysAtOnce = SlotKeys::kMost / 2;
 
-/// Of so many keys that all their answers stay small: they spread evenly over the slots.
+/// How many slots to ask for at once so that the answers stay small; keys spread evenly over slots.
 std::size_t slots_to_search(std::size_t differing, std::uint64_t live_keys) {
   const std::size_t in_one = live_keys / cluster::kSlots + 1;
   return std::min({differing, kMostSearched, std::max<std::size_t>(1, kKeysAtOnce / in_one)});
@@ -83,8 +83,7 @@ bool DivergenceMonitor::was_restarted(raft::NodeId member, std::uint64_t started
   return !first && std::exchange(known->second, started) != started;
 }
 
-/// A member that was started anew may have come back with other data, also of after the revision
-/// that is compared.
+/// A restarted member may have come back with another file, so earlier comparisons no longer count.
 void DivergenceMonitor::take_slots(const std::vector<Member>& others,
                                    std::vector<Result<SlotHashes>> answers) {
   Look look;

@@ -12,12 +12,11 @@
 
 namespace truss::server {
 
-/// On the leader: finds which keys members have stored differently, down to their names, and says
-/// who differs from most. It compares hashes of what each has at one revision, and asks for the
-/// keys of those slots alone that differ. At the revision of a compaction the members have found
-/// them on its way; they read their data for it when the leader is new, when a member was started,
-/// and if nobody compacts for long. Members that know no such questions, etcd's, are left out. It
-/// raises no alarm, and has records repaired whose values are wrong.
+/// On the leader: names the keys that a member stores differently from the majority, and has wrong
+/// values repaired. It compares hashes by slot at one revision, then asks for the keys of the slots
+/// that differ. Compactions yield these hashes for free; a full read is needed only under a new
+/// leader, after a member's restart, or if nobody compacts for long. Members of etcd take no part,
+/// and no alarm is raised.
 ///
 /// Lives on: upkeep executor.
 class DivergenceMonitor {

@@ -22,9 +22,8 @@ class Publisher {
         published_(std::move(published)) {}
 
   void publish();
-  /// A snapshot of the leader took the place of the log that may have held what was proposed:
-  /// nobody will answer that proposal. Or it lies far behind the snapshot, and its answer came too
-  /// late: then what the cluster knows tells when it was applied.
+  /// Call after a received snapshot was installed. It may cover our proposal, which then gets no
+  /// answer; the membership shows whether it was applied.
   void log_replaced();
 
  private:

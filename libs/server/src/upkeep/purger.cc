@@ -37,8 +37,8 @@ void Purger::purge_snapshots() {
   if (!gone) parts_.logger.warn("failed to purge snap files", {{"error", gone.error().message}});
 }
 
-/// Where a member that fell back to the db's older root would start to replay: the newest snapshot
-/// that root covers, or the beginning.
+/// The log must stay from here on for a start that falls back to the db's older root: the newest
+/// snapshot that this root covers, or the first entry.
 raft::Index Purger::replay_floor() {
   const auto marks = snapshotter_.list();
   if (!marks) return raft::Index{};

@@ -27,6 +27,7 @@ Upkeep::Upkeep(Parts parts)
       divergence_(member_, executor_, p_.slots, p_.store),
       corruption_(member_, executor_, p_.proposer, p_.maintenance, divergence_),
       compactions_(member_, executor_, p_.proposer, p_.store),
+      lease_clock_({member_, executor_, p_.proposer, p_.leases, p_.lessor}),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
                member_.dir.wal, member_.dir.snap, member_.config.max_wal_files,
                member_.config.max_snap_files, member_.config.purge_pause}) {}
@@ -38,8 +39,7 @@ void Upkeep::start() {
   });
   every(kSweep, [this] {
     expire_requests();
-    expire_leases();
-    checkpoint_leases();
+    lease_clock_.tick();
   });
   every(member_.config.election_timeout, [this] { watch_leader(); });
   every(kVersionCheck, [this] { check_version(); });
@@ -118,40 +118,6 @@ void Upkeep::expire_requests() {
     member_.status.proposals_failed.fetch_add(1, std::memory_order_relaxed);
     expired.done(tl::unexpected(p_.proposer.timeout_error(expired.since)));
   }
-}
-
-/// A leader that slept may have been deposed meanwhile, and its leases be kept alive elsewhere: in
-/// doubt it asks a quorum before it takes any away.
-void Upkeep::expire_leases() {
-  if (!member_.status.is_leader) return;
-  if (member_.awake()) return revoke_expired();
-  p_.proposer.read([this](const Result<>& read) {
-    if (read) executor_.post([this] { revoke_expired(); });
-  });
-}
-
-void Upkeep::revoke_expired() {
-  if (!member_.status.is_leader) return;
-  for (const lease::LeaseId id : p_.lessor.take_expired()) {
-    member_.status.leases_expired.fetch_add(1, std::memory_order_relaxed);
-    p_.leases.revoke_expired(id);
-  }
-}
-
-void Upkeep::checkpoint_leases() {
-  if (!member_.status.is_leader || !member_.awake()) return;
-  const auto due = p_.lessor.due_checkpoints();
-  if (due.empty()) return;
-  std::string body;
-  PbWriter out(body);
-  for (const lease::Checkpoint& checkpoint : due) {
-    std::string item;
-    PbWriter inner(item);
-    inner.field_varint(1, static_cast<std::uint64_t>(checkpoint.id));
-    inner.field_varint(2, static_cast<std::uint64_t>(checkpoint.remaining_ttl));
-    out.put_bytes(1, item);
-  }
-  p_.proposer.propose(Op::kLeaseCheckpoint, body, [](const Result<ApplyResponse>&) {});
 }
 
 // --- Automatic compaction --------------------------------------------------------------------

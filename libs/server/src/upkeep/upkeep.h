@@ -10,6 +10,7 @@
 #include "upkeep/compaction_monitor.h"
 #include "upkeep/corruption_monitor.h"
 #include "upkeep/divergence_monitor.h"
+#include "upkeep/lease_clock.h"
 #include "upkeep/publisher.h"
 #include "upkeep/purger.h"
 #include "upkeep/version_monitor.h"
@@ -63,9 +64,6 @@ class Upkeep final : public ApplyLoop::Listener {
   void advance_election(int tries);
   void watch_leader();
   void expire_requests();
-  void expire_leases();
-  void revoke_expired();
-  void checkpoint_leases();
   void start_auto_compaction();
   void compact_by_age(std::size_t samples);
   void compact_by_count();
@@ -79,6 +77,7 @@ class Upkeep final : public ApplyLoop::Listener {
   DivergenceMonitor divergence_;
   CorruptionMonitor corruption_;
   CompactionMonitor compactions_;
+  LeaseClock lease_clock_;
   Purger purger_;
   bool published_ = false;
   int looks_without_leader_ = 0;
