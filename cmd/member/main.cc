@@ -70,7 +70,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
   for (const auto& w : options.warnings) logger.warn(w.message, {{w.key, w.value}});
   member::log_configuration(options, logger);
   // Pages are locked as they are first used: not all that is mapped is there.
-  if (options.lock_memory && ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
+  if (options.memory_mlock && ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
     return leave(member::refusal(
         fail_errno("--memory-mlock: the system doesn't let it (ulimit -l, LimitMEMLOCK=)", errno)
             .value()));

@@ -1,5 +1,7 @@
 #include "member.h"
 
+#include <sys/statvfs.h>
+
 #include <algorithm>
 
 #include "descriptors.h"
@@ -24,13 +26,25 @@ Result<> listen_all(net::Server& net, const std::vector<std::string>& urls,
   return {};
 }
 
+std::optional<std::uint64_t> free_bytes_in(const std::string& dir) {
+  struct statvfs disk {};
+  if (statvfs(dir.c_str(), &disk) != 0 || disk.f_blocks == 0) return std::nullopt;
+  return std::uint64_t{disk.f_bfree} * disk.f_frsize;
+}
+
+/// The other half of the processors is for the log, apply, the backend and watches.
+std::size_t client_threads(const Options& options) {
+  if (options.client_threads > 0) return options.client_threads;
+  return std::clamp(options.server.processors / 2, 1U, 16U);
+}
+
 peer::Options peer_options(const Options& given, MemberTls& tls) {
   peer::Options options;
   options.tls = [&tls] { return tls.peer_calls(); };
   options.dial_timeout = std::chrono::seconds(1) + given.server.election_timeout;
   options.snapshot_bytes_per_second = given.snapshot_send_rate;
-  options.read_timeout = given.peer_timeout;
-  options.write_timeout = given.peer_write_timeout;
+  options.read_timeout = given.raft_read_timeout;
+  options.write_timeout = given.raft_write_timeout;
   options.peer_urls = given.server.advertise_peer_urls;
   options.local_address = given.peer_local_address;
   return options;
@@ -61,10 +75,7 @@ void keep_requests_below(MemoryCeiling& memory, std::uint64_t limit, net::Server
 Member::Member(Options given, Logger& log)
     : options(std::move(given)),
       logger(log),
-      peers(peer_thread, snapshot_thread, runtime, logger, peer_options(options, tls)),
-      peer_port(runtime, files, options.server.data_dir + "/member/snap") {
-  peers.answer_by(peer_port);
-}
+      peers(peer_thread, snapshot_thread, runtime, logger, peer_options(options, tls)) {}
 
 Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   std::unique_ptr<Member> member(new Member(std::move(options), logger));
@@ -85,30 +96,32 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
 
 Result<> Member::bind() {
   if (memory.is_set()) keep_requests_below(memory, options.api.memory_limit, options.net);
-  const auto make = [this](std::size_t reserved_descriptors) {
+  const auto make = [this](std::size_t reserved_descriptors, std::size_t threads) {
     net::ServerOptions limits = options.net;
+    limits.io_threads = threads;
     limits.reserved_descriptors = reserved_descriptors;
     return std::make_unique<net::Server>(limits, runtime.clock(), logger, &runtime.turns());
   };
   peer_listeners =
       std::make_unique<net::Server>(peer_port_options(options.net, peer_options(options, tls)),
                                     peer_thread, runtime.clock(), logger);
-  client_listeners = make(descriptor_reserves().clients);
-  metrics_listeners = make(descriptor_reserves().metrics);
+  client_listeners = make(descriptor_reserves().clients, client_threads(options));
+  metrics_listeners = make(descriptor_reserves().metrics, 1);
   const bool http_apart = !options.listen_client_http_urls.empty();
   net::ListenAddress peer{.address = {},
                           .protocols = net::Protocols::kHttpOnly,
                           .tls = [this] { return tls.peers(); },
                           .rejection = "rejected connection on peer endpoint",
-                          .shares_port = options.share_ports};
+                          .shares_port = options.socket_reuse_port};
   if (options.tls.check_peer_addresses) {
     peer.check = [this](const net::CertificateNames& names, const std::string& address, auto done) {
       peer_addresses.check(names, address, std::move(done));
     };
   }
   TRUSS_TRY(listen_all(*peer_listeners, options.listen_peer_urls, peer));
-  net::ListenAddress client{
-      .address = {}, .tls = [this] { return tls.clients(); }, .shares_port = options.share_ports};
+  net::ListenAddress client{.address = {},
+                            .tls = [this] { return tls.clients(); },
+                            .shares_port = options.socket_reuse_port};
   if (http_apart) client.protocols = net::Protocols::kGrpcOnly;
   TRUSS_TRY(listen_all(*client_listeners, options.listen_client_urls, client));
   client.protocols = net::Protocols::kHttpOnly;
@@ -119,12 +132,11 @@ Result<> Member::bind() {
 Result<> Member::start_server() {
   TRUSS_ASSIGN(tokens, auth::make_tokens(options.api.auth_token, options.api.auth_token_ttl, files,
                                          runtime, logger));
-  TRUSS_ASSIGN(server,
-               server::Server::start(options.server, {runtime, data_files, random, logger, process,
-                                                      peers, queries, *tokens, &data_files}));
+  TRUSS_ASSIGN(server, server::Server::start(options.server,
+                                             {runtime, data_files, random, logger, process, peers,
+                                              queries, *tokens, &data_files, free_bytes_in}));
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
-  peer_port.attach(*server);
   if (server->level() == server::CompatLevel::k34) {
     client_listeners->set_grpc_dialect(net::GrpcDialect::kGo126);
   }
@@ -134,6 +146,7 @@ Result<> Member::start_server() {
       listeners->set_redirect_status(307);
     }
   }
+  options.api.watch_threads = (client_threads(options) + 1) / 2;
   options.api.peer_metrics = [this] { return peers.peer_metrics(); };
   api = std::make_unique<api::Api>(*server, runtime, logger, options.api);
   peers.install(*peer_listeners);
@@ -141,7 +154,7 @@ Result<> Member::start_server() {
   api->install(*client_listeners);
   api->install_metrics(*metrics_listeners);
   install_ui();
-  if (options.profiles) {
+  if (options.enable_pprof) {
     profiles = std::make_unique<Profiles>(runtime);
     profiles->install(*client_listeners);
   }
@@ -151,16 +164,16 @@ Result<> Member::start_server() {
 }
 
 void Member::install_ui() {
-  if (options.listen_metrics_urls.empty() && !options.ui_for_clients) return;
+  if (options.listen_metrics_urls.empty() && !options.enable_ui) return;
   ui = std::make_unique<ui::Ui>(*server, runtime, ui::Options{options.api.peer_metrics, &logger});
   ui->install(*metrics_listeners);
-  if (options.ui_for_clients) ui->install(*client_listeners, ui::Visitors::kClients);
+  if (options.enable_ui) ui->install(*client_listeners, ui::Visitors::kClients);
 }
 
 void Member::prepare() {
-  const server::Status status = server->status();
+  const server::Status status = server->maintenance().status();
   const std::int64_t spare = status.db_size_bytes - status.db_in_use_bytes;
-  const std::uint64_t threshold = options.defragment_at_start_bytes;
+  const std::uint64_t threshold = options.bootstrap_defrag_threshold_bytes;
   if (threshold == 0) return serve();
   if (spare < 0 || static_cast<std::uint64_t>(spare) < threshold) {
     logger.info("Skipping defragmentation",
@@ -169,7 +182,7 @@ void Member::prepare() {
                  {"bootstrap-defrag-threshold-bytes", threshold}});
     return serve();
   }
-  server->defragment([this](const Result<>& done) {
+  server->maintenance().defragment([this](const Result<>& done) {
     if (!done) {
       logger.warn("defragmentation at start failed; serving all the same",
                   {{"error", std::string_view(done.error().message)}});
@@ -210,7 +223,8 @@ void Member::start_watchdog() {
   const Duration interval = watchdog_interval();
   if (interval == Duration{}) return;
   const auto probe = [this](std::function<void()> answered) {
-    server->raft_status([answered = std::move(answered)](const raft::Status&) { answered(); });
+    server->maintenance().raft_status(
+        [answered = std::move(answered)](const raft::Status&) { answered(); });
   };
   watchdog = std::make_unique<Watchdog>(peer_thread, runtime.clock(), interval, probe,
                                         [this] { notify_alive(peer_thread, runtime.clock()); });

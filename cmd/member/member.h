@@ -5,7 +5,6 @@
 
 #include "member_tls.h"
 #include "options.h"
-#include "peer_port.h"
 #include "profiles.h"
 #include "rejoin.h"
 #include "reserving_files.h"
@@ -51,7 +50,6 @@ struct Member {
   peer::Transport peers;  ///< what the server sends to peers, and they to it
   peer::Queries queries{peer_thread, runtime, [this] { return tls.peer_calls(); },
                         options.peer_local_address};
-  PeerPort peer_port;  ///< answers what peers ask
   Rejoin rejoin{options, files, runtime.clock(), logger, sleep_unless_stopped};
 
   // Ports are bound before any data is touched, and served when the member is ready.

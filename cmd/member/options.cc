@@ -43,11 +43,11 @@ Result<> check_supported(Settings& settings) {
 }
 
 void set_api(const Settings& s, Options& out) {
-  out.api.grpc_gateway = s.flag("enable-grpc-gateway");
+  out.api.enable_grpc_gateway = s.flag("enable-grpc-gateway");
   out.api.extensive_metrics = s.text("metrics") == "extensive";
   const std::int64_t progress =
       s.duration("watch-progress-notify-interval", "experimental-watch-progress-notify-interval");
-  out.api.watch_progress_interval =
+  out.api.watch_progress_notify_interval =
       std::max<Duration>(Duration(progress), std::chrono::milliseconds(kMinProgressMs));
   out.net.max_receive_message_bytes = out.server.max_request_bytes + (512u << 10);
   out.net.max_concurrent_streams = static_cast<std::uint32_t>(
@@ -80,7 +80,7 @@ Result<Options> build(Settings& s) {
   TRUSS_ASSIGN(out.listen_client_http_urls, listen_urls(s, "listen-client-http-urls"));
   TRUSS_ASSIGN(out.listen_metrics_urls, listen_urls(s, "listen-metrics-urls"));
   TRUSS_TRY(set_tls(s, out));
-  out.ui_for_clients = s.flag("enable-ui");
+  out.enable_ui = s.flag("enable-ui");
   set_access(s, out);
   set_api(s, out);
   TRUSS_TRY(set_log(s, out));

@@ -30,20 +30,21 @@ struct Options {
   net::TlsOptions client_tls;  ///< of https URLs for clients and metrics
   TlsSettings tls;
   RejoinOptions rejoin;
-  std::uint64_t snapshot_send_rate = 0;             ///< bytes a second to one peer; 0: no limit
-  Duration peer_timeout = std::chrono::seconds(5);  ///< longest silence of a peer
-  Duration peer_write_timeout = std::chrono::seconds(5);  ///< ... while it takes nothing
+  std::size_t client_threads = 0;        ///< 0: by the number of processors
+  std::uint64_t snapshot_send_rate = 0;  ///< bytes a second to one peer; 0: no limit
+  Duration raft_read_timeout = std::chrono::seconds(5);   ///< longest silence of a peer
+  Duration raft_write_timeout = std::chrono::seconds(5);  ///< ... while it takes nothing
   std::string peer_local_address;  ///< to call peers from; empty: the kernel chooses
-  bool share_ports = false;        ///< with other processes that want it, too
-  bool lock_memory = false;        ///< keep what is used in memory
-  bool profiles = false;           ///< serve /debug/pprof/
+  bool socket_reuse_port = false;  ///< with other processes that want it, too
+  bool memory_mlock = false;       ///< keep what is used in memory
+  bool enable_pprof = false;       ///< serve /debug/pprof/
   /// Defragment before serving, if that frees so much; 0: never.
-  std::uint64_t defragment_at_start_bytes = 0;
+  std::uint64_t bootstrap_defrag_threshold_bytes = 0;
   std::vector<std::string> listen_peer_urls;
   std::vector<std::string> listen_client_urls;
   std::vector<std::string> listen_client_http_urls;
   std::vector<std::string> listen_metrics_urls;
-  bool ui_for_clients = false;  ///< the page /ui where clients are served, too
+  bool enable_ui = false;  ///< the page /ui where clients are served, too
   LogLevel log_level = LogLevel::kInfo;
   std::vector<std::string> log_outputs;
   std::vector<Warning> warnings;

@@ -204,7 +204,7 @@ void Rejoin::join(const std::vector<client::Member>& members) {
   (void)pause_(kRejoinPause);  // the start asks any of them, which must have applied the change
 }
 
-void Rejoin::promote(const server::Cluster& self) {
+void Rejoin::promote(const server::Server& self) {
   if (!options_.rejoin.wanted) return;
   const auto promotion = [&](client::Client& client) {
     const Result<> done = client.promote_member(self.member_id().value());

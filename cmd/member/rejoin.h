@@ -33,7 +33,7 @@ class Rejoin {
   /// the options to join by it. Errors: one line with the step that failed and what to do.
   Result<> prepare(cluster::PeerQueries& queries);
   /// Once the server runs as `self`. Returns when it needs no promotion, or the process is to stop.
-  void promote(const server::Cluster& self);
+  void promote(const server::Server& self);
 
  private:
   using Request = std::function<Result<>(client::Client&)>;

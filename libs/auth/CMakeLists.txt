@@ -15,5 +15,5 @@ truss_library(auth
     src/simple_tokens.cc
     src/store.cc
     src/store_changes.cc
-  PUBLIC common schema
+  PUBLIC common cluster schema
   PRIVATE PkgConfig::nettle OpenSSL::Crypto)

@@ -20,7 +20,7 @@ truss_library(proxy
     src/target_pool.cc
     src/traffic.cc
     src/upstream.cc
-    src/watch_hub.cc
+    src/shared_watches.cc
     src/watch_line.cc
     src/watch_proxy.cc
     src/watch_terms.cc

@@ -14,6 +14,7 @@ truss_library(server
     src/serve/lease_requests.cc
     src/serve/maintenance_requests.cc
     src/serve/member_requests.cc
+    src/serve/peer_requests.cc
     src/serve/proposer.cc
     src/serve/record_fetch.cc
     src/serve/slot_requests.cc
@@ -34,12 +35,12 @@ truss_library(server
     src/apply/applier.cc
     src/apply/apply_snapshot.cc
     src/apply/permissions.cc
-    src/snapshots/db_facts.cc
+    src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc
     src/snapshots/received_database.cc
     src/snapshots/send_pace.cc
     src/snapshots/snapshot_reader.cc
-    src/snapshots/snapshot_store.cc
+    src/snapshots/snapshotter.cc
     src/consensus/explainer.cc
     src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc

@@ -96,7 +96,7 @@ struct SimApi {
     request.set_lease(lease);
     return call<pb::PutResponse>("/etcdserverpb.KV/Put", request);
   }
-  std::uint64_t committed() { return server->status().committed.value(); }
+  std::uint64_t committed() { return server->maintenance().status().committed.value(); }
 
   server::testing::SimRuntime world{1};
   server::testing::SimFileSystem disk;

@@ -111,11 +111,11 @@ TEST_CASE("auth: at 3.4 what only its first patches take doesn't reach the log")
   const auto give = [&] {
     return users.call<pb::AuthRoleGrantPermissionResponse>("RoleGrantPermission", grant).error();
   };
-  const auto before = users.api.server->status().applied;
+  const auto before = users.api.server->maintenance().status().applied;
   CHECK(give() == auth::errors::invalid_auth_management());
   CHECK(users.add_user("long", std::string(73, 'x')).error().message ==
         "bcrypt: password length exceeds 72 bytes");
-  CHECK(users.api.server->status().applied == before);
+  CHECK(users.api.server->maintenance().status().applied == before);
   REQUIRE(users.log_in("alice", "alicepw"));
   CHECK(give() == auth::errors::permission_denied());
 }

@@ -335,7 +335,8 @@ TEST_CASE("kv: a txn that writes and reads an old revision is done whole or not 
   // The compaction is on its way through the log when the txn comes.
   pb::CompactionRequest compaction;
   compaction.set_revision(3);
-  api.server->propose(server::Op::kCompaction, serialize(compaction).view(), [](const auto&) {});
+  api.server->kv().propose(server::Op::kCompaction, serialize(compaction).view(),
+                           [](const auto&) {});
   CHECK(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn).error().code == Code::kOutOfRange);
   CHECK(api.server->store().current_revision() == 4);
 }

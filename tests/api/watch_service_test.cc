@@ -137,7 +137,7 @@ TEST_CASE("watch: a start below the compacted revision") {
 
 TEST_CASE("watch: progress on request and, for quiet watches, by the clock") {
   Options options;
-  options.watch_progress_interval = std::chrono::seconds(2);
+  options.watch_progress_notify_interval = std::chrono::seconds(2);
   SimApi api(k34, options);
   Watcher w(api);
   auto request = create("k");

@@ -51,7 +51,7 @@ class PlainTokens final : public TokenProvider {
 
 /// A store that has just been opened.
 struct Fixture {
-  explicit Fixture(Level level = Level::k36, MemoryBackend content = {})
+  explicit Fixture(CompatLevel level = CompatLevel::k36, MemoryBackend content = {})
       : backend(std::move(content)), store(backend, tokens, logger, {level, 4}) {
     recovered = store.recover();
   }

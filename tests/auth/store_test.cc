@@ -37,7 +37,7 @@ TEST_CASE("a new database gets revision 1, and an old one keeps what it has") {
   fresh.secure();
   fresh.allow("alice", {PermissionType::kRead, "a", "b"});
 
-  Fixture again(Level::k36, fresh.backend);
+  Fixture again(CompatLevel::k36, fresh.backend);
   REQUIRE(again.recovered);
   CHECK(again.store.enabled());
   CHECK(again.tokens.on);
@@ -50,7 +50,7 @@ TEST_CASE("a new database gets revision 1, and an old one keeps what it has") {
 TEST_CASE("a damaged record is named without its content") {
   MemoryBackend content;
   content.put(BucketId::kAuthUsers, "alice", "\x12\x7f$2a$");
-  Fixture f(Level::k36, content);
+  Fixture f(CompatLevel::k36, content);
   REQUIRE_FALSE(f.recovered);
   CHECK(f.recovered.error().message.find("$2a$") == std::string::npos);
 }
@@ -129,7 +129,7 @@ TEST_CASE("ranges upside down are refused since 3.5, and open nothing before") {
               errors::invalid_auth_management()));
   CHECK(now.store.role_grant_permission({"r", schema::Permission{{}, "z", kFromKey}}));
 
-  Fixture then(Level::k34);
+  Fixture then(CompatLevel::k34);
   then.secure();
   then.allow("alice", upside_down);
   CHECK(then.store.role_get("alice")->size() == 1);
@@ -156,7 +156,7 @@ TEST_CASE("ranges that hold no key are judged as etcd's tree of permissions happ
       {{{"b", open}, {"f", "fd"}, {"b", ""}}, "f", "a", false, true},
   };
   for (const Row& row : rows) {
-    for (const Level level : {Level::k34, Level::k36, Level::k37}) {
+    for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k36, CompatLevel::k37}) {
       CAPTURE(row.permissions.size());
       CAPTURE(level);
       Fixture f(level);
@@ -171,7 +171,7 @@ TEST_CASE("ranges that hold no key are judged as etcd's tree of permissions happ
         REQUIRE(f.store.user_grant_role({"alice", role}));
       }
       CHECK(f.store.is_range_permitted(f.now("alice"), row.key, row.end).has_value() ==
-            (level == Level::k37 ? row.since_37 : row.until_36));
+            (level == CompatLevel::k37 ? row.since_37 : row.until_36));
       CHECK(f.store.is_delete_range_permitted(f.now("alice"), row.key, row.end).has_value() ==
             f.store.is_range_permitted(f.now("alice"), row.key, row.end).has_value());
     }
@@ -259,7 +259,7 @@ TEST_CASE("a snapshot ends the tokens of users who have another password in it, 
   for (const char* user : {"alice", "bob", "carol"}) {
     REQUIRE(f.store.user_add({.name = user, .hashed_password = hashed}));
   }
-  Fixture leader(Level::k36, f.backend);
+  Fixture leader(CompatLevel::k36, f.backend);
   REQUIRE(leader.store.user_delete({"alice"}));
   REQUIRE(leader.store.user_change_password({"bob", "", base64_encode("another")}));
   f.backend.buckets = leader.backend.buckets;
@@ -288,7 +288,7 @@ TEST_CASE("a login is checked against the hash of a moment") {
 }
 
 TEST_CASE("an entry of 3.4 holds the password itself") {
-  Fixture f(Level::k34);
+  Fixture f(CompatLevel::k34);
   f.secure();
   const auto has_password = [&](const std::string& user, const std::string& password) {
     return password_matches(f.store.password_check(user)->hash, password);
@@ -313,15 +313,15 @@ TEST_CASE("an entry of 3.4 holds the password itself") {
 }
 
 TEST_CASE("role root shows what it may do since 3.6") {
-  for (const Level level : {Level::k34, Level::k35, Level::k36}) {
+  for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k35, CompatLevel::k36}) {
     Fixture f(level);
     REQUIRE(f.store.role_add({"root"}));
-    CHECK(f.store.role_get("root")->size() == (level == Level::k36 ? 1 : 0));
+    CHECK(f.store.role_get("root")->size() == (level == CompatLevel::k36 ? 1 : 0));
   }
 }
 
 TEST_CASE("records are those of etcd 3.4.23 after the same changes") {
-  Fixture f(Level::k34);
+  Fixture f(CompatLevel::k34);
   AuthStore& store = f.store;
   const auto grant = [&](const std::string& role, PermissionType type, const std::string& key,
                          const std::string& end) {
@@ -368,7 +368,7 @@ TEST_CASE("records are those of etcd 3.4.23 after the same changes") {
 }
 
 TEST_CASE("a logged name that no bolt file can hold is refused") {
-  Fixture f(Level::k36);
+  Fixture f(CompatLevel::k36);
   CHECK(f.store.role_add({std::string(32768, 'r')}));
   CHECK(f.store.role_add({std::string(32769, 'r')}).error().code == Code::kInvalidArgument);
   CHECK(f.store.user_add({.name = std::string(32769, 'u')}).error().code == Code::kInvalidArgument);

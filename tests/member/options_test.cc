@@ -18,8 +18,8 @@ TEST_CASE("options: defaults are etcd's") {
   CHECK(o.net.keepalive_interval == std::chrono::hours(2));
   CHECK(!o.server.compat);
   CHECK(!o.server.pre_vote);
-  CHECK_FALSE(o.ui_for_clients);
-  CHECK(o.api.watch_progress_interval == std::chrono::minutes(10));
+  CHECK_FALSE(o.enable_ui);
+  CHECK(o.api.watch_progress_notify_interval == std::chrono::minutes(10));
 }
 
 TEST_CASE("options: a name of one's own names the data directory and the cluster") {
@@ -46,8 +46,8 @@ TEST_CASE("options: values reach their places") {
   CHECK(o.api.cors == std::vector<std::string>{"http://a:1", "http://b:1"});
   CHECK(o.log_level == LogLevel::kDebug);
   CHECK_FALSE(o.server.backend_freelist_map);
-  CHECK(o.ui_for_clients);
-  CHECK(o.api.watch_progress_interval == std::chrono::milliseconds(100));
+  CHECK(o.enable_ui);
+  CHECK(o.api.watch_progress_notify_interval == std::chrono::milliseconds(100));
 }
 
 TEST_CASE("options: zero and less are the default, as in etcd, and too much is the most there is") {
@@ -63,7 +63,7 @@ TEST_CASE("options: zero and less are the default, as in etcd, and too much is t
     CHECK(o.server.compaction_batch_limit == standard.server.compaction_batch_limit);
     CHECK(o.server.compaction_sleep_interval == standard.server.compaction_sleep_interval);
     CHECK(o.server.backend_batch_limit == 0);
-    CHECK(o.api.watch_progress_interval == standard.api.watch_progress_interval);
+    CHECK(o.api.watch_progress_notify_interval == standard.api.watch_progress_notify_interval);
     CHECK(o.net.keepalive_timeout == standard.net.keepalive_timeout);
     CHECK(o.net.keepalive_interval == standard.net.keepalive_interval);
   }
@@ -72,7 +72,7 @@ TEST_CASE("options: zero and less are the default, as in etcd, and too much is t
                                    "--grpc-keepalive-timeout=1s", "--grpc-keepalive-min-time=0"});
   CHECK(zero.net.max_concurrent_streams == UINT32_MAX);
   CHECK(zero.server.max_request_bytes == standard.server.max_request_bytes);
-  CHECK(zero.server.snapshot_catch_up_entries == 5000);
+  CHECK(zero.server.snapshot_catchup_entries == 5000);
   CHECK(zero.net.keepalive_timeout == std::chrono::seconds(20));
   CHECK(zero.net.keepalive_min_time == std::chrono::minutes(5));  // grpc-go's
   CHECK(
@@ -208,7 +208,7 @@ TEST_CASE("options: what would change safety or meaning is refused, never ignore
 TEST_CASE("options: what is slow, shown and done at the start") {
   const Options plain = options_of({});
   CHECK(plain.api.slow_call == std::chrono::milliseconds(300));
-  CHECK(plain.peer_timeout == std::chrono::seconds(5));
+  CHECK(plain.raft_read_timeout == std::chrono::seconds(5));
   CHECK_FALSE(plain.api.tracing.has_value());
   CHECK(plain.server.auto_defrag_bytes > 0);
   CHECK(options_of({"--auto-defrag=false"}).server.auto_defrag_bytes == 0);
@@ -217,9 +217,9 @@ TEST_CASE("options: what is slow, shown and done at the start") {
        "--bootstrap-defrag-threshold-megabytes=3", "--feature-gates=StopGRPCServiceOnDefrag=true",
        "--enable-distributed-tracing", "--distributed-tracing-sampling-rate=100"});
   CHECK(given.api.slow_call == std::chrono::seconds(1));
-  CHECK(given.peer_timeout == std::chrono::seconds(8));
-  CHECK(given.lock_memory);
-  CHECK(given.defragment_at_start_bytes == 3u << 20);
+  CHECK(given.raft_read_timeout == std::chrono::seconds(8));
+  CHECK(given.memory_mlock);
+  CHECK(given.bootstrap_defrag_threshold_bytes == 3u << 20);
   CHECK(given.api.unhealthy_in_defragmentation);
   REQUIRE(given.api.tracing.has_value());
   CHECK(given.api.tracing->sampling_per_million == 100);

@@ -108,7 +108,7 @@ TEST_CASE("the single member: hashes, alarms and leases as the real server said"
     CHECK_MESSAGE(
         opened.store->hash_kv(std::stoll(at.name.GetString())).value().hash == at.value.GetUint(),
         at.name.GetString());
-  CHECK(opened.backend->hash(HashLevel::k34).value() ==
+  CHECK(opened.backend->hash(cluster::CompatLevel::k34).value() ==
         expect["hash_whole_db_without_consistent_index"].GetUint());
   auto snapshot = opened.backend->snapshot();
   REQUIRE(snapshot);
@@ -141,12 +141,12 @@ TEST_CASE("HashKV of the fragmented db is what the real server said") {
 TEST_CASE("hash and content survive a defragmentation of the fragmented db") {
   OpenedDb opened(test_support::unpacked("fragmented.db.xz"));
   const std::uint32_t hash = opened.store->hash_kv(0).value().hash;
-  const std::uint32_t whole = opened.backend->hash(HashLevel::k34).value();
+  const std::uint32_t whole = opened.backend->hash(cluster::CompatLevel::k34).value();
   const std::uint64_t size = opened.backend->size_bytes();
   REQUIRE(opened.backend->defragment());
   CHECK(opened.backend->size_bytes() < size / 2);
   CHECK(opened.store->hash_kv(0).value().hash == hash);
-  CHECK(opened.backend->hash(HashLevel::k34).value() == whole);
+  CHECK(opened.backend->hash(cluster::CompatLevel::k34).value() == whole);
 }
 
 TEST_CASE("the leases of the single member and their keys") {

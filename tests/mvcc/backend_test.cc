@@ -258,18 +258,18 @@ TEST_CASE("the hash of the whole db leaves out what each level does") {
   Fixture f;
   put_at(f, 4, "c", "1");
   f.backend->force_commit();
-  const std::uint32_t hash = f.backend->hash(HashLevel::k34).value();
+  const std::uint32_t hash = f.backend->hash(cluster::CompatLevel::k34).value();
   f.backend->set_consistent_index(99, 3);
   f.backend->force_commit();
-  CHECK(f.backend->hash(HashLevel::k34).value() == hash);
+  CHECK(f.backend->hash(cluster::CompatLevel::k34).value() == hash);
   f.backend->put(BucketId::kMeta, schema::kTermKey, "12345678");
   f.backend->force_commit();
-  CHECK(f.backend->hash(HashLevel::k34).value() != hash);
-  CHECK(f.backend->hash(HashLevel::k35).value() == hash);
+  CHECK(f.backend->hash(cluster::CompatLevel::k34).value() != hash);
+  CHECK(f.backend->hash(cluster::CompatLevel::k35).value() == hash);
   f.backend->put(BucketId::kMeta, schema::kStorageVersionKey, "3.6.0");
   f.backend->force_commit();
-  CHECK(f.backend->hash(HashLevel::k35).value() != hash);
-  CHECK(f.backend->hash(HashLevel::k36).value() == hash);
+  CHECK(f.backend->hash(cluster::CompatLevel::k35).value() != hash);
+  CHECK(f.backend->hash(cluster::CompatLevel::k36).value() == hash);
 }
 
 TEST_CASE("a failed commit ends the process") {

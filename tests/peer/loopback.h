@@ -108,9 +108,12 @@ class FakeMember final : public LocalMember {
       std::optional<std::uint64_t> size_bytes) override {
     return snap::DbReceiver::create(files, snap_dir, size_bytes);
   }
-  void check_snapshot(const raft::Message&, const std::string& path, Done<void> done) override {
+  void receive_snapshot(raft::Message message, std::string path, Done<void> done) override {
     ++checked;
-    if (fits) return done({});
+    if (fits) {
+      sink->receive(std::move(message));
+      return done({});
+    }
     REQUIRE(files.remove(path));
     done(fail(Code::kFailedPrecondition, "it doesn't fit"));
   }
@@ -118,6 +121,7 @@ class FakeMember final : public LocalMember {
   std::atomic<std::uint64_t> removed{0};
   std::atomic<bool> fits{true};  ///< databases that come in
   std::atomic<int> checked{0};
+  TransportSink* sink = nullptr;  ///< stands for raft
   PosixFileSystem files;
   std::string snap_dir;
 };
@@ -149,6 +153,7 @@ struct Station {
   }
 
   void start() {
+    local.sink = &sink;
     transport.answer_by(local);
     transport.start(sink);
     server->start();

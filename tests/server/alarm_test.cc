@@ -33,7 +33,7 @@ TEST_CASE("an alarm of a type that nobody knows harms no member that applies or 
   SimServer again(world, disk, small_config());
   REQUIRE_MESSAGE(again.started(), again.error());
   REQUIRE(again.run_until_ready());
-  CHECK(again->alarms().size() == std::size(types));
+  CHECK(again->maintenance().alarms().size() == std::size(types));
   CHECK(*again.put("k", "w"));
 }
 
@@ -48,7 +48,7 @@ TEST_CASE("the quota's alarm ends by itself if so configured, once the db is wel
     REQUIRE(server.run_until_ready());
     while (*server.put("k", std::string(8 << 10, 'v'))) world.run_for(std::chrono::seconds(1));
     world.run_for(std::chrono::seconds(5));
-    REQUIRE(server->alarms().size() == 1);
+    REQUIRE(server->maintenance().alarms().size() == 1);
     server->stop();
   }
   config.quota_backend_bytes *= 2;
@@ -86,7 +86,7 @@ TEST_CASE("puts that NOSPACE refuses take no space in the log") {
   REQUIRE(server.run_until_ready());
   REQUIRE(*server.ask(Op::kAlarm, switch_on(static_cast<std::int64_t>(AlarmType::kNoSpace))));
   world.run_for(std::chrono::seconds(5));
-  const raft::Index before = server->status().committed;
+  const raft::Index before = server->maintenance().status().committed;
   CHECK(server.put("k", "v")->error().code == Code::kResourceExhausted);
-  CHECK(server->status().committed == before);
+  CHECK(server->maintenance().status().committed == before);
 }

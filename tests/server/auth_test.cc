@@ -177,7 +177,7 @@ TEST_CASE("what a txn may do is judged as the release of the cluster does") {
 TEST_CASE("a follower far behind learns of users by the snapshot") {
   SimCluster cluster(11, [](Config& config) {
     config.snapshot_count = 40;
-    config.snapshot_catch_up_entries = 10;
+    config.snapshot_catchup_entries = 10;
   });
   const std::string leader = cluster.leader();
   const std::string behind = SimCluster::other({leader});

@@ -54,7 +54,8 @@ TEST_CASE("the leader says how far each member is, and a member without one why"
   const auto ask = [&](const std::string& name) {
     raft::Status status;
     bool answered = false;
-    cluster[name]->raft_status([&](const raft::Status& s) { status = s, answered = true; });
+    cluster[name]->maintenance().raft_status(
+        [&](const raft::Status& s) { status = s, answered = true; });
     REQUIRE(cluster.world.run_until([&] { return answered; }));
     return status;
   };
@@ -108,9 +109,10 @@ TEST_CASE("without a quorum nothing is answered, and requests time out with etcd
   }
   std::optional<Error> put;
   std::optional<Error> read;
-  cluster[leader]->propose(Op::kPut, SimServer::put_body("k", "v"),
-                           [&](Result<ApplyResponse> r) { put = r ? Error{} : r.error(); });
-  cluster[leader]->linearizable_read_notify([&](Result<> r) { read = r ? Error{} : r.error(); });
+  cluster[leader]->kv().propose(Op::kPut, SimServer::put_body("k", "v"),
+                                [&](Result<ApplyResponse> r) { put = r ? Error{} : r.error(); });
+  cluster[leader]->kv().linearizable_read_notify(
+      [&](Result<> r) { read = r ? Error{} : r.error(); });
   cluster.world.run_for(std::chrono::seconds(6));
   CHECK(!put);
   cluster.world.run_for(std::chrono::seconds(4));
@@ -129,12 +131,12 @@ TEST_CASE("a request that was lost with the connection to the leader says so") {
   cluster.world.run_for(std::chrono::seconds(3));
   std::optional<Error> put;
   cluster.wire.isolate(SimCluster::url_of(follower));
-  cluster[follower]->propose(Op::kPut, SimServer::put_body("k", "v"),
-                             [&](Result<ApplyResponse> r) { put = r ? Error{} : r.error(); });
+  cluster[follower]->kv().propose(Op::kPut, SimServer::put_body("k", "v"),
+                                  [&](Result<ApplyResponse> r) { put = r ? Error{} : r.error(); });
   cluster.world.run_for(std::chrono::milliseconds(300));
   cluster.wire.heal();
   REQUIRE(cluster.world.run_until([&] { return put.has_value(); }));
-  CHECK(cluster[follower]->status().leader == SimCluster::id_of(leader));
+  CHECK(cluster[follower]->maintenance().status().leader == SimCluster::id_of(leader));
   CHECK(put->message == "etcdserver: request timed out, possibly due to connection lost");
 }
 
@@ -147,7 +149,8 @@ TEST_CASE("each read that finds no quorum has the whole request time-out") {
   }
   std::vector<Result<>> answers;
   const auto read = [&] {
-    cluster[leader]->linearizable_read_notify([&](Result<> r) { answers.push_back(std::move(r)); });
+    cluster[leader]->kv().linearizable_read_notify(
+        [&](Result<> r) { answers.push_back(std::move(r)); });
   };
   read();  // a round of its own; the others wait for the next
   cluster.world.run_for(std::chrono::seconds(1));
@@ -172,9 +175,9 @@ TEST_CASE("leadership that moves to somebody else is no answer to a request to m
   std::optional<Result<>> moved;
   std::optional<Result<>> other;
   cluster.wire.isolate(SimCluster::url_of(target));
-  cluster[first]->move_leader(SimCluster::id_of(target), [&](Result<> r) { moved = r; });
+  cluster[first]->cluster().move_leader(SimCluster::id_of(target), [&](Result<> r) { moved = r; });
   cluster.world.run_for(std::chrono::milliseconds(50));
-  cluster[first]->move_leader(SimCluster::id_of(third), [&](Result<> r) { other = r; });
+  cluster[first]->cluster().move_leader(SimCluster::id_of(third), [&](Result<> r) { other = r; });
   REQUIRE(cluster.world.run_until([&] { return moved && other; }));
   CHECK(*other);
   REQUIRE(!*moved);
@@ -187,7 +190,8 @@ TEST_CASE("leadership moves on request") {
   REQUIRE(!first.empty());
   const std::string target = first == "a" ? "b" : "a";
   std::optional<Result<>> moved;
-  cluster[first]->move_leader(cluster[target]->member_id(), [&](Result<> r) { moved = r; });
+  cluster[first]->cluster().move_leader(cluster[target]->member_id(),
+                                        [&](Result<> r) { moved = r; });
   REQUIRE(cluster.world.run_until([&] { return moved.has_value(); }));
   CHECK(*moved);
   CHECK(cluster.leader() == target);

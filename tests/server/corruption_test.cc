@@ -43,7 +43,7 @@ Duration every_five(Config& config) { return config.corrupt_check_time = std::ch
 
 bool alarmed(PeerCluster& cluster, const std::string& at, raft::NodeId member) {
   return cluster.run_until([&] {
-    const auto alarms = cluster[at]->alarms();
+    const auto alarms = cluster[at]->maintenance().alarms();
     return alarms == std::vector<AlarmMember>{{member, AlarmType::kCorrupt}};
   });
 }
@@ -103,7 +103,7 @@ TEST_CASE("a leader compares compactions, and raises CORRUPT for who found somet
   };
   compact();
   cluster.world.run_for(std::chrono::seconds(20));
-  CHECK(cluster[leader]->alarms().empty());
+  CHECK(cluster[leader]->maintenance().alarms().empty());
   corrupt(cluster, follower);
   REQUIRE(*cluster[leader].ask(Op::kPut, SimServer::put_body("k", "w")));
   compact();
@@ -124,7 +124,7 @@ TEST_CASE("a leader that finds other data at a follower raises CORRUPT, and nobo
     const std::string follower = cluster.follower();
     REQUIRE(*cluster[leader].ask(Op::kPut, SimServer::put_body("k", "v")));
     cluster.world.run_for(std::chrono::seconds(20));
-    CHECK(cluster[leader]->alarms().empty());
+    CHECK(cluster[leader]->maintenance().alarms().empty());
     CHECK(cluster[leader].logger().contains("finished peer corruption check"));
 
     corrupt(cluster, follower);

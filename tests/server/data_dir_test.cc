@@ -200,7 +200,7 @@ TEST_CASE("a directory of real etcd 3.4.23 is taken over at its level") {
   REQUIRE_MESSAGE(server.run_until_ready(), server.member().death());
   CHECK(id_text(server->member_id()) == wal["metadata"]["node_id"].GetString());
   CHECK(id_text(server->cluster_id()) == wal["metadata"]["cluster_id"].GetString());
-  CHECK(server->status().cluster_version == "3.4.0");
+  CHECK(server->maintenance().status().cluster_version == "3.4.0");
   CHECK(server->store().current_revision() == db["revision"].GetInt64());
   REQUIRE(*server.put("ours", "v"));
   CHECK(server.get("ours") == "v");
@@ -215,8 +215,8 @@ TEST_CASE("a member of a real cluster of three starts and waits for the others")
   REQUIRE_MESSAGE(server.started(), server.error());
   world.run_for(std::chrono::seconds(5));
   CHECK(server.member().alive());
-  CHECK(server->status().leader == raft::kNoNode);
-  CHECK(server->status().applied == raft::Index(380));
+  CHECK(server->maintenance().status().leader == raft::kNoNode);
+  CHECK(server->maintenance().status().applied == raft::Index(380));
   std::vector<std::string> ids;
   for (const Member& member : *server->members()) ids.push_back(id_text(member.id));
   CHECK(ids ==

@@ -21,8 +21,9 @@ struct Hung {
     REQUIRE(!leader.empty());
     cluster.put_many(leader, 5, "before");
     cluster[leader].hang_disk(true);
-    cluster[leader]->propose(Op::kPut, SimServer::put_body("stuck", "1"),
-                             [this](const Result<ApplyResponse>& r) { answered = r.has_value(); });
+    cluster[leader]->kv().propose(
+        Op::kPut, SimServer::put_body("stuck", "1"),
+        [this](const Result<ApplyResponse>& r) { answered = r.has_value(); });
   }
   SimServer& old_leader() { return cluster[leader]; }
   /// Somebody else that leads, "" if nobody does within the time.
@@ -33,7 +34,8 @@ struct Hung {
   }
   std::string leading() {
     for (const std::string& name : SimCluster::names()) {
-      if (name != leader && cluster.runs(name) && cluster[name]->status().is_leader) return name;
+      if (name != leader && cluster.runs(name) && cluster[name]->maintenance().status().is_leader)
+        return name;
     }
     return {};
   }
@@ -50,8 +52,8 @@ TEST_CASE("a leader whose disk hangs hands over within three election time-outs"
   const std::string next = f.new_leader(std::chrono::milliseconds(3200));
   REQUIRE(!next.empty());
   CHECK(f.old_leader().logger().contains("handing leadership over: the disk of this leader"));
-  CHECK(says_disk(f.old_leader()->status()));
-  CHECK(!says_disk(f.cluster[next]->status()));
+  CHECK(says_disk(f.old_leader()->maintenance().status()));
+  CHECK(!says_disk(f.cluster[next]->maintenance().status()));
   REQUIRE(*f.cluster[next].put("after", "1"));
   CHECK(f.cluster[next].get("stuck") == "1");  // the others had it
 }
@@ -61,10 +63,10 @@ TEST_CASE("what is written while leadership moves waits for the next leader") {
   int good = 0;
   std::vector<std::string> refused;
   const auto put = [&](const std::string& name, int i) {
-    f.cluster[name]->propose(Op::kPut, SimServer::put_body(name + std::to_string(i), "1"),
-                             [&](const Result<ApplyResponse>& r) {
-                               r ? void(++good) : refused.push_back(r.error().message);
-                             });
+    f.cluster[name]->kv().propose(Op::kPut, SimServer::put_body(name + std::to_string(i), "1"),
+                                  [&](const Result<ApplyResponse>& r) {
+                                    r ? void(++good) : refused.push_back(r.error().message);
+                                  });
   };
   const auto handing_over = [&] {
     return f.old_leader().logger().contains("handing leadership over");
@@ -83,7 +85,7 @@ TEST_CASE("it does not come back to lead while the disk hangs, whoever else ends
   REQUIRE(!next.empty());
   f.cluster.kill(next);
   f.cluster.world.run_for(std::chrono::seconds(30));
-  CHECK(!f.old_leader()->status().is_leader);
+  CHECK(!f.old_leader()->maintenance().status().is_leader);
   f.cluster.start(next);
   REQUIRE(!f.new_leader(std::chrono::seconds(30)).empty());
 }
@@ -96,12 +98,13 @@ TEST_CASE("once the disk answers, it follows and catches up") {
   f.old_leader().hang_disk(false);
   REQUIRE(f.cluster.run_until_same());
   f.cluster.world.run_for(std::chrono::milliseconds(200));  // it looks at each tick
-  CHECK(!says_disk(f.old_leader()->status()));
+  CHECK(!says_disk(f.old_leader()->maintenance().status()));
   CHECK(f.old_leader().logger().contains("answers again"));
   CHECK(f.answered);
   // It may lead again.
   std::optional<Result<>> moved;
-  f.cluster[next]->move_leader(SimCluster::id_of(f.leader), [&](Result<> r) { moved = r; });
+  f.cluster[next]->cluster().move_leader(SimCluster::id_of(f.leader),
+                                         [&](Result<> r) { moved = r; });
   REQUIRE(f.cluster.world.run_until([&] { return moved.has_value(); }));
   CHECK(*moved);
 }
@@ -118,7 +121,7 @@ TEST_CASE("with nobody to hand over to it steps down and stops its heartbeats") 
     heartbeats += m.type == raft::MessageType::kHeartbeat && m.from == SimCluster::id_of(f.leader);
   };
   f.cluster.world.run_for(std::chrono::seconds(5));
-  CHECK(!f.old_leader()->status().is_leader);
+  CHECK(!f.old_leader()->maintenance().status().is_leader);
   heartbeats = 0;
   f.cluster.world.run_for(std::chrono::seconds(20));
   CHECK(heartbeats == 0);
@@ -140,12 +143,12 @@ TEST_CASE("a slow disk delays neither ticks nor heartbeats, and costs no leaders
   };
   for (int i = 0; i < 20; ++i) {
     cluster[leader].hang_disk(true);
-    cluster[leader]->propose(Op::kPut, SimServer::put_body("k", "v"),
-                             [](const Result<ApplyResponse>&) {});
+    cluster[leader]->kv().propose(Op::kPut, SimServer::put_body("k", "v"),
+                                  [](const Result<ApplyResponse>&) {});
     cluster.world.run_for(std::chrono::milliseconds(1500));
     cluster[leader].hang_disk(false);
     cluster.world.run_for(std::chrono::milliseconds(200));
   }
-  CHECK(cluster[leader]->status().is_leader);
+  CHECK(cluster[leader]->maintenance().status().is_leader);
   CHECK(widest < std::chrono::milliseconds(150));
 }

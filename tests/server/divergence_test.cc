@@ -97,7 +97,7 @@ bool found(PeerCluster& cluster, raft::NodeId member, std::uint64_t keys) {
   return cluster.run_until([&] {
     const std::string leader = cluster.leader();
     if (leader.empty()) return false;
-    const auto all = cluster[leader]->counters().diverging_keys;
+    const auto all = cluster[leader]->maintenance().counters().diverging_keys;
     return std::find(all.begin(), all.end(), DivergingKeys{member, keys}) != all.end();
   });
 }
@@ -161,7 +161,8 @@ TEST_CASE("the key and the member are named whose file was changed while it was 
   SUBCASE("another value of the leader") {
     edit(cluster, name, {revision, "here\n\"", "other"});
     std::optional<Result<>> moved;
-    cluster[cluster.leader()]->move_leader(member, [&](Result<> r) { moved = std::move(r); });
+    cluster[cluster.leader()]->cluster().move_leader(member,
+                                                     [&](Result<> r) { moved = std::move(r); });
     CHECK(found(cluster, member, 1));
     CHECK(cluster.leader() == name);
     CHECK(found(cluster, member, 0));
@@ -179,7 +180,7 @@ TEST_CASE("the key and the member are named whose file was changed while it was 
     CHECK(found(cluster, member, 2));
     CHECK(logged(cluster, member, "stray"));
   }
-  CHECK(cluster[cluster.leader()]->alarms().empty());
+  CHECK(cluster[cluster.leader()]->maintenance().alarms().empty());
 }
 
 TEST_CASE("a member that was started anew is compared at a revision of after it stopped") {
@@ -232,7 +233,7 @@ TEST_CASE("a member takes what most others have, never what it is offered") {
   StoredRecords offered;
   offered.records.push_back({std::string(at.view()), std::string(forged.view())});
   bool answered = false;
-  cluster[name]->stored_records(
+  cluster[name]->for_peers().stored_records(
       offered, [&](const Result<StoredRecords>& taken) { answered = taken.has_value(); });
   REQUIRE(cluster.run_until([&] { return answered; }));
   CHECK(value(cluster, name, "k") == expected);
@@ -259,5 +260,5 @@ TEST_CASE("the check of all data, asked for by a flag, has the keys named, too")
   REQUIRE(mvcc::apply_put(cluster[name]->store(), {.key = "stray", .value = "bit"}));
   put(cluster, "later", "v");
   CHECK(found(cluster, cluster.id(name), 2));
-  CHECK(cluster[cluster.leader()]->alarms().size() == 1);
+  CHECK(cluster[cluster.leader()]->maintenance().alarms().size() == 1);
 }

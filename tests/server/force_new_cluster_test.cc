@@ -23,7 +23,7 @@ Marks marks_of(SimFileSystem& disk) {
   const auto copy = disk.clone();
   const auto log = wal::read_log(*copy, kWal, {});
   REQUIRE_MESSAGE(log, log.error().message);
-  const auto db = read_db_facts(*copy, "/data/member/snap/db");
+  const auto db = read_db_summary(*copy, "/data/member/snap/db");
   REQUIRE_MESSAGE(db, db.error().message);
   return {log->hard_state.commit.value(), db->meta.consistent_index};
 }
@@ -44,8 +44,8 @@ struct Lagging {
     cluster.world.run_for(std::chrono::seconds(5));
     int answered = 0;
     for (int i = 0; i < kPuts; ++i) {
-      cluster[leader]->propose(Op::kPut, SimServer::put_body(key(i), "v"),
-                               [&](Result<ApplyResponse> r) { answered += r ? 1 : 0; });
+      cluster[leader]->kv().propose(Op::kPut, SimServer::put_body(key(i), "v"),
+                                    [&](Result<ApplyResponse> r) { answered += r ? 1 : 0; });
     }
     REQUIRE(cluster.run_until([&] { return answered == kPuts && cluster.same_hash(); }));
     cluster.disk(survivor).inject(truss::testing::skip_matching([](const auto& op) {
@@ -110,9 +110,9 @@ TEST_CASE("a learner that is forced leads its cluster of one") {
   for (const char* name : {"a", "b", "c", "d"}) cluster.power_off(name);
   cluster.config("d").force_new_cluster = true;
   REQUIRE_MESSAGE(cluster.start("d"), cluster.error("d"));
-  REQUIRE(cluster.run_until([&] { return cluster["d"]->status().is_leader; }));
+  REQUIRE(cluster.run_until([&] { return cluster["d"]->maintenance().status().is_leader; }));
   CHECK(cluster["d"]->members()->size() == 1);
-  CHECK(!cluster["d"]->status().is_learner);
+  CHECK(!cluster["d"]->maintenance().status().is_learner);
   CHECK(cluster["d"].get("kept") == "1");
   CHECK(*cluster["d"].put("more", "2"));
 }
@@ -137,9 +137,9 @@ TEST_CASE("a forced cluster numbers nothing anew that the db has applied") {
 TEST_CASE("a member knows that what its db has applied is committed") {
   Lagging f;
   REQUIRE_MESSAGE(f.cluster.start(f.survivor), f.cluster.error(f.survivor));
-  CHECK(f.cluster[f.survivor]->status().committed.value() == f.marks.applied);
+  CHECK(f.cluster[f.survivor]->maintenance().status().committed.value() == f.marks.applied);
   f.cluster.world.run_for(std::chrono::seconds(5));
-  CHECK(f.cluster[f.survivor]->status().applied.value() == f.marks.applied);
+  CHECK(f.cluster[f.survivor]->maintenance().status().applied.value() == f.marks.applied);
   for (const char* name : {"a", "b", "c"}) {
     if (name != f.survivor) REQUIRE_MESSAGE(f.cluster.start(name), f.cluster.error(name));
   }

@@ -17,13 +17,13 @@ struct Alone {
   }
   /// Entries that are committed when so many more puts have had time to be.
   std::uint64_t committed_after(int puts) {
-    const raft::Index before = server->status().committed;
+    const raft::Index before = server->maintenance().status().committed;
     for (int i = 0; i < puts; ++i) {
-      server->propose(Op::kPut, SimServer::put_body("k", "v"),
-                      [this](const Result<ApplyResponse>& r) { answered += r ? 1 : 0; });
+      server->kv().propose(Op::kPut, SimServer::put_body("k", "v"),
+                           [this](const Result<ApplyResponse>& r) { answered += r ? 1 : 0; });
     }
     world.run_for(std::chrono::milliseconds(50));
-    return server->status().committed - before;
+    return server->maintenance().status().committed - before;
   }
 
   SimRuntime world{5};
@@ -38,11 +38,11 @@ TEST_CASE("a lone member that applies many entries gathers half as many puts for
   Alone f;
   f.server.apply_thread().hang(true);
   CHECK(f.committed_after(10) == 10);
-  const std::uint64_t syncs = f.server->counters().wal_syncs;
+  const std::uint64_t syncs = f.server->maintenance().counters().wal_syncs;
   CHECK(f.committed_after(2) == 0);
   CHECK(f.committed_after(2) == 0);
   CHECK(f.committed_after(1) == 5);
-  CHECK(f.server->counters().wal_syncs == syncs + 1);
+  CHECK(f.server->maintenance().counters().wal_syncs == syncs + 1);
 
   CHECK(f.committed_after(1) == 0);
   f.server.apply_thread().hang(false);

@@ -49,7 +49,7 @@ struct Flooded {
     inward.sink->receive_all(std::vector<raft::Message>(messages, m));
     world.run_for(std::chrono::milliseconds(50));
   }
-  std::uint64_t lost() { return server->counters().messages_lost; }
+  std::uint64_t lost() { return server->maintenance().counters().messages_lost; }
 
   SimRuntime world{3};
   SimFileSystem disk;

@@ -74,7 +74,7 @@ TEST_CASE("a member added at run time joins, is fed the log from its start, and 
 TEST_CASE("a joiner whose own name came with the snapshot is ready at once") {
   PeerCluster cluster(3, [](Config& c) {
     c.snapshot_count = 40;
-    c.snapshot_catch_up_entries = 10;
+    c.snapshot_catchup_entries = 10;
   });
   const std::string leader = cluster.leader();
   REQUIRE(!leader.empty());
@@ -89,7 +89,7 @@ TEST_CASE("a joiner whose own name came with the snapshot is ready at once") {
     return std::any_of(members->begin(), members->end(),
                        [&](const Member& m) { return m.id == cluster.id("d") && !m.name.empty(); });
   }));
-  CHECK(cluster["d"]->status().applied == raft::Index{});
+  CHECK(cluster["d"]->maintenance().status().applied == raft::Index{});
   cluster.wire.refuse_snapshots(false);
   const MonoTime healed = cluster.world.clock().now();
   REQUIRE(cluster["d"].run_until_ready());
@@ -105,7 +105,7 @@ TEST_CASE("a cluster of one keeps few entries in memory: who joins it begins wit
   cluster.wire.refuse_snapshots(true);
   REQUIRE(cluster.join("b"));
   cluster.settle();
-  CHECK(cluster["b"]->status().applied == raft::Index{});
+  CHECK(cluster["b"]->maintenance().status().applied == raft::Index{});
   cluster.wire.refuse_snapshots(false);
   REQUIRE(cluster["b"].run_until_ready());
   CHECK(cluster["b"].get("k0") == "v");
@@ -115,7 +115,7 @@ TEST_CASE(
     "a joiner whose proposal was applied behind the snapshot, but too late, is ready at once") {
   PeerCluster cluster(3, [](Config& c) {
     c.snapshot_count = 40;
-    c.snapshot_catch_up_entries = 10;
+    c.snapshot_catchup_entries = 10;
   });
   const std::string leader = cluster.leader();
   REQUIRE(!leader.empty());
@@ -131,9 +131,10 @@ TEST_CASE(
                        [&](const Member& m) { return m.id == cluster.id("d") && !m.name.empty(); });
   };
   REQUIRE(cluster.run_until([&] { return named(leader); }));
-  CHECK(cluster["d"]->status().applied == raft::Index{});
+  CHECK(cluster["d"]->maintenance().status().applied == raft::Index{});
   cluster.wire.lose_proposals();  // whatever else d proposes
-  REQUIRE(cluster.run_until([&] { return cluster["d"]->status().applied > raft::Index{}; }));
+  REQUIRE(cluster.run_until(
+      [&] { return cluster["d"]->maintenance().status().applied > raft::Index{}; }));
   const MonoTime installed = cluster.world.clock().now();
   CHECK(installed - began > cluster["d"]->config().request_timeout());
   REQUIRE(cluster["d"].run_until_ready());
@@ -170,14 +171,14 @@ TEST_CASE("a joiner can't campaign, and founds nothing, before it is told who is
   REQUIRE_MESSAGE(cluster.join("d", change), cluster.error("d"));
   cluster.world.run_for(std::chrono::seconds(30));
   CHECK(cluster["d"]->term() == raft::Term{});
-  CHECK(cluster["d"]->status().committed == raft::Index{});
+  CHECK(cluster["d"]->maintenance().status().committed == raft::Index{});
   cluster.kill("d");
   // Not even when it is told to be new by mistake.
   cluster.config("d").new_cluster = true;
   cluster.config("d").initial_cluster = {{"d", {"http://d:1"}}};
   REQUIRE_MESSAGE(cluster.start("d"), cluster.error("d"));
   cluster.world.run_for(std::chrono::seconds(30));
-  CHECK(cluster["d"]->status().leader == raft::kNoNode);
+  CHECK(cluster["d"]->maintenance().status().leader == raft::kNoNode);
 }
 
 TEST_CASE("joining keeps the cluster's level, unless --compat is higher") {

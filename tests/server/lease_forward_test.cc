@@ -12,18 +12,18 @@ namespace {
 
 Result<std::int64_t> renew(PeerCluster& cluster, const std::string& at, std::int64_t id) {
   return cluster.await<std::int64_t>(
-      [&](auto done) { cluster[at]->lease_renew(id, std::move(done)); });
+      [&](auto done) { cluster[at]->leases().renew(id, std::move(done)); });
 }
 
 Result<lease::LeaseInfo> look(PeerCluster& cluster, const std::string& at, std::int64_t id,
                               bool keys = false) {
   return cluster.await<lease::LeaseInfo>(
-      [&](auto done) { cluster[at]->lease_time_to_live(id, keys, std::move(done)); });
+      [&](auto done) { cluster[at]->leases().time_to_live(id, keys, std::move(done)); });
 }
 
 void grant(PeerCluster& cluster, const std::string& at, std::int64_t id, std::int64_t ttl) {
   const auto granted = cluster.await<ApplyResponse>(
-      [&](auto done) { cluster[at]->lease_grant(id, ttl, std::move(done)); });
+      [&](auto done) { cluster[at]->leases().grant(id, ttl, std::move(done)); });
   REQUIRE_MESSAGE(granted, granted.error().message);
 }
 
@@ -80,7 +80,7 @@ TEST_CASE("time to live waits for what another member has told already") {
   REQUIRE(*cluster[follower].ask(Op::kPut, put_with_lease("attached", 7)));
   std::vector<Result<lease::LeaseInfo>> answers;
   for (const std::string& name : {leader, follower}) {
-    cluster[name]->lease_time_to_live(
+    cluster[name]->leases().time_to_live(
         7, true, [&](Result<lease::LeaseInfo> info) { answers.push_back(std::move(info)); });
   }
   cluster.world.run_for(std::chrono::milliseconds(300));
@@ -100,7 +100,7 @@ TEST_CASE("a peer's renewal is served by the leader alone, with the words of the
   grant(cluster, leader, 7, 10);
   const auto for_peer = [&](const std::string& at, std::int64_t id) {
     return cluster.await<std::int64_t>(
-        [&](auto done) { cluster[at]->lease_renew_for_peer(id, std::move(done)); });
+        [&](auto done) { cluster[at]->for_peers().renew_lease(id, std::move(done)); });
   };
   CHECK(*for_peer(leader, 7) == 10);
   const auto none = for_peer(leader, 8);
@@ -118,7 +118,7 @@ TEST_CASE("a leader whose ticks run asks nobody before it renews a lease") {
   cluster.world.run_for(std::chrono::seconds(5));
   cluster.wire.isolate(PeerCluster::url(leader));
   Result<std::int64_t> ttl = 0;
-  cluster[leader]->lease_renew(7, [&](Result<std::int64_t> answer) { ttl = std::move(answer); });
+  cluster[leader]->leases().renew(7, [&](Result<std::int64_t> answer) { ttl = std::move(answer); });
   REQUIRE_MESSAGE(ttl, ttl.error().message);
   CHECK(*ttl == 10);  // inside the call
 }
@@ -131,24 +131,24 @@ TEST_CASE("a leader that slept renews nothing before a quorum says that it still
   cluster[first].pause(true);
   const auto others_lead = [&] {
     for (const char* name : {"a", "b", "c"}) {
-      if (name != first && cluster[name]->status().is_leader) return true;
+      if (name != first && cluster[name]->maintenance().status().is_leader) return true;
     }
     return false;
   };
   REQUIRE(cluster.run_until(others_lead));
   std::vector<Result<std::int64_t>> answers;
   const auto ask = [&] {
-    cluster[first]->lease_renew_for_peer(
+    cluster[first]->for_peers().renew_lease(
         7, [&](Result<std::int64_t> ttl) { answers.push_back(std::move(ttl)); });
   };
-  REQUIRE(cluster[first]->status().is_leader);  // as far as it knows
+  REQUIRE(cluster[first]->maintenance().status().is_leader);  // as far as it knows
   ask();
   CHECK(answers.empty());
   // Awake, but cut off: its ticks run again, and tell nothing of the time in between.
   cluster.wire.isolate(PeerCluster::url(first));
   cluster[first].pause(false);
   cluster.world.run_for(std::chrono::milliseconds(250));
-  REQUIRE(cluster[first]->status().is_leader);
+  REQUIRE(cluster[first]->maintenance().status().is_leader);
   ask();
   cluster.world.run_for(std::chrono::milliseconds(250));
   CHECK(answers.empty());
@@ -169,7 +169,7 @@ TEST_CASE("a leader that slept takes away no lease that was kept alive elsewhere
   std::string second;
   REQUIRE(cluster.run_until([&] {
     for (const char* name : {"a", "b", "c"}) {
-      if (name != first && cluster[name]->status().is_leader) second = name;
+      if (name != first && cluster[name]->maintenance().status().is_leader) second = name;
     }
     return !second.empty();
   }));
@@ -198,7 +198,7 @@ TEST_CASE("a renewal begun without a leader finds the next one; without any it s
   REQUIRE_MESSAGE(ttl, ttl.error().message);
   CHECK(*ttl == 60);
   cluster.kill(cluster.leader() == other ? cluster.follower() : cluster.leader());
-  cluster.run_until([&] { return cluster[other]->status().leader == raft::kNoNode; });
+  cluster.run_until([&] { return cluster[other]->maintenance().status().leader == raft::kNoNode; });
   const auto nobody = renew(cluster, other, 7);
   REQUIRE(!nobody);
   CHECK(nobody.error().message == "etcdserver: no leader");
@@ -212,7 +212,7 @@ TEST_CASE("a new leader gives every lease its time anew, and the old one expires
   cluster.wire.isolate(PeerCluster::url(first));
   const std::string other = cluster.follower() == first ? "a" : cluster.follower();
   REQUIRE(cluster.run_until([&] {
-    const Status s = cluster[other]->status();
+    const Status s = cluster[other]->maintenance().status();
     return s.leader != raft::kNoNode && s.leader != cluster.id(first);
   }));
   cluster.world.run_for(std::chrono::seconds(6));
@@ -232,8 +232,8 @@ TEST_CASE("thousands of leases that expire together leave within one tick") {
   REQUIRE(cluster.leader() == "a");
   int granted = 0;
   for (int id = 1; id <= 3000; ++id)
-    cluster["a"]->lease_grant(id, 10,
-                              [&](const Result<ApplyResponse>& r) { granted += r ? 1 : 0; });
+    cluster["a"]->leases().grant(id, 10,
+                                 [&](const Result<ApplyResponse>& r) { granted += r ? 1 : 0; });
   REQUIRE(cluster.run_until([&] { return granted == 3000; }));
   cluster.world.run_for(std::chrono::seconds(9));
   CHECK(cluster["a"]->lessor().leases().size() == 3000);

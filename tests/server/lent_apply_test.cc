@@ -19,7 +19,7 @@ struct Applying {
   bool is_lent(Duration takes, const std::string& put = SimServer::put_body("k", "v")) {
     const int before = server.apply_thread().offered();
     bool answered = false;
-    server->propose(Op::kPut, put, [&](const Result<ApplyResponse>&) {
+    server->kv().propose(Op::kPut, put, [&](const Result<ApplyResponse>&) {
       world.clock().advance(takes);
       answered = true;
     });

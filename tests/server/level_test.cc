@@ -9,7 +9,7 @@ namespace {
 
 Result<CompatLevel> level_of_db(const std::string& cluster_version, bool since_35,
                                 std::optional<CompatLevel> wanted = {}) {
-  DbFacts db;
+  DbSummary db;
   db.membership.cluster_version = cluster_version;
   if (since_35) db.meta.conf_state.emplace();
   return decide_level(wanted, db, "", "db");

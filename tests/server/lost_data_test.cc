@@ -22,7 +22,7 @@ void wipe_a_witness(PeerCluster& cluster) {
 }
 
 void check_write_survives(PeerCluster& cluster) {
-  CHECK(!cluster["c"]->status().is_leader);
+  CHECK(!cluster["c"]->maintenance().status().is_leader);
   cluster.kill("b");
   REQUIRE(cluster.start("a"));
   CHECK(cluster.run_until([&] { return cluster["c"].get("acknowledged") == "yes"; }));

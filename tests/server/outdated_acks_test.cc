@@ -116,7 +116,7 @@ TEST_CASE("a follower whose disk answers again acknowledges all it wrote at once
   REQUIRE(cluster.run_until_same());
   REQUIRE(!acks.empty());
   CHECK(acks.size() <= 2);
-  CHECK(acks.back() == cluster[slow]->status().applied);
+  CHECK(acks.back() == cluster[slow]->maintenance().status().applied);
 }
 
 TEST_CASE("a leader that missed an acknowledgement is told again, whether it probes or not") {
@@ -131,8 +131,9 @@ TEST_CASE("a leader that missed an acknowledgement is told again, whether it pro
     cluster.put_many(leader, 3);
     cluster.wire.block(SimCluster::url_of(follower), SimCluster::url_of(leader));
     bool answered = false;
-    cluster[leader]->propose(Op::kPut, SimServer::put_body("k", "v"),
-                             [&](const Result<ApplyResponse>& r) { answered = r.has_value(); });
+    cluster[leader]->kv().propose(
+        Op::kPut, SimServer::put_body("k", "v"),
+        [&](const Result<ApplyResponse>& r) { answered = r.has_value(); });
     cluster.world.run_for(std::chrono::milliseconds(20));
     CHECK_FALSE(answered);
     cluster.wire.heal();
@@ -161,7 +162,8 @@ TEST_CASE("a leader hands over to a follower whose only new acknowledgement was 
   };
   cluster.wire.heal();
   bool moved = false;
-  cluster[leader]->move_leader(SimCluster::id_of(next), [&](const Result<>& r) { moved = !!r; });
+  cluster[leader]->cluster().move_leader(SimCluster::id_of(next),
+                                         [&](const Result<>& r) { moved = !!r; });
   cluster.world.run_for(std::chrono::milliseconds(5));
   CHECK(answers == 0);
   CHECK(cluster.world.run_until([&] { return moved; }, std::chrono::milliseconds(210)));

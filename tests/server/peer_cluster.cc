@@ -94,7 +94,7 @@ std::string PeerCluster::agreed_leader() {
   for (auto& [name, m] : members_) {
     if (!m.server) continue;
     ++running;
-    const Status status = (*m.server)->status();
+    const Status status = (*m.server)->maintenance().status();
     if (status.leader != raft::kNoNode) ++leaders[status.leader];
     if (status.is_leader) name_of_leader = name;
   }
@@ -107,7 +107,7 @@ bool PeerCluster::same_hash() {
   for (auto& [name, m] : members_) {
     if (!m.server) continue;
     ++hashes[(*m.server)->store().hash_kv(0)->hash];
-    ++applied[(*m.server)->status().applied.value()];
+    ++applied[(*m.server)->maintenance().status().applied.value()];
   }
   return hashes.size() == 1 && applied.size() == 1;
 }
@@ -115,15 +115,17 @@ bool PeerCluster::same_hash() {
 Result<ApplyResponse> PeerCluster::add(const std::string& at, const std::string& name,
                                        bool learner) {
   return await<ApplyResponse>(
-      [&](auto done) { (*this)[at]->add_member({url(name)}, learner, std::move(done)); });
+      [&](auto done) { (*this)[at]->cluster().add({url(name)}, learner, std::move(done)); });
 }
 
 Result<ApplyResponse> PeerCluster::remove(const std::string& at, raft::NodeId id) {
-  return await<ApplyResponse>([&](auto done) { (*this)[at]->remove_member(id, std::move(done)); });
+  return await<ApplyResponse>(
+      [&](auto done) { (*this)[at]->cluster().remove(id, std::move(done)); });
 }
 
 Result<ApplyResponse> PeerCluster::promote(const std::string& at, raft::NodeId id) {
-  return await<ApplyResponse>([&](auto done) { (*this)[at]->promote_member(id, std::move(done)); });
+  return await<ApplyResponse>(
+      [&](auto done) { (*this)[at]->cluster().promote(id, std::move(done)); });
 }
 
 }  // namespace truss::server::testing

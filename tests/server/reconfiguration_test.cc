@@ -168,9 +168,9 @@ TEST_CASE("a learner joins, may not lead, is promoted through a follower, and th
   REQUIRE_MESSAGE(cluster.join("d"), cluster.error("d"));
   REQUIRE(cluster["d"].run_until_ready());
   REQUIRE(cluster.run_until([&] { return cluster.same_hash(); }));
-  CHECK(cluster["d"]->status().is_learner);
-  const auto moved =
-      cluster.await<void>([&](auto done) { cluster[leader]->move_leader(id, std::move(done)); });
+  CHECK(cluster["d"]->maintenance().status().is_learner);
+  const auto moved = cluster.await<void>(
+      [&](auto done) { cluster[leader]->cluster().move_leader(id, std::move(done)); });
   REQUIRE(!moved);
   CHECK(moved.error().message == "etcdserver: bad leader transferee");
 
@@ -178,8 +178,9 @@ TEST_CASE("a learner joins, may not lead, is promoted through a follower, and th
   REQUIRE_MESSAGE(promoted, promoted.error().message);
   CHECK(std::get<MembersResult>(promoted->result).members.size() == 4);
   CHECK(!std::get<MembersResult>(promoted->result).changed.is_learner);
-  REQUIRE(cluster.run_until([&] { return !cluster["d"]->status().is_learner; }));
-  CHECK(cluster.await<void>([&](auto done) { cluster[leader]->move_leader(id, std::move(done)); }));
+  REQUIRE(cluster.run_until([&] { return !cluster["d"]->maintenance().status().is_learner; }));
+  CHECK(cluster.await<void>(
+      [&](auto done) { cluster[leader]->cluster().move_leader(id, std::move(done)); }));
   CHECK(cluster.leader() == "d");
 
   const auto twice = cluster.promote(cluster.follower(), id);
@@ -217,7 +218,7 @@ TEST_CASE("a member that bolt still has as a learner is put right at the next st
   REQUIRE(cluster["d"].run_until_ready());
   REQUIRE(cluster.run_until([&] { return cluster.same_hash(); }));
   REQUIRE(cluster.promote(leader, id));
-  REQUIRE(cluster.run_until([&] { return !cluster["d"]->status().is_learner; }));
+  REQUIRE(cluster.run_until([&] { return !cluster["d"]->maintenance().status().is_learner; }));
   const auto restarted = [&](const std::string& says) {
     REQUIRE(cluster.start("d"));
     return cluster.run_until([&] { return cluster["d"].logger().contains(says); });
@@ -239,8 +240,8 @@ TEST_CASE("a promotion waits for what another member has told already") {
   const auto added = cluster.add(cluster.follower(), "d", true);
   REQUIRE_MESSAGE(added, added.error().message);
   std::optional<Error> refused;
-  cluster[leader]->promote_member(std::get<MembersResult>(added->result).changed.id,
-                                  [&](Result<ApplyResponse> r) { refused = r.error(); });
+  cluster[leader]->cluster().promote(std::get<MembersResult>(added->result).changed.id,
+                                     [&](Result<ApplyResponse> r) { refused = r.error(); });
   cluster.world.run_for(std::chrono::milliseconds(300));
   CHECK(!refused);
   cluster[leader].apply_thread().hang(false);
@@ -257,7 +258,7 @@ TEST_CASE("a member is removed through one that has still to hear of it") {
   const auto added = cluster.add(leader, "d");
   REQUIRE_MESSAGE(added, added.error().message);
   std::optional<Result<>> removed;
-  cluster[behind]->remove_member(
+  cluster[behind]->cluster().remove(
       std::get<MembersResult>(added->result).changed.id,
       [&](const Result<ApplyResponse>& r) { removed = r.map([](const auto&) {}); });
   cluster.world.run_for(std::chrono::milliseconds(300));
@@ -274,8 +275,8 @@ TEST_CASE("a member removed under load stops by itself, the others go on without
   cluster.settle();
   int answered = 0;
   for (int i = 0; i < 100; ++i) {
-    cluster[leader]->propose(Op::kPut, SimServer::put_body("k" + std::to_string(i), "v"),
-                             [&](Result<ApplyResponse> r) { answered += r ? 1 : 0; });
+    cluster[leader]->kv().propose(Op::kPut, SimServer::put_body("k" + std::to_string(i), "v"),
+                                  [&](Result<ApplyResponse> r) { answered += r ? 1 : 0; });
   }
   bool gone = false;
   const raft::NodeId id = cluster.id(victim);
@@ -283,7 +284,7 @@ TEST_CASE("a member removed under load stops by itself, the others go on without
   const auto removed = cluster.remove(leader, id);
   REQUIRE_MESSAGE(removed, removed.error().message);
   CHECK(std::get<MembersResult>(removed->result).members.size() == 2);
-  CHECK(cluster[leader]->is_removed(id));
+  CHECK(cluster[leader]->for_peers().is_removed(id));
   CHECK(!cluster.transport(leader).peers().contains(id));
   REQUIRE(cluster.run_until([&] { return gone; }, std::chrono::seconds(3)));
   cluster.stop(victim);
@@ -335,13 +336,13 @@ TEST_CASE("a member's peer URLs are updated everywhere, transports too") {
   const raft::NodeId id = cluster.id(other);
   cluster.wire.alias("http://new:1", PeerCluster::url(other));
   const auto updated = cluster.await<ApplyResponse>(
-      [&](auto done) { cluster[other]->update_member(id, {"http://new:1"}, std::move(done)); });
+      [&](auto done) { cluster[other]->cluster().update(id, {"http://new:1"}, std::move(done)); });
   REQUIRE_MESSAGE(updated, updated.error().message);
   REQUIRE(cluster.run_until(
       [&] { return cluster.transport(leader).peers().at(id) == "http://new:1"; }));
   CHECK(*cluster[leader].put("k", "v"));
   const auto unknown = cluster.await<ApplyResponse>([&](auto done) {
-    cluster[other]->update_member(raft::NodeId(5), {"http://x:1"}, std::move(done));
+    cluster[other]->cluster().update(raft::NodeId(5), {"http://x:1"}, std::move(done));
   });
   REQUIRE(!unknown);
   CHECK(unknown.error().message == "etcdserver: member not found");
@@ -352,6 +353,6 @@ TEST_CASE("a change of members waits for a leader as any request does") {
   const std::string first = cluster.leader();
   const std::string other = cluster.follower();
   cluster.kill(first);
-  cluster.run_until([&] { return cluster[other]->status().leader == raft::kNoNode; });
+  cluster.run_until([&] { return cluster[other]->maintenance().status().leader == raft::kNoNode; });
   CHECK(cluster.add(other, "d"));
 }

@@ -36,7 +36,7 @@ std::string nested_put(int depth) {
 /// The time that a new lease gets, seconds.
 std::int64_t grant(SimRuntime& world, SimServer& server, std::int64_t id, std::int64_t ttl) {
   std::int64_t granted = 0;
-  server->lease_grant(id, ttl, [&](Result<ApplyResponse> r) {
+  server->leases().grant(id, ttl, [&](Result<ApplyResponse> r) {
     granted = r ? std::get<LeaseGrantResult>(r->result).ttl_seconds : -1;
   });
   REQUIRE(world.run_until([&] { return granted != 0; }));
@@ -83,8 +83,8 @@ TEST_CASE("a put is answered with its revision and can be read") {
   CHECK((**second).revision == 3);
   CHECK(server.read_index());
   CHECK(server.get("k") == "v2");
-  CHECK(server->status().is_leader);
-  CHECK(server->status().leader == server->member_id());
+  CHECK(server->maintenance().status().is_leader);
+  CHECK(server->maintenance().status().leader == server->member_id());
   REQUIRE(server->members()->size() == 1);
   CHECK(server->members()->front().name == "m1");
 }
@@ -101,7 +101,7 @@ TEST_CASE("each level announces its version and agrees on the cluster's") {
     REQUIRE_MESSAGE(server.started(), server.error());
     REQUIRE(server.run_until_ready());
     world.run_for(std::chrono::seconds(1));
-    const Status status = server->status();
+    const Status status = server->maintenance().status();
     CHECK(status.version == server_version(level));
     CHECK(status.cluster_version == cluster_version_of(level));
     CHECK(status.storage_version == (level >= CompatLevel::k36 ? cluster_version_of(level) : ""));
@@ -144,9 +144,9 @@ TEST_CASE("snapshots, release and purge keep a member that starts again") {
   SimFileSystem disk;
   Config config = small_config();
   config.snapshot_count = 20;
-  config.snapshot_catch_up_entries = 5;
-  config.max_wal_files = 2;
-  config.max_snap_files = 2;
+  config.snapshot_catchup_entries = 5;
+  config.max_wals = 2;
+  config.max_snapshots = 2;
   config.purge_interval = std::chrono::seconds(1);
   {
     SimServer server(world, disk, config);
@@ -184,8 +184,8 @@ TEST_CASE("a compaction that is waited for may take longer than a request") {
   for (int i = 0; i < 30; ++i) REQUIRE(server.put("k", std::to_string(i)));
   std::optional<Result<ApplyResponse>> answer;
   const MonoTime start = world.clock().now();
-  server->propose(Op::kCompaction, from_hex("081e1001"),
-                  [&](Result<ApplyResponse> r) { answer = std::move(r); });
+  server->kv().propose(Op::kCompaction, from_hex("081e1001"),
+                       [&](Result<ApplyResponse> r) { answer = std::move(r); });
   REQUIRE(world.run_until([&] { return answer.has_value(); }, 5 * config.request_timeout()));
   CHECK_MESSAGE(answer->has_value(), (*answer ? "" : answer->error().message));
   CHECK(world.clock().now() - start > config.request_timeout());
@@ -207,8 +207,8 @@ TEST_CASE("requests that can't be served are refused at once") {
   CHECK(future->error() == mvcc::errors::future_revision());
   server->stop();
   std::optional<Error> stopped;
-  server->propose(Op::kPut, SimServer::put_body("k", "v"),
-                  [&](Result<ApplyResponse> r) { stopped = r.error(); });
+  server->kv().propose(Op::kPut, SimServer::put_body("k", "v"),
+                       [&](Result<ApplyResponse> r) { stopped = r.error(); });
   CHECK(stopped == errors::stopped());
 }
 
@@ -229,9 +229,9 @@ TEST_CASE("the quota raises an alarm that stops puts and lets deletes pass") {
   }
   REQUIRE(refused);
   CHECK(*refused == errors::no_space());
-  REQUIRE(server->alarms().size() == 1);
-  CHECK(server->alarms()[0] == AlarmMember{server->member_id(), AlarmType::kNoSpace});
-  CHECK(server->status().errors ==
+  REQUIRE(server->maintenance().alarms().size() == 1);
+  CHECK(server->maintenance().alarms()[0] == AlarmMember{server->member_id(), AlarmType::kNoSpace});
+  CHECK(server->maintenance().status().errors ==
         std::vector<std::string>{"memberID:15638434143535919030 alarm:NOSPACE "});
   const auto put = server.put("small", "v");
   CHECK(put->error() == errors::no_space());
@@ -247,7 +247,7 @@ TEST_CASE("the quota raises an alarm that stops puts and lets deletes pass") {
   const auto off = server.ask(Op::kAlarm, disarm);
   REQUIRE(*off);
   CHECK(std::get<AlarmResult>((**off).result).alarms.size() == 1);
-  CHECK(server->alarms().empty());
+  CHECK(server->maintenance().alarms().empty());
 }
 
 TEST_CASE("a lease that nobody renews is revoked with its keys") {
@@ -257,7 +257,7 @@ TEST_CASE("a lease that nobody renews is revoked with its keys") {
   REQUIRE(server.started());
   REQUIRE(server.run_until_ready());
   std::optional<LeaseGrantResult> lease;
-  server->lease_grant(0, 1, [&](Result<ApplyResponse> r) {
+  server->leases().grant(0, 1, [&](Result<ApplyResponse> r) {
     if (r) lease = std::get<LeaseGrantResult>(r->result);
   });
   REQUIRE(world.run_until([&] { return lease.has_value(); }));
@@ -267,14 +267,14 @@ TEST_CASE("a lease that nobody renews is revoked with its keys") {
   PbWriter(body).field_varint(3, static_cast<std::uint64_t>(lease->id));
   REQUIRE(*server.ask(Op::kPut, body));
   std::optional<std::int64_t> ttl;
-  server->lease_renew(lease->id, [&](Result<std::int64_t> r) { ttl = r.value_or(-1); });
+  server->leases().renew(lease->id, [&](Result<std::int64_t> r) { ttl = r.value_or(-1); });
   REQUIRE(world.run_until([&] { return ttl.has_value(); }));
   CHECK(*ttl == 2);
   CHECK(server.get("leased") == "v");
   world.run_for(std::chrono::seconds(4));
   CHECK(!server.get("leased"));
   ttl.reset();
-  server->lease_renew(lease->id, [&](Result<std::int64_t> r) { ttl = r.value_or(-1); });
+  server->leases().renew(lease->id, [&](Result<std::int64_t> r) { ttl = r.value_or(-1); });
   REQUIRE(world.run_until([&] { return ttl.has_value(); }));
   CHECK(*ttl == 0);
 }
@@ -362,18 +362,18 @@ TEST_CASE("the only member can't be removed, and one more can't join unseen") {
   REQUIRE(server.started());
   REQUIRE(server.run_until_ready());
   std::optional<Error> error;
-  server->remove_member(server->member_id(),
-                        [&](Result<ApplyResponse> r) { error = r ? Error{} : r.error(); });
+  server->cluster().remove(server->member_id(),
+                           [&](Result<ApplyResponse> r) { error = r ? Error{} : r.error(); });
   REQUIRE(world.run_until([&] { return error.has_value(); }));
   CHECK(*error == errors::member_not_enough_started());
   error.reset();
-  server->remove_member(raft::NodeId(1),
-                        [&](Result<ApplyResponse> r) { error = r ? Error{} : r.error(); });
+  server->cluster().remove(raft::NodeId(1),
+                           [&](Result<ApplyResponse> r) { error = r ? Error{} : r.error(); });
   REQUIRE(world.run_until([&] { return error.has_value(); }));
   CHECK(*error == errors::member_not_found());
   error.reset();
-  server->update_member(server->member_id(), {"http://127.0.0.1:9"},
-                        [&](Result<ApplyResponse> r) { error = r ? Error{} : r.error(); });
+  server->cluster().update(server->member_id(), {"http://127.0.0.1:9"},
+                           [&](Result<ApplyResponse> r) { error = r ? Error{} : r.error(); });
   REQUIRE(world.run_until([&] { return error.has_value(); }));
   CHECK(server->members()->front().peer_urls == std::vector<std::string>{"http://127.0.0.1:9"});
 }
@@ -398,7 +398,7 @@ TEST_CASE("the db covers a snapshot even if the last entries changed nothing") {
     if (mark) newest = std::max(newest, mark->index.value());
   }
   CHECK(newest > 20);
-  const auto db = read_db_facts(disk, "/data/member/snap/db");
+  const auto db = read_db_summary(disk, "/data/member/snap/db");
   REQUIRE(db);
   CHECK(db->meta.consistent_index >= newest);
 }

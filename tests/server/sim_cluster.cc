@@ -86,7 +86,7 @@ std::string SimCluster::agreed_leader(const Names& cut_off) {
   std::string name_of_leader;
   for (auto& [name, m] : members_) {
     if (!runs(name) || std::find(cut_off.begin(), cut_off.end(), name) != cut_off.end()) continue;
-    const Status status = (*m.server)->status();
+    const Status status = (*m.server)->maintenance().status();
     leaders.insert(status.leader);
     if (status.is_leader) name_of_leader = name;
   }
@@ -111,8 +111,9 @@ void SimCluster::put_many(const std::string& name, int count, const std::string&
   int answered = 0;
   for (int i = 0; i < count; ++i) {
     const std::string key = prefix + std::to_string(i);
-    (*this)[name]->propose(Op::kPut, SimServer::put_body(key, "value of " + key),
-                           [&answered](const Result<ApplyResponse>& r) { answered += r ? 1 : 0; });
+    (*this)[name]->kv().propose(
+        Op::kPut, SimServer::put_body(key, "value of " + key),
+        [&answered](const Result<ApplyResponse>& r) { answered += r ? 1 : 0; });
   }
   REQUIRE(world.run_until([&] { return answered == count; }, std::chrono::minutes(1)));
 }
@@ -120,7 +121,7 @@ void SimCluster::put_many(const std::string& name, int count, const std::string&
 bool SimCluster::same_hash() {
   std::set<raft::Index> applied;
   for (auto& [name, m] : members_) {
-    if (runs(name)) applied.insert((*m.server)->status().applied);
+    if (runs(name)) applied.insert((*m.server)->maintenance().status().applied);
   }
   if (applied.size() != 1) return false;
   std::set<std::uint32_t> hashes;

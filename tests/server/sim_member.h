@@ -32,7 +32,7 @@ inline Config small_config() {
   config.initial_cluster_token = "fix-single";
   config.wal_segment_bytes = 64 * 1024;
   config.backend_initial_mmap_bytes = 1 << 20;
-  config.backend_map_populate = false;
+  config.map_populate = false;
   config.bcrypt_cost = 4;
   return config;
 }
@@ -147,7 +147,8 @@ class SimServer {
   /// Proposes and waits for the answer; nullopt if the member died or nothing came.
   std::optional<Result<ApplyResponse>> ask(Op op, ByteView body, const auth::AuthInfo& by = {}) {
     auto answer = std::make_shared<std::optional<Result<ApplyResponse>>>();
-    server_->propose(op, body, by, [answer](Result<ApplyResponse> r) { *answer = std::move(r); });
+    server_->kv().propose(op, body, by,
+                          [answer](Result<ApplyResponse> r) { *answer = std::move(r); });
     world_.run_until([&] { return answer->has_value() || !member_.alive(); },
                      std::chrono::minutes(1));
     return std::move(*answer);
@@ -157,7 +158,7 @@ class SimServer {
   }
   bool read_index() {
     auto answer = std::make_shared<std::optional<bool>>();
-    server_->linearizable_read_notify([answer](Result<> r) { *answer = r.has_value(); });
+    server_->kv().linearizable_read_notify([answer](Result<> r) { *answer = r.has_value(); });
     world_.run_until([&] { return answer->has_value() || !member_.alive(); });
     return answer->value_or(false);
   }

@@ -89,7 +89,7 @@ void Wire::deliver(const std::string& from, const std::string& to, raft::Message
   if (sender == nullptr || is_blocked(from, to) || isolated_.contains(resolve(to))) return;
   const Endpoint* receiver = find(to);
   if (receiver == nullptr) return sender->sink->report_unreachable(message.to);
-  if (receiver->server != nullptr && receiver->server->is_removed(message.from)) {
+  if (receiver->server != nullptr && receiver->server->for_peers().is_removed(message.from)) {
     return sender->sink->removed();
   }
   receiver->transport->meet(message.from, from);
@@ -130,9 +130,10 @@ Result<bool> Wire::move_piece(Transfer& t) {
     return fail(Code::kUnavailable, "cut off");
   }
   if (refuse_) return fail(Code::kFailedPrecondition, "refused");
+  if (t.verdict) return *t.verdict ? (*t.verdict)->map([] { return false; }) : true;
   if (!t.target) {
     TRUSS_ASSIGN(t.target, to->transport->receive_database());
-    if (to->server != nullptr) t.target->watch(to->server->watch_database());
+    t.target->watch(to->transport->local().watch_database());
   }
   TRUSS_ASSIGN(const std::string piece, t.source->piece_at(t.offset, kPieceBytes));
   t.offset += piece.size();
@@ -140,10 +141,15 @@ Result<bool> Wire::move_piece(Transfer& t) {
     TRUSS_TRY(t.target->write(piece));
     return true;
   }
-  TRUSS_TRY(t.target->finish(t.message.snapshot.metadata.index));
+  TRUSS_ASSIGN(const std::string path, t.target->finish(t.message.snapshot.metadata.index));
   to->transport->meet(t.message.from, t.from);
-  for (int i = 0; i < (repeat_ ? 2 : 1); ++i) to->sink->receive(t.message);
-  return false;
+  t.verdict = std::make_shared<std::optional<Result<>>>();
+  for (int i = 0; i < (repeat_ ? 2 : 1); ++i) {
+    to->transport->local().receive_snapshot(t.message, path, [verdict = t.verdict](Result<> fit) {
+      if (!*verdict) *verdict = std::move(fit);
+    });
+  }
+  return true;
 }
 
 void Wire::end(Transfer& t, bool delivered) {

@@ -96,6 +96,7 @@ class Wire {
     std::uint64_t offset = 0;
     std::unique_ptr<snap::DbReceiver> target{};
     bool over = false;
+    std::shared_ptr<std::optional<Result<>>> verdict{};  ///< of the receiver, once it is asked
   };
 
   const Endpoint* find(const std::string& url) const;
@@ -135,6 +136,9 @@ class WireTransport final : public Transport {
   }
   Result<std::unique_ptr<snap::DbReceiver>> receive_database();
 
+  cluster::LocalMember& local() { return *local_; }
+
+  void answer_by(cluster::LocalMember& member) override { local_ = &member; }
   void start(TransportSink& sink) override { wire_.attach(self_, &sink, this); }
   void stop() override { wire_.detach(self_); }
   void send(std::vector<raft::Message> messages) override;
@@ -156,6 +160,7 @@ class WireTransport final : public Transport {
 
   Wire& wire_;
   const std::string self_;
+  cluster::LocalMember* local_ = nullptr;
   FileSystem* files_ = nullptr;
   std::string snap_dir_;
   std::map<raft::NodeId, std::string> peers_;

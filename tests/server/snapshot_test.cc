@@ -17,7 +17,7 @@ SimCluster::Tune short_log(CompatLevel level = CompatLevel::k36) {
   return [level](Config& config) {
     config.compat = level;
     config.snapshot_count = 40;
-    config.snapshot_catch_up_entries = 10;
+    config.snapshot_catchup_entries = 10;
   };
 }
 
@@ -59,7 +59,8 @@ TEST_CASE("a follower far behind gets a snapshot, at every level, and goes on fr
     CHECK(f.cluster.wire.counts().snapshots_delivered == 1);
     CHECK(f.follower().get("k199") == "value of k199");
     CHECK(f.follower()->members()->size() == 3);
-    CHECK(f.follower()->status().cluster_version == f.cluster[f.leader]->status().cluster_version);
+    CHECK(f.follower()->maintenance().status().cluster_version ==
+          f.cluster[f.leader]->maintenance().status().cluster_version);
     REQUIRE(*f.follower().put("after", "1"));
     // And from its own disk.
     f.cluster.kill(f.behind);
@@ -89,7 +90,7 @@ TEST_CASE("from 3.6 on the log in memory is short, at 3.4 a leader keeps what a 
     return [level](Config& config) {
       config.compat = level;
       config.snapshot_count = 10'000;
-      config.snapshot_catch_up_entries = 10;
+      config.snapshot_catchup_entries = 10;
     };
   };
   LeftBehind newer(rare(CompatLevel::k36), 400);
@@ -104,7 +105,7 @@ TEST_CASE(
     "large entries stay in the memory of a leader that knows a member to lack them, no other") {
   const auto few_bytes = [](Config& config) {
     config.compat = CompatLevel::k36;
-    config.snapshot_catch_up_bytes = 2000;
+    config.snapshot_catchup_bytes = 2000;
   };
   LeftBehind with_leader(few_bytes);
   REQUIRE(with_leader.catches_up());
@@ -113,8 +114,8 @@ TEST_CASE(
   LeftBehind with_another(few_bytes);
   SimCluster& cluster = with_another.cluster;
   SimServer& heir = cluster[SimCluster::other({with_another.leader, with_another.behind})];
-  const raft::Index applied = cluster[with_another.leader]->status().applied;
-  REQUIRE(cluster.world.run_until([&] { return heir->status().applied >= applied; },
+  const raft::Index applied = cluster[with_another.leader]->maintenance().status().applied;
+  REQUIRE(cluster.world.run_until([&] { return heir->maintenance().status().applied >= applied; },
                                   std::chrono::minutes(1)));
   cluster.kill(with_another.leader);
   REQUIRE(with_another.catches_up());
@@ -126,7 +127,7 @@ TEST_CASE("leases, alarms and compaction come with the snapshot") {
   SimServer& leader = f.cluster[f.leader];
   int done = 0;
   const auto count = [&](const Result<ApplyResponse>& r) { done += r ? 1 : 0; };
-  leader->lease_grant(77, 1000, count);
+  leader->leases().grant(77, 1000, count);
   std::string alarm;
   PbWriter out(alarm);
   out.put_varint(1, 1);
@@ -134,16 +135,16 @@ TEST_CASE("leases, alarms and compaction come with the snapshot") {
   out.put_varint(3, 1);
   std::string compaction;
   PbWriter(compaction).put_varint(1, 15);
-  leader->propose(Op::kCompaction, compaction, count);
+  leader->kv().propose(Op::kCompaction, compaction, count);
   REQUIRE(f.cluster.world.run_until([&] { return done == 2; }));
   f.cluster.put_many(f.leader, 100, "more");
-  leader->propose(Op::kAlarm, alarm, count);
+  leader->kv().propose(Op::kAlarm, alarm, count);
   REQUIRE(f.cluster.world.run_until([&] { return done == 3; }));
   REQUIRE(f.catches_up());
   CHECK(f.cluster.wire.counts().snapshots_delivered == 1);
   CHECK(f.follower()->lessor().leases() == std::vector<lease::LeaseId>{lease::LeaseId{77}});
-  CHECK(f.follower()->alarms() == leader->alarms());
-  CHECK(f.follower()->alarms().size() == 1);
+  CHECK(f.follower()->maintenance().alarms() == leader->maintenance().alarms());
+  CHECK(f.follower()->maintenance().alarms().size() == 1);
   CHECK(f.follower()->store().compact_revision() == 15);
 }
 
@@ -180,7 +181,7 @@ TEST_CASE("a snapshot that comes twice, or late, does no harm") {
   REQUIRE(f.catches_up());
   f.cluster.put_many(f.leader, 30, "later");
   // The first one once more, after everything.
-  auto late = f.cluster[f.leader]->open_snapshot();
+  auto late = f.cluster[f.leader]->maintenance().open_snapshot();
   REQUIRE(late);
   f.cluster.transport(f.leader).send_snapshot(copy, *std::move(late));
   REQUIRE(
@@ -273,7 +274,7 @@ TEST_CASE("an image read slowly is that of the moment it was opened") {
   const std::string leader = cluster.leader();
   REQUIRE(!leader.empty());
   cluster.put_many(leader, 50);
-  auto image = cluster[leader]->open_snapshot();
+  auto image = cluster[leader]->maintenance().open_snapshot();
   REQUIRE(image);
   const std::int64_t revision = cluster[leader]->store().current_revision();
   SimFileSystem disk;
@@ -311,11 +312,12 @@ TEST_CASE("a database that does not fit its snapshot never reaches raft") {
       forged.term};
   forged.snapshot.data = SharedBytes::copy("{}");
   f.cluster.wire.isolate(SimCluster::url_of(f.leader));
-  auto image = f.follower()->open_snapshot();
+  auto image = f.follower()->maintenance().open_snapshot();
   REQUIRE(image);
   f.cluster.wire.heal();
+  const auto failed_before = f.cluster.wire.counts().snapshots_failed;
   f.cluster.transport(f.leader).send_snapshot(std::move(forged), *std::move(image));
   REQUIRE(f.cluster.run_until_same());
   CHECK(f.follower().member().alive());
-  CHECK(f.follower().logger().contains("refused a snapshot of the leader"));
+  CHECK(f.cluster.wire.counts().snapshots_failed > failed_before);
 }

@@ -42,9 +42,9 @@ struct RealMember {
     config.data_dir = dir + "/data";
     config.wal_segment_bytes = 1 << 20;
     config.snapshot_count = 500;
-    config.snapshot_catch_up_entries = 50;
+    config.snapshot_catchup_entries = 50;
     config.backend_initial_mmap_bytes = 16 << 20;
-    config.backend_map_populate = false;
+    config.map_populate = false;
     config.processors = 2;
     auto started = Server::start(config, {runtime, files, random, logger, process, transport});
     REQUIRE_MESSAGE(started, (started ? "" : started.error().message));
@@ -87,7 +87,7 @@ TEST_CASE("many threads put and read at once; a restart finds all of it") {
         threads.emplace_back("client", [&, t] {
           for (int i = 0; i < kPuts; ++i) {
             const std::string key = std::to_string(t) + "/" + std::to_string(i);
-            member.server->propose(Op::kPut, put_body(key, key), [&](Result<ApplyResponse> r) {
+            member.server->kv().propose(Op::kPut, put_body(key, key), [&](Result<ApplyResponse> r) {
               if (!r) ++failed;
               answers.down();
             });
@@ -97,7 +97,7 @@ TEST_CASE("many threads put and read at once; a restart finds all of it") {
               all.key = all.range_end = first;
               all.count_only = true;
               if (!member.server->store().range(all)) ++failed;
-              (void)member.server->status();
+              (void)member.server->maintenance().status();
             }
           }
         });
@@ -107,14 +107,14 @@ TEST_CASE("many threads put and read at once; a restart finds all of it") {
     CHECK(failed == 0);
     CHECK(member.server->store().current_revision() == 1 + kThreads * kPuts);
     Latch read(1);
-    member.server->linearizable_read_notify([&](Result<> r) {
+    member.server->kv().linearizable_read_notify([&](Result<> r) {
       if (!r) ++failed;
       read.down();
     });
     read.wait();
     CHECK(failed == 0);
     member.server->stop();
-    CHECK(member.server->counters().proposals_applied > kThreads * kPuts);
+    CHECK(member.server->maintenance().counters().proposals_applied > kThreads * kPuts);
   }
   RealMember again(dir.path());
   CHECK(again.server->store().current_revision() == 1 + kThreads * kPuts);
@@ -135,8 +135,8 @@ TEST_CASE("a stop in the middle of traffic answers every request once") {
   Thread client("client", [&] {
     for (int i = 0; i < kPuts; ++i) {
       const auto n = static_cast<std::size_t>(i);
-      member.server->propose(Op::kPut, put_body("k", std::to_string(i)),
-                             [&answers, n](const Result<ApplyResponse>&) { ++answers[n]; });
+      member.server->kv().propose(Op::kPut, put_body("k", std::to_string(i)),
+                                  [&answers, n](const Result<ApplyResponse>&) { ++answers[n]; });
     }
   });
   member.server->stop();

@@ -23,7 +23,7 @@ bool all_at(PeerCluster& cluster, std::initializer_list<const char*> names,
             const std::string& version) {
   return cluster.run_until([&] {
     return std::all_of(names.begin(), names.end(), [&](const char* name) {
-      return cluster[name]->status().cluster_version == version;
+      return cluster[name]->maintenance().status().cluster_version == version;
     });
   });
 }
@@ -33,7 +33,7 @@ constexpr const char* kNames[] = {"a", "b", "c"};
 /// What member a answers: a version, or the text of the error.
 std::string downgrade(PeerCluster& cluster, DowngradeAction action, const std::string& version) {
   const auto said = cluster.await<std::string>(
-      [&](auto done) { cluster["a"]->downgrade(action, version, std::move(done)); });
+      [&](auto done) { cluster["a"]->downgrades().downgrade(action, version, std::move(done)); });
   return said ? *said : said.error().message;
 }
 
@@ -63,13 +63,13 @@ TEST_CASE("a cluster agrees on the lowest release among its members, and rises w
   CHECK(all_at(cluster, {"a", "b", "c"}, "3.4.0"));
   for (const char* name : {"a", "b", "c"}) CHECK(cluster[name].run_until_ready());
   // Not of its own: what a db with a term in it counts as.
-  CHECK(cluster["a"]->status().storage_version == "3.5.0");
+  CHECK(cluster["a"]->maintenance().status().storage_version == "3.5.0");
 
   cluster.kill("b");
   cluster.config("b").compat = CompatLevel::k36;
   REQUIRE_MESSAGE(cluster.start("b"), cluster.error("b"));
   CHECK(all_at(cluster, {"a", "b", "c"}, "3.6.0"));
-  CHECK(cluster["b"]->status().storage_version == "3.6.0");
+  CHECK(cluster["b"]->maintenance().status().storage_version == "3.6.0");
 }
 
 TEST_CASE("a new cluster of 3.6 members has no v2 request in its log, one with a 3.4 member has") {
@@ -109,14 +109,14 @@ TEST_CASE("a downgrade lowers the version, and is over when every member runs th
   // It stays so while all servers are still of the newer release.
   cluster.world.run_for(std::chrono::seconds(10));
   for (const char* name : {"a", "b", "c"}) {
-    const Status status = cluster[name]->status();
+    const Status status = cluster[name]->maintenance().status();
     CHECK(status.cluster_version == "3.5.0");
     CHECK(status.storage_version == "3.5.0");
     CHECK(status.downgrade == schema::Downgrade{"3.5.0", true});
     CHECK(cluster[name].logger().contains("saved snapshot"));
   }
   for (const char* name : {"a", "b", "c"}) {
-    CHECK(cluster["a"]->status().downgrade.enabled);
+    CHECK(cluster["a"]->maintenance().status().downgrade.enabled);
     cluster.stop(name);
     cluster.config(name).compat.reset();  // what the directory says
     REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
@@ -124,10 +124,11 @@ TEST_CASE("a downgrade lowers the version, and is over when every member runs th
     CHECK(cluster[name]->level() == CompatLevel::k35);
   }
   CHECK(cluster.run_until([&] {
-    return std::none_of(std::begin(kNames), std::end(kNames),
-                        [&](const char* n) { return cluster[n]->status().downgrade.enabled; });
+    return std::none_of(std::begin(kNames), std::end(kNames), [&](const char* n) {
+      return cluster[n]->maintenance().status().downgrade.enabled;
+    });
   }));
-  CHECK(cluster["a"]->status().cluster_version == "3.5.0");
+  CHECK(cluster["a"]->maintenance().status().cluster_version == "3.5.0");
 }
 
 TEST_CASE("a downgrade that is cancelled leaves the cluster to rise again") {
@@ -138,11 +139,11 @@ TEST_CASE("a downgrade that is cancelled leaves the cluster to rise again") {
   REQUIRE(all_at(cluster, {"a"}, "3.5.0"));
   cluster.kill("a");
   REQUIRE(cluster.start("a"));
-  CHECK(cluster["a"]->status().downgrade.enabled);
+  CHECK(cluster["a"]->maintenance().status().downgrade.enabled);
   REQUIRE(downgrade(cluster, DowngradeAction::kCancel, "") == "3.5");
   CHECK(all_at(cluster, {"a"}, "3.6.0"));
-  CHECK(cluster["a"]->status().storage_version == "3.6.0");
-  CHECK_FALSE(cluster["a"]->status().downgrade.enabled);
+  CHECK(cluster["a"]->maintenance().status().storage_version == "3.6.0");
+  CHECK_FALSE(cluster["a"]->maintenance().status().downgrade.enabled);
 }
 
 TEST_CASE("a member asked to run below its cluster's version refuses") {
@@ -161,7 +162,7 @@ TEST_CASE("a member that meets a version above its own dies rather than misread 
   REQUIRE(cluster["a"].run_until_ready());
   std::string body;
   PbWriter(body).put_bytes(1, "3.5.0");
-  cluster["a"]->propose(Op::kClusterVersionSet, body, [](const Result<ApplyResponse>&) {});
+  cluster["a"]->kv().propose(Op::kClusterVersionSet, body, [](const Result<ApplyResponse>&) {});
   REQUIRE(cluster.run_until([&] { return !cluster["a"].member().alive(); }));
   CHECK(cluster["a"].member().death().find("invalid downgrade") != std::string::npos);
 }

@@ -61,12 +61,13 @@ TEST_CASE("whoever is told to take over asks for votes only when its new term is
   const raft::Term term = cluster[target]->term();
   const Asking asking(cluster, target);
   cluster[target].hang_disk(true);
-  cluster[leader]->move_leader(SimCluster::id_of(target), [](const Result<>&) {});
+  cluster[leader]->cluster().move_leader(SimCluster::id_of(target), [](const Result<>&) {});
   REQUIRE(cluster.world.run_until([&] { return cluster[target]->term() > term; }));
   cluster.world.run_for(std::chrono::milliseconds(300));
   CHECK(asking.times() == 0);
   cluster[target].hang_disk(false);
-  REQUIRE(cluster.world.run_until([&] { return cluster[target]->status().is_leader; }));
+  REQUIRE(
+      cluster.world.run_until([&] { return cluster[target]->maintenance().status().is_leader; }));
   CHECK(asking.times() == 2);
   CHECK(asking.early() == 0);
 }

@@ -11,17 +11,6 @@ Unexpected unreachable(const std::string& url) {
   return fail(Code::kUnavailable, "nobody answers at " + url);
 }
 
-/// What the HTTP handler would answer.
-Result<std::vector<Member>> promote_answer(Result<ApplyResponse> applied) {
-  if (applied) return std::get<MembersResult>(applied->result).members;
-  const Error& e = applied.error();
-  if (e == errors::member_not_found()) return fail(Code::kNotFound, e.message);
-  if (e == errors::member_not_learner() || e == errors::learner_not_ready()) {
-    return fail(Code::kFailedPrecondition, e.message);
-  }
-  return fail(Code::kInternal, "{\"message\":\"Internal Server Error\"}");
-}
-
 }  // namespace
 
 /// A question under way: answered once, by whoever is first.
@@ -68,10 +57,7 @@ void WireQueries::members(const std::string& url, Duration timeout, Callback<Pee
 void WireQueries::version(const std::string& url, Duration timeout, Callback<PeerVersions> done) {
   ask<PeerVersions>(
       url, timeout, std::move(done),
-      [](Server& s, auto answer) {
-        const Status status = s.status();
-        answer(PeerVersions{status.version, status.cluster_version, std::nullopt});
-      },
+      [](Server& s, auto answer) { answer(s.for_peers().versions()); },
       [](const FakePeer& fake) { return fake.version; });
 }
 
@@ -80,7 +66,7 @@ void WireQueries::downgrade_enabled(const std::string& url, Duration timeout, Ca
       url, timeout, std::move(done),
       [](Server& s, auto answer) {
         if (s.level() == CompatLevel::k34) return answer(fail(Code::kNotFound, "404"));
-        s.downgrade_enabled(std::move(answer));
+        s.for_peers().downgrade_enabled(std::move(answer));
       },
       [](const FakePeer& fake) { return fake.downgrade_enabled; });
 }
@@ -88,59 +74,49 @@ void WireQueries::downgrade_enabled(const std::string& url, Duration timeout, Ca
 void WireQueries::lease_renew(const std::string& url, std::int64_t id, Duration timeout,
                               Callback<std::int64_t> done) {
   ask<std::int64_t>(url, timeout, std::move(done), [id](Server& s, auto answer) {
-    s.lease_renew_for_peer(id, std::move(answer));
+    s.for_peers().renew_lease(id, std::move(answer));
   });
 }
 
 void WireQueries::lease_time_to_live(const std::string& url, std::int64_t id, bool keys,
                                      Duration timeout, Callback<cluster::PeerLease> done) {
   ask<cluster::PeerLease>(url, timeout, std::move(done), [id, keys](Server& s, auto answer) {
-    s.lease_time_to_live_for_peer(
-        id, keys, [answer = std::move(answer)](Result<lease::LeaseInfo> lease) mutable {
-          answer(std::move(lease).map([](const lease::LeaseInfo& l) {
-            return cluster::PeerLease{static_cast<std::int64_t>(l.id), l.remaining_ttl,
-                                      l.granted_ttl, l.keys};
-          }));
-        });
+    s.for_peers().lease_time_to_live(id, keys, std::move(answer));
   });
 }
 
 void WireQueries::promote(const std::string& url, raft::NodeId id, Duration timeout,
                           Callback<std::vector<Member>> done) {
   ask<std::vector<Member>>(url, timeout, std::move(done), [id](Server& s, auto answer) {
-    s.promote_member(id, [answer = std::move(answer)](Result<ApplyResponse> applied) mutable {
-      answer(promote_answer(std::move(applied)));
-    });
+    s.for_peers().promote(id, std::move(answer));
   });
 }
 
 void WireQueries::hash_kv(const std::string& url, ClusterId, std::int64_t revision,
                           Duration timeout, Callback<PeerHashKv> done) {
   ask<PeerHashKv>(url, timeout, std::move(done), [revision](Server& s, auto answer) {
-    s.hash_kv(revision, [&s, answer = std::move(answer)](Result<mvcc::HashKv> hash) mutable {
-      if (!hash) return answer(tl::unexpected(hash.error()));
-      answer(PeerHashKv{s.store().current_revision(), hash->hash, hash->compact_revision, 0});
-    });
+    s.for_peers().hash_kv(revision, std::move(answer));
   });
 }
 
 void WireQueries::slot_hashes(const std::string& url, ClusterId, std::int64_t revision,
                               Duration timeout, Callback<SlotHashes> done) {
   ask<SlotHashes>(url, timeout, std::move(done), [revision](Server& s, auto answer) {
-    s.slot_hashes(revision, std::move(answer));
+    s.for_peers().slot_hashes(revision, std::move(answer));
   });
 }
 
 void WireQueries::slot_keys(const std::string& url, ClusterId, const SlotKeysRequest& request,
                             Duration timeout, Callback<SlotKeys> done) {
-  ask<SlotKeys>(url, timeout, std::move(done),
-                [request](Server& s, auto answer) { s.slot_keys(request, std::move(answer)); });
+  ask<SlotKeys>(url, timeout, std::move(done), [request](Server& s, auto answer) {
+    s.for_peers().slot_keys(request, std::move(answer));
+  });
 }
 
 void WireQueries::stored_records(const std::string& url, ClusterId, const StoredRecords& request,
                                  Duration timeout, Callback<StoredRecords> done) {
   ask<StoredRecords>(url, timeout, std::move(done), [request](Server& s, auto answer) {
-    s.stored_records(request, std::move(answer));
+    s.for_peers().stored_records(request, std::move(answer));
   });
 }
 

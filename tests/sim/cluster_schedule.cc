@@ -18,10 +18,10 @@ SimCluster::Tune tune_of(server::CompatLevel level) {
   return [level](server::Config& config) {
     config.compat = level;
     config.snapshot_count = 20;
-    config.snapshot_catch_up_entries = 5;
+    config.snapshot_catchup_entries = 5;
     config.wal_segment_bytes = 8 << 10;
-    config.max_wal_files = 2;
-    config.max_snap_files = 2;
+    config.max_wals = 2;
+    config.max_snapshots = 2;
     config.purge_interval = std::chrono::milliseconds(500);
   };
 }
@@ -81,10 +81,10 @@ class Schedule {
     for (std::uint64_t i = 0; i < count; ++i) {
       const std::string key = "key" + std::to_string(next_key_++);
       const std::string value(1 + random_.below(random_.below(8) == 0 ? 5000 : 50), 'v');
-      cluster_[name]->propose(Op::kPut, SimServer::put_body(key, value),
-                              [clients = clients_, key, value](const auto& answer) {
-                                if (answer) clients->acknowledged.emplace_back(key, value);
-                              });
+      cluster_[name]->kv().propose(Op::kPut, SimServer::put_body(key, value),
+                                   [clients = clients_, key, value](const auto& answer) {
+                                     if (answer) clients->acknowledged.emplace_back(key, value);
+                                   });
     }
   }
 
@@ -94,7 +94,7 @@ class Schedule {
     say("reads at " + name);
     const std::size_t before = clients_->acknowledged.size();
     SimServer* member = &cluster_[name];
-    member->operator->()->linearizable_read_notify(
+    member->operator->()->kv().linearizable_read_notify(
         [this, clients = clients_, before, name, member](const Result<>& answer) {
           // A member being taken down may still answer; nobody is there to hear it.
           if (!answer || !member->started()) return;
@@ -158,20 +158,20 @@ class Schedule {
     if (!cluster_.runs(name)) return;
     if (random_.below(2) == 0) {
       say("defragments " + name);
-      return cluster_[name]->defragment([](const Result<>&) {});
+      return cluster_[name]->maintenance().defragment([](const Result<>&) {});
     }
     const std::int64_t newest = cluster_[name]->store().current_revision();
     say("compacts to " + std::to_string(newest));
     std::string body;
     PbWriter(body).put_varint(1, static_cast<std::uint64_t>(newest));
-    cluster_[name]->propose(Op::kCompaction, body, [](const auto&) {});
+    cluster_[name]->kv().propose(Op::kCompaction, body, [](const auto&) {});
   }
 
   void move() {
     const std::string from = any();
     if (!cluster_.runs(from)) return;
     say("moves the leader");
-    cluster_[from]->move_leader(SimCluster::id_of(any()), [](const Result<>&) {});
+    cluster_[from]->cluster().move_leader(SimCluster::id_of(any()), [](const Result<>&) {});
   }
 
   /// Nobody may have ended itself.

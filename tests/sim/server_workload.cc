@@ -161,7 +161,7 @@ class Clients {
   }
 
   void defragment() {
-    member_.server().defragment([this](Result<>) { rest(); });
+    member_.server().maintenance().defragment([this](Result<>) { rest(); });
   }
 
   void answered(History::Ticket ticket, Result<std::int64_t> revision) {

@@ -63,16 +63,18 @@ struct Send {
   server::Server& server;
   server::Server::ApplyCallback done;
 
-  void operator()(const PutOp& op) { server.propose(Op::kPut, encode(op), std::move(done)); }
+  void operator()(const PutOp& op) { server.kv().propose(Op::kPut, encode(op), std::move(done)); }
   void operator()(const DeleteOp& op) {
-    server.propose(Op::kDeleteRange, encode(op), std::move(done));
+    server.kv().propose(Op::kDeleteRange, encode(op), std::move(done));
   }
-  void operator()(const TxnOp& op) { server.propose(Op::kTxn, encode(op), std::move(done)); }
+  void operator()(const TxnOp& op) { server.kv().propose(Op::kTxn, encode(op), std::move(done)); }
   void operator()(const CompactOp& op) {
-    server.propose(Op::kCompaction, encode(op), std::move(done));
+    server.kv().propose(Op::kCompaction, encode(op), std::move(done));
   }
-  void operator()(const GrantOp& op) { server.lease_grant(op.lease, 1'000'000, std::move(done)); }
-  void operator()(const RevokeOp& op) { server.lease_revoke(op.lease, std::move(done)); }
+  void operator()(const GrantOp& op) {
+    server.leases().grant(op.lease, 1'000'000, std::move(done));
+  }
+  void operator()(const RevokeOp& op) { server.leases().revoke(op.lease, std::move(done)); }
 };
 
 }  // namespace
@@ -84,12 +86,12 @@ server::Config sim_config() {
   config.compat = server::CompatLevel::k36;
   config.wal_segment_bytes = 16 << 10;
   config.snapshot_count = 40;
-  config.snapshot_catch_up_entries = 10;
-  config.max_wal_files = 2;
-  config.max_snap_files = 2;
+  config.snapshot_catchup_entries = 10;
+  config.max_wals = 2;
+  config.max_snapshots = 2;
   config.purge_interval = std::chrono::milliseconds(300);
   config.purge_pause = {};  // removals follow each other at once: a crash falls between them
-  config.backend_map_populate = false;
+  config.map_populate = false;
   config.backend_initial_mmap_bytes = 32 << 20;
   config.compaction_batch_limit = 7;
   config.auto_defrag_bytes = 32 << 10;
@@ -165,7 +167,8 @@ Result<std::int64_t> SimServer::call(const KvOp& op) {
 
 Result<KvModel> SimServer::read_all() {
   const auto settled = std::make_shared<std::optional<Result<>>>();
-  server_->linearizable_read_notify([settled](Result<> result) { *settled = std::move(result); });
+  server_->kv().linearizable_read_notify(
+      [settled](Result<> result) { *settled = std::move(result); });
   TRUSS_TRY(run_until([&] { return settled->has_value(); }));
   TRUSS_TRY(**settled);
   mvcc::RangeRequest everything;

@@ -17,10 +17,10 @@ SimCluster::Tune tune_of(const SnapshotWorkload& spec) {
   return [spec](server::Config& config) {
     config.compat = spec.level;
     config.snapshot_count = 20;
-    config.snapshot_catch_up_entries = 5;
+    config.snapshot_catchup_entries = 5;
     config.wal_segment_bytes = 8 << 10;
-    config.max_wal_files = 2;
-    config.max_snap_files = 2;
+    config.max_wals = 2;
+    config.max_snapshots = 2;
     config.purge_interval = std::chrono::milliseconds(300);
   };
 }
@@ -47,8 +47,8 @@ class World {
     if (leader_ != follower_) return leader_.empty() ? "no leader" : "";
     leader_ = SimCluster::other({follower_});
     std::optional<Result<>> moved;
-    cluster_[follower_]->move_leader(SimCluster::id_of(leader_),
-                                     [&moved](Result<> r) { moved = std::move(r); });
+    cluster_[follower_]->cluster().move_leader(SimCluster::id_of(leader_),
+                                               [&moved](Result<> r) { moved = std::move(r); });
     cluster_.world.run_until([&] { return moved.has_value(); });
     return moved && *moved ? "" : "leadership did not move";
   }
@@ -178,7 +178,7 @@ class Judge {
     std::string out;
     for (const std::string& name : SimCluster::names()) {
       out += name + (cluster.runs(name) ? " runs at " : " died at ") +
-             std::to_string(cluster[name]->status().applied.value()) + "; " +
+             std::to_string(cluster[name]->maintenance().status().applied.value()) + "; " +
              cluster[name].member().death();
     }
     return out;

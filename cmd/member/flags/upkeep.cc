@@ -46,6 +46,9 @@ constexpr Flag kUpkeepFlags[] = {
     {"next-cluster-version-compatible", kBool, "false", kHonoured,
      "Has no effect: without --compat a member joins a cluster of 3.5, and starts on its data.",
      k34, k34},
+    {"client-threads", kUint, "0", kHonoured,
+     "Threads that serve the connections of clients, up to 64; 0: one for two processors, up to "
+     "16."},
     {"memory-limit", kUint, "0", kHonoured,
      "Bytes that the process may take, mapped files aside: what doesn't fit is refused; 0: no "
      "limit."},

@@ -141,9 +141,9 @@ void add_times(const server::Config& config, Fields& fields) {
   if (config.pre_vote) fields.add("pre-vote", LogField::Value(*config.pre_vote));
   if (config.snapshot_count > 0)
     fields.add("snapshot-count", LogField::Value(config.snapshot_count));
-  fields.add("snapshot-catchup-entries", LogField::Value(config.snapshot_catch_up_entries))
-      .add("max-wals", LogField::Value(std::uint64_t{config.max_wal_files}))
-      .add("max-snapshots", LogField::Value(std::uint64_t{config.max_snap_files}));
+  fields.add("snapshot-catchup-entries", LogField::Value(config.snapshot_catchup_entries))
+      .add("max-wals", LogField::Value(std::uint64_t{config.max_wals}))
+      .add("max-snapshots", LogField::Value(std::uint64_t{config.max_snapshots}));
 }
 
 void add_urls(const Options& options, Fields& fields) {

@@ -14,11 +14,12 @@ void set_process(const Settings& settings, Options& out) {
   const auto at_least = [&](std::string_view name) {
     return std::max(kLeastPeerTimeout, Duration(settings.duration(name)));
   };
-  out.peer_timeout = at_least("raft-read-timeout");
-  out.peer_write_timeout = at_least("raft-write-timeout");
+  out.raft_read_timeout = at_least("raft-read-timeout");
+  out.raft_write_timeout = at_least("raft-write-timeout");
   out.server.downgrade_check_time = Duration(settings.duration("downgrade-check-time"));
-  out.share_ports = settings.flag("socket-reuse-port");
-  out.lock_memory = settings.flag("memory-mlock");
+  out.socket_reuse_port = settings.flag("socket-reuse-port");
+  out.memory_mlock = settings.flag("memory-mlock");
+  out.client_threads = std::min<std::uint64_t>(settings.number("client-threads"), 64);
   out.api.memory_limit = settings.number("memory-limit");
   if (out.api.memory_limit != 0) {
     out.net.stream_high_water = api::kUnsentWhenShort;
@@ -26,8 +27,9 @@ void set_process(const Settings& settings, Options& out) {
   }
   out.server.disk_reserve_bytes = settings.integer("disk-reserve-bytes");
   out.server.auto_disarm = settings.flag("auto-disarm");
-  out.profiles = settings.flag("enable-pprof");
-  out.defragment_at_start_bytes = settings.number("bootstrap-defrag-threshold-megabytes") << 20;
+  out.enable_pprof = settings.flag("enable-pprof");
+  out.bootstrap_defrag_threshold_bytes = settings.number("bootstrap-defrag-threshold-megabytes")
+                                         << 20;
 }
 
 }  // namespace truss::member

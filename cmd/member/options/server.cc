@@ -144,9 +144,9 @@ Result<> set_level(const Settings& s, server::Config& config) {
 
 void set_storage(const Settings& s, server::Config& config) {
   if (s.given("snapshot-count")) config.snapshot_count = s.number("snapshot-count");
-  config.snapshot_catch_up_entries = s.number("snapshot-catchup-entries");
-  config.max_snap_files = s.number32("max-snapshots");
-  config.max_wal_files = s.number32("max-wals");
+  config.snapshot_catchup_entries = s.number("snapshot-catchup-entries");
+  config.max_snapshots = s.number32("max-snapshots");
+  config.max_wals = s.number32("max-wals");
   config.quota_backend_bytes = s.integer("quota-backend-bytes");
   if (config.quota_backend_bytes > kMostMappedAhead) {
     config.backend_initial_mmap_bytes = kMostMappedAhead;
@@ -154,7 +154,7 @@ void set_storage(const Settings& s, server::Config& config) {
   config.backend_batch_interval = Duration(s.duration("backend-batch-interval"));
   config.backend_batch_limit = s.number32("backend-batch-limit");
   config.backend_freelist_map = s.text("backend-bbolt-freelist-type") != "array";
-  config.backend_map_populate = s.flag("map-populate");
+  config.map_populate = s.flag("map-populate");
   if (!s.flag("auto-defrag")) config.auto_defrag_bytes = 0;
   config.unsafe_no_fsync = s.flag("unsafe-no-fsync");
   config.compaction_batch_limit = s.number32("compaction-batch-limit");

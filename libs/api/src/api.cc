@@ -80,7 +80,7 @@ Api::~Api() { stop(); }
 
 void Api::install(net::Server& net) {
   impl_->install_grpc(net);
-  if (impl_->services.options.grpc_gateway) impl_->gateway.install(net);
+  if (impl_->services.options.enable_grpc_gateway) impl_->gateway.install(net);
   impl_->http.install(net);
 }
 

@@ -65,7 +65,7 @@ void JwtTokens::look() {
   auto files = read_files();
   Result<> taken;
   if (!files) {
-    taken = tl::unexpected(std::move(files).error());
+    taken = Unexpected(std::move(files).error());
   } else if (*files != last_) {
     taken = take(*std::move(files));
     if (taken) logger_.info("took new keys for tokens");

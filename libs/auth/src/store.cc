@@ -20,7 +20,7 @@ AuthStore::AuthStore(AuthBackend& backend, TokenProvider& tokens, Logger& logger
       logger_(logger),
       options_(options),
       picture_(std::make_shared<const Picture>(
-          Picture{options.level < Level::k37 ? TieOrder::kAsGiven : TieOrder::kByEnd})) {}
+          Picture{options.level < CompatLevel::k37 ? TieOrder::kAsGiven : TieOrder::kByEnd})) {}
 
 AuthStore::~AuthStore() = default;
 
@@ -176,7 +176,7 @@ Result<std::vector<schema::Permission>> AuthStore::role_get(std::string_view nam
   const auto all = picture();
   const schema::AuthRole* role = all->role(name);
   if (role == nullptr) return Unexpected(errors::role_not_found());
-  if (name != kRoot || options_.level < Level::k36) return role->permissions;
+  if (name != kRoot || options_.level < CompatLevel::k36) return role->permissions;
   return std::vector<schema::Permission>{
       {schema::PermissionType::kReadWrite, {}, std::string(1, '\0')}};
 }

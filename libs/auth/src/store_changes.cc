@@ -72,7 +72,7 @@ Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
 /// of it as bcrypt looks at; later releases write the hash.
 Result<std::string> AuthStore::choose_password(const std::string& plain,
                                                const std::string& hashed) const {
-  const bool old = options_.level == Level::k34;
+  const bool old = options_.level == CompatLevel::k34;
   const bool hash = plain.empty() ? old && hashed.empty() : old || hashed.empty();
   auto chosen = !hash ? base64_decode(hashed)
                       : hash_password(plain.substr(0, old ? kMaxPasswordBytes : plain.npos),
@@ -115,7 +115,7 @@ Result<> AuthStore::user_change_password(const UserChangePasswordRequest& reques
   if (account == nullptr) return refuse(errors::user_not_found());
   schema::AuthUser user = account->user;
   user.password.clear();
-  if (!user.no_password.value_or(false) || options_.level == Level::k34) {
+  if (!user.no_password.value_or(false) || options_.level == CompatLevel::k34) {
     TRUSS_ASSIGN(user.password, choose_password(request.password, request.hashed_password));
   }
   put_user(next, std::move(user));
@@ -192,7 +192,7 @@ Result<> AuthStore::role_delete(const RoleDeleteRequest& request) {
 Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& request) {
   if (!request.permission) return refuse(errors::permission_not_given());
   const schema::Permission& given = *request.permission;
-  if (options_.level > Level::k34 && !is_valid_range(given)) {
+  if (options_.level > CompatLevel::k34 && !is_valid_range(given)) {
     return refuse(errors::invalid_auth_management());
   }
   Picture next = *picture();
@@ -206,7 +206,8 @@ Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& requ
     first->type = given.type;
   } else {
     all.push_back(given);
-    go_sort(all, by_key, options_.level == Level::k34 ? GoRelease::k119 : GoRelease::kCurrent);
+    go_sort(all, by_key,
+            options_.level == CompatLevel::k34 ? GoRelease::k119 : GoRelease::kCurrent);
   }
   put_role(next, std::move(role));
   commit(std::move(next));

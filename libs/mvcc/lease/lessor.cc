@@ -122,11 +122,11 @@ Result<> Lessor::restore() {
 }
 
 Result<std::int64_t> Lessor::grant(LeaseId id, std::int64_t ttl) {
-  if (id == kNoLease) return tl::unexpected(mvcc::errors::lease_not_found());
-  if (ttl > kMaxTtl) return tl::unexpected(mvcc::errors::lease_ttl_too_large());
+  if (id == kNoLease) return Unexpected(mvcc::errors::lease_not_found());
+  if (ttl > kMaxTtl) return Unexpected(mvcc::errors::lease_ttl_too_large());
   std::lock_guard lock(impl_->mutex);
   const auto [it, fresh] = impl_->leases.try_emplace(id);
-  if (!fresh) return tl::unexpected(mvcc::errors::lease_exists());
+  if (!fresh) return Unexpected(mvcc::errors::lease_exists());
   Lease& lease = it->second;
   lease.ttl = std::max(ttl, impl_->options.min_ttl);
   if (impl_->primary) {
@@ -154,7 +154,7 @@ Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
   {
     std::lock_guard lock(impl_->mutex);
     const Lease* lease = impl_->find(id);
-    if (!lease) return tl::unexpected(mvcc::errors::lease_not_found());
+    if (!lease) return Unexpected(mvcc::errors::lease_not_found());
     keys.assign(lease->keys.begin(), lease->keys.end());
     ++impl_->counters.revoked;
   }
@@ -178,9 +178,9 @@ Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
 
 Result<Renewal> Lessor::renew(LeaseId id) {
   std::lock_guard lock(impl_->mutex);
-  if (!impl_->primary) return tl::unexpected(mvcc::errors::not_primary_lessor());
+  if (!impl_->primary) return Unexpected(mvcc::errors::not_primary_lessor());
   Lease* lease = impl_->find(id);
-  if (!lease) return tl::unexpected(mvcc::errors::lease_not_found());
+  if (!lease) return Unexpected(mvcc::errors::lease_not_found());
   if (impl_->expired(*lease))
     return fail(Code::kAborted, "lease has expired and waits for its revoke");
   Renewal renewal{lease->ttl, lease->remaining_ttl > 0};
@@ -308,7 +308,7 @@ std::vector<Checkpoint> Lessor::due_checkpoints(std::size_t limit) {
 Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
   std::lock_guard lock(impl_->mutex);
   const Lease* lease = impl_->find(id);
-  if (!lease) return tl::unexpected(mvcc::errors::lease_not_found());
+  if (!lease) return Unexpected(mvcc::errors::lease_not_found());
   LeaseInfo info;
   info.id = id;
   info.granted_ttl = lease->ttl;

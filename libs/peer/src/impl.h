@@ -22,9 +22,10 @@ namespace truss::peer {
 struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
   explicit Impl(std::shared_ptr<Context> shared) : context(std::move(shared)) {}
 
-  /// Runs `body(impl)` on the transport's thread, unless the transport is gone. Thread: any.
+  /// Runs `body(impl)` on the transport's thread, at once if called there; not if the transport is
+  /// gone. Thread: any.
   template <class Body>
-  void post(Body body) {
+  void run_or_post(Body body) {
     if (context->thread.is_current()) return body(*this);
     context->thread.post([weak = weak_from_this(), body = std::move(body)]() mutable {
       if (const auto self = weak.lock()) body(*self);

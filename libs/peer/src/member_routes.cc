@@ -16,7 +16,7 @@ constexpr std::string_view kPromotePrefix = "/members/promote/";
 /// Runs `body(local)` on the transport's thread, or answers 503.
 template <class Body>
 void ask(const ImplPtr& impl, net::HttpReply reply, Body body) {
-  impl->post([reply, body = std::move(body)](Transport::Impl& i) mutable {
+  impl->run_or_post([reply, body = std::move(body)](Transport::Impl& i) mutable {
     if (i.context->stopped) return refuse(std::move(reply), 503, "the member is stopping");
     body(i, *i.context->local, std::move(reply));
   });

@@ -246,7 +246,7 @@ void Queries::stored_records(const std::string& url, ClusterId cluster,
 
 void Queries::resolve(const std::string& url, Duration timeout, Callback<std::string> done) {
   const auto parts = split(url);
-  if (!parts) return done(tl::unexpected(parts.error()));
+  if (!parts) return done(Unexpected(parts.error()));
   if (impl_->stopped()) return done(fail(Code::kCanceled, "stopped"));
   if (parts->host.starts_with('[')) return done(url);
   impl_->names.look_up(net::LookupKind::kAddresses, parts->host, timeout,

@@ -68,8 +68,8 @@ struct Posted {
                     cluster_header(impl->context->identity));
     }
     if (const auto link = impl->counts_of(message->from)) count(link->received_bytes, body.size());
-    impl->post([request = std::move(request), message = std::move(*message),
-                reply = reply](Transport::Impl& i) mutable {
+    impl->run_or_post([request = std::move(request), message = std::move(*message),
+                       reply = reply](Transport::Impl& i) mutable {
       process(i, request, std::move(message), std::move(reply));
     });
   }
@@ -98,8 +98,8 @@ void open_stream(const ImplPtr& impl, net::HttpRequest request, net::HttpReply r
   const auto from = parse_id(rest.substr(slash + 1));
   if (!from) return refuse(std::move(reply), 404, "invalid from", headers);
   const StreamKind stream = kind == "message" ? StreamKind::kMessage : StreamKind::kMsgApp;
-  impl->post([from = raft::NodeId(*from), stream, request = std::move(request),
-              reply = std::move(reply)](Transport::Impl& i) mutable {
+  impl->run_or_post([from = raft::NodeId(*from), stream, request = std::move(request),
+                     reply = std::move(reply)](Transport::Impl& i) mutable {
     if (!i.serving.load()) return refuse(std::move(reply), 503, "stopping");
     i.attach(from, stream, request, std::move(reply));
   });

@@ -1,7 +1,6 @@
 #include "snapshot_arrival.h"
 
 #include <utility>
-#include <vector>
 
 #include "truss/peer/text.h"
 
@@ -77,22 +76,24 @@ Result<std::string> SnapshotArrival::save(std::uint64_t size_bytes,
 }
 
 void SnapshotArrival::hand_over(const std::string& path, std::function<void(bool)> outcome) {
-  context_.local->check_snapshot(
+  // First, since raft may answer the sender at once.
+  impl_->run_or_post(
+      [self = shared_from_this()](Transport::Impl& i) { i.meet_stranger(self->request_); });
+  context_.local->receive_snapshot(
       *message_, path,
       [self = shared_from_this(), outcome = std::move(outcome)](Result<> fit) mutable {
-        self->impl_->post([self, fit = std::move(fit), outcome = std::move(outcome)](
-                              Transport::Impl& i) { self->process(i, fit, outcome); });
+        self->impl_->run_or_post([self, fit = std::move(fit), outcome = std::move(outcome)](
+                                     Transport::Impl&) { self->answer(fit, outcome); });
       });
 }
 
-void SnapshotArrival::process(Transport::Impl& impl, const Result<>& fit,
-                              std::function<void(bool)> outcome) {
-  const bool delivered = deliver(impl, fit);
+void SnapshotArrival::answer(const Result<>& fit, std::function<void(bool)> outcome) {
+  const bool delivered = note_verdict(fit);
   if (outcome) outcome(delivered);
   if (delivered) reply_.send(204, cluster_header(context_.identity), {});
 }
 
-bool SnapshotArrival::deliver(Transport::Impl& impl, const Result<>& fit) {
+bool SnapshotArrival::note_verdict(const Result<>& fit) {
   if (!fit) {
     context_.refusals.refused(context_.now(), fit.error().message);
     refuse_with(500, not_processed(fit.error().message));
@@ -102,13 +103,10 @@ bool SnapshotArrival::deliver(Transport::Impl& impl, const Result<>& fit) {
     refuse_with(500, not_processed("the member is stopping"));
     return false;
   }
-  impl.meet_stranger(request_);
   count(context_.snapshots_received);
   context_.refusals.accepted();
   tally_->end(true);
-  std::vector<raft::Message> one;
-  one.push_back(std::move(*message_));
-  context_.deliver(one);
+  count(context_.received);
   return true;
 }
 

@@ -43,8 +43,8 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
  private:
   void weigh();
   void taken(std::size_t size);
-  void process(Transport::Impl& impl, const Result<>& fit, std::function<void(bool)> outcome);
-  bool deliver(Transport::Impl& impl, const Result<>& fit);
+  void answer(const Result<>& fit, std::function<void(bool)> outcome);
+  bool note_verdict(const Result<>& fit);
 
   ImplPtr impl_;
   Context& context_;

@@ -23,7 +23,7 @@ Result<SharedBytes> read_piece(SnapshotSource& source, SnapshotUpload::Form form
     got = source.read_at(offset, std::span(to + prefix, size));
     if (prefix > 0) write_chunk_prefix({to + prefix, size}, to);
   });
-  if (!got) return tl::unexpected(got.error());
+  if (!got) return Unexpected(got.error());
   if (*got != size) return fail(Code::kDataLoss, "the database ends early");
   return piece;
 }
@@ -89,7 +89,7 @@ void SnapshotUpload::have(Result<SharedBytes> piece) {
 }
 
 Result<SnapshotUpload::Pull> SnapshotUpload::pull(SharedBytes& piece) {
-  if (error_.code != Code::kOk) return tl::unexpected(error_);
+  if (error_.code != Code::kOk) return Unexpected(error_);
   if (!source_) return fail(Code::kCanceled, "the transfer is over");
   if (!exchange_) return Pull::kLater;  // start() is on its way
   if (pieces_.empty()) {

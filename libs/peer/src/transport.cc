@@ -207,7 +207,7 @@ void Transport::send(std::vector<raft::Message> messages) {
   if (full) {
     count(impl.context->dropped, messages.size());
     const auto ids = receivers(messages);
-    return impl.post([ids](Impl& i) {
+    return impl.run_or_post([ids](Impl& i) {
       for (const raft::NodeId id : ids) i.context->report_unreachable(id);
     });
   }
@@ -222,7 +222,7 @@ void Transport::send(std::vector<raft::Message> messages) {
 }
 
 void Transport::send_snapshot(raft::Message message, std::unique_ptr<SnapshotSource> db) {
-  impl_->post([message = std::move(message), db = std::move(db)](Impl& i) mutable {
+  impl_->run_or_post([message = std::move(message), db = std::move(db)](Impl& i) mutable {
     const auto known = i.peers.find(message.to);
     if (known != i.peers.end()) return known->second->send_snapshot(message, std::move(db));
     i.context->report_snapshot(message.to, false);
@@ -230,21 +230,21 @@ void Transport::send_snapshot(raft::Message message, std::unique_ptr<SnapshotSou
 }
 
 void Transport::add_peer(raft::NodeId id, const std::vector<std::string>& peer_urls) {
-  impl_->post([id, urls = peer_urls](Impl& i) { i.add_peer(id, urls); });
+  impl_->run_or_post([id, urls = peer_urls](Impl& i) { i.add_peer(id, urls); });
 }
 
 void Transport::remove_peer(raft::NodeId id) {
-  impl_->post([id](Impl& i) { i.remove_peer(id); });
+  impl_->run_or_post([id](Impl& i) { i.remove_peer(id); });
 }
 
 void Transport::update_peer(raft::NodeId id, const std::vector<std::string>& peer_urls) {
-  impl_->post([id, urls = peer_urls](Impl& i) {
+  impl_->run_or_post([id, urls = peer_urls](Impl& i) {
     if (const auto known = i.peers.find(id); known != i.peers.end()) known->second->update(urls);
   });
 }
 
 void Transport::add_remote(raft::NodeId id, std::vector<std::string> peer_urls) {
-  impl_->post([id, urls = std::move(peer_urls)](Impl& i) { i.add_remote(id, urls); });
+  impl_->run_or_post([id, urls = std::move(peer_urls)](Impl& i) { i.add_remote(id, urls); });
 }
 
 std::shared_ptr<LinkCounts> Transport::Impl::counts_of(raft::NodeId id) const {

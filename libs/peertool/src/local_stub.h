@@ -6,7 +6,8 @@
 #include <vector>
 
 #include "discard_files.h"
-#include "truss/peer/local_member.h"
+#include "truss/peer/types.h"
+#include "truss/snap/db_receiver.h"
 
 namespace truss::peertool {
 
@@ -33,6 +34,7 @@ class LocalStub final : public peer::LocalMember {
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(std::optional<std::uint64_t>) override {
     return snap::DbReceiver::create(files_, "discarded");
   }
+  void receive_snapshot(raft::Message, std::string, Done<void> done) override { done({}); }
 
  private:
   static Unexpected refused() { return fail(Code::kUnavailable, "peerbench holds no data"); }

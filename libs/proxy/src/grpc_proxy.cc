@@ -10,9 +10,9 @@
 #include "kv_proxy.h"
 #include "leader_watch.h"
 #include "registry.h"
+#include "shared_watches.h"
 #include "truss/api/process_metrics.h"
 #include "upstream.h"
-#include "watch_hub.h"
 #include "watch_proxy.h"
 
 namespace truss::proxy {
@@ -30,7 +30,7 @@ struct GrpcProxy::Impl {
         clock(time),
         traffic(log, options.log_calls),
         upstream(options.cluster, thread, clock, random, log),
-        registry(options, upstream, space, hub, keep_alives, thread, clock, log) {}
+        registry(options, upstream, space, shared_watches, keep_alives, thread, clock, log) {}
 
   std::string metrics() const;
 
@@ -42,13 +42,18 @@ struct GrpcProxy::Impl {
   Upstream upstream;
   EndpointSync sync{upstream, thread, clock, options.cluster.sync_interval};
   KvProxy kv{upstream, space, thread, clock, options};
-  WatchHub hub{upstream, space, thread, clock,
-               [this](std::int64_t revision) { kv.shown(revision); }};
-  LeaderWatch leader{hub, thread, clock};
+  SharedWatches shared_watches{upstream, space, thread, clock,
+                               [this](std::int64_t revision) { kv.shown(revision); }};
+  LeaderWatch leader{shared_watches, thread, clock};
   KeepAlives keep_alives{upstream};
   Registry registry;
-  HttpRoutes http{
-      upstream, space, hub, thread, clock, options.cluster.tls, [this] { return metrics(); }};
+  HttpRoutes http{upstream,
+                  space,
+                  shared_watches,
+                  thread,
+                  clock,
+                  options.cluster.tls,
+                  [this] { return metrics(); }};
 };
 
 std::string GrpcProxy::Impl::metrics() const {
@@ -56,9 +61,9 @@ std::string GrpcProxy::Impl::metrics() const {
   kv.show(out);
   out.gauge("etcd_grpc_proxy_watchers_coalescing_total",
             "Total number of current watchers coalescing",
-            static_cast<double>(hub.shared_watchers()));
+            static_cast<double>(shared_watches.shared_watchers()));
   out.counter("etcd_grpc_proxy_events_coalescing_total", "Total number of events coalescing",
-              static_cast<double>(hub.shared_events()));
+              static_cast<double>(shared_watches.shared_events()));
   traffic.show(out);
   api::add_process(out, true);
   return out.text();
@@ -75,7 +80,7 @@ void GrpcProxy::install(net::Server& server) {
   me.kv.install(server, me.traffic);
   me.traffic.serve(server, "/etcdserverpb.Watch/Watch", "bidi_stream",
                    [&me](const auto& call, Traffic::Port port) {
-                     return serve_watches(me.hub, me.space, call, std::move(port));
+                     return serve_watches(me.shared_watches, me.space, call, std::move(port));
                    });
   me.traffic.serve(server, "/etcdserverpb.Lease/LeaseKeepAlive", "bidi_stream",
                    [&me](const auto& call, Traffic::Port port) {
@@ -103,7 +108,7 @@ void GrpcProxy::stop() {
   gone->get_future().wait_for(kFarewell);
   const auto over = std::make_shared<std::promise<void>>();
   impl_->thread.post([this, over] {
-    impl_->hub.stop();
+    impl_->shared_watches.stop();
     impl_->sync.stop();
     impl_->leader.stop();
     impl_->http.stop();

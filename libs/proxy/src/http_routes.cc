@@ -52,12 +52,12 @@ class HealthWatch final : public Watcher {
 
 }  // namespace
 
-HttpRoutes::HttpRoutes(Upstream& upstream, const KeySpace& space, WatchHub& hub,
+HttpRoutes::HttpRoutes(Upstream& upstream, const KeySpace& space, SharedWatches& shared_watches,
                        net::IoThread& thread, Clock& clock, const net::TlsProvider& tls,
                        std::function<std::string()> metrics)
     : upstream_(upstream),
       space_(space),
-      hub_(hub),
+      shared_watches_(shared_watches),
       thread_(thread),
       clock_(clock),
       metrics_(std::move(metrics)) {
@@ -123,14 +123,14 @@ void HttpRoutes::check_watch(const Verdict& verdict) {
     if (watch == nullptr || alive.expired()) return;
     watch->forget();
     thread_.post([this, alive, watch] {
-      if (!alive.expired()) hub_.remove(watch);
+      if (!alive.expired()) shared_watches_.remove(watch);
     });
     verdict(trouble);
   };
   *slot = std::make_shared<HealthWatch>([finish] { finish(""); });
   (*slot)->terms.key = space_.inside("a");
   thread_.post_at(clock_.now() + kWatchTime, [finish] { finish("WATCH TIMEOUT"); });
-  hub_.add(*slot);
+  shared_watches_.add(*slot);
 }
 
 void HttpRoutes::pass_metrics(const net::HttpReply& reply) {

@@ -4,11 +4,11 @@
 #include <string>
 
 #include "key_space.h"
+#include "shared_watches.h"
 #include "truss/common/clock.h"
 #include "truss/net/http_client.h"
 #include "truss/net/server.h"
 #include "upstream.h"
-#include "watch_hub.h"
 
 namespace truss::proxy {
 
@@ -18,8 +18,9 @@ namespace truss::proxy {
 class HttpRoutes {
  public:
   /// All are borrowed. \param metrics  the text of /proxy/metrics
-  HttpRoutes(Upstream& upstream, const KeySpace& space, WatchHub& hub, net::IoThread& thread,
-             Clock& clock, const net::TlsProvider& tls, std::function<std::string()> metrics);
+  HttpRoutes(Upstream& upstream, const KeySpace& space, SharedWatches& shared_watches,
+             net::IoThread& thread, Clock& clock, const net::TlsProvider& tls,
+             std::function<std::string()> metrics);
 
   void install(net::Server& server);
   void stop();
@@ -33,7 +34,7 @@ class HttpRoutes {
 
   Upstream& upstream_;
   const KeySpace& space_;
-  WatchHub& hub_;
+  SharedWatches& shared_watches_;
   net::IoThread& thread_;
   Clock& clock_;
   const std::function<std::string()> metrics_;

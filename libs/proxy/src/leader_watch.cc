@@ -29,7 +29,7 @@ class LeaderWatch::Watch final : public Watcher {
   const net::Metadata metadata_{{"hasleader", "true"}};
 };
 
-void LeaderWatch::start() { hub_.add(std::make_shared<Watch>(*this)); }
+void LeaderWatch::start() { shared_watches_.add(std::make_shared<Watch>(*this)); }
 
 void LeaderWatch::look_after(Duration pause) {
   thread_.post_at(clock_.now() + pause, [this, alive = std::weak_ptr(alive_)] {

@@ -2,9 +2,9 @@
 
 #include <memory>
 
+#include "shared_watches.h"
 #include "truss/common/clock.h"
 #include "truss/net/io_thread.h"
-#include "watch_hub.h"
 
 namespace truss::proxy {
 
@@ -16,8 +16,8 @@ namespace truss::proxy {
 class LeaderWatch {
  public:
   /// All are borrowed.
-  LeaderWatch(WatchHub& hub, net::IoThread& thread, Clock& clock)
-      : hub_(hub), thread_(thread), clock_(clock) {}
+  LeaderWatch(SharedWatches& shared_watches, net::IoThread& thread, Clock& clock)
+      : shared_watches_(shared_watches), thread_(thread), clock_(clock) {}
 
   void start();
   void stop() { alive_.reset(); }
@@ -27,7 +27,7 @@ class LeaderWatch {
 
   void look_after(Duration pause);
 
-  WatchHub& hub_;
+  SharedWatches& shared_watches_;
   net::IoThread& thread_;
   Clock& clock_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< for timers

@@ -71,12 +71,12 @@ class Registry::Watch final : public Watcher {
 };
 
 Registry::Registry(const GrpcProxyOptions& options, Upstream& upstream, const KeySpace& space,
-                   WatchHub& hub, KeepAlives& keep_alives, net::IoThread& thread, Clock& clock,
-                   Logger& logger)
+                   SharedWatches& shared_watches, KeepAlives& keep_alives, net::IoThread& thread,
+                   Clock& clock, Logger& logger)
     : options_(options),
       upstream_(upstream),
       space_(space),
-      hub_(hub),
+      shared_watches_(shared_watches),
       keep_alives_(keep_alives),
       thread_(thread),
       clock_(clock),
@@ -163,7 +163,7 @@ void Registry::watch() {
   watch_->terms.key = options_.registration_prefix + "/";
   watch_->terms.range_end = options_.registration_prefix + "0";  // the character after the slash
   space_.enter(watch_->terms.key, watch_->terms.range_end);
-  hub_.add(watch_);
+  shared_watches_.add(watch_);
 }
 
 void Registry::read() {

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "keep_alives.h"
+#include "shared_watches.h"
 #include "truss/common/log.h"
 #include "truss/proxy/grpc_proxy.h"
-#include "watch_hub.h"
 
 namespace truss::proxy {
 
@@ -20,8 +20,8 @@ class Registry {
  public:
   /// All are borrowed.
   Registry(const GrpcProxyOptions& options, Upstream& upstream, const KeySpace& space,
-           WatchHub& hub, KeepAlives& keep_alives, net::IoThread& thread, Clock& clock,
-           Logger& logger);
+           SharedWatches& shared_watches, KeepAlives& keep_alives, net::IoThread& thread,
+           Clock& clock, Logger& logger);
 
   /// Writes this one down and reads the others, from now on. Nothing without a prefix.
   void start();
@@ -53,7 +53,7 @@ class Registry {
   const GrpcProxyOptions& options_;
   Upstream& upstream_;
   const KeySpace& space_;
-  WatchHub& hub_;
+  SharedWatches& shared_watches_;
   KeepAlives& keep_alives_;
   net::IoThread& thread_;
   Clock& clock_;

@@ -30,15 +30,15 @@ pb::WatchRequest create_request(const Broadcast& source) {
 }  // namespace
 
 void WatchLine::open() {
-  hub_.upstream_.open("/etcdserverpb.Watch/Watch", shared_from_this(), metadata_,
-                      [self = shared_from_this()](Result<net::ClientStream> stream) {
-                        if (!stream) return self->broke(stream.error());
-                        if (self->closing_) return stream->cancel();
-                        self->stream_ = *std::move(stream);
-                        for (SharedBytes& message : std::exchange(self->unsent_, {})) {
-                          self->stream_.send(std::move(message));
-                        }
-                      });
+  shared_watches_.upstream_.open("/etcdserverpb.Watch/Watch", shared_from_this(), metadata_,
+                                 [self = shared_from_this()](Result<net::ClientStream> stream) {
+                                   if (!stream) return self->broke(stream.error());
+                                   if (self->closing_) return stream->cancel();
+                                   self->stream_ = *std::move(stream);
+                                   for (SharedBytes& message : std::exchange(self->unsent_, {})) {
+                                     self->stream_.send(std::move(message));
+                                   }
+                                 });
 }
 
 void WatchLine::send(const pb::WatchRequest& request) {
@@ -65,7 +65,7 @@ void WatchLine::cancel_id(std::int64_t id) {
   send(request);
 }
 
-void WatchLine::ask_progress(WatchHub::Progress progress) {
+void WatchLine::ask_progress(SharedWatches::Progress progress) {
   if (progress_.size() >= kMostProgressWaiting) progress_.erase(progress_.begin());
   progress_.push_back(std::move(progress));
   pb::WatchRequest request;
@@ -78,16 +78,17 @@ void WatchLine::on_message(SharedBytes message) {
   if (closing_ || !read_news(std::move(message), news)) return;
   if (news.created) return acknowledged(news);
   if (news.id == -1) {
-    for (const WatchHub::Progress& progress : std::exchange(progress_, {})) progress(news.bytes);
+    for (const SharedWatches::Progress& progress : std::exchange(progress_, {}))
+      progress(news.bytes);
     return close_if_idle();
   }
   const auto it = sources_.find(news.id);
   if (it == sources_.end()) return;  // canceled by us
   const std::shared_ptr<Broadcast> source = it->second;
-  if (!news.canceled) return hub_.told(source, news);
+  if (!news.canceled) return shared_watches_.told(source, news);
   sources_.erase(it);
   if (news.compact_revision > 0) cancel_id(news.id);  // until then the line hears of no progress
-  hub_.canceled(source, news);
+  shared_watches_.canceled(source, news);
   close_if_idle();
 }
 
@@ -97,14 +98,14 @@ void WatchLine::acknowledged(const WatchNews& news) {
   const std::shared_ptr<Broadcast> source = created_.front();
   created_.pop_front();
   if (news.canceled) {
-    hub_.refused(source, news);
+    shared_watches_.refused(source, news);
   } else if (source->closed) {
     cancel_id(news.id);
   } else {
     source->id = news.id;
     source->open = true;
     sources_.emplace(news.id, source);
-    hub_.created(source, news);
+    shared_watches_.created(source, news);
   }
   close_if_idle();
 }
@@ -112,7 +113,7 @@ void WatchLine::acknowledged(const WatchNews& news) {
 void WatchLine::close_if_idle() {
   if (closing_ || !created_.empty() || !sources_.empty() || !progress_.empty()) return;
   close();
-  hub_.lines_.erase(metadata_);
+  shared_watches_.lines_.erase(metadata_);
 }
 
 void WatchLine::close() {
@@ -124,7 +125,7 @@ void WatchLine::close() {
 }
 
 void WatchLine::on_done(const Error& status, const net::Metadata&) {
-  hub_.upstream_.note_end(status);
+  shared_watches_.upstream_.note_end(status);
   broke(status);
 }
 
@@ -136,7 +137,7 @@ void WatchLine::broke(const Error& why) {
   created_.clear();
   sources_.clear();
   progress_.clear();
-  hub_.broken(self, sources, why);
+  shared_watches_.broken(self, sources, why);
 }
 
 }  // namespace truss::proxy

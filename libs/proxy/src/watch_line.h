@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "watch_hub.h"
+#include "shared_watches.h"
 
 namespace truss::proxy {
 
@@ -31,12 +31,13 @@ struct Broadcast {
 class WatchLine final : public net::ClientStreamHandler,
                         public std::enable_shared_from_this<WatchLine> {
  public:
-  WatchLine(WatchHub& hub, net::Metadata metadata) : hub_(hub), metadata_(std::move(metadata)) {}
+  WatchLine(SharedWatches& shared_watches, net::Metadata metadata)
+      : shared_watches_(shared_watches), metadata_(std::move(metadata)) {}
 
   void open();
   void create(const std::shared_ptr<Broadcast>& source);
   void cancel(const std::shared_ptr<Broadcast>& source);
-  void ask_progress(WatchHub::Progress progress);
+  void ask_progress(SharedWatches::Progress progress);
   /// Nobody is told anything more.
   void close();
   const net::Metadata& metadata() const { return metadata_; }
@@ -51,13 +52,13 @@ class WatchLine final : public net::ClientStreamHandler,
   void close_if_idle();
   void broke(const Error& why);
 
-  WatchHub& hub_;
+  SharedWatches& shared_watches_;
   const net::Metadata metadata_;
   net::ClientStream stream_;
   std::vector<SharedBytes> unsent_;                 ///< until the stream is there
   std::deque<std::shared_ptr<Broadcast>> created_;  ///< not acknowledged yet, in order
   std::map<std::int64_t, std::shared_ptr<Broadcast>> sources_;
-  std::vector<WatchHub::Progress> progress_;
+  std::vector<SharedWatches::Progress> progress_;
   bool closing_ = false;
 };
 

@@ -42,8 +42,12 @@ WatchTerms terms_of(const pb::WatchCreateRequest& request, const KeySpace& space
 class ClientStream final : public net::StreamHandler,
                            public std::enable_shared_from_this<ClientStream> {
  public:
-  ClientStream(WatchHub& hub, const KeySpace& space, net::Metadata metadata, Traffic::Port port)
-      : hub_(hub), space_(space), metadata_(std::move(metadata)), port_(std::move(port)) {}
+  ClientStream(SharedWatches& shared_watches, const KeySpace& space, net::Metadata metadata,
+               Traffic::Port port)
+      : shared_watches_(shared_watches),
+        space_(space),
+        metadata_(std::move(metadata)),
+        port_(std::move(port)) {}
 
   void on_message(SharedBytes message) override;
   // Whoever sends no more still listens.
@@ -61,7 +65,7 @@ class ClientStream final : public net::StreamHandler,
   std::vector<std::shared_ptr<Watcher>> watchers() const;
   bool all_steady(std::uint64_t since) const;
 
-  WatchHub& hub_;
+  SharedWatches& shared_watches_;
   const KeySpace& space_;
   const net::Metadata metadata_;
   Traffic::Port port_;
@@ -129,7 +133,7 @@ void ClientStream::create(const pb::WatchCreateRequest& request) {
   watch->next = request.start_revision();
   watch->progress = request.progress_notify();
   watches_.emplace(id, watch);
-  hub_.add(watch);
+  shared_watches_.add(watch);
 }
 
 void ClientStream::cancel(std::int64_t id) {
@@ -137,7 +141,7 @@ void ClientStream::cancel(std::int64_t id) {
   if (found == watches_.end()) return;
   const auto watch = found->second;
   watches_.erase(found);
-  hub_.remove(watch);
+  shared_watches_.remove(watch);
   pb::WatchResponse answer;
   answer.mutable_header()->set_revision(revision_);
   answer.set_watch_id(id);
@@ -153,18 +157,19 @@ std::vector<std::shared_ptr<Watcher>> ClientStream::watchers() const {
 
 bool ClientStream::all_steady(std::uint64_t since) const {
   return std::all_of(watches_.begin(), watches_.end(),
-                     [&](const auto& one) { return WatchHub::steady(*one.second, since); });
+                     [&](const auto& one) { return SharedWatches::steady(*one.second, since); });
 }
 
 void ClientStream::ask_progress() {
-  const std::uint64_t asked = hub_.moment();
+  const std::uint64_t asked = shared_watches_.moment();
   if (!all_steady(asked)) return;
-  hub_.ask_progress(watchers(), metadata_,
-                    [weak = weak_from_this(), asked](const SharedBytes& answer) {
-                      const auto self = weak.lock();
-                      if (self == nullptr || self->over_ || !self->all_steady(asked)) return;
-                      self->port_.send(answer);
-                    });
+  shared_watches_.ask_progress(watchers(), metadata_,
+                               [weak = weak_from_this(), asked](const SharedBytes& answer) {
+                                 const auto self = weak.lock();
+                                 if (self == nullptr || self->over_ || !self->all_steady(asked))
+                                   return;
+                                 self->port_.send(answer);
+                               });
 }
 
 /// All clients of a watch share its bytes.
@@ -181,30 +186,31 @@ bool ClientStream::send(std::int64_t id, const WatchNews& news) {
 void ClientStream::on_writable() {
   if (!std::exchange(full_, false)) return;
   for (const auto& watcher : watchers()) {
-    if (hub_.rests(*watcher)) hub_.add(watcher);
+    if (shared_watches_.rests(*watcher)) shared_watches_.add(watcher);
   }
 }
 
 void ClientStream::end(const Error& why) {
   if (std::exchange(over_, true)) return;
   port_.finish(why);
-  for (const auto& watcher : watchers()) hub_.remove(watcher);
+  for (const auto& watcher : watchers()) shared_watches_.remove(watcher);
   watches_.clear();
 }
 
 void ClientStream::on_done(const Error& why) {
   port_.left(why);
   over_ = true;
-  for (const auto& watcher : watchers()) hub_.remove(watcher);
+  for (const auto& watcher : watchers()) shared_watches_.remove(watcher);
   watches_.clear();
 }
 
 }  // namespace
 
-std::shared_ptr<net::StreamHandler> serve_watches(WatchHub& hub, const KeySpace& space,
+std::shared_ptr<net::StreamHandler> serve_watches(SharedWatches& shared_watches,
+                                                  const KeySpace& space,
                                                   const net::CallContext& call,
                                                   Traffic::Port port) {
-  return std::make_shared<ClientStream>(hub, space, passed_on(call), std::move(port));
+  return std::make_shared<ClientStream>(shared_watches, space, passed_on(call), std::move(port));
 }
 
 }  // namespace truss::proxy

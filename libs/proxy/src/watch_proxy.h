@@ -2,13 +2,14 @@
 
 #include <memory>
 
+#include "shared_watches.h"
 #include "traffic.h"
-#include "watch_hub.h"
 
 namespace truss::proxy {
 
 /// The handler of one client's Watch call.
-std::shared_ptr<net::StreamHandler> serve_watches(WatchHub& hub, const KeySpace& space,
+std::shared_ptr<net::StreamHandler> serve_watches(SharedWatches& shared_watches,
+                                                  const KeySpace& space,
                                                   const net::CallContext& call, Traffic::Port port);
 
 }  // namespace truss::proxy

@@ -19,7 +19,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   if (config.backend_batch_limit > 0) options.batch_limit = config.backend_batch_limit;
   options.bolt.freelist_type =
       config.backend_freelist_map ? bolt::FreelistType::kHashMap : bolt::FreelistType::kArray;
-  options.bolt.map_populate = config.backend_map_populate;
+  options.bolt.map_populate = config.map_populate;
   options.bolt.walk_threads = config.processors;
   options.bolt.initial_mmap_size = config.backend_initial_mmap_bytes;
   if (options.bolt.initial_mmap_size == 0) {
@@ -55,14 +55,6 @@ lease::LessorOptions lessor_options(const Config& config) {
   options.checkpoints = config.lease_checkpoint;
   options.persist_checkpoints = config.lease_checkpoint_persist;
   return options;
-}
-
-auth::StoreOptions auth_options(const Config& config, CompatLevel level) {
-  const auth::Level changes = level == CompatLevel::k34   ? auth::Level::k34
-                              : level == CompatLevel::k35 ? auth::Level::k35
-                              : level == CompatLevel::k36 ? auth::Level::k36
-                                                          : auth::Level::k37;
-  return {changes, config.bcrypt_cost};
 }
 
 std::unique_ptr<raft::MemoryStorage> log_in_memory(const Opened& opened) {
@@ -146,7 +138,7 @@ Result<> Node::open_store(const Opened& opened) {
                                              env_.logger, std::move(options)));
   auth_records_ = std::make_unique<AuthRecords>(*backend_);
   auth_ = std::make_unique<auth::AuthStore>(*auth_records_, env_.tokens, env_.logger,
-                                            auth_options(config(), level()));
+                                            auth::StoreOptions{level(), config().bcrypt_cost});
   TRUSS_TRY(auth_->recover());
   lessor_ = std::make_unique<lease::Lessor>(*backend_, clock, lessor_options(config()));
   TRUSS_TRY(lessor_->restore());
@@ -171,7 +163,7 @@ Result<> Node::make_loops(Opened opened) {
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_,
                                         *removal_, std::move(log), snapshot.index, opened.fresh}));
   snapshots_.reset(
-      new SnapshotStore({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
+      new Snapshotter({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
   make_requests();
   make_upkeep();
   apply_.reset(
@@ -186,10 +178,12 @@ void Node::make_requests() {
   leases_.reset(new LeaseRequests({*member_, *upkeep_executor_, *proposer_, *lessor_, *auth_}));
   members_.reset(new MemberRequests({*member_, *upkeep_executor_, *proposer_, *raft_, *store_}));
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);
-  maintenance_.reset(
-      new MaintenanceRequests({*member_, *maintenance_executor_, *backend_executor_, waiters_,
-                               alarms_, *quota_, *auth_, *backend_, *store_, *raft_}));
+  maintenance_.reset(new MaintenanceRequests(
+      {*member_, *maintenance_executor_, *backend_executor_, waiters_, alarms_, *quota_, *auth_,
+       *backend_, *store_, *raft_, [this] { return upkeep_->diverging_keys(); }}));
   slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *store_);
+  peers_.reset(new PeerRequests(
+      {*member_, *leases_, *members_, *downgrades_, *maintenance_, *slots_, *snapshots_}));
 }
 
 void Node::make_upkeep() {
@@ -211,6 +205,7 @@ void Node::connect_peers() {
   for (const Member& peer : member_->other_members()) {
     env_.transport.add_peer(peer.id, peer.peer_urls);
   }
+  env_.transport.answer_by(*peers_);
   env_.transport.start(*raft_);
 }
 

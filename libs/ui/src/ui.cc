@@ -97,7 +97,7 @@ struct Ui::Impl {
   /// Takes a sample, now and every interval.
   void look() {
     history.add(sample());
-    server.raft_status([raft = raft](const raft::Status& status) {
+    server.maintenance().raft_status([raft = raft](const raft::Status& status) {
       std::lock_guard lock(raft->mutex);
       raft->status = status;
     });
@@ -165,12 +165,12 @@ struct Ui::Impl {
 
 Sample Ui::Impl::sample() const {
   const bool starting = !raft->ready;  // asked before what it speaks of
-  const server::Counters counters = server.counters();
+  const server::Counters counters = server.maintenance().counters();
   const mvcc::StoreCounters store = server.store().counters();
   Sample out{.at = runtime.clock().now(),
              .writes = counters.proposals_applied,
              .reads = store.ranges,
-             .file_bytes = static_cast<std::uint64_t>(server.status().db_size_bytes),
+             .file_bytes = static_cast<std::uint64_t>(server.maintenance().status().db_size_bytes),
              .leader_changes = counters.leader_changes,
              .late_heartbeats = counters.late_heartbeats,
              .slow_applies = counters.slow_applies,
@@ -191,7 +191,7 @@ std::string Ui::Impl::name_of(raft::NodeId id) const {
 }
 
 std::vector<Member> Ui::Impl::members(const raft::Status& seen, const History& past) const {
-  const raft::NodeId leader = server.status().leader;
+  const raft::NodeId leader = server.maintenance().status().leader;
   const auto links = peers();
   std::vector<Member> out;
   for (const server::Member& m : *server.members()) {
@@ -239,7 +239,7 @@ Overview Ui::Impl::overview() const {
     std::lock_guard lock(raft->mutex);
     raft_now = raft->status;
   }
-  const server::Status status = server.status();
+  const server::Status status = server.maintenance().status();
   const mvcc::WatchStats watches = server.store().watch_stats();
   Overview out{.self = server.config().name,
                .cluster = server::id_text(server.cluster_id()),
@@ -249,7 +249,7 @@ Overview Ui::Impl::overview() const {
   if (status.leader == raft::kNoNode) out.no_leader_reason = why_no_leader(raft_now);
   const History past = history.with(sample());
   out.members = members(raft_now, past);
-  for (const server::AlarmMember& alarm : server.alarms()) {
+  for (const server::AlarmMember& alarm : server.maintenance().alarms()) {
     out.alarms.push_back({kind_of(alarm.alarm), name_of(alarm.member)});
   }
   add_events(past, out);

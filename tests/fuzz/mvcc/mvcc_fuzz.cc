@@ -21,7 +21,7 @@ void use(Backend& backend, Store& store, testing::SimRuntime& world, Clock& cloc
   (void)store.range({.key = kAll, .range_end = kAll});
   (void)store.range({.key = kAll, .range_end = kAll, .revision = store.current_revision() - 1});
   (void)store.hash_kv(0);
-  (void)backend.hash(HashLevel::k34);
+  (void)backend.hash(cluster::CompatLevel::k34);
   if (store.current_revision() < INT64_MAX - 2) {
     WriteTxn txn = store.write();
     txn.put("fuzz", "value", kNoLease);

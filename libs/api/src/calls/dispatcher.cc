@@ -192,7 +192,7 @@ Result<> Dispatcher::admit(const Method& method, const CallInfo& info) {
   if (!method.for_learner && context_.is_learner()) {
     return refuse(learner_refusal(context_));
   }
-  if (info.require_leader && context_.server.status().leader == raft::kNoNode) {
+  if (info.require_leader && context_.server.maintenance().status().leader == raft::kNoNode) {
     return refuse(errors::no_leader());
   }
   return {};

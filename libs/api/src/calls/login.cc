@@ -11,7 +11,7 @@ namespace truss::api {
 void Login::begin(Context& context, std::string user, std::string password, Done done) {
   const auto login =
       std::make_shared<Login>(context, std::move(user), std::move(password), std::move(done));
-  context.server.linearizable_read_notify([login](Result<> ready) {
+  context.server.kv().linearizable_read_notify([login](Result<> ready) {
     if (!ready) return login->refuse(std::move(ready).error());
     login->check();
   });
@@ -38,7 +38,7 @@ void Login::assign(std::uint64_t checked_revision) {
   etcdserverpb::InternalAuthenticateRequest request;
   request.set_name(user_);
   request.set_simple_token(*std::move(simple_token));
-  context_.server.propose(
+  context_.server.kv().propose(
       server::Op::kAuthenticate, serialize(request).view(),
       [self = shared_from_this(), checked_revision](Result<server::ApplyResponse> assigned) {
         self->answer(checked_revision, std::move(assigned));

@@ -44,14 +44,15 @@ bool is_token_ahead(const Context& context, const CallInfo& info) {
   const std::uint64_t index = info.token ? index_of(*info.token) : 0;
   if (index == 0 || !context.server.auth_store().enabled()) return false;
   // The login is the entry at that index or the next. It may have been applied just now.
-  return index >= context.server.status().applied.value() || identify(context, info).has_value();
+  return index >= context.server.maintenance().status().applied.value() ||
+         identify(context, info).has_value();
 }
 
 void when_identified(const Context& context, const CallInfo& info,
                      absl::AnyInvocable<void(Result<auth::AuthInfo>)> done) {
   auto by = identify(context, info);
   if (by || !is_token_ahead(context, info)) return done(std::move(by));
-  context.server.linearizable_read_notify(
+  context.server.kv().linearizable_read_notify(
       [&context, info, done = std::move(done)](Result<> ready) mutable {
         if (!ready) return done(Unexpected(std::move(ready).error()));
         done(identify(context, info));

@@ -192,7 +192,7 @@ void HttpEndpoints::metrics(const net::HttpRequest& request, net::HttpReply& rep
 }
 
 void HttpEndpoints::version(net::HttpReply& reply) {
-  const server::Status s = context_.server.status();
+  const server::Status s = context_.server.maintenance().status();
   const std::string cluster = s.cluster_version.empty() ? "not_decided" : s.cluster_version;
   std::string body =
       "{\"etcdserver\":" + json_string(s.version) + ",\"etcdcluster\":" + json_string(cluster);
@@ -205,8 +205,8 @@ void HttpEndpoints::version(net::HttpReply& reply) {
 
 void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply) {
   const auto excluded = request.query_values("exclude");
-  auto alarms = context_.server.alarms();
-  if (context_.server.status().disk_space == server::DiskSpace::kFull) {
+  auto alarms = context_.server.maintenance().alarms();
+  if (context_.server.maintenance().status().disk_space == server::DiskSpace::kFull) {
     alarms.push_back({context_.server.member_id(), AlarmType::kNoSpace});
   }
   for (const auto& alarm : alarms) {
@@ -216,10 +216,10 @@ void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply
   }
   const bool serializable = request.query_value("serializable") == "true";
   if (serializable) return answer_health(reply, "");
-  if (context_.server.status().leader == raft::kNoNode) {
+  if (context_.server.maintenance().status().leader == raft::kNoNode) {
     return answer_health(reply, "RAFT NO LEADER");
   }
-  context_.server.linearizable_read_notify([this, reply](Result<> ready) mutable {
+  context_.server.kv().linearizable_read_notify([this, reply](Result<> ready) mutable {
     answer_health(reply, ready ? "" : "RANGE ERROR:" + ready.error().message);
   });
 }
@@ -228,7 +228,7 @@ void HttpEndpoints::answer_health(net::HttpReply& reply, const std::string& reas
   ++(reason.empty() ? health_.successes : health_.failures);
   std::string body = std::string("{\"health\":") + (reason.empty() ? "\"true\"" : "\"false\"");
   if (context_.level() > CompatLevel::k34) body += ",\"reason\":" + json_string(reason);
-  if (const server::Status s = context_.server.status();
+  if (const server::Status s = context_.server.maintenance().status();
       s.disk_space != server::DiskSpace::kAmple) {
     const std::string state = s.disk_space == server::DiskSpace::kFull ? "full" : "nearly full";
     body += ",\"warning\":" + json_string("the disk is " + state + ": " +
@@ -240,7 +240,7 @@ void HttpEndpoints::answer_health(net::HttpReply& reply, const std::string& reas
 }
 
 void HttpEndpoints::debug_vars(net::HttpReply& reply) {
-  const server::Status s = context_.server.status();
+  const server::Status s = context_.server.maintenance().status();
   std::string words;
   for (const auto& word : context_.options.command_line) {
     words += (words.empty() ? "" : ",") + json_string(word);

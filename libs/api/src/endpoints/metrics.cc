@@ -247,7 +247,7 @@ void add_leases(MetricsText& out, const lease::LeaseCounters& l, std::uint64_t e
 
 void add_alarms(MetricsText& out, const Context& context) {
   if (context.level() < server::CompatLevel::k36) return;
-  for (const auto& alarm : context.server.alarms()) {
+  for (const auto& alarm : context.server.maintenance().alarms()) {
     out.gauge("etcd_debugging_server_alarms",
               "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for "
               "'alarm_type' label with type of this alarm",
@@ -449,8 +449,8 @@ void add_proxy(MetricsText& out) {
 std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
                            const HealthCounters& health) {
   MetricsText out;
-  const server::Status status = context.server.status();
-  const server::Counters counters = context.server.counters();
+  const server::Status status = context.server.maintenance().status();
+  const server::Counters counters = context.server.maintenance().counters();
   const mvcc::Store& store = context.server.store();
   add_requests(out, dispatcher, context.options.extensive_metrics, context.level());
   add_http(out, health);

@@ -14,7 +14,7 @@ namespace {
 using Verdict = std::string;
 
 Verdict data_corruption(const Context& context) {
-  const auto alarms = context.server.alarms();
+  const auto alarms = context.server.maintenance().alarms();
   const bool corrupt = std::any_of(alarms.begin(), alarms.end(), [](const auto& alarm) {
     return alarm.alarm == server::AlarmType::kCorrupt;
   });
@@ -81,7 +81,7 @@ class Probe : public std::enable_shared_from_this<Probe> {
   }
 
   void wait_for_quorum() {
-    context_.server.linearizable_read_notify([self = shared_from_this()](Result<> ready) {
+    context_.server.kv().linearizable_read_notify([self = shared_from_this()](Result<> ready) {
       self->record(ready ? "" : ready.error().message);
       self->next();
     });

@@ -96,7 +96,7 @@ void AuthService::register_methods(MethodTable& table) {
 
 template <class Response, class Fill>
 void AuthService::propose(Op op, const CallInfo& info, ByteView request, Fill fill, Done done) {
-  context_.server.propose(
+  context_.server.kv().propose(
       op, request, info.by,
       [this, fill, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));

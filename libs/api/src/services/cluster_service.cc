@@ -68,7 +68,7 @@ void ClusterService::add(const CallInfo& info, SharedBytes request, Done done) {
   if (auto fine = admitted(info); !fine) {
     return done(Unexpected(std::move(fine).error()));
   }
-  context_.server.add_member(
+  context_.server.cluster().add(
       *std::move(urls), r.islearner(),
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));
@@ -83,8 +83,8 @@ void ClusterService::add(const CallInfo& info, SharedBytes request, Done done) {
 
 void ClusterService::remove(const CallInfo& /*info*/, SharedBytes request, Done done) {
   const auto r = parse<pb::MemberRemoveRequest>(request.view());
-  context_.server.remove_member(raft::NodeId{r.id()},
-                                answer_list<pb::MemberRemoveResponse>(std::move(done)));
+  context_.server.cluster().remove(raft::NodeId{r.id()},
+                                   answer_list<pb::MemberRemoveResponse>(std::move(done)));
 }
 
 void ClusterService::update(const CallInfo& info, SharedBytes request, Done done) {
@@ -102,8 +102,8 @@ void ClusterService::update(const CallInfo& info, SharedBytes request, Done done
   }
   // Unlike those of a new member, etcd keeps them in the order and spelling given.
   std::vector<std::string> given(r.peerurls().begin(), r.peerurls().end());
-  context_.server.update_member(raft::NodeId{r.id()}, std::move(given),
-                                answer_list<pb::MemberUpdateResponse>(std::move(done)));
+  context_.server.cluster().update(raft::NodeId{r.id()}, std::move(given),
+                                   answer_list<pb::MemberUpdateResponse>(std::move(done)));
 }
 
 void ClusterService::list(const CallInfo& /*info*/, SharedBytes request, Done done) {
@@ -111,16 +111,17 @@ void ClusterService::list(const CallInfo& /*info*/, SharedBytes request, Done do
   if (!r.linearizable() || context_.level() < server::CompatLevel::k35) {
     return done(encode_list<pb::MemberListResponse>(context_, *context_.server.members()));
   }
-  context_.server.linearizable_read_notify([this, done = std::move(done)](Result<> ready) mutable {
-    if (!ready) return done(Unexpected(std::move(ready).error()));
-    done(encode_list<pb::MemberListResponse>(context_, *context_.server.members()));
-  });
+  context_.server.kv().linearizable_read_notify(
+      [this, done = std::move(done)](Result<> ready) mutable {
+        if (!ready) return done(Unexpected(std::move(ready).error()));
+        done(encode_list<pb::MemberListResponse>(context_, *context_.server.members()));
+      });
 }
 
 void ClusterService::promote(const CallInfo& /*info*/, SharedBytes request, Done done) {
   const auto r = parse<pb::MemberPromoteRequest>(request.view());
-  context_.server.promote_member(raft::NodeId{r.id()},
-                                 answer_list<pb::MemberPromoteResponse>(std::move(done)));
+  context_.server.cluster().promote(raft::NodeId{r.id()},
+                                    answer_list<pb::MemberPromoteResponse>(std::move(done)));
 }
 
 }  // namespace truss::api

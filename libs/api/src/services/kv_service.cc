@@ -107,7 +107,7 @@ void KvService::when_readable(Wanted wanted, const CallInfo& info, Done done, Re
     });
   };
   if (wanted.serializable) return go_on({});
-  context_.server.linearizable_read_notify(std::move(go_on));
+  context_.server.kv().linearizable_read_notify(std::move(go_on));
 }
 
 void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
@@ -141,7 +141,7 @@ void KvService::read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& r
 }
 
 void KvService::propose(server::Op op, SharedBytes body, const auth::AuthInfo& by, Done done) {
-  context_.server.propose(
+  context_.server.kv().propose(
       op, body.view(), by,
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
@@ -212,13 +212,14 @@ void KvService::propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc:
                             Done done) {
   if (!has_dated_range(txn))
     return propose(server::Op::kTxn, std::move(request), by, std::move(done));
-  context_.server.propose(server::Op::kTxn, nest_dated_ranges(request.view()).view(), by,
-                          [this, request, txn = std::move(txn),
-                           done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
-                            if (failed(applied, done)) return;
-                            unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
-                            done(encode_applied(context_, *applied));
-                          });
+  context_.server.kv().propose(
+      server::Op::kTxn, nest_dated_ranges(request.view()).view(), by,
+      [this, request, txn = std::move(txn),
+       done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
+        if (failed(applied, done)) return;
+        unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
+        done(encode_applied(context_, *applied));
+      });
 }
 
 void KvService::read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done) {

@@ -106,10 +106,10 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     }
     // The header is older than the renewal, so that its revision never promises too much.
     const Header header = context_.header(context_.server.store().current_revision());
-    context_.server.lease_renew(id,
-                                [self = shared_from_this(), header, id](Result<std::int64_t> ttl) {
-                                  self->answer(header, id, std::move(ttl));
-                                });
+    context_.server.leases().renew(
+        id, [self = shared_from_this(), header, id](Result<std::int64_t> ttl) {
+          self->answer(header, id, std::move(ttl));
+        });
   }
 
   void rest() {
@@ -158,7 +158,7 @@ void LeaseService::register_methods(MethodTable& table) {
 
 void LeaseService::grant(const CallInfo& info, ByteView request, Done done) {
   const auto [ttl, id] = read_numbers(request);
-  context_.server.lease_grant(
+  context_.server.leases().grant(
       id, ttl, info.by,
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));
@@ -168,7 +168,7 @@ void LeaseService::grant(const CallInfo& info, ByteView request, Done done) {
 }
 
 void LeaseService::revoke(const CallInfo& info, ByteView request, Done done) {
-  context_.server.lease_revoke(
+  context_.server.leases().revoke(
       read_numbers(request).first, info.by,
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));
@@ -185,7 +185,7 @@ void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done don
   }
   const auth::AuthInfo by = keys != 0 ? info.by : auth::AuthInfo{};
   const Header header = context_.header(context_.server.store().current_revision());
-  context_.server.lease_time_to_live(
+  context_.server.leases().time_to_live(
       id, keys != 0,
       [this, header, id = id, by, done = std::move(done)](Result<lease::LeaseInfo> found) mutable {
         if (auto fine = still_permitted(context_, by); found && !fine) {

@@ -63,7 +63,7 @@ void MaintenanceService::register_methods(MethodTable& table) {
 }
 
 void MaintenanceService::status(Done done) {
-  const server::Status status = context_.server.status();
+  const server::Status status = context_.server.maintenance().status();
   pb::StatusResponse response;
   fill_header(*response.mutable_header(),
               context_.header(context_.server.store().current_revision()));
@@ -101,7 +101,7 @@ void MaintenanceService::alarm(const CallInfo& info, SharedBytes request, Done d
     return done(encode_alarms(context_, {context_.server.store().current_revision(), {}}));
   }
   // Even a GET goes through the log, as in etcd.
-  context_.server.propose(
+  context_.server.kv().propose(
       server::Op::kAlarm, request.view(), info.by,
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));
@@ -111,7 +111,7 @@ void MaintenanceService::alarm(const CallInfo& info, SharedBytes request, Done d
 
 void MaintenanceService::defragment(Done done) {
   defragment_runs_(true);
-  context_.server.defragment([this, done = std::move(done)](Result<> result) mutable {
+  context_.server.maintenance().defragment([this, done = std::move(done)](Result<> result) mutable {
     defragment_runs_(false);
     if (!result) return done(Unexpected(std::move(result).error()));
     done(SharedBytes());
@@ -119,19 +119,20 @@ void MaintenanceService::defragment(Done done) {
 }
 
 void MaintenanceService::hash(Done done) {
-  context_.server.hash([this, done = std::move(done)](Result<std::uint32_t> hash) mutable {
-    if (!hash) return done(Unexpected(std::move(hash).error()));
-    pb::HashResponse response;
-    fill_header(*response.mutable_header(),
-                context_.header(context_.server.store().current_revision()));
-    response.set_hash(*hash);
-    done(serialize(response));
-  });
+  context_.server.maintenance().hash(
+      [this, done = std::move(done)](Result<std::uint32_t> hash) mutable {
+        if (!hash) return done(Unexpected(std::move(hash).error()));
+        pb::HashResponse response;
+        fill_header(*response.mutable_header(),
+                    context_.header(context_.server.store().current_revision()));
+        response.set_hash(*hash);
+        done(serialize(response));
+      });
 }
 
 void MaintenanceService::hash_kv(SharedBytes request, Done done) {
   const auto r = parse<pb::HashKVRequest>(request.view());
-  context_.server.hash_kv(
+  context_.server.maintenance().hash_kv(
       r.revision(), [this, done = std::move(done)](Result<mvcc::HashKv> hash) mutable {
         if (!hash) return done(Unexpected(std::move(hash).error()));
         pb::HashKVResponse response;
@@ -150,7 +151,7 @@ void MaintenanceService::downgrade(SharedBytes request, Done done) {
   if (!pb::DowngradeRequest::DowngradeAction_IsValid(r.action())) {
     return done(fail(Code::kUnknown, "etcdserver: unknown method"));
   }
-  context_.server.downgrade(
+  context_.server.downgrades().downgrade(
       server::DowngradeAction{static_cast<std::uint8_t>(r.action())}, r.version(),
       [this, done = std::move(done)](Result<std::string> version) mutable {
         if (!version) return done(Unexpected(std::move(version).error()));
@@ -164,11 +165,12 @@ void MaintenanceService::downgrade(SharedBytes request, Done done) {
 
 void MaintenanceService::move_leader(SharedBytes request, Done done) {
   const auto r = parse<pb::MoveLeaderRequest>(request.view());
-  context_.server.move_leader(raft::NodeId{r.targetid()},
-                              [done = std::move(done)](Result<> result) mutable {
-                                if (!result) return done(Unexpected(std::move(result).error()));
-                                done(SharedBytes());
-                              });
+  context_.server.cluster().move_leader(raft::NodeId{r.targetid()},
+                                        [done = std::move(done)](Result<> result) mutable {
+                                          if (!result)
+                                            return done(Unexpected(std::move(result).error()));
+                                          done(SharedBytes());
+                                        });
 }
 
 }  // namespace truss::api

@@ -17,7 +17,8 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
                  : nullptr),
       memory(options.memory_limit, runtime.clock(), anonymous_memory),
       context{server, options, runtime.clock(), logger,   *reads,       *watches,
-              *bulk,  *hashes, passwords,       observed, tracer.get(), memory} {
+              *bulk,  *hashes, passwords,       observed, tracer.get(), memory},
+      watch(context, runtime) {
   kv.register_methods(methods);
   watch.register_methods(methods);
   lease.register_methods(methods);
@@ -36,6 +37,7 @@ void Services::stop() {
   passwords.stop();
   hashes->stop();
   bulk->stop();
+  watch.stop();
   watches->stop();
   reads->stop();
 }

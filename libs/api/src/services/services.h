@@ -37,7 +37,7 @@ struct Services {
   MemoryCeiling memory;
   Context context;
   KvService kv{context};
-  WatchService watch{context};
+  WatchService watch;
   LeaseService lease{context};
   ClusterService cluster{context};
   MaintenanceService maintenance{context};

@@ -62,12 +62,12 @@ class SnapshotStream final : public net::StreamHandler,
   void start() {
     if (asked_) return;
     asked_ = true;
-    auto reader = context_.server.open_snapshot();
+    auto reader = context_.server.maintenance().open_snapshot();
     if (!reader) return finish(std::move(reader).error());
     reader_ = *std::move(reader);
     total_ = remaining_ = reader_->size_bytes();
     if (context_.level() >= server::CompatLevel::k36) {
-      version_ = context_.server.status().storage_version;
+      version_ = context_.server.maintenance().status().storage_version;
     }
     log(LogLevel::kInfo, "sending database snapshot to client");
     pump();

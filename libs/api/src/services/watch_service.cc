@@ -254,7 +254,7 @@ class WatchSession final : public net::StreamHandler,
 
   // Every interval: watches that were quiet since the last one get an empty response.
   void schedule_progress() {
-    const Duration interval = context_.options.watch_progress_interval;
+    const Duration interval = context_.options.watch_progress_notify_interval;
     timer_ = round_.executor().post_at(context_.clock.now() + interval, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->report_progress();
     });
@@ -294,10 +294,23 @@ class WatchSession final : public net::StreamHandler,
 
 }  // namespace
 
+WatchService::WatchService(Context& context, Runtime& runtime) : context_(context) {
+  rounds_.emplace_back(context.watches);
+  for (std::size_t i = 1; i < context.options.watch_threads; ++i) {
+    threads_.push_back(runtime.make_relay("api-watch-" + std::to_string(i), Lent::kNo));
+    rounds_.emplace_back(*threads_.back());
+  }
+}
+
+void WatchService::stop() {
+  for (const auto& thread : threads_) thread->stop();
+}
+
 void WatchService::register_methods(MethodTable& table) {
   table.add_stream(
       "/etcdserverpb.Watch/Watch", [this](const CallInfo& info, std::shared_ptr<StreamPort> port) {
-        auto session = std::make_shared<WatchSession>(context_, round_, info, std::move(port));
+        DrainRound& round = rounds_[streams_opened_++ % rounds_.size()];
+        auto session = std::make_shared<WatchSession>(context_, round, info, std::move(port));
         session->start();
         return session;
       });

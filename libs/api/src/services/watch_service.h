@@ -1,5 +1,7 @@
 #pragma once
 
+#include <deque>
+
 #include "calls/context.h"
 #include "calls/method.h"
 #include "services/drain_round.h"
@@ -9,12 +11,16 @@ namespace truss::api {
 /// etcdserverpb.Watch. Source: server/etcdserver/api/v3rpc/watch.go.
 class WatchService {
  public:
-  explicit WatchService(Context& context) : context_(context), round_(context.watches) {}
+  WatchService(Context& context, Runtime& runtime);
   void register_methods(MethodTable& table);
+  /// Ends its own threads. Idempotent.
+  void stop();
 
  private:
   Context& context_;
-  DrainRound round_;
+  std::vector<std::unique_ptr<Executor>> threads_;  // beside Context::watches
+  std::deque<DrainRound> rounds_;                   // one for each thread
+  std::atomic<std::size_t> streams_opened_{0};
 };
 
 }  // namespace truss::api

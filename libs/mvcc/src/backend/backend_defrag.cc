@@ -38,7 +38,7 @@ void Backend::Impl::defragment_step(bool from_start) {
   drop_file_view();  // it would hold pages back
   const Result<bool> more = db->defragment(kStepPages, from_start);
   drop_file_view();
-  if (!more) return end_defragmentation(tl::unexpected(more.error()));
+  if (!more) return end_defragmentation(Unexpected(more.error()));
   const auto go_on = [this](bool anew) {
     post([impl = shared_from_this(), anew] { impl->defragment_step(anew); });
   };

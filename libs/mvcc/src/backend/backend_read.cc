@@ -126,16 +126,16 @@ Result<Backend::Snapshot> Backend::snapshot() {
 
 namespace {
 
-bool left_out(HashLevel level, ByteView bucket, ByteView key) {
+bool left_out(cluster::CompatLevel level, ByteView bucket, ByteView key) {
   if (bucket != schema::bucket_name(schema::BucketId::kMeta)) return false;
   if (key == schema::kConsistentIndexKey) return true;
-  if (key == schema::kTermKey) return level != HashLevel::k34;
-  return key == schema::kStorageVersionKey && level == HashLevel::k36;
+  if (key == schema::kTermKey) return level != cluster::CompatLevel::k34;
+  return key == schema::kStorageVersionKey && level >= cluster::CompatLevel::k36;
 }
 
 }  // namespace
 
-Result<std::uint32_t> Backend::hash(HashLevel level) {
+Result<std::uint32_t> Backend::hash(cluster::CompatLevel level) {
   const ScopedTime timed(impl_->clock, impl_->metrics.hashes);
   TRUSS_ASSIGN(auto view, committed());
   std::uint32_t crc = 0;

@@ -54,8 +54,8 @@ void Store::Impl::refuse_compaction(bool past, const Result<>& why, CompactionCa
 }
 
 Result<> Store::Impl::check_compaction(std::int64_t revision) const {
-  if (revision <= compacted) return tl::unexpected(errors::compacted());
-  if (revision > current) return tl::unexpected(errors::future_revision());
+  if (revision <= compacted) return Unexpected(errors::compacted());
+  if (revision > current) return Unexpected(errors::future_revision());
   return {};
 }
 

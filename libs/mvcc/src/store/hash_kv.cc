@@ -28,8 +28,8 @@ Result<HashKv> Store::hash_kv(std::int64_t revision) {
   out.current_revision = s.current;
   out.compact_revision = s.compacted;
   out.hash_revision = revision == 0 ? s.current : revision;
-  if (revision > 0 && revision < s.compacted) return tl::unexpected(errors::compacted());
-  if (out.hash_revision > s.current) return tl::unexpected(errors::future_revision());
+  if (revision > 0 && revision < s.compacted) return Unexpected(errors::compacted());
+  if (out.hash_revision > s.current) return Unexpected(errors::future_revision());
   TRUSS_ASSIGN(ReadView view, s.backend->view());
   s.add_reader_locked(out.hash_revision);
   const std::uint64_t generation = s.generation;

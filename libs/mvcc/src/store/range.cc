@@ -54,10 +54,10 @@ bool Store::Impl::find(ReadLock& lock, std::optional<Pin>& pin, const KeyRange& 
 
 Result<std::int64_t> Store::Impl::read_revision_locked(std::int64_t wanted,
                                                        std::int64_t now) const {
-  if (wanted > now) return tl::unexpected(errors::future_revision());
+  if (wanted > now) return Unexpected(errors::future_revision());
   const std::int64_t at = wanted <= 0 ? now : wanted;
   // A reader pinned at `now` may read there whatever was compacted since.
-  if (at < compacted && wanted > 0) return tl::unexpected(errors::compacted());
+  if (at < compacted && wanted > 0) return Unexpected(errors::compacted());
   return at;
 }
 

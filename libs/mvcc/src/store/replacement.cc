@@ -63,7 +63,7 @@ void Store::replace_records(cluster::StoredRecords records, ReplaceCallback done
     return {};
   };
   const auto finish = [impl = impl_, work](Result<> outcome) {
-    if (!outcome) return work->done(tl::unexpected(std::move(outcome).error()));
+    if (!outcome) return work->done(Unexpected(std::move(outcome).error()));
     if (!work->taken.records.empty()) {
       impl->kept_hashes.clear();
       impl->kept_slots.clear();

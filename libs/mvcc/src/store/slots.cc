@@ -17,8 +17,8 @@ constexpr std::size_t kKeysUnderLock = 2'000;
 }  // namespace
 
 Result<> Store::Impl::check_readable(std::int64_t revision) const {
-  if (revision < compacted) return tl::unexpected(errors::compacted());
-  if (revision > current) return tl::unexpected(errors::future_revision());
+  if (revision < compacted) return Unexpected(errors::compacted());
+  if (revision > current) return Unexpected(errors::future_revision());
   return {};
 }
 

@@ -55,8 +55,8 @@ Result<> Store::compact(std::int64_t revision, CompactionCallback done) {
   return impl_->compact(revision, std::move(done));
 }
 
-std::unique_ptr<WatchStream> Store::watch_stream(std::shared_ptr<WatchSink> sink) {
-  return impl_->hub->open_stream(std::move(sink));
+std::unique_ptr<WatchStream> Store::watch_stream(std::shared_ptr<WatchQueue> queue) {
+  return impl_->hub->open_stream(std::move(queue));
 }
 void Store::gather_events(bool on) { impl_->hub->set_gathering(on); }
 WatchStats Store::watch_stats() const { return impl_->hub->stats(); }

@@ -115,8 +115,8 @@ Result<> check_put_now(const Store& store, const WriteTxn& txn, const PutRequest
 
 Result<> check_revision(const RangeRequest& range, std::int64_t now, std::int64_t compacted) {
   if (range.revision == 0) return {};
-  if (range.revision > now) return tl::unexpected(errors::future_revision());
-  if (range.revision < compacted) return tl::unexpected(errors::compacted());
+  if (range.revision > now) return Unexpected(errors::future_revision());
+  if (range.revision < compacted) return Unexpected(errors::compacted());
   return {};
 }
 
@@ -149,7 +149,7 @@ Result<PutResult> put_in(WriteTxn& txn, const PutRequest& request) {
     TRUSS_ASSIGN(RangeResult found, txn.range({.key = put.key}));
     if (!found.kvs.empty()) previous = std::move(found.kvs.front());
     if (!previous && (put.ignore_value || put.ignore_lease))
-      return tl::unexpected(errors::key_not_found());
+      return Unexpected(errors::key_not_found());
   }
   if (put.ignore_value) put.value = previous->kv.value;
   if (put.ignore_lease) put.lease = LeaseId{previous->kv.lease};
@@ -186,7 +186,7 @@ Result<ResponseOp> execute_op(WriteTxn& txn, const RequestOp& op, const Path& pa
   } else if (const auto* nested = std::get_if<TxnRequest>(&op.op)) {
     TRUSS_ASSIGN(out.op, execute(txn, *nested, path, at));
   } else {
-    return tl::unexpected(errors::key_not_found());
+    return Unexpected(errors::key_not_found());
   }
   return out;
 }

@@ -10,7 +10,7 @@
 namespace truss::mvcc {
 namespace {
 
-Unexpected refuse(Error error) { return tl::unexpected(std::move(error)); }
+Unexpected refuse(Error error) { return Unexpected(std::move(error)); }
 
 template <class Enum>
 bool in_enum(Enum value, Enum last) {

@@ -31,7 +31,7 @@ class WatchBatch {
     for (Group& group : groups_) {
       const EventList events = group.response.events;
       if (!group.others.empty()) group.response.others = std::move(group.others);
-      const bool taken = group.watchers.front()->stream->sink->offer(group.response, false);
+      const bool taken = group.watchers.front()->stream->queue->offer(group.response, false);
       for (Watcher* watcher : group.watchers) done(*watcher, events, taken);
     }
     groups_.clear();

@@ -34,12 +34,12 @@ Result<Event> make_event(const ReadView::Record& record) {
   return event;
 }
 
-std::unique_ptr<WatchStream> WatchHub::open_stream(std::shared_ptr<WatchSink> sink) {
+std::unique_ptr<WatchStream> WatchHub::open_stream(std::shared_ptr<WatchQueue> queue) {
   std::lock_guard lock(mutex_);
   const std::uint64_t id = next_stream_++;
   auto state = std::make_unique<WatchStreamState>();
   state->id = id;
-  state->sink = std::move(sink);
+  state->queue = std::move(queue);
   streams_.emplace(id, std::move(state));
   return std::make_unique<WatchStream>(shared_from_this(), id);
 }
@@ -114,13 +114,13 @@ std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& reque
     response.watch_id = -1;
     response.canceled = true;
     response.cancel_reason = reason;
-    stream.sink->offer(response, true);
+    stream.queue->offer(response, true);
     return -1;
   }
   Watcher& watcher = add_watcher(stream, request);
   const std::int64_t id = response.watch_id = watcher.id;
   const std::int64_t current = response.revision;
-  stream.sink->offer(response, true);
+  stream.queue->offer(response, true);
   place_new(watcher, current);
   return id;
 }
@@ -137,7 +137,7 @@ bool WatchHub::cancel(std::uint64_t stream_id, std::int64_t watch_id) {
   response.canceled = true;
   forget(*it->second);
   stream.watchers.erase(it);
-  stream.sink->offer(response, true);
+  stream.queue->offer(response, true);
   return true;
 }
 
@@ -167,7 +167,7 @@ void WatchHub::request_progress(std::uint64_t stream_id) {
   WatchResponse response;
   response.watch_id = -1;
   response.revision = source_->current_revision();
-  stream.sink->offer(response, false);
+  stream.queue->offer(response, false);
 }
 
 bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) {
@@ -177,7 +177,7 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
   const auto it = stream.watchers.find(watch_id);
   if (down_ || it == stream.watchers.end() || !reached(*it->second)) return false;
   WatchResponse response = it->second->response(source_->current_revision());
-  return stream.sink->offer(response, false);
+  return stream.queue->offer(response, false);
 }
 
 void WatchHub::fill_prev_kv(WatchResponse& response) {

@@ -49,7 +49,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   WatchHub(WatchSource& source, Executor& executor, Clock& clock, Duration victim_retry)
       : source_(&source), executor_(executor), clock_(clock), victim_retry_(victim_retry) {}
 
-  std::unique_ptr<WatchStream> open_stream(std::shared_ptr<WatchSink> sink);
+  std::unique_ptr<WatchStream> open_stream(std::shared_ptr<WatchQueue> queue);
   /// Makes a revision visible by `make_visible`, then tells its `changes` to the synced watchers.
   void publish(const std::function<void()>& make_visible, std::span<const Change> changes,
                std::int64_t revision);

@@ -88,7 +88,7 @@ void WatchHub::offer_gathered() {
 void WatchHub::offer(WatchBroadcast& broadcast, const EventList& events) {
   const std::int64_t revision = events.back().kv->mod_revision;
   WatchResponse response = broadcast.response(revision, events);
-  if (broadcast.front().stream->sink->offer(response, false)) {
+  if (broadcast.front().stream->queue->offer(response, false)) {
     events_total_ += events.size() * broadcast.watchers().size();
     return;
   }

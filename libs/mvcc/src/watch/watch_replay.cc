@@ -28,7 +28,7 @@ struct WatchHub::Replay {
     std::vector<Event> events;
     std::size_t revisions = 0;
     std::size_t bytes = 0;
-    std::size_t most_bytes = WatchSink::kAnyNumber;
+    std::size_t most_bytes = WatchQueue::kMostReplayed;
     std::int64_t last = 0;
     bool full = false;
     std::int64_t next = 0;  ///< where it goes on
@@ -58,7 +58,7 @@ WatchHub::Replay::Replay(const std::vector<Watcher*>& picked, std::int64_t now) 
   for (const Watcher* watcher : order) {
     Target& target = target_of(*watcher);
     target.serials.push_back(watcher->serial);
-    target.most_bytes = std::min(target.most_bytes, watcher->stream->sink->batch_bytes());
+    target.most_bytes = std::min(target.most_bytes, watcher->stream->queue->batch_bytes());
     oldest = std::min(oldest, std::max<std::int64_t>(watcher->next_revision, 0));
   }
   next = {oldest, 0};
@@ -126,7 +126,7 @@ Result<> WatchHub::Replay::see(const ReadView::Record& r) {
       if (fresh)
         event = *std::move(fresh);
       else
-        made = tl::unexpected(std::move(fresh).error());
+        made = Unexpected(std::move(fresh).error());
     }
     if (event) take(target, *event);
   };
@@ -146,7 +146,7 @@ bool WatchHub::cancel_compacted(Watcher& watcher, std::int64_t compacted) {
   WatchResponse response = watcher.response(0);
   response.canceled = true;
   response.compact_revision = compacted;
-  if (!watcher.stream->sink->offer(response, false)) return false;
+  if (!watcher.stream->queue->offer(response, false)) return false;
   forget(watcher);  // as in etcd its id stays taken until the client cancels it
   return true;
 }
@@ -224,7 +224,7 @@ void WatchHub::cancel_damaged(Watcher& watcher, const Error& error) {
   WatchResponse response = watcher.response(source_->current_revision());
   response.canceled = true;
   response.cancel_reason = error.message;
-  watcher.stream->sink->offer(response, true);
+  watcher.stream->queue->offer(response, true);
   forget(watcher);
   watcher.stream->watchers.erase(watcher.id);
 }

@@ -14,7 +14,7 @@ namespace truss::mvcc {
 struct WatchStreamState;
 
 /// One watch. It is in exactly one of three places: the synced set, the unsynced list, or (with
-/// events its sink had no room for) the victims. One that a compaction has ended is in none.
+/// events its queue had no room for) the victims. One that a compaction has ended is in none.
 struct Watcher {
   WatchStreamState* stream = nullptr;
   std::uint64_t serial = 0;  ///< never used again, unlike the address
@@ -64,7 +64,7 @@ struct Watcher {
 
 struct WatchStreamState {
   std::uint64_t id = 0;
-  std::shared_ptr<WatchSink> sink;
+  std::shared_ptr<WatchQueue> queue;
   std::map<std::int64_t, std::unique_ptr<Watcher>> watchers;
   std::int64_t next_id = 0;
   std::size_t group = 0;  ///< its last one in the WatchBatch under way, if that is of this stream

@@ -341,7 +341,7 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
   if (const auto allowed = membership_.check(*change, context); !allowed) {
     change->node_id = raft::kNoNode;
     p_.raft.apply_conf_change(*std::move(change));
-    p_.waiters.answer(id, tl::unexpected(allowed.error()));
+    p_.waiters.answer(id, Unexpected(allowed.error()));
     return;
   }
   membership_.apply(*change, context);

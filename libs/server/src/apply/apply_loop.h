@@ -9,7 +9,7 @@
 #include "apply/applier.h"
 #include "consensus/raft_loop.h"
 #include "requests/waiters.h"
-#include "snapshots/snapshot_store.h"
+#include "snapshots/snapshotter.h"
 
 namespace truss::server {
 
@@ -57,7 +57,7 @@ class ApplyLoop final : public StateMachine {
     Alarms& alarms;
     const Quota& quota;
     RaftLoop& raft;
-    SnapshotStore& snapshots;
+    Snapshotter& snapshots;
     Removal& removal;
     Listener& listener;
     raft::SnapshotMark snapshot;  ///< of the newest `.snap`; entries after it come
@@ -66,9 +66,6 @@ class ApplyLoop final : public StateMachine {
 
   void apply(ApplyJob job) override;
   bool send_snapshot(raft::Message message) override;
-  void receive_snapshot(raft::Message message) override {
-    p_.snapshots.receive(std::move(message));
-  }
 
  private:
   void turn();

@@ -50,7 +50,7 @@ void RaftLoop::propose(raft::ConfChange change) {
 
 void RaftLoop::read(ReadIndexRounds::Callback done) {
   if (!put([&](Inbox& in) { in.reads.push_back(std::move(done)); })) {
-    done(tl::unexpected(errors::stopped()));
+    done(Unexpected(errors::stopped()));
   }
 }
 
@@ -59,13 +59,12 @@ void RaftLoop::run(Task task) {
 }
 
 void RaftLoop::receive(raft::Message message) {
-  if (message.type == raft::MessageType::kSnap)
-    return machine_->receive_snapshot(std::move(message));
   (void)put([&](Inbox& in) { queue(in, std::move(message)); });
 }
 
 /// Drops and counts what does not fit. Under the mailbox's lock.
 void RaftLoop::queue(Inbox& in, raft::Message message) {
+  if (message.type == raft::MessageType::kSnap) return;  // without a database: see step_snapshot()
   std::size_t bytes = 0;
   for (const raft::Entry& entry : message.entries) bytes += entry.data.size();
   const bool full = in.messages.size() >= kMaxQueuedMessages ||
@@ -79,14 +78,6 @@ void RaftLoop::queue(Inbox& in, raft::Message message) {
 }
 
 void RaftLoop::receive_all(std::vector<raft::Message> messages) {
-  const auto is_snapshot = [](const raft::Message& m) {
-    return m.type == raft::MessageType::kSnap;
-  };
-  for (raft::Message& m : messages) {
-    if (is_snapshot(m)) machine_->receive_snapshot(std::move(m));
-  }
-  std::erase_if(messages, is_snapshot);
-  if (messages.empty()) return;
   const auto add = [&](Inbox& in) {
     for (raft::Message& m : messages) queue(in, std::move(m));
   };

@@ -346,11 +346,11 @@ void RaftLoop::check_transfers(bool give_up_all) {
     if (soft_.leader == t.target) {
       t.done({});
     } else if (changed) {
-      t.done(tl::unexpected(errors::leader_changed()));
+      t.done(Unexpected(errors::leader_changed()));
     } else if (give_up_all) {
-      t.done(tl::unexpected(errors::stopped()));
+      t.done(Unexpected(errors::stopped()));
     } else if (late) {
-      t.done(tl::unexpected(errors::timeout()));
+      t.done(Unexpected(errors::timeout()));
     }
     return changed || give_up_all || late;
   });

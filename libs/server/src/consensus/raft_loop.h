@@ -128,8 +128,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   explicit RaftLoop(Parts parts);
 
   // raft_inbox.cc
-  /// Whether a thread on a put's way waits for the loop, or more is likely to come first; or what
-  /// the log makes durable now brings a turn anyway.
+  /// Where the next turn runs. kNo: on the loop's own thread. kYes: on the caller's, if the loop
+  /// sleeps. kWithAppended: not before the sync under way has ended.
   enum class Hurry : std::uint8_t { kNo, kYes, kWithAppended };
   /// False, and nothing put, once shut.
   template <class Add>

@@ -79,9 +79,8 @@ RaftLoop::RaftLoop(Parts parts)
       election_timeout_(parts.member.config.election_timeout),
       explainer_(logger_, election_timeout_, election_ticks_),
       disk_(2 * election_timeout_),
-      retention_{parts.member.config.snapshot_catch_up_entries, kMemorySnapshotEvery,
-                 parts.member.level < CompatLevel::k36,
-                 parts.member.config.snapshot_catch_up_bytes},
+      retention_{parts.member.config.snapshot_catchup_entries, kMemorySnapshotEvery,
+                 parts.member.level < CompatLevel::k36, parts.member.config.snapshot_catchup_bytes},
       memory_snapshot_(parts.applied) {
   wal_.deliver_to(*this);
 }

@@ -86,7 +86,7 @@ void ReadIndexRounds::stop() {
 
 void ReadIndexRounds::fail_all(Reads reads, const Error& error) {
   status_.reads_failed.fetch_add(reads.size(), std::memory_order_relaxed);
-  for (Read& read : reads) read.done(tl::unexpected(error));
+  for (Read& read : reads) read.done(Unexpected(error));
 }
 
 }  // namespace truss::server

@@ -24,9 +24,6 @@ class StateMachine {
   /// A follower is to get a snapshot: fills the MsgSnap with the state as it is when its turn
   /// comes, and sends it. False, and nothing taken: not now. Thread: raft.
   virtual bool send_snapshot(raft::Message message) = 0;
-  /// A leader's snapshot came in, its database on disk: if that fits this member, the message comes
-  /// back by RaftLoop::step_snapshot(). Thread: any.
-  virtual void receive_snapshot(raft::Message message) = 0;
 };
 
 }  // namespace truss::server

@@ -86,7 +86,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
                      answer = std::move(answer)]() mutable {
         if (answer) return self->done_(std::move(answer));
         if (auto error = verdict(answer.error())) {
-          return self->done_(tl::unexpected(*std::move(error)));
+          return self->done_(Unexpected(*std::move(error)));
         }
         self->ask(std::move(others));
       });
@@ -98,7 +98,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
     executor_.post_at(when, [self = this->shared_from_this()] { self->round(); });
   }
 
-  void give_up() { done_(tl::unexpected(had_leader_ ? errors::timeout() : errors::no_leader())); }
+  void give_up() { done_(Unexpected(had_leader_ ? errors::timeout() : errors::no_leader())); }
 
   const ThisMember& member_;
   Executor& executor_;

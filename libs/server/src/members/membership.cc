@@ -95,7 +95,7 @@ Result<std::vector<raft::NodeId>> Membership::attach(mvcc::Backend& backend) {
 
 Result<> Membership::check(const raft::ConfChange& change,
                            const cluster::MemberContext& context) const {
-  const auto error = [](Error e) { return tl::unexpected(std::move(e)); };
+  const auto error = [](Error e) { return Unexpected(std::move(e)); };
   const auto known = members_.find(change.node_id);
   const bool adds = change.type == raft::ConfChangeType::kAddNode ||
                     change.type == raft::ConfChangeType::kAddLearnerNode;

@@ -68,7 +68,7 @@ Result<> Reconfiguration::require_started(bool fine, std::string_view request) c
   logger_.warn("rejecting member " + std::string(request) +
                    " request; too few started voters would be left for a quorum",
                {{"voters", std::uint64_t{voters_.size()}}, {"not-started", missing}});
-  return tl::unexpected(errors::member_not_enough_started());
+  return Unexpected(errors::member_not_enough_started());
 }
 
 Result<> Reconfiguration::require_connected(bool fine, std::string_view request) const {
@@ -77,7 +77,7 @@ Result<> Reconfiguration::require_connected(bool fine, std::string_view request)
   logger_.warn("rejecting member " + std::string(request) +
                    " request; too few voters have been connected for five seconds",
                {{"voters", std::uint64_t{voters_.size()}}, {"not-connected", missing}});
-  return tl::unexpected(errors::unhealthy());
+  return Unexpected(errors::unhealthy());
 }
 
 bool Reconfiguration::is_connected(const Member& voter) const {

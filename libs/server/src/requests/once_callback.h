@@ -20,7 +20,7 @@ class OnceCallback {
   OnceCallback(OnceCallback&& other) noexcept : done_(std::exchange(other.done_, nullptr)) {}
   OnceCallback& operator=(OnceCallback&&) = delete;
   ~OnceCallback() {
-    if (done_) done_(tl::unexpected(errors::stopped()));
+    if (done_) done_(Unexpected(errors::stopped()));
   }
   void operator()(Result<T> answer) { std::exchange(done_, nullptr)(std::move(answer)); }
 

@@ -14,7 +14,7 @@ bool Waiters::add(std::uint64_t id, MonoTime now, Callback done) {
       return true;
     }
   }
-  done(tl::unexpected(errors::stopped()));
+  done(Unexpected(errors::stopped()));
   return false;
 }
 
@@ -69,7 +69,7 @@ void Waiters::stop() {
     s.waiting.clear();
     s.by_age.clear();
   }
-  for (Callback& done : open) done(tl::unexpected(errors::stopped()));
+  for (Callback& done : open) done(Unexpected(errors::stopped()));
 }
 
 std::size_t Waiters::size() const {

@@ -22,24 +22,24 @@ std::string shown(const std::string& cluster_version, CompatLevel level) {
 }  // namespace
 
 void DowngradeRequests::downgrade(DowngradeAction action, const std::string& version,
-                                  Cluster::VersionCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+                                  VersionCallback done) {
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   const bool cancels = action == DowngradeAction::kCancel;
   const auto target = cancels ? Version{} : target_of(version);
-  if (!target) return done(tl::unexpected(errors::downgrade_version_format()));
+  if (!target) return done(Unexpected(errors::downgrade_version_format()));
   // The checks below need the latest version and downgrade state.
-  proposer_.read(
+  proposer_.linearizable_read_notify(
       [this, action, cancels, target = *target, done = std::move(done)](Result<> read) mutable {
-        if (!read) return done(tl::unexpected(std::move(read).error()));
+        if (!read) return done(Unexpected(std::move(read).error()));
         const std::string present = shown(member_.membership.version(), member_.level);
         const auto allowed = check(action, target);
         // Since 3.6 there is nothing wrong with ending what has not begun.
         const bool done_already = !allowed && cancels && member_.level >= CompatLevel::k36;
-        if (!allowed && !done_already) return done(tl::unexpected(allowed.error()));
+        if (!allowed && !done_already) return done(Unexpected(allowed.error()));
         if (done_already || action == DowngradeAction::kValidate) return done(present);
         set(cancels ? std::string() : target.text(),
             [this, done = std::move(done)](const Result<ApplyResponse>& set) mutable {
-              if (!set) return done(tl::unexpected(set.error()));
+              if (!set) return done(Unexpected(set.error()));
               done(shown(member_.membership.version(), member_.level));
             });
       });
@@ -48,13 +48,13 @@ void DowngradeRequests::downgrade(DowngradeAction action, const std::string& ver
 Result<> DowngradeRequests::check(DowngradeAction action, const Version& target) const {
   const bool under_way = member_.membership.downgrade().enabled;
   if (action == DowngradeAction::kCancel) {
-    if (!under_way) return tl::unexpected(errors::no_downgrade());
+    if (!under_way) return Unexpected(errors::no_downgrade());
     return {};
   }
   const auto present = parse_version(member_.membership.version());
-  if (!present) return tl::unexpected(errors::downgrade_no_version());
-  if (!is_release_before(target, *present)) return tl::unexpected(errors::downgrade_target());
-  if (under_way) return tl::unexpected(errors::downgrade_in_process());
+  if (!present) return Unexpected(errors::downgrade_no_version());
+  if (!is_release_before(target, *present)) return Unexpected(errors::downgrade_target());
+  if (under_way) return Unexpected(errors::downgrade_in_process());
   return {};
 }
 
@@ -69,8 +69,8 @@ void DowngradeRequests::set(const std::string& target, ApplyCallback done) {
 }
 
 void DowngradeRequests::enabled(absl::AnyInvocable<void(Result<bool>)> done) {
-  proposer_.read([this, done = std::move(done)](Result<> read) mutable {
-    if (!read) return done(tl::unexpected(std::move(read).error()));
+  proposer_.linearizable_read_notify([this, done = std::move(done)](Result<> read) mutable {
+    if (!read) return done(Unexpected(std::move(read).error()));
     done(member_.membership.downgrade().enabled);
   });
 }

@@ -8,14 +8,13 @@ namespace truss::server {
 
 /// Going back to the release before. Thread: any.
 /// Source: etcdserver/v3_server.go, etcdserver/version.
-class DowngradeRequests {
+class DowngradeRequests final : public Downgrades {
  public:
   DowngradeRequests(ThisMember& member, Proposer& proposer)
       : member_(member), proposer_(proposer) {}
 
-  /// See Cluster::downgrade().
-  void downgrade(DowngradeAction action, const std::string& version, Cluster::VersionCallback done);
-  /// See Cluster::downgrade_enabled().
+  void downgrade(DowngradeAction action, const std::string& version, VersionCallback done) override;
+  /// Whether a downgrade is on, after a linearizable read.
   void enabled(absl::AnyInvocable<void(Result<bool>)> done);
   /// Tells all members that the cluster goes back to `target`, or with an empty one that it stays.
   void set(const std::string& target, ApplyCallback done);

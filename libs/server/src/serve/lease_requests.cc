@@ -81,7 +81,7 @@ void LeaseRequests::revoke_expired(lease::LeaseId id, ApplyCallback done) {
 // --- Renewal ---------------------------------------------------------------------------------
 
 void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   // Nearly always nobody else need be asked, no other thread either.
   if (member_.status.is_leader && surely_leads()) {
     if (const auto ttl = p_.lessor.renew_simply(lease::LeaseId{id})) return done(*ttl);
@@ -117,11 +117,11 @@ bool LeaseRequests::surely_leads() const {
 
 /// The leader may have been deposed without knowing: in doubt it asks a quorum.
 void LeaseRequests::renew_here(std::int64_t id, TtlCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
-  if (!member_.status.is_leader) return done(tl::unexpected(mvcc::errors::not_primary_lessor()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
+  if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
   if (surely_leads()) return finish_renewal(id, std::move(done));
-  p_.proposer.read([this, id, done = std::move(done)](Result<> read) mutable {
-    if (!read) return done(tl::unexpected(std::move(read).error()));
+  p_.proposer.linearizable_read_notify([this, id, done = std::move(done)](Result<> read) mutable {
+    if (!read) return done(Unexpected(std::move(read).error()));
     finish_renewal(id, std::move(done));
   });
 }
@@ -130,18 +130,17 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
   const auto renewal = p_.lessor.renew(lease::LeaseId{id});
   if (!renewal && renewal.error().code == Code::kAborted) {
     auto shared = std::make_shared<OnceCallback<std::int64_t>>(std::move(done));
-    return p_.lessor.when_gone(lease::LeaseId{id}, [shared] {
-      (*shared)(tl::unexpected(mvcc::errors::lease_not_found()));
-    });
+    return p_.lessor.when_gone(
+        lease::LeaseId{id}, [shared] { (*shared)(Unexpected(mvcc::errors::lease_not_found())); });
   }
-  if (!renewal) return done(tl::unexpected(renewal.error()));
+  if (!renewal) return done(Unexpected(renewal.error()));
   if (!renewal->clear_checkpoint) return done(renewal->ttl);
   std::string body;
   PbWriter(body).put_bytes(1, encode_two(id, 0));
   p_.proposer.propose(
       Op::kLeaseCheckpoint, body,
       [ttl = renewal->ttl, done = std::move(done)](Result<ApplyResponse> cleared) mutable {
-        if (!cleared) return done(tl::unexpected(std::move(cleared).error()));
+        if (!cleared) return done(Unexpected(std::move(cleared).error()));
         done(ttl);
       });
 }
@@ -149,7 +148,7 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
 // --- Time to live ----------------------------------------------------------------------------
 
 void LeaseRequests::time_to_live(std::int64_t id, bool keys, LeaseCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   using Ask = LeaderRequest<lease::LeaseInfo>;
   Ask::Question question;
   question.here = [this, id, keys](Ask::Callback answer) { look_up(id, keys, std::move(answer)); };
@@ -174,21 +173,22 @@ void LeaseRequests::time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallb
 
 /// Reads first if this member is behind: the lease may have been granted through another one.
 void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
-  if (!member_.status.is_leader) return done(tl::unexpected(mvcc::errors::not_primary_lessor()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
+  if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
   if (member_.status.applied >= member_.status.committed)
     return finish_look_up(id, keys, std::move(done));
-  p_.proposer.read([this, id, keys, done = std::move(done)](Result<> read) mutable {
-    if (!read) return done(tl::unexpected(std::move(read).error()));
-    finish_look_up(id, keys, std::move(done));
-  });
+  p_.proposer.linearizable_read_notify(
+      [this, id, keys, done = std::move(done)](Result<> read) mutable {
+        if (!read) return done(Unexpected(std::move(read).error()));
+        finish_look_up(id, keys, std::move(done));
+      });
 }
 
 /// The remaining time is right on the primary only, and stays so if it still is afterwards.
 void LeaseRequests::finish_look_up(std::int64_t id, bool keys, LeaseCallback done) {
-  if (!p_.lessor.is_primary()) return done(tl::unexpected(mvcc::errors::not_primary_lessor()));
+  if (!p_.lessor.is_primary()) return done(Unexpected(mvcc::errors::not_primary_lessor()));
   auto info = p_.lessor.time_to_live(lease::LeaseId{id}, keys);
-  if (!p_.lessor.is_primary()) return done(tl::unexpected(mvcc::errors::not_primary_lessor()));
+  if (!p_.lessor.is_primary()) return done(Unexpected(mvcc::errors::not_primary_lessor()));
   done(std::move(info));
 }
 

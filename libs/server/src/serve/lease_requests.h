@@ -9,11 +9,8 @@
 namespace truss::server {
 
 /// Leases: granted and revoked by the log, renewed and looked up by the leader. Thread: any.
-class LeaseRequests {
+class LeaseRequests final : public Leases {
  public:
-  using TtlCallback = Leases::TtlCallback;
-  using LeaseCallback = Leases::LeaseCallback;
-
   struct Parts {
     ThisMember& member;
     Executor& executor;  ///< asks the leader
@@ -23,12 +20,12 @@ class LeaseRequests {
   };
   explicit LeaseRequests(Parts parts) : p_(parts), member_(parts.member) {}
 
-  /// See Leases for all of them.
   void grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
-             ApplyCallback done);
-  void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done);
-  void renew(std::int64_t id, TtlCallback done);
-  void time_to_live(std::int64_t id, bool keys, LeaseCallback done);
+             ApplyCallback done) override;
+  void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) override;
+  void renew(std::int64_t id, TtlCallback done) override;
+  void time_to_live(std::int64_t id, bool keys, LeaseCallback done) override;
+  /// For a peer that takes this member for the leader: answered here or not at all.
   void renew_for_peer(std::int64_t id, TtlCallback done);
   void time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done);
 

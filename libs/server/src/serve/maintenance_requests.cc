@@ -7,22 +7,8 @@
 #include "truss/common/await.h"
 
 namespace truss::server {
-namespace {
 
-mvcc::HashLevel hash_level(CompatLevel level) {
-  switch (level) {
-    case CompatLevel::k34:
-      return mvcc::HashLevel::k34;
-    case CompatLevel::k35:
-      return mvcc::HashLevel::k35;
-    default:
-      return mvcc::HashLevel::k36;
-  }
-}
-
-}  // namespace
-
-void MaintenanceRequests::raft_status(Maintenance::RaftCallback done) {
+void MaintenanceRequests::raft_status(RaftCallback done) {
   p_.raft.run([this, done = std::move(done)]() mutable { done(p_.raft.node().status()); });
 }
 
@@ -32,15 +18,14 @@ void MaintenanceRequests::defragment(DoneCallback done) {
   p_.backend.defragment([shared](Result<> result) { (*shared)(std::move(result)); });
 }
 
-void MaintenanceRequests::hash(Maintenance::HashCallback done) {
+void MaintenanceRequests::hash(HashCallback done) {
   p_.backend.commit([this, done = std::move(done)]() mutable {
-    p_.executor.post([this, done = std::move(done)]() mutable {
-      done(p_.backend.hash(hash_level(member_.level)));
-    });
+    p_.executor.post(
+        [this, done = std::move(done)]() mutable { done(p_.backend.hash(member_.level)); });
   });
 }
 
-void MaintenanceRequests::hash_kv(std::int64_t revision, Maintenance::HashKvCallback done) {
+void MaintenanceRequests::hash_kv(std::int64_t revision, HashKvCallback done) {
   p_.executor.post(
       [this, revision, done = std::move(done)]() mutable { done(p_.store.hash_kv(revision)); });
 }

@@ -8,7 +8,7 @@
 namespace truss::server {
 
 /// What operators ask of this one member. Thread: any.
-class MaintenanceRequests {
+class MaintenanceRequests final : public Maintenance {
  public:
   struct Parts {
     ThisMember& member;
@@ -21,17 +21,18 @@ class MaintenanceRequests {
     mvcc::Backend& backend;
     mvcc::Store& store;
     RaftLoop& raft;
+    std::function<std::vector<DivergingKeys>()> diverging_keys;
   };
   explicit MaintenanceRequests(Parts parts) : p_(parts), member_(parts.member) {}
 
-  /// See Maintenance for all of them.
-  Status status() const;
-  Counters counters() const;
-  void raft_status(Maintenance::RaftCallback done);
-  void defragment(DoneCallback done);
-  void hash(Maintenance::HashCallback done);
-  void hash_kv(std::int64_t revision, Maintenance::HashKvCallback done);
-  Result<std::unique_ptr<SnapshotReader>> open_snapshot();
+  Status status() const override;
+  Counters counters() const override;
+  void raft_status(RaftCallback done) override;
+  std::vector<AlarmMember> alarms() const override { return p_.alarms.list(); }
+  void defragment(DoneCallback done) override;
+  void hash(HashCallback done) override;
+  void hash_kv(std::int64_t revision, HashKvCallback done) override;
+  Result<std::unique_ptr<SnapshotReader>> open_snapshot() override;
 
  private:
   std::string storage_version() const;

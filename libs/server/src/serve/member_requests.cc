@@ -40,10 +40,10 @@ Reconfiguration MemberRequests::reconfiguration() const {
 }
 
 void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) {
-  if (peer_urls.empty()) return done(tl::unexpected(errors::member_bad_urls()));
+  if (peer_urls.empty()) return done(Unexpected(errors::member_bad_urls()));
   if (member_.config.strict_reconfig_check) {
     if (auto allowed = reconfiguration().may_add(learner); !allowed) {
-      return done(tl::unexpected(std::move(allowed).error()));
+      return done(Unexpected(std::move(allowed).error()));
     }
   }
   if (learner || !member_.config.strict_reconfig_check) {
@@ -51,7 +51,7 @@ void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, Apply
   }
   newcomers_.check(peer_urls, [this, peer_urls, done = std::move(done)](Result<> fit) mutable {
     if (fit) fit = reconfiguration().may_add(false);  // another may have been added meanwhile
-    if (!fit) return done(tl::unexpected(std::move(fit).error()));
+    if (!fit) return done(Unexpected(std::move(fit).error()));
     propose_add(std::move(peer_urls), false, std::move(done));
   });
 }
@@ -75,7 +75,7 @@ void MemberRequests::propose_add(std::vector<std::string> peer_urls, bool learne
 void MemberRequests::remove(raft::NodeId id, ApplyCallback done) {
   if (member_.config.strict_reconfig_check) {
     if (auto allowed = reconfiguration().may_remove(id); !allowed) {
-      return done(tl::unexpected(std::move(allowed).error()));
+      return done(Unexpected(std::move(allowed).error()));
     }
   }
   p_.proposer.propose({0, raft::ConfChangeType::kRemoveNode, id, {}}, std::move(done));
@@ -83,7 +83,7 @@ void MemberRequests::remove(raft::NodeId id, ApplyCallback done) {
 
 void MemberRequests::update(raft::NodeId id, std::vector<std::string> peer_urls,
                             ApplyCallback done) {
-  if (peer_urls.empty()) return done(tl::unexpected(errors::member_bad_urls()));
+  if (peer_urls.empty()) return done(Unexpected(errors::member_bad_urls()));
   Member member{.id = id, .peer_urls = std::move(peer_urls)};
   p_.proposer.propose(
       {0, raft::ConfChangeType::kUpdateNode, id, SharedBytes::copy(cluster::member_json(member))},
@@ -94,7 +94,7 @@ void MemberRequests::update(raft::NodeId id, std::vector<std::string> peer_urls,
 
 /// Only the leader knows how far the learner is.
 void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   using Ask = LeaderRequest<ApplyResponse>;
   Ask::Question question;
   question.here = [this, id](Ask::Callback answer) { promote_here(id, std::move(answer)); };
@@ -102,7 +102,7 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
     member_.env.queries.promote(
         url, id, timeout,
         [this, id, answer = std::move(answer)](Result<std::vector<Member>> list) mutable {
-          if (!list) return answer(tl::unexpected(std::move(list).error()));
+          if (!list) return answer(Unexpected(std::move(list).error()));
           const Member* changed = find_member(*list, id);
           MembersResult result{{}, changed != nullptr ? *changed : Member{.id = id}};
           result.members = *std::move(list);
@@ -121,7 +121,7 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
 void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done) {
   auto promote = [this, id, done = OnceCallback<ApplyResponse>(std::move(done))]() mutable {
     if (auto ready = check_learner(id); !ready) {
-      return done(tl::unexpected(std::move(ready).error()));
+      return done(Unexpected(std::move(ready).error()));
     }
     p_.proposer.propose(
         {0, raft::ConfChangeType::kAddNode, id, SharedBytes::copy(cluster::promote_json(id))},
@@ -131,19 +131,20 @@ void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done) {
         });
   };
   if (member_.status.applied >= member_.status.committed) return p_.raft.run(std::move(promote));
-  p_.proposer.read([this, promote = std::move(promote)](const Result<>&) mutable {
-    p_.raft.run(std::move(promote));
-  });
+  p_.proposer.linearizable_read_notify(
+      [this, promote = std::move(promote)](const Result<>&) mutable {
+        p_.raft.run(std::move(promote));
+      });
 }
 
 /// Errors: not_leader, member_not_found, member_not_learner, learner_not_ready,
 /// member_not_enough_started. Thread: raft.
 Result<> MemberRequests::check_learner(raft::NodeId id) {
-  if (!member_.status.is_leader) return tl::unexpected(errors::not_leader());
+  if (!member_.status.is_leader) return Unexpected(errors::not_leader());
   const auto list = member_.members();
   const Member* learner = find_member(*list, id);
-  if (learner == nullptr) return tl::unexpected(errors::member_not_found());
-  if (!learner->is_learner) return tl::unexpected(errors::member_not_learner());
+  if (learner == nullptr) return Unexpected(errors::member_not_found());
+  if (!learner->is_learner) return Unexpected(errors::member_not_learner());
   raft::Index leader_match;
   raft::Index learner_match;
   for (const raft::PeerStatus& peer : p_.raft.node().status().peers) {
@@ -151,7 +152,7 @@ Result<> MemberRequests::check_learner(raft::NodeId id) {
     if (peer.progress.id == id) learner_match = peer.progress.match;
   }
   if (learner_match.value() * 10 < leader_match.value() * 9) {
-    return tl::unexpected(errors::learner_not_ready());
+    return Unexpected(errors::learner_not_ready());
   }
   if (!member_.config.strict_reconfig_check) return {};
   return reconfiguration().may_promote();
@@ -160,12 +161,12 @@ Result<> MemberRequests::check_learner(raft::NodeId id) {
 // --- Leadership ------------------------------------------------------------------------------
 
 void MemberRequests::move_leader(raft::NodeId target, DoneCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
-  if (!member_.status.is_leader) return done(tl::unexpected(errors::not_leader()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
+  if (!member_.status.is_leader) return done(Unexpected(errors::not_leader()));
   const auto list = member_.members();
   const Member* member = find_member(*list, target);
   if (member == nullptr || member->is_learner) {
-    return done(tl::unexpected(errors::bad_leader_transferee()));
+    return done(Unexpected(errors::bad_leader_transferee()));
   }
   p_.raft.transfer_leader(target, std::move(done));
 }

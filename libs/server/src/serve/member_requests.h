@@ -10,7 +10,7 @@
 namespace truss::server {
 
 /// Changes of who is in the cluster, and of who leads it. Thread: any.
-class MemberRequests {
+class MemberRequests final : public Cluster {
  public:
   struct Parts {
     ThisMember& member;
@@ -21,12 +21,11 @@ class MemberRequests {
   };
   explicit MemberRequests(Parts parts) : p_(parts), member_(parts.member) {}
 
-  /// See Cluster for all of them.
-  void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done);
-  void remove(raft::NodeId id, ApplyCallback done);
-  void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done);
-  void promote(raft::NodeId id, ApplyCallback done);
-  void move_leader(raft::NodeId target, DoneCallback done);
+  void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) override;
+  void remove(raft::NodeId id, ApplyCallback done) override;
+  void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done) override;
+  void promote(raft::NodeId id, ApplyCallback done) override;
+  void move_leader(raft::NodeId target, DoneCallback done) override;
 
   /// A leader that stops hands over to the voter that has been connected longest, and waits for it
   /// on the calling thread; `executor` is only what it waits by.

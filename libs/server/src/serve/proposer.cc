@@ -23,13 +23,13 @@ bool takes_space(Op op, ByteView body, CompatLevel level) {
 }  // namespace
 
 void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (member_.status.disk_full && takes_space(op, body, kDefaultLevel)) {
-    return done(tl::unexpected(errors::no_space()));
+    return done(Unexpected(errors::no_space()));
   }
   if (!has_space(op, body)) {
     return raise_no_space(
-        [done = std::move(done)]() mutable { done(tl::unexpected(errors::no_space())); });
+        [done = std::move(done)]() mutable { done(Unexpected(errors::no_space())); });
   }
   const std::uint64_t id = member_.request_ids.next();
   SharedBytes data = encode_internal_request(op, body, id, by);
@@ -42,31 +42,32 @@ void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCall
 /// Puts that are refused when they are applied would still fill everybody's log. The read shows
 /// whether the alarm was just ended through another member. Other refusals come first, as in etcd.
 void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done) {
-  read([this, id, data = std::move(data), done = std::move(done)](const Result<>& current) mutable {
-    if (!current) return done(tl::unexpected(current.error()));
-    if (p_.alarms.active(AlarmType::kNoSpace) && !p_.alarms.active(AlarmType::kCorrupt) &&
-        data.size() <= member_.config.max_request_bytes) {
-      return done(tl::unexpected(errors::no_space()));
-    }
-    submit(id, std::move(data), std::move(done));
-  });
+  linearizable_read_notify(
+      [this, id, data = std::move(data), done = std::move(done)](const Result<>& current) mutable {
+        if (!current) return done(Unexpected(current.error()));
+        if (p_.alarms.active(AlarmType::kNoSpace) && !p_.alarms.active(AlarmType::kCorrupt) &&
+            data.size() <= member_.config.max_request_bytes) {
+          return done(Unexpected(errors::no_space()));
+        }
+        submit(id, std::move(data), std::move(done));
+      });
 }
 
 void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited) {
   if (member_.status.committed > member_.status.applied + kMaxApplyLag) {
-    return done(tl::unexpected(errors::too_many_requests()));
+    return done(Unexpected(errors::too_many_requests()));
   }
   if (limited && data.size() > member_.config.max_request_bytes) {
-    return done(tl::unexpected(errors::request_too_large()));
+    return done(Unexpected(errors::request_too_large()));
   }
   if (!p_.waiters.add(id, member_.clock().now(), std::move(done))) return;
   if (!p_.raft.propose(id, std::move(data))) {
-    p_.waiters.answer(id, tl::unexpected(errors::too_many_requests()));
+    p_.waiters.answer(id, Unexpected(errors::too_many_requests()));
   }
 }
 
 void Proposer::propose(raft::ConfChange change, ApplyCallback&& done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   change.id = member_.request_ids.next();
   if (!p_.waiters.add(change.id, member_.clock().now(), std::move(done))) return;
   p_.raft.propose(std::move(change));
@@ -133,8 +134,8 @@ bool Proposer::stayed_connected(raft::NodeId leader, MonoTime since) const {
   return static_cast<std::size_t>(count) >= list->size() / 2 + 1;
 }
 
-void Proposer::read(DoneCallback done) {
-  if (member_.stopping) return done(tl::unexpected(errors::stopped()));
+void Proposer::linearizable_read_notify(DoneCallback done) {
+  if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (member_.status.alone) return done({});
   p_.raft.read(std::move(done));
 }

@@ -12,7 +12,7 @@ namespace truss::server {
 
 /// Brings requests into the log, and answers each once it is applied; lets reads wait until all
 /// that was answered before them is. Thread: any.
-class Proposer {
+class Proposer final : public Kv {
  public:
   struct Parts {
     ThisMember& member;
@@ -23,18 +23,15 @@ class Proposer {
   };
   explicit Proposer(Parts parts) : p_(parts), member_(parts.member) {}
 
-  /// See Kv::propose().
-  void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done);
-  void propose(Op op, ByteView body, ApplyCallback&& done) {
-    propose(op, body, {}, std::move(done));
-  }
+  using Kv::propose;
+  void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) override;
+  std::uint64_t next_request_id() override { return member_.request_ids.next(); }
   /// A membership change.
   void propose(raft::ConfChange change, ApplyCallback&& done);
   /// Ready bytes of an entry, with a request id of their own. `limited`: refuses what is larger
   /// than a request may be.
   void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true);
-  /// See Kv::linearizable_read_notify().
-  void read(DoneCallback done);
+  void linearizable_read_notify(DoneCallback done) override;
 
   /// Raises NOSPACE for this member, then runs `done`.
   void raise_no_space(Task done);

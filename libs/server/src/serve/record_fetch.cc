@@ -43,7 +43,7 @@ void log_replacement(Logger& logger, const StoredRecord& record) {
 
 }  // namespace
 
-void RecordFetch::begin(StoredRecords doubted, Maintenance::StoredRecordsCallback done) {
+void RecordFetch::begin(StoredRecords doubted, AnswerCallback<StoredRecords> done) {
   if (done_) return done(fail(Code::kUnavailable, "other records are being fetched"));
   done_ = std::move(done);
   for (StoredRecord& record : doubted.records) record.value.clear();

@@ -20,7 +20,7 @@ class RecordFetch {
 
   /// Answers with the keys of those of `doubted` that were replaced; their values are not looked
   /// at. Errors: kUnavailable while another fetch goes on; the store's.
-  void begin(StoredRecords doubted, Maintenance::StoredRecordsCallback done);
+  void begin(StoredRecords doubted, AnswerCallback<StoredRecords> done);
 
  private:
   void take(const std::vector<Result<StoredRecords>>& answers);
@@ -29,7 +29,7 @@ class RecordFetch {
   ThisMember& member_;
   Executor& executor_;
   mvcc::Store& store_;
-  Maintenance::StoredRecordsCallback done_;  ///< null: no fetch goes on
+  AnswerCallback<StoredRecords> done_;  ///< null: no fetch goes on
 };
 
 }  // namespace truss::server

@@ -4,7 +4,7 @@
 
 namespace truss::server {
 
-void SlotRequests::hashes(std::int64_t revision, Maintenance::SlotHashesCallback done) {
+void SlotRequests::hashes(std::int64_t revision, AnswerCallback<SlotHashes> done) {
   executor_.post([this, revision, done = std::move(done)]() mutable {
     done(find(revision).map([this](SlotHashes found) {
       found.started = started_;
@@ -13,13 +13,13 @@ void SlotRequests::hashes(std::int64_t revision, Maintenance::SlotHashesCallback
   });
 }
 
-void SlotRequests::keys(SlotKeysRequest request, Maintenance::SlotKeysCallback done) {
+void SlotRequests::keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
     done(store_.slot_keys(request.revision, request.slots, SlotKeys::kMost));
   });
 }
 
-void SlotRequests::records(StoredRecords request, Maintenance::StoredRecordsCallback done) {
+void SlotRequests::records(StoredRecords request, AnswerCallback<StoredRecords> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
     StoredRecords offered;
     StoredRecords wanted;
@@ -60,7 +60,7 @@ Result<> SlotRequests::scan() {
   const MonoTime start = member_.clock().now();
   const Result<bool> finished = store_.scan_slots(*scan_);
   if (!finished || *finished) scan_.reset();
-  if (!finished) return tl::unexpected(finished.error());
+  if (!finished) return Unexpected(finished.error());
   if (!scan_ || member_.stopping) return {};
   // Progress is estimated by revisions, not bytes.
   const double done =

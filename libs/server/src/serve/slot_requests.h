@@ -21,9 +21,9 @@ class SlotRequests {
         store_(store),
         started_(static_cast<std::uint64_t>(member.clock().wall().time_since_epoch().count())) {}
 
-  void hashes(std::int64_t revision, Maintenance::SlotHashesCallback done);
-  void keys(SlotKeysRequest request, Maintenance::SlotKeysCallback done);
-  void records(StoredRecords request, Maintenance::StoredRecordsCallback done);
+  void hashes(std::int64_t revision, AnswerCallback<SlotHashes> done);
+  void keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done);
+  void records(StoredRecords request, AnswerCallback<StoredRecords> done);
 
  private:
   Result<SlotHashes> find(std::int64_t revision);

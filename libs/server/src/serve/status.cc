@@ -87,6 +87,7 @@ Counters MaintenanceRequests::counters() const {
   c.snap_save_durations = member_.status.snap_metrics.saves.sample();
   c.apply_times = &member_.status.apply_times;
   c.auth_revision = p_.auth_store.revision();
+  c.diverging_keys = p_.diverging_keys();
   count_backend(p_.backend, c);
   return c;
 }

@@ -1,6 +1,6 @@
 #include "snapshots/received_snapshot.h"
 
-#include "snapshots/db_facts.h"
+#include "snapshots/db_summary.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 
@@ -16,7 +16,7 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
     return fail(Code::kFailedPrecondition, path + ": " + why);
   };
   TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
-  TRUSS_ASSIGN(const DbFacts facts, read_db_facts(files, path));
+  TRUSS_ASSIGN(const DbSummary facts, read_db_summary(files, path));
   const std::uint64_t index = facts.meta.consistent_index;
   if (index < snapshot.metadata.index.value()) {
     return refuse("its consistent index " + std::to_string(index) + " is older than its snapshot " +

@@ -16,7 +16,7 @@ Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(
     head = piece;
     return {};
   });
-  if (!first && first.error().code != Code::kCanceled) return tl::unexpected(first.error());
+  if (!first && first.error().code != Code::kCanceled) return Unexpected(first.error());
   return std::unique_ptr<FileSnapshotReader>(
       new FileSnapshotReader(std::move(view), std::move(file), std::move(head), std::move(pace)));
 }

@@ -25,7 +25,7 @@ Unexpected refuse(const std::string& path, const std::string& why) {
 /// The database that came with `snapshot` takes the place of the present one at this start.
 Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, FileSystem& files,
                        Verdict& verdict) {
-  TRUSS_ASSIGN(verdict.db, read_db_facts(files, path));
+  TRUSS_ASSIGN(verdict.db, read_db_summary(files, path));
   if (verdict.db.meta.consistent_index < snapshot.metadata.index.value()) {
     return refuse(path, "its consistent index " + std::to_string(verdict.db.meta.consistent_index) +
                             " is older than its snapshot " +
@@ -218,7 +218,7 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
 
 Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir& dir,
                              const Config& config, FileSystem& files, Executor& helper) {
-  TRUSS_ASSIGN(verdict.db, read_db_facts(files, dir.db, txid));
+  TRUSS_ASSIGN(verdict.db, read_db_summary(files, dir.db, txid));
   TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
   return verdict;
 }
@@ -233,8 +233,8 @@ Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& fi
     TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
     return verdict;
   }
-  auto root = bolt::find_sound_root(files, dir.db, config.processors, config.backend_map_populate);
-  if (!root) return tl::unexpected(explain_lock(dir.db, std::move(root).error()));
+  auto root = bolt::find_sound_root(files, dir.db, config.processors, config.map_populate);
+  if (!root) return Unexpected(explain_lock(dir.db, std::move(root).error()));
   Verdict plain = verdict;
   verdict.root = *std::move(root);
   const std::uint64_t txid = verdict.root->meta.txid;

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "members/paths.h"
-#include "snapshots/db_facts.h"
+#include "snapshots/db_summary.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/raft/types.h"
 #include "truss/server/server.h"
@@ -15,7 +15,7 @@ namespace truss::server {
 
 /// A data directory found fit to start on, and not changed yet.
 struct Verdict {
-  DbFacts db;  ///< as `root` has it
+  DbSummary db;  ///< as `root` has it
   /// The state of the db file to start from, and its pages. nullopt: there is none, or it is the
   /// newest for want of a better one.
   std::optional<bolt::SoundRoot> root;

@@ -43,7 +43,7 @@ std::string version_set(const raft::Entry& entry) {
 
 }  // namespace
 
-Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbFacts& db,
+Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSummary& db,
                                  std::string_view snapshot_version, const std::string& where) {
   std::string text = db.meta.storage_version.value_or(db.membership.cluster_version);
   if (text.empty()) text = snapshot_version;

@@ -14,7 +14,7 @@ namespace truss::server {
 /// storage version's, else its cluster version's; without either, or with one that some member's
 /// silence decided (3.0.0), the default, but 3.4 for a db of the form before 3.5.
 /// Errors: kFailedPrecondition for a version we don't know, or a `--compat` below the level.
-Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbFacts& db,
+Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSummary& db,
                                  std::string_view snapshot_version, const std::string& where);
 
 /// A cluster version that the log holds and the db does not have yet counts too: applying it at a

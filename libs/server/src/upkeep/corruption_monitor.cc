@@ -21,15 +21,16 @@ void CorruptionMonitor::ask_others(const mvcc::HashKv& before) {
 
 /// A member that seems ahead may just be faster. Compare again after a linearizable read.
 void CorruptionMonitor::look_again(const mvcc::HashKv& before, std::vector<PeerHash> others) {
-  proposer_.read([this, before, others = std::move(others)](Result<> read) mutable {
-    if (!read) return executor_.post([this, why = read.error()] { give_up(why); });
-    maintenance_.hash_kv(
-        0, [this, before, others = std::move(others)](Result<mvcc::HashKv> own) mutable {
-          executor_.post([this, before, others = std::move(others), own = std::move(own)] {
-            own ? judge(before, *own, others) : give_up(own.error());
-          });
-        });
-  });
+  proposer_.linearizable_read_notify(
+      [this, before, others = std::move(others)](Result<> read) mutable {
+        if (!read) return executor_.post([this, why = read.error()] { give_up(why); });
+        maintenance_.hash_kv(
+            0, [this, before, others = std::move(others)](Result<mvcc::HashKv> own) mutable {
+              executor_.post([this, before, others = std::move(others), own = std::move(own)] {
+                own ? judge(before, *own, others) : give_up(own.error());
+              });
+            });
+      });
 }
 
 void CorruptionMonitor::judge(const mvcc::HashKv& before, const mvcc::HashKv& after,

@@ -24,7 +24,7 @@ ApplyCallback LeaseClock::then(void (LeaseClock::*step)()) {
 void LeaseClock::expire() {
   if (!p_.member.status.is_leader) return;
   if (p_.member.awake()) return revoke_batch();
-  p_.proposer.read([this](const Result<>& read) {
+  p_.proposer.linearizable_read_notify([this](const Result<>& read) {
     if (read) p_.executor.post([this] { revoke_batch(); });
   });
 }

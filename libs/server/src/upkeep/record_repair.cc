@@ -25,7 +25,7 @@ void RecordRepair::begin(const Divergence& found, std::function<void()> done) {
 }
 
 void RecordRepair::ask(raft::NodeId member, StoredRecords request,
-                       Maintenance::StoredRecordsCallback done) {
+                       AnswerCallback<StoredRecords> done) {
   auto answer = [this, done = std::move(done)](Result<StoredRecords> records) mutable {
     executor_.post([done = std::move(done), records = std::move(records)]() mutable {
       done(std::move(records));

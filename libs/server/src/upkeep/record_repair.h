@@ -22,7 +22,7 @@ class RecordRepair {
 
  private:
   /// Asks a member, which may be this one.
-  void ask(raft::NodeId member, StoredRecords request, Maintenance::StoredRecordsCallback done);
+  void ask(raft::NodeId member, StoredRecords request, AnswerCallback<StoredRecords> done);
   void give(raft::NodeId member, StoredRecords records, const std::function<void()>& done);
   void finish(raft::NodeId member, const Result<StoredRecords>& taken,
               const std::function<void()>& done);

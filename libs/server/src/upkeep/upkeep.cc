@@ -29,8 +29,8 @@ Upkeep::Upkeep(Parts parts)
       compactions_(member_, executor_, p_.proposer, p_.store),
       lease_clock_({member_, executor_, p_.proposer, p_.leases, p_.lessor}),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
-               member_.dir.wal, member_.dir.snap, member_.config.max_wal_files,
-               member_.config.max_snap_files, member_.config.purge_pause}) {}
+               member_.dir.wal, member_.dir.snap, member_.config.max_wals,
+               member_.config.max_snapshots, member_.config.purge_pause}) {}
 
 void Upkeep::start() {
   executor_.post([this] {
@@ -116,7 +116,7 @@ void Upkeep::expire_requests() {
   const MonoTime limit = member_.clock().now() - member_.config.request_timeout();
   for (Waiters::Expired& expired : p_.waiters.take_older_than(limit)) {
     member_.status.proposals_failed.fetch_add(1, std::memory_order_relaxed);
-    expired.done(tl::unexpected(p_.proposer.timeout_error(expired.since)));
+    expired.done(Unexpected(p_.proposer.timeout_error(expired.since)));
   }
 }
 

@@ -40,7 +40,7 @@ inline constexpr std::size_t kUnsentWhenShort = 64 << 10;
 
 /// What the client side of a member may be told. Defaults are etcd's.
 struct Options {
-  bool grpc_gateway = true;                         ///< the JSON gateway under /v3/
+  bool enable_grpc_gateway = true;                  ///< the JSON gateway under /v3/
   std::vector<std::string> cors = {"*"};            ///< origins; empty or "*": any
   std::vector<std::string> host_whitelist = {"*"};  ///< of plain HTTP; empty or "*": any
   std::string auth_token = "simple";  ///< kind of the users' tokens, see auth::make_tokens()
@@ -49,7 +49,7 @@ struct Options {
   bool common_names = false;
   /// Runs first on all threads that hash passwords but one, to make them give way to others.
   std::function<void()> on_spare_password_thread = [] {};
-  Duration watch_progress_interval = std::chrono::minutes(10);
+  Duration watch_progress_notify_interval = std::chrono::minutes(10);
   bool extensive_metrics = false;  ///< also how long calls take, by method
   std::vector<Feature> features;
   std::optional<Tracing> tracing = std::nullopt;         ///< nullopt: off
@@ -58,6 +58,7 @@ struct Options {
   /// Bytes that the process may take, mapped files aside; large answers beyond it are refused.
   /// 0: no limit.
   std::uint64_t memory_limit = 0;
+  std::size_t watch_threads = 1;  ///< that encode events; streams are dealt out to them in turn
   bool unhealthy_in_defragmentation = false;  ///< as the gRPC health service has it
   std::vector<std::string> command_line;      ///< shown by /debug/vars
   /// Asked at each scrape of /metrics, on a net thread; empty: there are no peers.

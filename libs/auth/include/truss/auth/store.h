@@ -13,6 +13,7 @@
 #include "truss/auth/backend.h"
 #include "truss/auth/requests.h"
 #include "truss/auth/token_provider.h"
+#include "truss/cluster/release.h"
 #include "truss/common/log.h"
 
 namespace truss::auth {
@@ -20,16 +21,12 @@ namespace truss::auth {
 /// The user and the role that may do everything.
 inline constexpr std::string_view kRoot = "root";
 
-/// Releases that change the store in different ways; every member of a cluster must do alike.
-enum class Level : std::uint8_t {
-  k34,  ///< hashes passwords when applied, takes any range for a permission, as its first patches
-  k35,
-  k36,  ///< shows what role root may do
-  k37,  ///< judges ranges without a key in another way
-};
+using cluster::CompatLevel;
 
 struct StoreOptions {
-  Level level = Level::k36;
+  /// 3.4 hashes passwords when they are applied and takes any range for a permission; 3.6 shows
+  /// what role root may do; 3.7 judges ranges without a key in another way.
+  CompatLevel level = CompatLevel::k36;
   int bcrypt_cost = 10;  ///< of passwords that come in plain; [4, 31]
 };
 

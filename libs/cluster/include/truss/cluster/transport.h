@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "truss/cluster/local_member.h"
 #include "truss/cluster/member.h"
 #include "truss/cluster/release.h"
 #include "truss/common/clock.h"
@@ -47,8 +48,8 @@ class SnapshotSource {
 class TransportSink {
  public:
   virtual ~TransportSink() = default;
-  /// A raft message from a peer. One with a snapshot only after its database is on disk under its
-  /// final name (snap::DbReceiver::finish).
+  /// A raft message from a peer. A MsgSnap counts only with its database, by
+  /// LocalMember::receive_snapshot().
   virtual void receive(raft::Message message) = 0;
   /// As many as came in at a time, in order.
   virtual void receive_all(std::vector<raft::Message> messages) {
@@ -79,6 +80,8 @@ class Transport {
   virtual ~Transport() = default;
   /// Called once, before everything else: start finds out who we are.
   virtual void identify(const TransportIdentity& who) { static_cast<void>(who); }
+  /// What peers ask is asked of `local`, which must outlive stop(). Before start().
+  virtual void answer_by(LocalMember& local) { static_cast<void>(local); }
   /// Called once, before the first message.
   virtual void start(TransportSink& sink) = 0;
   /// No sink call starts after it returns. Idempotent.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "truss/bolt/bolt.h"
+#include "truss/cluster/release.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
@@ -40,9 +41,6 @@ class WalGate {
   /// on any thread.
   virtual void when_synced(std::uint64_t index, Task done) = 0;
 };
-
-/// What 3.4, 3.5 and 3.6 leave out of the hash of a whole db (they skip different meta keys).
-enum class HashLevel : std::uint8_t { k34, k35, k36 };
 
 /// One pinned, immutable view of bucket `key`: a bolt read transaction and the records not yet in
 /// bolt. Holds pages back from reuse, so keep it short.
@@ -182,8 +180,8 @@ class Backend {
     Snapshot(std::shared_ptr<bolt::DB> db, bolt::Tx tx, std::shared_ptr<void> held = {})
         : held_(std::move(held)), db_(std::move(db)), tx_(std::move(tx)) {}
     std::uint64_t size_bytes() const { return tx_.size_bytes(); }
-    Result<> write_to(const std::function<Result<>(ByteView piece)>& sink) {
-      return tx_.write_to(sink);
+    Result<> write_to(const std::function<Result<>(ByteView piece)>& queue) {
+      return tx_.write_to(queue);
     }
     bolt::Tx& tx() { return tx_; }
 
@@ -196,8 +194,9 @@ class Backend {
   /// The same for a short look, which metrics don't count as a snapshot.
   Result<Snapshot> committed();
 
-  /// Hash of the whole db (disk-formats §7.2) of what is committed. Call commit first.
-  Result<std::uint32_t> hash(HashLevel level);
+  /// Hash of the whole db (disk-formats §7.2) of what is committed. Releases leave out different
+  /// keys of bucket `meta`. Call commit first.
+  Result<std::uint32_t> hash(cluster::CompatLevel level);
 
   /// Makes the file as small as what it holds, in place, whatever BackendOptions::bolt says of
   /// doing so by itself. Readers and writers go on meanwhile: a commit waits for one step at most.

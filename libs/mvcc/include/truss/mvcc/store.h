@@ -201,7 +201,7 @@ class Store {
   /// so that most of it needn't be read now. Thread: apply.
   void install(std::string received, Task done, std::shared_ptr<ReceivedIndex> noted = nullptr);
 
-  std::unique_ptr<WatchStream> watch_stream(std::shared_ptr<WatchSink> sink);
+  std::unique_ptr<WatchStream> watch_stream(std::shared_ptr<WatchQueue> queue);
   /// While on, events of several revisions may wait to reach a watch in one response; turning it
   /// off sends them. Thread: apply.
   void gather_events(bool on);

@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <limits>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -72,27 +71,11 @@ struct WatchResponse {
   bool progress_notify = false;  ///< of the watcher
 };
 
-/// Where responses go. Must not call back into the stream or the store, must not block.
-class WatchSink {
- public:
-  virtual ~WatchSink() = default;
-  /// Takes the response (moves from it) and returns true; or, if it is full and not `forced`,
-  /// returns false and leaves it untouched: the hub keeps it and offers it again, in order.
-  /// Acknowledgements of create and cancel are forced. A response with `others` is taken or
-  /// refused for all of them, and counts as one.
-  /// Thread: any of apply, watch executor, and the callers of WatchStream; one at a time.
-  virtual bool offer(WatchResponse& response, bool forced) = 0;
-  /// Once the events that a watch missed take so many bytes, the next revision waits for another
-  /// response. It must not block.
-  virtual std::size_t batch_bytes() const { return kAnyNumber; }
-  static constexpr std::size_t kAnyNumber = std::numeric_limits<std::size_t>::max();
-};
-
-/// The sink of one client stream: a queue of at most `limit` responses, and full as well once its
+/// What waits to be sent on one client stream: at most `limit` responses, and full as well once its
 /// events take `room()` bytes (forced ones beside). Those that are for several watches alike count
 /// once.
 /// Thread: any.
-class WatchQueue final : public WatchSink {
+class WatchQueue {
  public:
   using Room = std::function<std::size_t()>;
   static constexpr std::size_t kLimit = 128;
@@ -104,9 +87,12 @@ class WatchQueue final : public WatchSink {
   explicit WatchQueue(
       std::function<void()> wake, std::size_t limit = kLimit, Room room = [] { return kRoom; })
       : wake_(std::move(wake)), limit_(limit), room_(std::move(room)) {}
-  bool offer(WatchResponse& response, bool forced) override;
-  /// Its room while that is less than usual.
-  std::size_t batch_bytes() const override;
+  /// Moves from the response and returns true; or, if the queue is full and it is not `forced`,
+  /// leaves it untouched: the hub offers it again, in order. Acknowledgements of create and cancel
+  /// are forced.
+  bool offer(WatchResponse& response, bool forced);
+  /// How many bytes of missed events one response may hold.
+  std::size_t batch_bytes() const;
   /// The oldest response, nullopt if none. What several watches get alike comes once, with
   /// `others`.
   std::optional<WatchResponse> take();
@@ -125,9 +111,9 @@ class WatchQueue final : public WatchSink {
 ///
 /// Every response with events has all events of each of its main revisions (never splits one).
 /// Live: one response for the revisions that were applied together. Replay from history: up to 1000
-/// distinct revisions a response. A watch whose sink is full becomes a victim: nothing is lost, it
+/// distinct revisions a response. A watch whose queue is full becomes a victim: nothing is lost, it
 /// is offered again every 10 ms, and then caught up from history. Thread: any, one at a time (the
-/// sink is called from others).
+/// queue is called from others).
 class WatchStream {
  public:
   WatchStream(std::shared_ptr<WatchHub> hub, std::uint64_t id) : hub_(std::move(hub)), id_(id) {}

@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "truss/common/error.h"
-#include "truss/peer/local_member.h"
+#include "truss/peer/types.h"
+#include "truss/snap/db_receiver.h"
 
 /// Bodies of the short requests between members, both ways: JSON as Go writes it, and the few
 /// Protobuf messages of the lease requests.

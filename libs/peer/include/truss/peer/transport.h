@@ -14,9 +14,9 @@
 #include "truss/net/io_thread.h"
 #include "truss/net/server.h"
 #include "truss/peer/link_counts.h"
-#include "truss/peer/local_member.h"
 #include "truss/peer/observer.h"
 #include "truss/peer/types.h"
+#include "truss/snap/db_receiver.h"
 
 namespace truss::peer {
 
@@ -92,7 +92,7 @@ class Transport final : public cluster::Transport {
   /// The same for who measures: with any version and form.
   void identify(Identity identity);
   /// What peers ask is asked of `local`, which must outlive stop(). Before start().
-  void answer_by(LocalMember& local);
+  void answer_by(LocalMember& local) override;
   /// Shows what is sent to `observer`, which must outlive stop(). Before start().
   void observe(Observer& observer);
   /// Dials peers and hands over what they send. `sink` must outlive stop().

@@ -12,6 +12,7 @@
 namespace truss::peer {
 
 using cluster::ClusterId;
+using cluster::LocalMember;
 using cluster::Member;
 using cluster::PeerHashKv;
 using cluster::PeerLease;

@@ -9,7 +9,9 @@ namespace truss::server {
 
 /// What a request to the server is answered by: runs once, on a thread of the server (or inside the
 /// call, when the answer is known at once); it must not block and must not call Server::stop().
-using ApplyCallback = absl::AnyInvocable<void(Result<ApplyResponse>)>;
-using DoneCallback = absl::AnyInvocable<void(Result<>)>;
+template <class T>
+using AnswerCallback = absl::AnyInvocable<void(Result<T>)>;
+using ApplyCallback = AnswerCallback<ApplyResponse>;
+using DoneCallback = AnswerCallback<void>;
 
 }  // namespace truss::server

@@ -13,30 +13,27 @@ namespace truss::server {
 
 enum class DowngradeAction : std::uint8_t { kValidate = 0, kEnable = 1, kCancel = 2 };
 
-/// The members, who leads them, and the release they agree on. Thread: any.
+/// Changes of the members, and of who leads them. Thread: any.
 class Cluster {
  public:
-  using VersionCallback = absl::AnyInvocable<void(Result<std::string>)>;
-
   virtual ~Cluster() = default;
 
-  virtual raft::NodeId member_id() const = 0;
-  virtual ClusterId cluster_id() const = 0;
-  /// Ascending by id.
-  virtual std::shared_ptr<const std::vector<Member>> members() const = 0;
-  /// Whether that member was in the cluster and is banned for good.
-  virtual bool is_removed(raft::NodeId id) const = 0;
-
   /// Membership changes; the answer's `members` is the list as of applying it.
-  virtual void add_member(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) = 0;
-  virtual void remove_member(raft::NodeId id, ApplyCallback done) = 0;
-  virtual void update_member(raft::NodeId id, std::vector<std::string> peer_urls,
-                             ApplyCallback done) = 0;
+  virtual void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) = 0;
+  virtual void remove(raft::NodeId id, ApplyCallback done) = 0;
+  virtual void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done) = 0;
   /// On another member than the leader it is passed on to the leader; also on behalf of a peer
   /// (`POST /members/promote/<id>`: member_not_found 404, member_not_learner and learner_not_ready
   /// 412, anything else 500).
-  virtual void promote_member(raft::NodeId id, ApplyCallback done) = 0;
+  virtual void promote(raft::NodeId id, ApplyCallback done) = 0;
   virtual void move_leader(raft::NodeId target, DoneCallback done) = 0;
+};
+
+/// Thread: any.
+class Downgrades {
+ public:
+  using VersionCallback = absl::AnyInvocable<void(Result<std::string>)>;
+  virtual ~Downgrades() = default;
 
   /// Prepares the cluster for going back to the release before its own: once enabled, the leader
   /// lowers the cluster version, members make their directories fit for the older release, and when
@@ -46,8 +43,6 @@ class Cluster {
   /// downgrade_in_process; up to 3.5 no_downgrade; those of a read and of a proposal.
   virtual void downgrade(DowngradeAction action, const std::string& version,
                          VersionCallback done) = 0;
-  /// Answer of `GET /downgrade/enabled`, after a linearizable read. Errors: those of the read.
-  virtual void downgrade_enabled(absl::AnyInvocable<void(Result<bool>)> done) = 0;
 };
 
 }  // namespace truss::server

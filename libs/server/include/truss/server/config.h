@@ -40,12 +40,12 @@ struct Config {
   bool initial_election_tick_advance = true;
 
   std::uint64_t snapshot_count = 0;  ///< entries between .snap files; 0: 100000, from 3.6 10000
-  std::uint64_t snapshot_catch_up_entries = 5000;  ///< kept in memory for slow followers
+  std::uint64_t snapshot_catchup_entries = 5000;  ///< kept in memory for slow followers
   /// Of payload among them. A leader keeps more only for a member that lacks it; others get a
   /// snapshot if they lag behind that much.
-  std::uint64_t snapshot_catch_up_bytes = 64 << 20;
-  std::uint32_t max_snap_files = 5;  ///< 0: keep all
-  std::uint32_t max_wal_files = 5;   ///< 0: keep all
+  std::uint64_t snapshot_catchup_bytes = 64 << 20;
+  std::uint32_t max_snapshots = 5;  ///< 0: keep all
+  std::uint32_t max_wals = 5;       ///< 0: keep all
   std::uint64_t wal_segment_bytes = 64'000'000;
   Duration purge_interval = std::chrono::seconds(30);
   Duration purge_pause = std::chrono::milliseconds(250);  ///< between two segments: 256 MB/s of log
@@ -57,7 +57,7 @@ struct Config {
   Duration backend_batch_interval{};      ///< 0: 100 ms
   std::uint32_t backend_batch_limit = 0;  ///< operations; 0: 10000
   bool backend_freelist_map = true;       ///< `--backend-bbolt-freelist-type`: map, otherwise array
-  bool backend_map_populate = true;       ///< MAP_POPULATE on the bolt file
+  bool map_populate = true;               ///< MAP_POPULATE on the bolt file
   std::uint64_t backend_initial_mmap_bytes = 0;  ///< 0: 10 GiB, or quota and a tenth if larger
   /// Makes the db smaller by itself when so many bytes, and a fifth of it, are free; 0: never.
   std::uint64_t auto_defrag_bytes = 16 << 20;

@@ -19,27 +19,20 @@ class Leases {
   virtual ~Leases() = default;
 
   /// As propose of a lease grant; id 0 lets the server pick one.
-  virtual void lease_grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
-                           ApplyCallback done) = 0;
-  virtual void lease_revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) = 0;
+  virtual void grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
+                     ApplyCallback done) = 0;
+  virtual void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) = 0;
   /// The two on behalf of nobody, see Kv::propose().
-  void lease_grant(std::int64_t id, std::int64_t ttl_seconds, ApplyCallback done) {
-    lease_grant(id, ttl_seconds, {}, std::move(done));
+  void grant(std::int64_t id, std::int64_t ttl_seconds, ApplyCallback done) {
+    grant(id, ttl_seconds, {}, std::move(done));
   }
-  void lease_revoke(std::int64_t id, ApplyCallback done) { lease_revoke(id, {}, std::move(done)); }
+  void revoke(std::int64_t id, ApplyCallback done) { revoke(id, {}, std::move(done)); }
   /// Renews a lease, on another member through the leader. Answers the TTL in seconds, 0 if there
   /// is no such lease.
-  virtual void lease_renew(std::int64_t id, TtlCallback done) = 0;
+  virtual void renew(std::int64_t id, TtlCallback done) = 0;
   /// A lease as the leader sees it, on another member asked from there. With `keys` the keys
   /// attached to it. Errors: lease_not_found, no_leader, timeouts.
-  virtual void lease_time_to_live(std::int64_t id, bool keys, LeaseCallback done) = 0;
-  /// The same two on behalf of a peer (`POST /leases`, `/leases/internal`): here or not at all.
-  /// Errors: kNotFound (404), kDeadlineExceeded (408), anything else 400; the message is the body.
-  virtual void lease_renew_for_peer(std::int64_t id, TtlCallback done) = 0;
-  virtual void lease_time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done) = 0;
-
-  /// The leases as this member has applied them. Lives as long as the server.
-  virtual lease::Lessor& lessor() = 0;
+  virtual void time_to_live(std::int64_t id, bool keys, LeaseCallback done) = 0;
 };
 
 }  // namespace truss::server

@@ -102,14 +102,11 @@ struct Counters {
   std::vector<DivergingKeys> diverging_keys;
 };
 
-/// What operators ask of one member, and databases on their way between members. Thread: any.
+/// What operators ask of one member. Thread: any.
 class Maintenance {
  public:
   using HashKvCallback = absl::AnyInvocable<void(Result<mvcc::HashKv>)>;
   using HashCallback = absl::AnyInvocable<void(Result<std::uint32_t>)>;
-  using SlotHashesCallback = absl::AnyInvocable<void(Result<SlotHashes>)>;
-  using SlotKeysCallback = absl::AnyInvocable<void(Result<SlotKeys>)>;
-  using StoredRecordsCallback = absl::AnyInvocable<void(Result<StoredRecords>)>;
   using RaftCallback = absl::AnyInvocable<void(const raft::Status&)>;
 
   virtual ~Maintenance() = default;
@@ -123,27 +120,15 @@ class Maintenance {
   /// Ascending by member, then type.
   virtual std::vector<AlarmMember> alarms() const = 0;
 
-  /// Rewrites the database file without holes. Writes wait for it.
+  /// Makes the database file as small as its content. Reads and writes go on.
   virtual void defragment(DoneCallback done) = 0;
   /// CRC of the whole database but its consistent index.
   virtual void hash(HashCallback done) = 0;
   /// CRC of the history up to `revision` (0: current).
   virtual void hash_kv(std::int64_t revision, HashKvCallback done) = 0;
-  /// What is stored at `revision`, slot by slot; the first question may set off a slow read of all
-  /// data. Errors: mvcc's.
-  virtual void slot_hashes(std::int64_t revision, SlotHashesCallback done) = 0;
-  virtual void slot_keys(SlotKeysRequest request, SlotKeysCallback done) = 0;
-  /// Gives records, and takes those that this member has stored otherwise than most others.
-  virtual void stored_records(StoredRecords request, StoredRecordsCallback done) = 0;
   /// A copy of everything applied before the call. Waits for a commit of the database.
   /// Thread: any but the server's own and those that must not block.
   virtual Result<std::unique_ptr<SnapshotReader>> open_snapshot() = 0;
-  /// Whether this member can go over to the database at `path`, received with a leader's MsgSnap;
-  /// asked before the message is given to TransportSink::receive(). An unfit file is removed.
-  /// Errors: why not.
-  virtual void check_snapshot(raft::Message message, std::string path, DoneCallback done) = 0;
-  /// Wants to see a leader's database as it comes in; one for each. May be null.
-  virtual std::shared_ptr<snap::DbWatcher> watch_database() { return nullptr; }
 };
 
 }  // namespace truss::server

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "truss/auth/nop_tokens.h"
+#include "truss/auth/store.h"
 #include "truss/common/error.h"
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
@@ -17,7 +18,6 @@
 #include "truss/server/kv.h"
 #include "truss/server/leases.h"
 #include "truss/server/maintenance.h"
-#include "truss/server/users.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::server {
@@ -35,15 +35,17 @@ struct Environment {
   PeerQueries& queries = NullPeerQueries::instance();
   auth::TokenProvider& tokens = auth::NopTokens::instance();
   DiskReserve* reserve = nullptr;  ///< what `files` draw on; null: a full disk ends the member
+  /// On the disk of a directory, if that is known. May be null.
+  std::optional<std::uint64_t> (*free_bytes)(const std::string& dir) = nullptr;
 };
 
 /// One node of the cluster: proposes, agrees, makes durable, applies, answers. What it can be asked
-/// for stands in its bases: writes and reads, leases, members, upkeep, users.
+/// for stands in its parts, which live as long as it: `server.leases().grant(…)`.
 ///
 /// Thread: every method may be called from any thread unless it says otherwise. A callback runs
 /// once, on a thread of the server (or inside the call, when the answer is known at once); it must
 /// not block and must not call stop(). After stop() all open callbacks have run.
-class Server : public Kv, public Leases, public Cluster, public Maintenance, public Users {
+class Server {
  public:
   using ApplyCallback = server::ApplyCallback;
   using DoneCallback = server::DoneCallback;
@@ -61,7 +63,7 @@ class Server : public Kv, public Leases, public Cluster, public Maintenance, pub
 
   /// Without stop() before it the member ends as in a crash: nothing answered is lost, but the next
   /// start replays more. Callbacks that are still open fail with `etcdserver: server stopped`.
-  ~Server() override = default;
+  virtual ~Server() = default;
   /// Ends all work: open requests get `etcdserver: server stopped`. Idempotent. Not from a
   /// callback.
   virtual void stop() = 0;
@@ -78,6 +80,21 @@ class Server : public Kv, public Leases, public Cluster, public Maintenance, pub
   /// server: it must only post. Set once, before clients are served.
   virtual void on_leader_lost(std::function<void()> lost) = 0;
 
+  virtual Kv& kv() const = 0;
+  virtual Leases& leases() const = 0;
+  virtual Cluster& cluster() const = 0;
+  virtual Downgrades& downgrades() const = 0;
+  virtual Maintenance& maintenance() const = 0;
+  virtual truss::cluster::LocalMember& for_peers() const = 0;
+
+  /// Keys, leases, users and members (ascending by id) as this member has applied them.
+  virtual mvcc::Store& store() = 0;
+  virtual lease::Lessor& lessor() = 0;
+  virtual const auth::AuthStore& auth_store() const = 0;
+  virtual std::shared_ptr<const std::vector<Member>> members() const = 0;
+
+  virtual raft::NodeId member_id() const = 0;
+  virtual ClusterId cluster_id() const = 0;
   virtual CompatLevel level() const = 0;
   virtual const Config& config() const = 0;
   /// Current raft term, for response headers. Cheap.

@@ -14,7 +14,7 @@ namespace truss::server {
 
 /// Snapshots of this member: saved beside the log, sent to peers, taken over from the leader.
 /// Thread: any, where nothing else is said.
-class SnapshotStore {
+class Snapshotter {
  public:
   struct Parts {
     ThisMember& member;
@@ -24,7 +24,7 @@ class SnapshotStore {
     WalThread& wal;
     RaftLoop& raft;
   };
-  explicit SnapshotStore(Parts parts);
+  explicit Snapshotter(Parts parts);
 
   /// Keeps the membership as of the snapshot's index, so that the log before it may go.
   void save(raft::Snapshot snapshot);
@@ -35,10 +35,8 @@ class SnapshotStore {
 
   /// Wants to see a leader's database as it comes in.
   std::shared_ptr<snap::DbWatcher> watch_database() { return received_->watch(); }
-  /// See Maintenance::check_snapshot().
-  void check(raft::Message message, std::string path, DoneCallback done);
-  /// See StateMachine::receive_snapshot().
-  void receive(raft::Message message);
+  /// See LocalMember::receive_snapshot().
+  void receive(raft::Message message, std::string path, DoneCallback done);
   /// Puts the database received with the snapshot at `index`, durable in the log, in the place of
   /// the present one, then runs `done` on any thread.
   void install(raft::Index index, Task done);
@@ -50,7 +48,6 @@ class SnapshotStore {
 
  private:
   Result<> send(raft::Message& message);
-  Result<> check(const raft::Snapshot& snapshot, const std::string& path);
 
   const Parts p_;
   ThisMember& member_;

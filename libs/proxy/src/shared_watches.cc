@@ -1,4 +1,4 @@
-#include "watch_hub.h"
+#include "shared_watches.h"
 
 #include <algorithm>
 #include <utility>
@@ -46,15 +46,15 @@ WatchNews created_news(const SharedBytes& range, std::int64_t next) {
 
 }  // namespace
 
-WatchHub::WatchHub(Upstream& upstream, const KeySpace& space, net::IoThread& thread, Clock& clock,
-                   std::function<void(std::int64_t)> shown)
+SharedWatches::SharedWatches(Upstream& upstream, const KeySpace& space, net::IoThread& thread,
+                             Clock& clock, std::function<void(std::int64_t)> shown)
     : upstream_(upstream),
       space_(space),
       thread_(thread),
       clock_(clock),
       shown_(std::move(shown)) {}
 
-void WatchHub::add(const std::shared_ptr<Watcher>& watcher) {
+void SharedWatches::add(const std::shared_ptr<Watcher>& watcher) {
   watcher->rests_ = false;
   const Source source = fitting(*watcher);
   if (source == nullptr) return begin(watcher);
@@ -63,7 +63,7 @@ void WatchHub::add(const std::shared_ptr<Watcher>& watcher) {
 }
 
 /// One that is live: who joins another would wait for its history.
-WatchHub::Source WatchHub::fitting(const Watcher& watcher) const {
+SharedWatches::Source SharedWatches::fitting(const Watcher& watcher) const {
   const auto found = sources_.find(watcher.terms);
   if (found == sources_.end()) return nullptr;
   for (const Source& source : found->second) {
@@ -75,7 +75,7 @@ WatchHub::Source WatchHub::fitting(const Watcher& watcher) const {
 
 /// The watch was opened by somebody else: whether this one may see the keys is the cluster's to
 /// say. Its answer tells the revision, too.
-void WatchHub::ask_to_join(const std::shared_ptr<Watcher>& watcher) {
+void SharedWatches::ask_to_join(const std::shared_ptr<Watcher>& watcher) {
   pb::RangeRequest request;
   request.set_key(watcher->terms.key);
   request.set_range_end(watcher->terms.range_end);
@@ -92,8 +92,8 @@ void WatchHub::ask_to_join(const std::shared_ptr<Watcher>& watcher) {
       });
 }
 
-void WatchHub::join(const std::shared_ptr<Watcher>& watcher, const Source& source,
-                    const SharedBytes& range) {
+void SharedWatches::join(const std::shared_ptr<Watcher>& watcher, const Source& source,
+                         const SharedBytes& range) {
   if (watcher->next == 0) watcher->next = std::max(revision_of(range.view()) + 1, source->next);
   attach(watcher, source);
   watcher->acknowledged = true;
@@ -102,13 +102,13 @@ void WatchHub::join(const std::shared_ptr<Watcher>& watcher, const Source& sourc
   watcher->tell(news);
 }
 
-void WatchHub::attach(const std::shared_ptr<Watcher>& watcher, const Source& source) {
+void SharedWatches::attach(const std::shared_ptr<Watcher>& watcher, const Source& source) {
   watcher->source_ = source;
   watcher->attached_ = ++moment_;
   source->watchers.emplace(watcher->attached_, watcher);
 }
 
-void WatchHub::begin(const std::shared_ptr<Watcher>& watcher) {
+void SharedWatches::begin(const std::shared_ptr<Watcher>& watcher) {
   const auto source = std::make_shared<Broadcast>();
   source->terms = watcher->terms;
   source->next = watcher->next;
@@ -117,12 +117,12 @@ void WatchHub::begin(const std::shared_ptr<Watcher>& watcher) {
   place(source, watcher->metadata());
 }
 
-void WatchHub::place(const Source& source, const net::Metadata& metadata) {
+void SharedWatches::place(const Source& source, const net::Metadata& metadata) {
   source->line = line_for(metadata);
   source->line->create(source);
 }
 
-std::shared_ptr<WatchLine> WatchHub::line_for(const net::Metadata& metadata) {
+std::shared_ptr<WatchLine> SharedWatches::line_for(const net::Metadata& metadata) {
   auto& line = lines_[metadata];
   if (line == nullptr) {
     line = std::make_shared<WatchLine>(*this, metadata);
@@ -131,7 +131,7 @@ std::shared_ptr<WatchLine> WatchHub::line_for(const net::Metadata& metadata) {
   return line;
 }
 
-void WatchHub::remove(const std::shared_ptr<Watcher>& watcher) {
+void SharedWatches::remove(const std::shared_ptr<Watcher>& watcher) {
   watcher->over_ = true;
   const Source source = std::exchange(watcher->source_, nullptr);
   if (source == nullptr) return;
@@ -139,12 +139,12 @@ void WatchHub::remove(const std::shared_ptr<Watcher>& watcher) {
   if (source->watchers.empty()) close(source);
 }
 
-void WatchHub::close(const Source& source) {
+void SharedWatches::close(const Source& source) {
   forget(source);
   if (source->line != nullptr) source->line->cancel(source);
 }
 
-void WatchHub::forget(const Source& source) {
+void SharedWatches::forget(const Source& source) {
   source->closed = true;
   for (const auto& [order, watcher] : std::exchange(source->watchers, {})) {
     watcher->source_ = nullptr;
@@ -155,7 +155,7 @@ void WatchHub::forget(const Source& source) {
   if (found->second.empty()) sources_.erase(found);
 }
 
-void WatchHub::created(const Source& source, const WatchNews& news) {
+void SharedWatches::created(const Source& source, const WatchNews& news) {
   pause_ = {};
   if (source->next == 0) source->next = news.revision + 1;
   source->behind_until = news.revision;
@@ -171,7 +171,7 @@ void WatchHub::created(const Source& source, const WatchNews& news) {
 
 /// Who was refused at once hears why. Who has watched for long, as his token ran out or the member
 /// that knew it has gone, has to come again.
-void WatchHub::refused(const Source& source, const WatchNews& news) {
+void SharedWatches::refused(const Source& source, const WatchNews& news) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
@@ -184,7 +184,7 @@ void WatchHub::refused(const Source& source, const WatchNews& news) {
   }
 }
 
-void WatchHub::told(const Source& source, const WatchNews& news) {
+void SharedWatches::told(const Source& source, const WatchNews& news) {
   WatchNews ours = news;
   if (news.has_events() && !space_.whole()) {
     pb::WatchResponse response;
@@ -208,7 +208,7 @@ void WatchHub::told(const Source& source, const WatchNews& news) {
   if (!news.fragment && !source->closed) merge(source);
 }
 
-void WatchHub::tell(const std::shared_ptr<Watcher>& watcher, const WatchNews& news) {
+void SharedWatches::tell(const std::shared_ptr<Watcher>& watcher, const WatchNews& news) {
   const std::int64_t known = news.has_events() ? news.last : news.revision;
   const bool is_new =
       news.has_events() ? known >= watcher->next : watcher->progress && known + 1 >= watcher->next;
@@ -233,7 +233,7 @@ void WatchHub::tell(const std::shared_ptr<Watcher>& watcher, const WatchNews& ne
 
 /// Two that stand at the same revision are one too many. Those of different users stay apart: the
 /// cluster answers for the progress of a line as a whole.
-void WatchHub::merge(const Source& source) {
+void SharedWatches::merge(const Source& source) {
   for (const Source& older : sources_[source->terms]) {
     if (older == source) return;
     const bool fits = older->open && older->live && !older->mid_fragment &&
@@ -243,7 +243,7 @@ void WatchHub::merge(const Source& source) {
 }
 
 /// `to` by value: the table where it stands loses `from`.
-void WatchHub::hand_over(const Source& from, Source to) {
+void SharedWatches::hand_over(const Source& from, Source to) {
   for (const auto& [order, watcher] : std::exchange(from->watchers, {})) {
     watcher->source_ = to;
     to->watchers.emplace(order, watcher);
@@ -251,7 +251,7 @@ void WatchHub::hand_over(const Source& from, Source to) {
   close(from);
 }
 
-void WatchHub::canceled(const Source& source, const WatchNews& news) {
+void SharedWatches::canceled(const Source& source, const WatchNews& news) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
@@ -264,14 +264,14 @@ void WatchHub::canceled(const Source& source, const WatchNews& news) {
   }
 }
 
-void WatchHub::stop() {
+void SharedWatches::stop() {
   stopped_ = true;
   while (!sources_.empty()) forget(Source(sources_.begin()->second.front()));
   for (const auto& [metadata, line] : std::exchange(lines_, {})) line->close();
 }
 
-void WatchHub::broken(const std::shared_ptr<WatchLine>& line, const std::vector<Source>& sources,
-                      const Error& why) {
+void SharedWatches::broken(const std::shared_ptr<WatchLine>& line,
+                           const std::vector<Source>& sources, const Error& why) {
   if (const auto it = lines_.find(line->metadata()); it != lines_.end() && it->second == line) {
     lines_.erase(it);
   }
@@ -292,7 +292,7 @@ void WatchHub::broken(const std::shared_ptr<WatchLine>& line, const std::vector<
   pause_ = std::clamp(2 * pause_, kFirstPause, kLongestPause);
 }
 
-void WatchHub::give_up(const Source& source, const Error& why) {
+void SharedWatches::give_up(const Source& source, const Error& why) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
@@ -301,18 +301,18 @@ void WatchHub::give_up(const Source& source, const Error& why) {
   }
 }
 
-void WatchHub::resume(const Source& source) {
+void SharedWatches::resume(const Source& source) {
   if (source->closed || source->watchers.empty()) return;
   place(source, source->watchers.begin()->second->metadata());
 }
 
-bool WatchHub::steady(const Watcher& watcher, std::uint64_t since) {
+bool SharedWatches::steady(const Watcher& watcher, std::uint64_t since) {
   return watcher.acknowledged && watcher.source_ != nullptr && watcher.source_->open &&
          watcher.attached_ <= since;
 }
 
-void WatchHub::ask_progress(const std::vector<std::shared_ptr<Watcher>>& watchers,
-                            const net::Metadata& metadata, const Progress& progress) {
+void SharedWatches::ask_progress(const std::vector<std::shared_ptr<Watcher>>& watchers,
+                                 const net::Metadata& metadata, const Progress& progress) {
   std::vector<std::shared_ptr<WatchLine>> lines;
   for (const auto& watcher : watchers) {
     const auto& line = watcher->source_->line;  // they are steady
@@ -335,7 +335,7 @@ void WatchHub::ask_progress(const std::vector<std::shared_ptr<Watcher>>& watcher
   }
 }
 
-std::uint64_t WatchHub::shared_watchers() const {
+std::uint64_t SharedWatches::shared_watchers() const {
   std::uint64_t count = 0;
   for (const auto& [terms, sources] : sources_) {
     for (const Source& source : sources) {

@@ -1,4 +1,4 @@
-#include "snapshots/snapshot_store.h"
+#include "snapshots/snapshotter.h"
 
 #include <numeric>
 
@@ -18,7 +18,7 @@ SendPace::Syncs syncs_of(const LiveStatus& status) {
 
 }  // namespace
 
-SnapshotStore::SnapshotStore(Parts parts)
+Snapshotter::Snapshotter(Parts parts)
     : p_(parts),
       member_(parts.member),
       pace_(std::make_shared<SendPace>([&status = member_.status] { return syncs_of(status); })),
@@ -31,7 +31,7 @@ SnapshotStore::SnapshotStore(Parts parts)
 }
 
 /// First the db must cover the snapshot, then the `.snap` file may exist.
-void SnapshotStore::save(raft::Snapshot snapshot) {
+void Snapshotter::save(raft::Snapshot snapshot) {
   p_.backend.commit([this, snapshot = std::move(snapshot)]() mutable {
     raft::Snapshot kept = snapshot;
     p_.wal.save_snapshot(std::move(snapshot), [this, kept = std::move(kept)]() mutable {
@@ -43,7 +43,7 @@ void SnapshotStore::save(raft::Snapshot snapshot) {
 
 // --- Sending ---------------------------------------------------------------------------------
 
-void SnapshotStore::send(std::vector<raft::Message> messages) {
+void Snapshotter::send(std::vector<raft::Message> messages) {
   for (raft::Message& message : messages) {
     const raft::NodeId to = message.to;
     if (const Result<> sent = send(message); !sent) {
@@ -54,7 +54,7 @@ void SnapshotStore::send(std::vector<raft::Message> messages) {
   }
 }
 
-Result<> SnapshotStore::send(raft::Message& message) {
+Result<> Snapshotter::send(raft::Message& message) {
   TRUSS_ASSIGN(auto image, FileSnapshotReader::open(member_.env.files, p_.backend, pace_));
   TRUSS_ASSIGN(const std::uint64_t index, image->consistent_index());
   const raft::SnapshotMetadata& meta = message.snapshot.metadata;
@@ -71,11 +71,18 @@ Result<> SnapshotStore::send(raft::Message& message) {
 
 // --- Receiving -------------------------------------------------------------------------------
 
-void SnapshotStore::check(raft::Message message, std::string path, DoneCallback done) {
+/// Once raft has taken a snapshot there is no way back, so an unfit one must not reach it.
+void Snapshotter::receive(raft::Message message, std::string path, DoneCallback done) {
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {
-    const auto fit = check(message.snapshot, path);
-    if (!fit) {
+    const bool ignored_by_raft =
+        message.snapshot.metadata.index <= member_.status.committed_index();
+    const auto fit = ignored_by_raft
+                         ? Result<>()
+                         : check_received(member_.env.files, path, message.snapshot, member_.level);
+    if (fit) {
+      p_.raft.step_snapshot(std::move(message));
+    } else {
       (void)received_->take(path);
       (void)member_.env.files.remove(path);
     }
@@ -83,26 +90,7 @@ void SnapshotStore::check(raft::Message message, std::string path, DoneCallback 
   });
 }
 
-/// One that is too old to be taken needn't fit.
-Result<> SnapshotStore::check(const raft::Snapshot& snapshot, const std::string& path) {
-  if (snapshot.metadata.index <= member_.status.committed_index()) return {};
-  return check_received(member_.env.files, path, snapshot, member_.level);
-}
-
-/// Once raft has taken it there is no way back, so what can't be used is left out before.
-void SnapshotStore::receive(raft::Message message) {
-  p_.executor.post([this, message = std::move(message)]() mutable {
-    const std::string path = received_db_path(member_.dir.snap, message.snapshot.metadata.index);
-    if (const auto fit = check(message.snapshot, path); !fit) {
-      return member_.logger().error(
-          "refused a snapshot of the leader",
-          {{"from", id_text(message.from)}, {"error", fit.error().message}});
-    }
-    p_.raft.step_snapshot(std::move(message));
-  });
-}
-
-void SnapshotStore::install(raft::Index index, Task done) {
+void Snapshotter::install(raft::Index index, Task done) {
   const std::string path = received_db_path(member_.dir.snap, index);
   auto noted = received_->take(path);
   p_.store.install(

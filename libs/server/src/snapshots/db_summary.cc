@@ -1,4 +1,4 @@
-#include "snapshots/db_facts.h"
+#include "snapshots/db_summary.h"
 
 #include "truss/bolt/bolt.h"
 
@@ -10,14 +10,14 @@ Error explain_lock(const std::string& path, Error error) {
           path + ": locked by another process; stop the member that uses this directory"};
 }
 
-Result<DbFacts> read_db_facts(FileSystem& files, const std::string& path, std::uint64_t txid) {
+Result<DbSummary> read_db_summary(FileSystem& files, const std::string& path, std::uint64_t txid) {
   bolt::Options options;
   options.read_only = true;
   options.txid = txid;
   auto db = bolt::DB::open(files, path, options);
-  if (!db) return tl::unexpected(explain_lock(path, std::move(db).error()));
+  if (!db) return Unexpected(explain_lock(path, std::move(db).error()));
   TRUSS_ASSIGN(bolt::Tx tx, (*db)->begin_read());
-  DbFacts facts;
+  DbSummary facts;
   TRUSS_ASSIGN(facts.meta, schema::read_meta(tx));
   TRUSS_ASSIGN(facts.membership, schema::read_membership(tx));
   return facts;

@@ -37,9 +37,9 @@ class Watcher {
   bool acknowledged = false;  ///< he was told that it is created
 
  private:
-  friend class WatchHub;
+  friend class SharedWatches;
   std::shared_ptr<Broadcast> source_;  ///< null: none yet, or the watch rests
-  std::uint64_t attached_ = 0;         ///< when he got it, see WatchHub::moment()
+  std::uint64_t attached_ = 0;         ///< when he got it, see SharedWatches::moment()
   bool rests_ = false;
   bool over_ = false;
 };
@@ -49,13 +49,13 @@ class Watcher {
 /// nothing is lost, and nothing told twice.
 ///
 /// Lives on: the proxy's thread.
-class WatchHub {
+class SharedWatches {
  public:
   /// `shown` gets each revision that clients are told of.
-  WatchHub(Upstream& upstream, const KeySpace& space, net::IoThread& thread, Clock& clock,
-           std::function<void(std::int64_t)> shown);
-  WatchHub(const WatchHub&) = delete;
-  WatchHub& operator=(const WatchHub&) = delete;
+  SharedWatches(Upstream& upstream, const KeySpace& space, net::IoThread& thread, Clock& clock,
+                std::function<void(std::int64_t)> shown);
+  SharedWatches(const SharedWatches&) = delete;
+  SharedWatches& operator=(const SharedWatches&) = delete;
 
   /// Begins, or goes on after a rest.
   void add(const std::shared_ptr<Watcher>& watcher);

@@ -8,11 +8,15 @@
 #include <string>
 #include <vector>
 
+#include "truss/cluster/peer_queries.h"
 #include "truss/common/error.h"
-#include "truss/peer/types.h"
-#include "truss/snap/db_receiver.h"
 
-namespace truss::peer {
+namespace truss::snap {
+class DbReceiver;
+class DbWatcher;
+}  // namespace truss::snap
+
+namespace truss::cluster {
 
 /// What the handlers on the peer port ask of the member behind them.
 ///
@@ -61,15 +65,11 @@ class LocalMember {
   /// Thread: one that may block.
   virtual Result<std::unique_ptr<snap::DbReceiver>> receive_db(
       std::optional<std::uint64_t> size_bytes) = 0;
-  /// Whether the member can go over to the database of `message`, whole at `path` by now. Errors:
-  /// why not; the leader is told so (500), raft never hears of it, and no other is taken for a
-  /// while. The file is the member's to remove. By default every database fits.
-  virtual void check_snapshot(const raft::Message& message, const std::string& path,
-                              Done<void> done) {
-    static_cast<void>(message);
-    static_cast<void>(path);
-    done({});
-  }
+  /// What receive_db() shows a database to as it comes in; one for each. May be null.
+  virtual std::shared_ptr<snap::DbWatcher> watch_database() { return nullptr; }
+  /// Checks the database of a MsgSnap, whole at `path` by now, and gives the message to raft.
+  /// Errors: why it is unfit. Then the file is removed, raft hears nothing, the leader gets a 500.
+  virtual void receive_snapshot(raft::Message message, std::string path, Done<void> done) = 0;
 };
 
-}  // namespace truss::peer
+}  // namespace truss::cluster

@@ -1,0 +1,56 @@
+#pragma once
+
+#include "serve/downgrade_requests.h"
+#include "serve/lease_requests.h"
+#include "serve/slot_requests.h"
+#include "snapshots/snapshotter.h"
+
+namespace truss::server {
+
+/// What other members ask of this one outside of raft. Thread: any.
+class PeerRequests final : public cluster::LocalMember {
+ public:
+  struct Parts {
+    ThisMember& member;
+    LeaseRequests& leases;
+    Cluster& cluster;
+    DowngradeRequests& downgrades;
+    Maintenance& maintenance;
+    SlotRequests& slots;
+    Snapshotter& snapshots;
+  };
+  explicit PeerRequests(Parts parts) : p_(parts) {}
+
+  PeerVersions versions() const override;
+  std::vector<Member> members() const override { return *p_.member.members(); }
+  bool is_removed(raft::NodeId id) const override { return p_.member.membership.is_removed(id); }
+  void renew_lease(std::int64_t id, Done<std::int64_t> done) override {
+    p_.leases.renew_for_peer(id, std::move(done));
+  }
+  void lease_time_to_live(std::int64_t id, bool keys, Done<cluster::PeerLease> done) override;
+  void promote(raft::NodeId id, Done<std::vector<Member>> done) override;
+  void hash_kv(std::int64_t revision, Done<PeerHashKv> done) override;
+  void slot_hashes(std::int64_t revision, Done<SlotHashes> done) override {
+    p_.slots.hashes(revision, std::move(done));
+  }
+  void slot_keys(SlotKeysRequest request, Done<SlotKeys> done) override {
+    p_.slots.keys(std::move(request), std::move(done));
+  }
+  void stored_records(StoredRecords request, Done<StoredRecords> done) override {
+    p_.slots.records(std::move(request), std::move(done));
+  }
+  void downgrade_enabled(Done<bool> done) override { p_.downgrades.enabled(std::move(done)); }
+  Result<std::unique_ptr<snap::DbReceiver>> receive_db(
+      std::optional<std::uint64_t> size_bytes) override;
+  std::shared_ptr<snap::DbWatcher> watch_database() override {
+    return p_.snapshots.watch_database();
+  }
+  void receive_snapshot(raft::Message message, std::string path, Done<void> done) override {
+    p_.snapshots.receive(std::move(message), std::move(path), std::move(done));
+  }
+
+ private:
+  const Parts p_;
+};
+
+}  // namespace truss::server
