@@ -153,6 +153,7 @@ complete -c member -l experimental-bootstrap-defrag-threshold-megabytes -x -d 'A
 complete -c member -l downgrade-check-time -x -d 'Look this often whether a downgrade is over; 0: it has to be cancelled. (etcd 3.6 and later)'
 complete -c member -l experimental-downgrade-check-time -x -d 'As --downgrade-check-time. (etcd 3.5 to 3.6)'
 complete -c member -l next-cluster-version-compatible -d 'Has no effect: without --compat a member joins a cluster of 3.5, and starts on its data. (etcd 3.4 only)'
+complete -c member -l client-threads -x -d 'Threads that serve the connections of clients, up to 64; 0: one for two processors, up to 16.'
 complete -c member -l memory-limit -x -d 'Bytes that the process may take, mapped files aside: what doesn\'t fit is refused; 0: no limit.'
 complete -c member -l disk-reserve-bytes -x -d 'Disk space kept for deletions and compactions on a full disk; -1: a log segment and a tenth of the database; 0: none.'
 complete -c member -l auto-disarm -d 'End this member\'s NOSPACE alarm once its database is below three quarters of the quota.'

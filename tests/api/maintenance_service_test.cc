@@ -46,7 +46,7 @@ TEST_CASE("maintenance: status shows what the level shows") {
 TEST_CASE("maintenance: alarms go through the log, are shown, stop what they must") {
   SimApi api;
   const auto before = api.committed();
-  CHECK(alarm(api, 0, 0, 0)->maintenance().alarms().empty());
+  CHECK(alarm(api, 0, 0, 0)->alarms().empty());
   CHECK(api.committed() == before + 1);
   const auto raised = alarm(api, 1, 77, 1);
   REQUIRE(raised);
@@ -66,7 +66,7 @@ TEST_CASE("maintenance: alarms go through the log, are shown, stop what they mus
 TEST_CASE("maintenance: an alarm of a kind that nobody knows keeps its number and stops nothing") {
   SimApi api;
   REQUIRE(alarm(api, 1, 77, 257));
-  CHECK(alarm(api, 0, 0, 0)->maintenance().alarms(0).alarm() == 257);
+  CHECK(alarm(api, 0, 0, 0)->alarms(0).alarm() == 257);
   CHECK(status(api).errors(0) == "memberID:77 alarm:257 ");
   CHECK(api.put("k", "v"));
 }

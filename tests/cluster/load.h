@@ -15,7 +15,7 @@
 namespace truss::cluster {
 
 struct LoadOptions {
-  std::vector<std::string> endpoints;  ///< `127.0.0.1:2379`; https://… for TLS
+  std::vector<std::string> endpoints{};  ///< `127.0.0.1:2379`; https://… for TLS
   int clients = 6;
   Duration timeout = std::chrono::seconds(3);            ///< of one call
   Duration pause = std::chrono::milliseconds(2);         ///< of a client between two calls

@@ -71,6 +71,18 @@ opens() {
   stop_server
 }
 
+# admits MANIFEST NAME DIR: the stored password holds, and so do the user's permissions
+admits() {
+  local login
+  [ -x "$ETCDCTL" ] || { echo "SKIPPED: no etcdctl to log in with"; return; }
+  login=$(expected "$1" "$2" login)
+  choose_ports
+  serve "$3" || return
+  same "$2" 'the permitted value' "$(expected "$1" "$2" value)" "$(ctl get "$(expected "$1" "$2" key)" --print-value-only --user "$login")"
+  same "$2" 'another key' 'permission denied' "$(ctl get "$(expected "$1" "$2" denied)" --user "$login" 2>&1 | grep -om 1 'permission denied')"
+  stop_server
+}
+
 for release in "$here"/*/manifest.json; do
   folder=${release%/*}
   for archive in "$folder"/*.tar.xz; do
@@ -82,6 +94,7 @@ for release in "$here"/*/manifest.json; do
         { FAILED=$((FAILED + 1)); echo "FAILED: snapshot is not restored: $(tail -n 1 "$WORK/log")"; }
     fi
     for dir in "$WORK/$name"/m*; do
+      [ -z "$(expected "$release" "$name" login)" ] || { admits "$release" "$name" "$dir"; continue; }
       # one member of three serves its own copy alone
       [ "$name" = cluster3 ] && set -- --force-new-cluster || set --
       opens "$release" "$name" "$dir" "$@"

@@ -58,7 +58,7 @@ struct Members {
   testing::MemoryBackend backend;
   DatedTokens tokens;
   NullLogger logger;
-  AuthStore store{backend, tokens, logger, {Level::k36, 4}};
+  AuthStore store{backend, tokens, logger, {CompatLevel::k36, 4}};
 };
 
 }  // namespace

@@ -1,7 +1,8 @@
 #include "truss/archive/keys.h"
 
-#include <absl/strings/escaping.h>
+#include <sodium.h>
 
+#include <algorithm>
 #include <sstream>
 
 #include "format/crypto.h"
@@ -52,8 +53,11 @@ Result<Key> read_key_file(FileSystem& fs, const std::string& path) {
     return fail(Code::kInvalidArgument,
                 path + " holds no key of an archive: make one by `snapctl keygen`");
   }
-  const std::string half = absl::HexStringToBytes(text.substr(0, 2 * kKeyBytes));
-  if (half.size() != kKeyBytes || key_text(label, half) != text) {
+  std::string half(kKeyBytes, '\0');
+  const int wrong =
+      sodium_hex2bin(reinterpret_cast<unsigned char*>(half.data()), half.size(), text.data(),
+                     std::min(text.size(), 2 * half.size()), nullptr, nullptr, nullptr);
+  if (wrong != 0 || key_text(label, half) != text) {
     return fail(Code::kInvalidArgument, path + ": the key is cut off or mistyped: copy it again");
   }
   return label == kSecretLabel ? key_of_secret(half) : Key{.public_half = half};

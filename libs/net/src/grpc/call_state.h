@@ -26,6 +26,11 @@ class GrpcServerSession;
 class HeaderStore {
  public:
   void add(std::string_view name, std::string_view value);
+  /// Frees the memory too.
+  void clear() {
+    bytes_.clear();
+    entries_.clear();
+  }
   /// First value, or nullopt.
   std::optional<std::string_view> find(std::string_view name) const;
   std::vector<std::string_view> find_all(std::string_view name) const;

@@ -32,7 +32,7 @@ bool GrpcServerSession::hold(Http2Stream& stream, std::size_t body_bytes) {
 bool GrpcServerSession::hold_head(CallState& call) {
   if (hold(call, 0)) return true;
   call.head.complete = call.answered = true;
-  call.headers = {};
+  call.headers.clear();
   http2_.reset(call, Http2Code::kEnhanceYourCalm);
   return false;
 }
@@ -145,7 +145,7 @@ void GrpcServerSession::open_web(CallState& call) {
       request.headers.emplace_back(name == ":authority" ? "host" : name, value);
     }
   });
-  call.headers = {};
+  call.headers.clear();
   if (!call.head.content_type.empty()) {
     request.headers.emplace_back("content-type", call.head.content_type);
   }

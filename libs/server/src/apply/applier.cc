@@ -6,11 +6,19 @@
 namespace truss::server {
 namespace {
 
+template <class Part>
+Applier::Answer answer_at(std::int64_t revision, Part part) {
+  Applier::Answer answer;
+  answer->revision = revision;
+  answer->result.emplace<Part>(std::move(part));
+  return answer;
+}
+
 template <class KvResult>
 Applier::Answer as_answer(Result<KvResult>&& result) {
   if (!result) return Unexpected(std::move(result).error());
   const std::int64_t revision = result->revision;
-  return ApplyResponse{revision, *std::move(result)};
+  return answer_at(revision, *std::move(result));
 }
 
 }  // namespace
@@ -99,7 +107,7 @@ Applier::Answer Applier::execute(const auth::AuthInfo& by, const DeepTxn& reques
 Applier::Answer Applier::execute(const LeaseGrantRequest& request) {
   return guarded(mvcc::kLeaseGrantCost, [&]() -> Answer {
     TRUSS_ASSIGN(const auto ttl, p_.lessor.grant(lease::LeaseId{request.id}, request.ttl_seconds));
-    return ApplyResponse{p_.store.current_revision(), LeaseGrantResult{request.id, ttl}};
+    return answer_at(p_.store.current_revision(), LeaseGrantResult{request.id, ttl});
   });
 }
 
@@ -134,7 +142,7 @@ Applier::Answer Applier::execute(const AlarmRequest& request) {
       result.alarms = p_.alarms.deactivate(request.alarm);
       break;
   }
-  return ApplyResponse{p_.store.current_revision(), std::move(result)};
+  return answer_at(p_.store.current_revision(), std::move(result));
 }
 
 void Applier::compact(const CompactionRequest& request, ApplyCallback done) {
