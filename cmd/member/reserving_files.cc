@@ -23,6 +23,8 @@ bool is_want_of_space(const Error& error) {
 /// A long write may need only a part of its length, so the reserve is released in parts.
 template <class Call>
 auto ReservingFiles::drawing(dev_t disk, std::uint64_t bytes, Call call) {
+  if (auto first = call(); first || !is_want_of_space(first.error())) return first;
+  const std::lock_guard alone(taking_);
   for (;;) {
     auto outcome = call();
     if (outcome || !is_want_of_space(outcome.error())) return outcome;
@@ -51,6 +53,7 @@ class ReservingFiles::DrawingFile final : public File {
   /// would keep all that is free, and the reserve too.
   Result<> allocate(std::uint64_t bytes) override {
     TRUSS_ASSIGN(const std::uint64_t present, file_->size());
+    const std::lock_guard alone(owner_.taking_);
     Ballast* ballast = owner_.ballast_on(disk_);
     if (present == 0 && ballast != nullptr && !ballast->affords_segment(bytes)) {
       return fail_errno("allocate " + path_, ENOSPC);
@@ -100,6 +103,11 @@ Result<> ReservingFiles::make_dir(const std::string& path, std::uint32_t mode) {
 
 Result<> ReservingFiles::rename(const std::string& from, const std::string& to) {
   return drawing(disk_of(parent_path(to)), 0, [&] { return files_.rename(from, to); });
+}
+
+void ReservingFiles::hold(const std::string& dir, std::uint64_t bytes) {
+  const std::lock_guard alone(taking_);
+  ballast_in(dir).hold(bytes);
 }
 
 Ballast& ReservingFiles::ballast_in(const std::string& dir) {

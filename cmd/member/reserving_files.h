@@ -29,7 +29,7 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
   Result<server::DiskRoom> room(const std::string& dir) override { return ballast_in(dir).room(); }
-  void hold(const std::string& dir, std::uint64_t bytes) override { ballast_in(dir).hold(bytes); }
+  void hold(const std::string& dir, std::uint64_t bytes) override;
 
  private:
   class DrawingFile;
@@ -41,6 +41,9 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   auto drawing(dev_t disk, std::uint64_t bytes, Call call);
 
   PosixFileSystem files_;
+  /// Held to allocate, to grow the reserve and to draw on it. An allocation that fails takes all
+  /// free space for a moment, and no write may give up because of that.
+  std::recursive_mutex taking_;
   std::map<std::string, Ballast*> by_dir_;  ///< for room() and hold(), which one thread calls
   std::mutex mutex_;                        ///< guards `by_disk_`, which only grows
   std::map<dev_t, Ballast> by_disk_;

@@ -35,13 +35,14 @@ restarts() { halt "$1" KILL && launch "$1" && serves "$1"; }
 
 echo "alone"
 disk 1 170
-new_cluster ours || exit 1
+# The reserve of so small a disk is less than a busy machine may leave uncommitted in a usual batch.
+ETCD_BACKEND_BATCH_LIMIT=2 new_cluster ours || exit 1
 expect "/health warns beforehand" soon health 1 '200 OK.*nearly full'
 expect "so does the log" soon logged 1 'nearly full'
 expect "its own data fills the disk" until_refused || exit 1
 expect "/health says so" health 1 '503.*disk is full'
 expect "but not to who excludes NOSPACE" health 1 '200 OK' '?exclude=NOSPACE'
-expect "it starts on the full disk" restarts 1
+expect "it starts on the full disk" restarts 1 || exit 1
 expect "and still refuses" soon refuses 1
 fill 1
 expect "without a free byte it reads" reads 1
