@@ -130,7 +130,9 @@ TEST_CASE("a request that was lost with the connection to the leader says so") {
   const std::string follower = SimCluster::other({leader});
   cluster.world.run_for(std::chrono::seconds(3));
   std::optional<Error> put;
-  cluster.wire.isolate(SimCluster::url_of(follower));
+  cluster.wire.tap = [&](const raft::Message& m) {
+    if (m.type == raft::MessageType::kProp) cluster.wire.isolate(SimCluster::url_of(follower));
+  };
   cluster[follower]->kv().propose(Op::kPut, SimServer::put_body("k", "v"),
                                   [&](Result<ApplyResponse> r) { put = r ? Error{} : r.error(); });
   cluster.world.run_for(std::chrono::milliseconds(300));

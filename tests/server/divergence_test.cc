@@ -232,6 +232,7 @@ TEST_CASE("a member takes what most others have, never what it is offered") {
                                                        .value = "forged"});
   StoredRecords offered;
   offered.records.push_back({std::string(at.view()), std::string(forged.view())});
+  REQUIRE(cluster.run_until([&] { return cluster[name]->members()->size() == 3; }));
   bool answered = false;
   cluster[name]->for_peers().stored_records(
       offered, [&](const Result<StoredRecords>& taken) { answered = taken.has_value(); });

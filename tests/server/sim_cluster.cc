@@ -135,7 +135,7 @@ bool SimCluster::same_hash() {
 }
 
 bool SimCluster::run_until_same(Duration limit) {
-  return world.run_until([&] { return same_hash(); }, limit);
+  return world.run_until([&] { return !wire.awaits_verdict() && same_hash(); }, limit);
 }
 
 }  // namespace truss::server::testing

@@ -1,5 +1,7 @@
 #include "sim_wire.h"
 
+#include <algorithm>
+
 namespace truss::server::testing {
 namespace {
 
@@ -119,7 +121,9 @@ void Wire::advance(const std::shared_ptr<Transfer>& transfer) {
   const Duration wait = transfer->source->hold_back(world_.clock().now(), kPieceBytes);
   if (wait > Duration{}) return after(wait, [this, transfer] { advance(transfer); });
   const Result<bool> more = move_piece(*transfer);
-  if (more && *more) return after(piece_, [this, transfer] { advance(transfer); });
+  // The verdict comes back sooner than any message that raft sends because of the snapshot.
+  const Duration pause = transfer->verdict ? kDelay / 100 : piece_;
+  if (more && *more) return after(pause, [this, transfer] { advance(transfer); });
   end(*transfer, more.has_value());
   transfers_.remove(transfer);
 }
@@ -150,6 +154,11 @@ Result<bool> Wire::move_piece(Transfer& t) {
     });
   }
   return true;
+}
+
+bool Wire::awaits_verdict() const {
+  return std::any_of(transfers_.begin(), transfers_.end(),
+                     [](const auto& t) { return t->verdict && !t->over; });
 }
 
 void Wire::end(Transfer& t, bool delivered) {

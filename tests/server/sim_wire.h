@@ -76,6 +76,8 @@ class Wire {
   const FakePeer* reach_fake(const std::string& from, const std::string& to) const;
   void after(Duration delay, Task task);
 
+  /// Whether a snapshot has arrived and its sender has yet to hear what became of it.
+  bool awaits_verdict() const;
   const Counts& counts() const { return counts_; }
   std::uint64_t questions = 0;  ///< asked so far
   /// Sees each message as it sets out.
