@@ -304,6 +304,23 @@ TEST_CASE("prev_kv of a live event outlives a compaction, and goes only to who a
   CHECK_FALSE(f.store->watches_previous());
 }
 
+TEST_CASE("prev_kv of a live event is the last of a key's values") {
+  Fixture f;
+  Watching w(f);
+  w.stream->create({.key = "a", .prev_kv = true});
+  for (const char* value : {"1", "2", "3"}) f.put("a", value);
+  f.del("a");
+  for (const char* value : {"4", "5"}) f.put("a", value);
+  Strings before;
+  while (auto response = w.next()) {
+    w.stream->fill_prev_kv(*response);
+    for (const Event& e : response->events) {
+      before.emplace_back(e.prev_kv ? (*e.prev_kv)->value : "none");
+    }
+  }
+  CHECK(before == Strings{"none", "1", "2", "3", "none", "4"});
+}
+
 TEST_CASE("progress: one answer for the stream if all its watches are synced") {
   Fixture f;
   Watching w(f);
