@@ -92,7 +92,7 @@ Result<int> churn(Session& session, const BenchWanted& wanted, tool::Console& co
           progress.update_share(static_cast<double>(w.commits) /
                                 static_cast<double>(options.commits));
         });
-    if (!run) return tl::unexpected(std::move(run).error());
+    if (!run) return Unexpected(std::move(run).error());
     if (!wanted.svg.empty()) {
       TRUSS_TRY(write_svg(session.files, svg_name(wanted.svg, form, both),
                           draw(*run, std::string("NoFreelistSync ") + form + ", freelist " +

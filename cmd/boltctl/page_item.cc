@@ -33,7 +33,7 @@ Result<PageElement> find_element(const ShownPage& page, const std::string& item)
                                             std::to_string(count) + "), not " + item);
   }
   const PageElement e = page.element(static_cast<std::uint32_t>(index));
-  if (!e.readable) return tl::unexpected(page.explain(e));
+  if (!e.readable) return Unexpected(page.explain(e));
   return e;
 }
 

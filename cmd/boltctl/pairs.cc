@@ -57,7 +57,7 @@ class Printer {
       if (wanted_.limit != 0 && printed_ >= wanted_.limit) break;
       TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image_, kv));
       if (inside.root != 0 && !roots_.insert(inside.root).second) {
-        return tl::unexpected(image_.view().corrupt(
+        return Unexpected(image_.view().corrupt(
             kv.value.data(),
             "page " + std::to_string(inside.root) + " is the root of two buckets"));
       }

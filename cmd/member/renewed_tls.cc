@@ -54,7 +54,7 @@ void RenewedTls::look() {
   if (options_.empty()) return;
   Result<> how = {};
   if (auto fresh = net::TlsFiles::read(files_, options_); !fresh) {
-    how = tl::unexpected(std::move(fresh).error());
+    how = Unexpected(std::move(fresh).error());
   } else if (!(*fresh == seen_)) {
     how = renew(*fresh);
     if (how) {

@@ -40,7 +40,7 @@ truss_library(server
     src/snapshots/received_database.cc
     src/snapshots/send_pace.cc
     src/snapshots/snapshot_reader.cc
-    src/snapshots/snapshotter.cc
+    src/snapshots/snapshots.cc
     src/consensus/explainer.cc
     src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc

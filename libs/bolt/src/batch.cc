@@ -55,7 +55,7 @@ Batch::Call* Batch::commit(const Calls& calls) {
     return nullptr;
   };
   auto tx = db_.begin_write();
-  if (!tx) return end(tl::unexpected(std::move(tx).error()));
+  if (!tx) return end(Unexpected(std::move(tx).error()));
   for (Call* call : calls) {
     call->outcome = call->change(*tx);
     call->done = true;

@@ -45,18 +45,18 @@ Result<> Bucket::Impl::writable() const {
 
 Result<> Bucket::Impl::read_value(ByteView value) {
   if (value.size() < kBucketHeaderBytes) {
-    return tl::unexpected(tx.view.corrupt(
+    return Unexpected(tx.view.corrupt(
         value.data(), "bucket " + truss::quoted(name) + " has a value of " +
                           std::to_string(value.size()) + " bytes, too short for its header"));
   }
   root = load_le<std::uint64_t>(value.data());
   sequence = load_le<std::uint64_t>(value.data() + 8);
   if (root == 0 && !View::load_inline(value, inline_page)) {
-    return tl::unexpected(
+    return Unexpected(
         tx.view.corrupt(value.data(), "bucket " + truss::quoted(name) + " has a bad inline page"));
   }
   if (nesting <= kMaxNesting) return {};
-  return tl::unexpected(
+  return Unexpected(
       tx.view.corrupt(value.data(), "buckets nested deeper than " + std::to_string(kMaxNesting)));
 }
 
@@ -122,7 +122,7 @@ Result<std::uint32_t> Bucket::Impl::depth_inside() {
     TRUSS_ASSIGN(const std::uint32_t below, child->depth_inside());
     deepest = std::max(deepest, below + 1);
   }
-  if (!kv) return tl::unexpected(std::move(kv).error());
+  if (!kv) return Unexpected(std::move(kv).error());
   return deepest;
 }
 

@@ -47,13 +47,13 @@ Result<> Tx::Impl::commit() {
   auto next = build(timer);
   if (!next || next->txid != meta.txid) {  // failed, or nothing to write
     finish();
-    if (!next) return tl::unexpected(std::move(next).error());
+    if (!next) return Unexpected(std::move(next).error());
     return {};
   }
   auto map = db.fits(next->high_water).and_then([&] { return db.mapping_for(next->high_water); });
   if (!map) {
     finish();
-    return tl::unexpected(std::move(map).error());
+    return Unexpected(std::move(map).error());
   }
   db.write(dirty, *next);
   timer.phase(&CommitTimes::write);
@@ -66,7 +66,7 @@ Result<> Tx::Impl::commit() {
 
 /// Makes the page images and the meta of the next state. A txid of 0 means nothing changed.
 Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
-  if (broken) return tl::unexpected(*broken);
+  if (broken) return Unexpected(*broken);
   TRUSS_TRY(root.prepare());
   timer.phase(&CommitTimes::rebalance);
   if (!root.changed() && !force) return Meta{};

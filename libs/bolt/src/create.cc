@@ -27,7 +27,7 @@ Result<bool> vacant(FileSystem& fs, const std::string& path) {
   auto info = fs.stat(path);
   if (info) return !info->directory && info->size == 0;
   if (info.error().code == Code::kNotFound) return true;
-  return tl::unexpected(std::move(info).error());
+  return Unexpected(std::move(info).error());
 }
 
 }  // namespace

@@ -27,17 +27,17 @@ Result<> Cursor::Impl::start() {
   version_ = bucket.version;
   frames_.resize(1);
   frames_[0].index = 0;
-  if (!bucket.top(frames_[0].at)) return tl::unexpected(lost(bucket.top_error()));
+  if (!bucket.top(frames_[0].at)) return Unexpected(lost(bucket.top_error()));
   return {};
 }
 
 Result<> Cursor::Impl::push_child() {
-  if (frames_.size() == kMaxDepth) return tl::unexpected(lost(bucket.too_deep()));
+  if (frames_.size() == kMaxDepth) return Unexpected(lost(bucket.too_deep()));
   const View& view = bucket.tx.view;
   const Frame& above = top();
   Frame below{{}, 0};
   if (!above.at.child(view, above.index, below.at)) {
-    return tl::unexpected(lost(view.explain(above.at.child_page(above.index))));
+    return Unexpected(lost(view.explain(above.at.child_page(above.index))));
   }
   frames_.push_back(below);
   return {};
@@ -59,12 +59,12 @@ Result<> Cursor::Impl::to_last_leaf() {
 Result<> Cursor::Impl::to_leaf_of(ByteView target, bool& exact) {
   while (!top().at.leaf()) {
     if (!top().at.child_index(target, top().index)) {
-      return tl::unexpected(lost(bucket.element_error(top().at, top().index)));
+      return Unexpected(lost(bucket.element_error(top().at, top().index)));
     }
     TRUSS_TRY(push_child());
   }
   if (top().at.lower_bound(target, top().index, exact)) return {};
-  return tl::unexpected(lost(bucket.element_error(top().at, top().index)));
+  return Unexpected(lost(bucket.element_error(top().at, top().index)));
 }
 
 /// Goes to the first element of the next leaf. False, at the old place, if there is none.
@@ -73,7 +73,7 @@ Result<bool> Cursor::Impl::next_leaf() {
   while (level > 0 && frames_[level - 1].index + 1 >= frames_[level - 1].at.count()) --level;
   if (level == 0) return false;
   if (!top().at.node && ++leaves_ > bucket.tx.meta.high_water) {
-    return tl::unexpected(lost(bucket.too_many_leaves()));
+    return Unexpected(lost(bucket.too_many_leaves()));
   }
   frames_.resize(level);
   ++top().index;
@@ -91,7 +91,7 @@ Result<bool> Cursor::Impl::previous_leaf() {
   while (level > 0 && frames_[level - 1].index == 0) --level;
   if (level == 0) return false;
   if (!top().at.node && ++leaves_ > bucket.tx.meta.high_water) {
-    return tl::unexpected(lost(bucket.too_many_leaves()));
+    return Unexpected(lost(bucket.too_many_leaves()));
   }
   frames_.resize(level);
   --top().index;
@@ -108,7 +108,7 @@ Cursor::Impl::Pair Cursor::Impl::off(Where where) {
 Cursor::Impl::Pair Cursor::Impl::current() {
   KeyValue kv;
   if (!top().at.pair(top().index, kv)) {
-    return tl::unexpected(lost(bucket.element_error(top().at, top().index)));
+    return Unexpected(lost(bucket.element_error(top().at, top().index)));
   }
   where_ = Where::kAt;
   key_ = kv.key;

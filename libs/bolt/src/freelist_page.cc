@@ -21,7 +21,7 @@ Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id) {
   const std::uint64_t overflow = load_le<std::uint32_t>(p + 12);
   if (load_le<std::uint64_t>(p) != id || load_le<std::uint16_t>(p + 8) != kFreelistFlag ||
       overflow >= view.page_limit - id) {
-    return tl::unexpected(view.corrupt(p, "not a freelist page (wrong id, flags or length)"));
+    return Unexpected(view.corrupt(p, "not a freelist page (wrong id, flags or length)"));
   }
   const std::uint64_t room = ((overflow + 1) * view.page_size - kHeaderBytes) / 8;
   std::uint64_t count = load_le<std::uint16_t>(p + 10);
@@ -32,7 +32,7 @@ Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id) {
     skipped = 1;
   }
   if (count > room - skipped) {
-    return tl::unexpected(
+    return Unexpected(
         view.corrupt(p, "freelist of " + std::to_string(count) + " ids doesn't fit its pages"));
   }
   StoredFreelist list{{id, overflow + 1}, {}};

@@ -17,14 +17,14 @@ class LeafWalk {
       : bucket_(bucket), view_(bucket.tx.view), reader_(reader) {}
 
   Result<> child(std::uint64_t id, int depth) {
-    if (++pages_ > view_.page_limit) return tl::unexpected(bucket_.too_many_leaves());
-    if (depth == kMaxDepth) return tl::unexpected(bucket_.too_deep());
+    if (++pages_ > view_.page_limit) return Unexpected(bucket_.too_many_leaves());
+    if (depth == kMaxDepth) return Unexpected(bucket_.too_deep());
     if (!whole_ && id >= kFirstDataPage && id < view_.page_limit) {
       TRUSS_ASSIGN(const bool known, reader_.known(id));
       if (known) return {};
     }
     PageRef page;
-    if (!view_.load(id, page)) return tl::unexpected(view_.explain(id));
+    if (!view_.load(id, page)) return Unexpected(view_.explain(id));
     if (page.leaf) return leaf(page);
     for (std::uint32_t i = 0; i < page.count; ++i) {
       if (whole_) look_ahead(page, i);
@@ -36,7 +36,7 @@ class LeafWalk {
   Result<> leaf(const PageRef& page) {
     for (std::uint32_t i = 0; i < page.count; ++i) {
       KeyValue pair;
-      if (!page.pair(i, pair)) return tl::unexpected(view_.explain_element(page, i));
+      if (!page.pair(i, pair)) return Unexpected(view_.explain_element(page, i));
       TRUSS_TRY(reader_.pair(pair));
     }
     return {};
@@ -86,14 +86,14 @@ Result<LeafParts> cut_leaves(const Bucket::Impl& bucket, std::size_t wanted) {
     std::vector<std::uint64_t> below;
     for (const std::uint64_t id : level.pages) {
       PageRef page;
-      if (!view.load(id, page)) return tl::unexpected(view.explain(id));
+      if (!view.load(id, page)) return Unexpected(view.explain(id));
       if (page.leaf) return level;
       if (below.size() + page.count > view.page_limit) {
-        return tl::unexpected(bucket.too_many_leaves());
+        return Unexpected(bucket.too_many_leaves());
       }
       for (std::uint32_t i = 0; i < page.count; ++i) below.push_back(page.child(i));
     }
-    if (++level.depth == kMaxDepth) return tl::unexpected(bucket.too_deep());
+    if (++level.depth == kMaxDepth) return Unexpected(bucket.too_deep());
     level.pages = std::move(below);
   }
   return level;
@@ -107,7 +107,7 @@ Error not_reading(const Bucket::Impl& bucket) {
 }  // namespace
 
 Result<> Bucket::read_leaves(LeafReader& reader) const {
-  if (impl_->tx.writable() || impl_->tx.done) return tl::unexpected(not_reading(*impl_));
+  if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
   LeafWalk walk(*impl_, reader);
   if (impl_->root == 0) return walk.leaf(impl_->inline_page);
   return walk.child(impl_->root, 0);
@@ -115,7 +115,7 @@ Result<> Bucket::read_leaves(LeafReader& reader) const {
 
 Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
   constexpr std::size_t kPagesEach = 64;
-  if (impl_->tx.writable() || impl_->tx.done) return tl::unexpected(not_reading(*impl_));
+  if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
   if (impl_->root == 0) {
     TRUSS_TRY(LeafWalk(*impl_, *readers[0]).leaf(impl_->inline_page));
     readers[0]->finish();

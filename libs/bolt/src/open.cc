@@ -31,7 +31,7 @@ unsigned Database::walk_threads(const Meta& meta) const {
 Result<> Database::open_file() {
   if (!options_.read_only) {
     auto info = fs_.stat(path_);
-    if (!info && info.error().code != Code::kNotFound) return tl::unexpected(info.error());
+    if (!info && info.error().code != Code::kNotFound) return Unexpected(info.error());
     if (!info || info->size == 0) {
       TRUSS_ASSIGN(file_, create_file(fs_, path_, options_));
       if (file_) return {};

@@ -23,7 +23,7 @@ Result<> Bucket::Impl::prepare() {
 
 Result<> Bucket::Impl::rebalance(Node& branch, int depth) {
   if (branch.leaf) return {};
-  if (depth == kMaxDepth) return tl::unexpected(too_deep());
+  if (depth == kMaxDepth) return Unexpected(too_deep());
   for (std::uint32_t i = 0; i < branch.count; ++i) {
     if (branch.items[i].has_node()) TRUSS_TRY(rebalance(*branch.items[i].node(), depth + 1));
   }
@@ -95,7 +95,7 @@ Result<> Bucket::Impl::merge(Node& into, Node& from) {
 
 Result<> Bucket::Impl::collapse_root() {
   for (int depth = 0; !root_node->leaf && root_node->count <= 1; ++depth) {
-    if (depth == kMaxDepth) return tl::unexpected(too_deep());
+    if (depth == kMaxDepth) return Unexpected(too_deep());
     if (root_node->count == 0) {
       root_node->leaf = true;
       break;

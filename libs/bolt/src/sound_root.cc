@@ -67,7 +67,7 @@ Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& 
   };
   walk_difference(newest, meta.root, shared, as_written, [](std::uint64_t) {});
   if (wrong == nullptr) return {};
-  return tl::unexpected(newest.corrupt(
+  return Unexpected(newest.corrupt(
       wrong, "it isn't what transaction " + std::to_string(meta.txid) + " wrote there"));
 }
 
@@ -143,7 +143,7 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
     }
   }
   if (pages) return newest;
-  return tl::unexpected(sound.error());
+  return Unexpected(sound.error());
 }
 
 namespace {

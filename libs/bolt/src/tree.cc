@@ -42,32 +42,32 @@ Error Bucket::Impl::too_many_leaves() const {
 
 Result<bool> Bucket::Impl::find(ByteView key, KeyValue& out) const {
   TreeRef at;
-  if (!top(at)) return tl::unexpected(top_error());
+  if (!top(at)) return Unexpected(top_error());
   for (int depth = 0; depth < kMaxDepth; ++depth) {
     std::uint32_t i = 0;
     if (at.leaf()) {
       bool exact = false;
       if (!at.lower_bound(key, i, exact) || (exact && !at.pair(i, out))) {
-        return tl::unexpected(element_error(at, i));
+        return Unexpected(element_error(at, i));
       }
       return exact;
     }
-    if (!at.child_index(key, i)) return tl::unexpected(element_error(at, i));
+    if (!at.child_index(key, i)) return Unexpected(element_error(at, i));
     TreeRef below;
-    if (!at.child(tx.view, i, below)) return tl::unexpected(tx.view.explain(at.child_page(i)));
+    if (!at.child(tx.view, i, below)) return Unexpected(tx.view.explain(at.child_page(i)));
     at = below;
   }
-  return tl::unexpected(too_deep());
+  return Unexpected(too_deep());
 }
 
 Result<Node*> Bucket::Impl::root_in_memory() {
   if (root_node) return root_node;
   TreeRef at;
-  if (!top(at)) return tl::unexpected(top_error());
+  if (!top(at)) return Unexpected(top_error());
   const Run pages = root == 0 ? Run{} : Run{root, std::uint64_t{at.page.overflow()} + 1};
   std::uint32_t bad = 0;
   root_node = read_node(tx.writer->objects, at.page, pages, bad);
-  if (!root_node) return tl::unexpected(element_error(at, bad));
+  if (!root_node) return Unexpected(element_error(at, bad));
   return root_node;
 }
 
@@ -75,11 +75,11 @@ Result<Node*> Bucket::Impl::child_in_memory(Node& branch, std::uint32_t i) {
   Item& item = branch.items[i];
   if (item.has_node()) return item.node();
   PageRef page;
-  if (!tx.view.load(item.page(), page)) return tl::unexpected(tx.view.explain(item.page()));
+  if (!tx.view.load(item.page(), page)) return Unexpected(tx.view.explain(item.page()));
   std::uint32_t bad = 0;
   const Run pages{item.page(), std::uint64_t{page.overflow()} + 1};
   Node* node = read_node(tx.writer->objects, page, pages, bad);
-  if (!node) return tl::unexpected(tx.view.explain_element(page, bad));
+  if (!node) return Unexpected(tx.view.explain_element(page, bad));
   item = Item::node(item.key(), node);
   return node;
 }
@@ -87,7 +87,7 @@ Result<Node*> Bucket::Impl::child_in_memory(Node& branch, std::uint32_t i) {
 Result<> Bucket::Impl::descend(ByteView key, Path& path) {
   TRUSS_ASSIGN(Node * node, root_in_memory());
   while (!node->leaf) {
-    if (path.depth == kMaxDepth) return tl::unexpected(too_deep());
+    if (path.depth == kMaxDepth) return Unexpected(too_deep());
     const std::uint32_t i = node->child_index(key);
     if (i > 0) {
       path.low = node->items[i].key();

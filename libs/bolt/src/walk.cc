@@ -246,7 +246,7 @@ Result<PageSet> reachable_pages(const View& view, const Meta& meta, unsigned thr
                                 const KnownLeaves* known) {
   PageSet seen(view.page_limit);
   std::vector<Error> faults = walk_tree(view, meta, false, threads, seen, known);
-  if (!faults.empty()) return tl::unexpected(std::move(faults.front()));
+  if (!faults.empty()) return Unexpected(std::move(faults.front()));
   return seen;
 }
 

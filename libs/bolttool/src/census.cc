@@ -123,7 +123,7 @@ struct BucketOrder {
     for (std::uint32_t n = 0; n < page.count && !ended; ++n) {
       const std::uint32_t i = reverse ? page.count - 1 - n : n;
       bolt::KeyValue kv;
-      if (!page.pair(i, kv)) return tl::unexpected(view.explain_element(page, i));
+      if (!page.pair(i, kv)) return Unexpected(view.explain_element(page, i));
       ended = !visit(kv);
     }
     return {};
@@ -131,9 +131,9 @@ struct BucketOrder {
 
   Result<> tree(std::uint64_t id, int depth) {
     bolt::PageRef page;
-    if (!view.load(id, page)) return tl::unexpected(view.explain(id));
+    if (!view.load(id, page)) return Unexpected(view.explain(id));
     if (depth > bolt::kMaxDepth || !seen.insert({id, std::uint64_t{page.overflow()} + 1})) {
-      return tl::unexpected(
+      return Unexpected(
           view.corrupt(page.data, "it, or an overflow page of it, is referenced twice"));
     }
     if (page.leaf) return leaf(page);
@@ -180,37 +180,37 @@ Result<std::optional<bolt::KeyValue>> find_pair(const Image& image, const FoundB
   bolt::PageRef page = bucket.inlined;
   std::uint64_t id = bucket.root;
   for (int depth = 0; depth < bolt::kMaxDepth; ++depth) {
-    if (id != 0 && !view.load(id, page)) return tl::unexpected(view.explain(id));
+    if (id != 0 && !view.load(id, page)) return Unexpected(view.explain(id));
     std::uint32_t i = 0;
     if (!page.leaf) {
-      if (!page.child_index(key, i)) return tl::unexpected(view.explain_element(page, i));
+      if (!page.child_index(key, i)) return Unexpected(view.explain_element(page, i));
       id = page.child(i);
-      if (id == 0) return tl::unexpected(view.explain(id));
+      if (id == 0) return Unexpected(view.explain(id));
       continue;
     }
     bool exact = false;
     bolt::KeyValue kv;
     if (!page.lower_bound(key, i, exact) || (exact && !page.pair(i, kv))) {
-      return tl::unexpected(view.explain_element(page, i));
+      return Unexpected(view.explain_element(page, i));
     }
     if (!exact) return std::nullopt;
     return kv;
   }
-  return tl::unexpected(view.corrupt(page.data, "the tree above it is too deep (a loop)"));
+  return Unexpected(view.corrupt(page.data, "the tree above it is too deep (a loop)"));
 }
 
 Result<FoundBucket> as_bucket(const Image& image, const bolt::KeyValue& kv) {
   const bolt::View& view = image.view();
   FoundBucket out;
   if (kv.value.size() < bolt::kBucketHeaderBytes) {
-    return tl::unexpected(
+    return Unexpected(
         view.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + ": too short"));
   }
   out.root = load_le<std::uint64_t>(kv.value.data());
   out.sequence = load_le<std::uint64_t>(kv.value.data() + 8);
   if (out.root == 0 && !bolt::View::load_inline(kv.value, out.inlined)) {
-    return tl::unexpected(view.corrupt(
-        kv.value.data(), "bucket " + truss::quoted(kv.key) + " has a bad inline page"));
+    return Unexpected(view.corrupt(kv.value.data(),
+                                   "bucket " + truss::quoted(kv.key) + " has a bad inline page"));
   }
   return out;
 }

@@ -43,10 +43,10 @@ class Copy {
 
   Result<> tree(std::uint64_t id, int depth, std::uint32_t nesting) {
     bolt::PageRef page;
-    if (!view_.load(id, page)) return tl::unexpected(view_.explain(id));
+    if (!view_.load(id, page)) return Unexpected(view_.explain(id));
     const std::uint64_t pages = std::uint64_t{page.overflow()} + 1;
     if (depth > bolt::kMaxWalkDepth || !seen_.insert({id, pages})) {
-      return tl::unexpected(
+      return Unexpected(
           view_.corrupt(page.data, "it, or an overflow page of it, is referenced twice"));
     }
     sink_.passed(pages * view_.page_size);
@@ -62,7 +62,7 @@ class Copy {
   Result<> leaf(const bolt::PageRef& page, int depth, std::uint32_t nesting) {
     for (std::uint32_t i = 0; i < page.count; ++i) {
       bolt::KeyValue kv;
-      if (!page.pair(i, kv)) return tl::unexpected(view_.explain_element(page, i));
+      if (!page.pair(i, kv)) return Unexpected(view_.explain_element(page, i));
       if (kv.is_bucket) {
         TRUSS_TRY(bucket(kv, depth, nesting + 1));
       } else {
@@ -78,7 +78,7 @@ class Copy {
     const auto root = whole ? load_le<std::uint64_t>(kv.value.data()) : 0;
     if (!whole || nesting > bolt::kMaxNesting ||
         (root == 0 && !bolt::View::load_inline(kv.value, inlined))) {
-      return tl::unexpected(
+      return Unexpected(
           view_.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + " is damaged"));
     }
     TRUSS_TRY(sink_.begin(kv.key, load_le<std::uint64_t>(kv.value.data() + 8)));

@@ -33,7 +33,7 @@ Result<GrowthSample> take_sample(FileSystem& fs, const std::string& path, unsign
     sample.pages = image.meta().high_water;
     auto free = count_free_pages(image, threads);
     if (image.overtaken()) continue;  // the pages may be those of a later state
-    if (!free) return tl::unexpected(std::move(free).error());
+    if (!free) return Unexpected(std::move(free).error());
     sample.free_pages = *free;
     break;
   }

@@ -45,7 +45,7 @@ Result<> Image::read_metas(const Options& options) {
     view_.page_size = choice->meta.page_size;
     slot_ = choice->slot;
   } else if (!options.pages_only) {
-    return tl::unexpected(std::move(choice).error());
+    return Unexpected(std::move(choice).error());
   } else {
     view_.page_size = options.page_size;
   }

@@ -32,7 +32,7 @@ Result<> Replacement::lend(const std::function<Result<>(const std::string&)>& bo
   auto file = fs_->open(temporary_, {.write = true});
   if (!file) {
     static_cast<void>(fs_->remove(temporary_));
-    return tl::unexpected(done ? std::move(file).error() : std::move(done).error());
+    return Unexpected(done ? std::move(file).error() : std::move(done).error());
   }
   file_ = *std::move(file);
   return done;

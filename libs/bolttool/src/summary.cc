@@ -15,7 +15,7 @@ Result<std::optional<FoundBucket>> optional_bucket(const Image& image, const cha
   auto found = find_bucket(image, {name});
   if (found) return *found;
   if (found.error().code == Code::kNotFound) return std::nullopt;
-  return tl::unexpected(std::move(found).error());
+  return Unexpected(std::move(found).error());
 }
 
 Result<std::optional<bolt::KeyValue>> last_pair(const Image& image, const FoundBucket& bucket) {

@@ -97,7 +97,7 @@ Result<> clear_elements(const Image& image, File& file, std::uint64_t id, std::u
   Packer packer(page, page.count - (last - first));
   for (std::uint32_t i = 0; i < page.count; ++i) {
     if (i >= first && i < last) continue;
-    if (!packer.keep(i)) return tl::unexpected(whole_file(image).explain_element(page, i));
+    if (!packer.keep(i)) return Unexpected(whole_file(image).explain_element(page, i));
   }
   return file.pwrite(packer.bytes(), id * image.page_size());
 }

@@ -94,7 +94,7 @@ class SnapshotStream final : public net::ClientStreamHandler {
   void on_message(SharedBytes message) override {
     if (failure_) return;
     const auto piece = snapshot_piece(message.view());
-    const Result<void> taken = piece ? sink_(*piece) : tl::unexpected(piece.error());
+    const Result<void> taken = piece ? sink_(*piece) : Unexpected(piece.error());
     if (taken) {
       bytes_ += piece->bytes.size();
       return;
@@ -104,8 +104,8 @@ class SnapshotStream final : public net::ClientStreamHandler {
   }
 
   void on_done(const Error& status, const net::Metadata&) override {
-    if (failure_) return done_.set(tl::unexpected(*failure_));
-    if (status.code != Code::kOk) return done_.set(tl::unexpected(status));
+    if (failure_) return done_.set(Unexpected(*failure_));
+    if (status.code != Code::kOk) return done_.set(Unexpected(status));
     done_.set(bytes_);
   }
 
@@ -172,7 +172,7 @@ struct Client::Impl {
     const auto answer =
         call_once<pb::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", request, {});
     if (!answer && answer.error().message != "etcdserver: authentication is not enabled") {
-      return tl::unexpected(answer.error());
+      return Unexpected(answer.error());
     }
     const std::lock_guard lock(mutex);
     token = answer ? answer->token() : std::string();

@@ -25,7 +25,7 @@ Result<> make_dirs(FileSystem& fs, const std::string& path, std::uint32_t mode) 
 Result<> remove_all(FileSystem& fs, const std::string& path) {
   auto info = fs.stat(path);
   if (!info && info.error().code == Code::kNotFound) return {};
-  if (!info) return tl::unexpected(info.error());
+  if (!info) return Unexpected(info.error());
   if (info->directory) {
     TRUSS_ASSIGN(const auto names, fs.list(path));
     for (const auto& name : names) TRUSS_TRY(remove_all(fs, join_path(path, name)));

@@ -71,7 +71,7 @@ Result<std::vector<std::string>> members_of(Search& search, const std::string& s
     }
     out.push_back(name + "=" + scheme + "://" + host);
   }
-  if (out.empty()) return tl::unexpected(last);
+  if (out.empty()) return Unexpected(last);
   return out;
 }
 

@@ -32,7 +32,7 @@ auto V3Registry::ask(Work work) -> decltype(work(std::declval<client::Client&>()
       client_ = std::make_unique<client::Client>(clock_, where_.endpoints[at_], options);
       if (!where_.user.empty()) ready = client_->authenticate(where_.user, where_.password);
     }
-    decltype(work(*client_)) done = tl::unexpected(ready ? Error{} : ready.error());
+    decltype(work(*client_)) done = Unexpected(ready ? Error{} : ready.error());
     if (ready) done = work(*client_);
     if (done) return done;
     client_.reset();

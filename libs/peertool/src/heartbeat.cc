@@ -168,7 +168,7 @@ Result<> contrast(Runtime& runtime, const HeartbeatOptions& options, Report& rep
                   const Tick& tick) {
   auto gaps = measure_shared_connection(runtime, options.snapshot_bytes, options.interval,
                                         options.least_gaps, tick);
-  if (!gaps) return tl::unexpected(gaps.error());
+  if (!gaps) return Unexpected(gaps.error());
   const measure::Histogram all = gaps->all();
   report.heartbeat.shared_gap_p999_ms = ms(all.quantile(0.999));
   report.heartbeat.shared_gap_max_ms = ms(static_cast<double>(all.greatest()));
@@ -198,7 +198,7 @@ Result<Report> measure_heartbeats(Rig& rig, Runtime& runtime, const HeartbeatOpt
     experiment->end();
     return true;
   });
-  if (!going) return tl::unexpected(going.error());
+  if (!going) return Unexpected(going.error());
   const std::string what =
       rig.measured() == "one way" ? "between two arrivals" : "between two answers";
   report.series.push_back(

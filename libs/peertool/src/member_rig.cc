@@ -225,7 +225,7 @@ class MemberRig final : public DrivingRig {
       auto leader = RaftLeader::create(self_, target_, [this](std::vector<raft::Message> out) {
         station_.transport().send(std::move(out));
       });
-      if (!leader) return won.set_value(tl::unexpected(leader.error()));
+      if (!leader) return won.set_value(Unexpected(leader.error()));
       leader_ = std::move(*leader);
       campaign(clock_.now() + kStartPatience, won);
     });

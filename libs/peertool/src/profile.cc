@@ -123,7 +123,7 @@ Result<Profile> record_profile(FileSystem& files, const std::string& dir) {
   for (;;) {
     const auto more = log.reader->next(record);
     if (!more && wal::is_torn(more.error())) break;  // somebody is writing
-    if (!more) return tl::unexpected(more.error());
+    if (!more) return Unexpected(more.error());
     if (!*more) break;
     if (record.type != wal::RecordType::kEntry) continue;
     TRUSS_ASSIGN(const raft::Entry entry, raft::decode_entry(record.data));

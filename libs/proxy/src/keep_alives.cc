@@ -99,7 +99,7 @@ class KeepAlives::Line final : public net::ClientStreamHandler,
         status.code == Code::kOk ? Error{Code::kUnavailable, "transport is closing"} : status;
     auto all = std::exchange(waiting_, {});
     for (auto& [lease, waiting] : all) {
-      for (Upstream::Done& done : waiting) done(tl::unexpected(why));
+      for (Upstream::Done& done : waiting) done(Unexpected(why));
     }
   }
 

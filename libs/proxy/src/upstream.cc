@@ -86,7 +86,7 @@ void Upstream::call(Call call, Done done) {
 void Upstream::send(std::shared_ptr<Call> call, int attempts, Done done) {
   when_ready(call->request.size(), [this, call, attempts,
                                     done = std::move(done)](Result<Link> link) mutable {
-    if (!link) return done(tl::unexpected(link.error()));
+    if (!link) return done(Unexpected(link.error()));
     net::CallOptions options{call->metadata, std::nullopt};
     if (call->deadline) options.timeout = *call->deadline - clock_.now();
     if (options.timeout && *options.timeout <= Duration::zero()) {
@@ -117,7 +117,7 @@ void Upstream::open(std::string_view path, std::shared_ptr<net::ClientStreamHand
                     net::Metadata metadata, Opened opened) {
   when_ready(0, [path, handler = std::move(handler), metadata = std::move(metadata),
                  opened = std::move(opened)](Result<Link> link) mutable {
-    if (!link) return opened(tl::unexpected(link.error()));
+    if (!link) return opened(Unexpected(link.error()));
     opened((*link)->open(path, std::move(handler), {std::move(metadata), std::nullopt}));
   });
 }

@@ -163,7 +163,7 @@ Result<> Node::make_loops(Opened opened) {
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_,
                                         *removal_, std::move(log), snapshot.index, opened.fresh}));
   snapshots_.reset(
-      new Snapshotter({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
+      new Snapshots({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
   make_requests();
   make_upkeep();
   apply_.reset(

@@ -92,7 +92,7 @@ class Node final : public Server {
 
   std::unique_ptr<WalThread> wal_;
   std::unique_ptr<RaftLoop> raft_;
-  std::unique_ptr<Snapshotter> snapshots_;
+  std::unique_ptr<Snapshots> snapshots_;
 
   std::unique_ptr<Proposer> proposer_;
   std::unique_ptr<LeaseRequests> leases_;

@@ -26,7 +26,7 @@ Result<std::unique_ptr<DbReceiver>> DbReceiver::create(FileSystem& fs, std::stri
     std::string path = join_path(dir, "tmp" + std::to_string(n));
     auto file = fs.open(path, {.write = true, .create = true, .exclusive = true, .direct = true});
     if (!file && file.error().code == Code::kAlreadyExists) continue;
-    if (!file) return tl::unexpected(std::move(file).error());
+    if (!file) return Unexpected(std::move(file).error());
     std::unique_ptr<DbReceiver> receiver(new DbReceiver(
         fs, std::move(dir), std::move(path), *std::move(file), expected_bytes, block_bytes));
     TRUSS_TRY(receiver->reserve(1));

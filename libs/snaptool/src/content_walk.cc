@@ -120,7 +120,7 @@ class ContentWalk {
       faults[0] = work();
     }
     for (auto& fault : faults) {
-      if (fault) return tl::unexpected(*std::move(fault));
+      if (fault) return Unexpected(*std::move(fault));
     }
     Content out = stretches_.front().content;
     for (std::size_t i = 1; i < stretches_.size(); ++i) append(out, stretches_[i].content);
@@ -139,7 +139,7 @@ class ContentWalk {
       *below = walk.below(*stretch.part);
     }
     if (!fault) fault = std::move(reader.fault);
-    if (fault) return tl::unexpected(*std::move(fault));
+    if (fault) return Unexpected(*std::move(fault));
     return {};
   }
 

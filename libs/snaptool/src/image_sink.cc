@@ -89,7 +89,7 @@ Result<> ImageSink::hand_over() {
   const std::lock_guard lock(mutex_);
   ++filled_;
   moved_.notify_all();
-  return failure_ ? Result<>(tl::unexpected(*failure_)) : Result<>();
+  return failure_ ? Result<>(Unexpected(*failure_)) : Result<>();
 }
 
 void ImageSink::hash(const Block& block) { hasher_.update({block.data.get(), block.bytes}); }
@@ -141,7 +141,7 @@ void ImageSink::write_all() {
 Result<> ImageSink::finish() {
   if (in_block_ > 0) TRUSS_TRY(hand_over());
   join();
-  if (failure_) return tl::unexpected(*failure_);
+  if (failure_) return Unexpected(*failure_);
   if (bytes_ % kDirectAlign != 0) TRUSS_TRY(file_->truncate(bytes_));
   return file_->sync();
 }

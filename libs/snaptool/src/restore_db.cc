@@ -108,10 +108,10 @@ Result<bolt::PageSet> copy_image(FileSystem& fs, const RestoreOptions& options,
   const std::string& path = locked.path();
   if (is_another_programs(locked)) TRUSS_TRY(locked.if_unchanged(check_is_etcd(locked.tx(), path)));
   auto hashed = carries_hash(path, locked.file_bytes(), locked.db().page_size());
-  if (!hashed && !options.skip_hash_check) return tl::unexpected(hashed.error());
+  if (!hashed && !options.skip_hash_check) return Unexpected(hashed.error());
   const bool has_hash = snap::has_image_hash(locked.file_bytes());
   const bool check = !options.skip_hash_check && (has_hash || !is_members_own(fs, path));
-  if (!has_hash && check) return tl::unexpected(check_trailer(fs, path, true).error());
+  if (!has_hash && check) return Unexpected(check_trailer(fs, path, true).error());
   TRUSS_ASSIGN(const auto source, fs.open(path, {}));
   TRUSS_ASSIGN(const auto sink,
                ImageSink::create(fs, target,

@@ -96,8 +96,7 @@ bool is_no_content(const std::string& name) {
 
 Result<> check_vacant(FileSystem& fs, const std::string& flag, const std::string& path) {
   const auto info = fs.stat(path);
-  if (!info)
-    return info.error().code == Code::kNotFound ? Result<>() : tl::unexpected(info.error());
+  if (!info) return info.error().code == Code::kNotFound ? Result<>() : Unexpected(info.error());
   if (info->directory) {
     TRUSS_ASSIGN(const auto names, fs.list(path));
     if (std::ranges::all_of(names, is_no_content)) return {};

@@ -64,7 +64,7 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
     if (progress) progress(sink->bytes(), total);
     return {};
   });
-  if (!streamed) return tl::unexpected(streamed.error());
+  if (!streamed) return Unexpected(streamed.error());
   TRUSS_TRY(sink->finish());
   TRUSS_ASSIGN(out.hash, compare(*sink, member.endpoint()));
   out.image_bytes = sink->bytes() - snap::kImageHashBytes;
@@ -87,10 +87,10 @@ bool passing(const Error& error) {
 Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
                    const Progress& progress) {
   auto member = connect(fs, clock, options.from);
-  if (!member) return tl::unexpected(std::move(member).error());
+  if (!member) return Unexpected(std::move(member).error());
   for (std::uint64_t broken = 0;; ++broken) {
     auto saved = member ? save_once(fs, **member, options, progress)
-                        : Result<Saved>(tl::unexpected(member.error()));
+                        : Result<Saved>(Unexpected(member.error()));
     if (saved) {
       saved->broken = broken;
       return saved;

@@ -45,7 +45,7 @@ Result<Status> walk_file(DbFile& file, unsigned threads) {
   if (!content || file.tx().view().page_limit < state.high_water) {
     TRUSS_TRY(check_pages(file));  // names the first fault, and how many there are
   }
-  if (!content) return tl::unexpected(std::move(content).error());
+  if (!content) return Unexpected(std::move(content).error());
   out.hash = content->hash;
   out.total_keys = content->entries;
   out.revision = content->revision;

@@ -46,7 +46,7 @@ class Verifier {
   template <class T>
   Result<> judge(std::string_view place, const Result<T>& result) {
     if (result) return {};
-    if (result.error().code != Code::kCorruption) return tl::unexpected(result.error());
+    if (result.error().code != Code::kCorruption) return Unexpected(result.error());
     const std::string& message = result.error().message;
     say(place, message.substr(0, message.find("\nnext: ")));
     return {};

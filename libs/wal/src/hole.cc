@@ -96,7 +96,7 @@ Result<> read_good_part(LogReader& reader, Hole& hole) {
     const auto found = reader.next(record);
     hole.begin = reader.end().offset;
     if (!found && !is_torn(found.error()) && found.error().code != Code::kCorruption) {
-      return tl::unexpected(found.error());
+      return Unexpected(found.error());
     }
     if (!found || !*found) return {};
     if (record.type != RecordType::kEntry) continue;

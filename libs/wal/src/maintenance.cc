@@ -89,7 +89,7 @@ Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits) {
   Result<bool> found = true;
   while (found && *found) found = reader.next(record);
   if (found) return {};
-  if (!is_torn(found.error())) return tl::unexpected(found.error());
+  if (!is_torn(found.error())) return Unexpected(found.error());
 
   File& file = *held.back().file;
   TRUSS_TRY(copy_sparse(fs, file, held.back().path + ".broken"));

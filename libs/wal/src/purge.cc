@@ -10,7 +10,7 @@ Result<bool> remove_unlocked(FileSystem& fs, const std::string& dir, const std::
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
   if (auto locked = file->try_lock(LockKind::kOfd, true); !locked) {
     if (locked.error().code == Code::kUnavailable) return false;
-    return tl::unexpected(std::move(locked).error());
+    return Unexpected(std::move(locked).error());
   }
   TRUSS_TRY(fs.remove(path));
   TRUSS_TRY(fs.sync_dir(dir));

@@ -35,7 +35,7 @@ void Wal::Impl::sync_directory(const std::string& path) {
 void Wal::Impl::clear_stray_bytes() {
   File& file = *tail().file;
   const auto size = file.size();
-  must(size ? Result<>() : tl::unexpected(size.error()), "stat");
+  must(size ? Result<>() : Unexpected(size.error()), "stat");
   must(file.truncate(offset), "truncate");
   must(file.allocate(*size), "allocate");
   sync_file(file);
@@ -100,7 +100,7 @@ void Wal::Impl::cut() {
   mark_durable();
 
   auto ready = next.take();
-  must(ready ? Result<>() : tl::unexpected(ready.error()), "preallocation of a segment");
+  must(ready ? Result<>() : Unexpected(ready.error()), "preallocation of a segment");
   begin_segment(*ready->file);
   const SegmentName name{tail().name.sequence + 1, last_index + 1};
   std::string path = join_path(dir, name.file_name());

@@ -79,7 +79,7 @@ Result<OpenedWal> open_and_read(FileSystem& fs, Process& process, const std::str
       opened.contents = *std::move(contents);
       return opened;
     }
-    if (!is_torn(contents.error()) || opened.repaired) return tl::unexpected(contents.error());
+    if (!is_torn(contents.error()) || opened.repaired) return Unexpected(contents.error());
     TRUSS_TRY(refuse_synced_hole(fs, dir, options));
     opened.wal.reset();  // its locks would keep repair() out
     TRUSS_TRY(repair(fs, dir, options.limits));

@@ -108,7 +108,7 @@ Result<> Follower::poll(const Visit& visit) {
 Result<bool> Follower::read_on(const wal::SegmentName& name, bool finished, const Visit& visit) {
   const auto file = fs_.open(join_path(dir_.wal, name.file_name()), {});
   if (!file && finished && file.error().code == Code::kNotFound) return true;  // purged meanwhile
-  if (!file) return tl::unexpected(file.error());
+  if (!file) return Unexpected(file.error());
   TRUSS_ASSIGN(const std::uint64_t size, (*file)->size());
   FileWindow window(**file, size, kWindowBytes);
   for (;;) {

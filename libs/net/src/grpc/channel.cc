@@ -133,7 +133,7 @@ void Channel::Impl::start(const std::shared_ptr<ClientCall>& call, bool half_clo
   thread.post([call, error = connected.error()] {
     call->over.store(true);
     if (const auto handler = std::move(call->handler)) return handler->on_done(error, {});
-    call->done(tl::unexpected(error));
+    call->done(Unexpected(error));
   });
 }
 

@@ -221,7 +221,7 @@ void GrpcClientSession::end(ClientCall& call, Error status) {
     return handler->on_done(status, call.trailers);
   }
   auto done = std::move(call.done);
-  if (status.code != Code::kOk) return done(tl::unexpected(std::move(status)));
+  if (status.code != Code::kOk) return done(Unexpected(std::move(status)));
   if (!call.got_response) return done(fail(Code::kInternal, "server sent no response message"));
   done(std::move(call.response));
 }

@@ -55,7 +55,7 @@ void Http1ClientSession::begin(std::shared_ptr<HttpExchangeState> exchange, std:
 }
 
 void Http1ClientSession::abandon(const Error& why) {
-  end(tl::unexpected(why));
+  end(Unexpected(why));
   owner_.session_changed();
 }
 
@@ -204,7 +204,7 @@ bool Http1ClientSession::pull_piece(std::string& out) {
   SharedBytes piece;
   auto got = exchange_->source->pull(piece);
   if (!got) {
-    end(tl::unexpected(std::move(got).error()));
+    end(Unexpected(std::move(got).error()));
     return false;
   }
   if (*got == HttpBodySource::Pull::kLater) {
@@ -260,7 +260,7 @@ void Http1ClientSession::lost(const Error& why) {
     again->repeated = true;
     return home_.repeat(again);
   }
-  end(tl::unexpected(exchange_error(why)));
+  end(Unexpected(exchange_error(why)));
 }
 
 }  // namespace truss::net

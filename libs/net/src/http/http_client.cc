@@ -28,7 +28,7 @@ class Collect final : public HttpResponseHandler {
   void on_body(ByteView piece) override { response_.body.append(piece); }
   void on_end(Result<void> how) override {
     if (how) return done_(std::move(response_));
-    done_(tl::unexpected(std::move(how).error()));
+    done_(Unexpected(std::move(how).error()));
   }
 
  private:
@@ -87,14 +87,14 @@ void HttpClient::Impl::start(const Exchange& exchange) {
   running.insert(exchange);
   exchange->over_hook = [this, raw = std::weak_ptr(exchange)] { running.erase(raw.lock()); };
   auto url = parse_http_url(exchange->call.url);
-  if (!url) return exchange->finish(tl::unexpected(std::move(url).error()));
+  if (!url) return exchange->finish(Unexpected(std::move(url).error()));
   if (url->tls && options.tls == nullptr) {
     return exchange->finish(fail(Code::kUnimplemented, "this client has no TLS for https"));
   }
   exchange->url = *std::move(url);
   if (!options.proxy.empty()) {
     auto proxy = parse_http_proxy(options.proxy);
-    if (!proxy) return exchange->finish(tl::unexpected(std::move(proxy).error()));
+    if (!proxy) return exchange->finish(Unexpected(std::move(proxy).error()));
     exchange->proxy = *std::move(proxy);
   }
   if (exchange->kind == HttpExchangeState::Kind::kFetch) {
@@ -118,7 +118,7 @@ void HttpClient::Impl::dial(const Exchange& exchange) {
       thread, proxy ? proxy->host : exchange->url.host, proxy ? proxy->port : exchange->url.port,
       [self = shared_from_this(), exchange](Result<int> fd) {
         exchange->dialer = nullptr;
-        if (!fd) return exchange->finish(tl::unexpected(std::move(fd).error()));
+        if (!fd) return exchange->finish(Unexpected(std::move(fd).error()));
         self->connected(exchange, *fd);
       });
   exchange->dialer->call_from(options.local_address);
@@ -156,7 +156,7 @@ void HttpClient::Impl::run(Http1ClientSession& session, const Exchange& exchange
   auto head = request_head(*exchange, options.user_agent);
   if (head) return session.begin(exchange, *std::move(head));
   session.retire();
-  exchange->finish(tl::unexpected(std::move(head).error()));
+  exchange->finish(Unexpected(std::move(head).error()));
 }
 
 Http1ClientSession* HttpClient::Impl::take_idle(const std::string& key) {

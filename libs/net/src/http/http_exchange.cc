@@ -76,7 +76,7 @@ void HttpExchangeState::finish(Result<void> how) {
 
 void HttpExchangeState::cancel(const Error& why) {
   if (session != nullptr) return session->abandon(why);
-  finish(tl::unexpected(why));
+  finish(Unexpected(why));
 }
 
 std::string_view HttpResponse::header(std::string_view name) const {

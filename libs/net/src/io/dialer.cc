@@ -82,7 +82,7 @@ void Dialer::resolved(const NameRecords& found) {
 
 void Dialer::try_next() {
   thread_.cancel(next_timer_);
-  if (failures_ == addresses_.size()) return finish(tl::unexpected(last_error_));
+  if (failures_ == addresses_.size()) return finish(Unexpected(last_error_));
   if (attempts_.size() == addresses_.size()) return;
   const Endpoint& remote = addresses_[attempts_.size()];
   Socket& socket = attempts_.emplace_back(thread_.context());
@@ -130,7 +130,7 @@ void Dialer::attempt_failed(Socket& socket, const std::string& step, const std::
 }
 
 void Dialer::time_out() {
-  if (last_error_.sys_errno == ECONNREFUSED) return finish(tl::unexpected(last_error_));
+  if (last_error_.sys_errno == ECONNREFUSED) return finish(Unexpected(last_error_));
   const bool looking = addresses_.empty() && !is_numeric_host(host_);
   finish(fail(Code::kDeadlineExceeded,
               subject_ + (looking ? ": lookup " + host_ : "") + ": i/o timeout"));

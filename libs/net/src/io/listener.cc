@@ -149,7 +149,7 @@ Result<BoundSocket> open_listener(const SocketAddress& where, const std::string&
   if (is_unix(address)) remove_if_dead(where);
   if (auto bound = bind_socket(fd, where, address, shares_port); !bound) {
     ::close(fd);
-    return tl::unexpected(std::move(bound).error());
+    return Unexpected(std::move(bound).error());
   }
   if (is_unix(address)) return BoundSocket{fd, address};
   SocketAddress real;

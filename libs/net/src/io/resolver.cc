@@ -76,7 +76,7 @@ void Resolver::Impl::ask(LookupKind kind, const std::string& name, Duration limi
   std::unique_lock lock(mutex_);
   if (const Result<> runs = start_thread(name); !runs) {
     lock.unlock();
-    return done(tl::unexpected(runs.error()));
+    return done(Unexpected(runs.error()));
   }
   asked_.push_back({{kind, name}, clock_.now() + limit, std::move(done)});
   (void)::eventfd_write(wake_, 1);

@@ -225,7 +225,7 @@ void TcpRelay::probe(const std::string& address, std::function<void(Result<> rea
   impl_->thread.post([impl = impl_, address, done = std::move(done)] {
     if (impl->stopped) return;
     impl->dial(address, [done](Result<int> fd) {
-      if (!fd) return done(tl::unexpected(fd.error()));
+      if (!fd) return done(Unexpected(fd.error()));
       ::close(*fd);
       done({});
     });

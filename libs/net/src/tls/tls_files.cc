@@ -54,7 +54,7 @@ Result<std::string> read_text(FileSystem& files, const std::string& path) {
   std::string reason = std::strerror(why.sys_errno);
   reason[0] = static_cast<char>(reason[0] | 0x20);
   why.message = (why.sys_errno == EISDIR ? "read " : "open ") + path + ": " + reason;
-  return tl::unexpected(std::move(why));
+  return Unexpected(std::move(why));
 }
 
 }  // namespace

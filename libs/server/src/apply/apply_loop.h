@@ -9,7 +9,7 @@
 #include "apply/applier.h"
 #include "consensus/raft_loop.h"
 #include "requests/waiters.h"
-#include "snapshots/snapshotter.h"
+#include "snapshots/snapshots.h"
 
 namespace truss::server {
 
@@ -57,7 +57,7 @@ class ApplyLoop final : public StateMachine {
     Alarms& alarms;
     const Quota& quota;
     RaftLoop& raft;
-    Snapshotter& snapshots;
+    Snapshots& snapshots;
     Removal& removal;
     Listener& listener;
     raft::SnapshotMark snapshot;  ///< of the newest `.snap`; entries after it come

@@ -3,7 +3,7 @@
 #include "serve/downgrade_requests.h"
 #include "serve/lease_requests.h"
 #include "serve/slot_requests.h"
-#include "snapshots/snapshotter.h"
+#include "snapshots/snapshots.h"
 
 namespace truss::server {
 
@@ -17,7 +17,7 @@ class PeerRequests final : public cluster::LocalMember {
     DowngradeRequests& downgrades;
     Maintenance& maintenance;
     SlotRequests& slots;
-    Snapshotter& snapshots;
+    Snapshots& snapshots;
   };
   explicit PeerRequests(Parts parts) : p_(parts) {}
 

@@ -36,7 +36,7 @@ class Upkeep final : public ApplyLoop::Listener {
     DowngradeRequests& downgrades;
     MaintenanceRequests& maintenance;
     SlotRequests& slots;
-    const Snapshotter& snapshots;
+    const Snapshots& snapshots;
     lease::Lessor& lessor;
     mvcc::Store& store;
     Notification& published;  ///< the cluster knows this member's name and client URLs

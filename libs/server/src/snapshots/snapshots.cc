@@ -1,4 +1,4 @@
-#include "snapshots/snapshotter.h"
+#include "snapshots/snapshots.h"
 
 #include <numeric>
 
@@ -18,7 +18,7 @@ SendPace::Syncs syncs_of(const LiveStatus& status) {
 
 }  // namespace
 
-Snapshotter::Snapshotter(Parts parts)
+Snapshots::Snapshots(Parts parts)
     : p_(parts),
       member_(parts.member),
       pace_(std::make_shared<SendPace>([&status = member_.status] { return syncs_of(status); })),
@@ -31,7 +31,7 @@ Snapshotter::Snapshotter(Parts parts)
 }
 
 /// First the db must cover the snapshot, then the `.snap` file may exist.
-void Snapshotter::save(raft::Snapshot snapshot) {
+void Snapshots::save(raft::Snapshot snapshot) {
   p_.backend.commit([this, snapshot = std::move(snapshot)]() mutable {
     raft::Snapshot kept = snapshot;
     p_.wal.save_snapshot(std::move(snapshot), [this, kept = std::move(kept)]() mutable {
@@ -43,7 +43,7 @@ void Snapshotter::save(raft::Snapshot snapshot) {
 
 // --- Sending ---------------------------------------------------------------------------------
 
-void Snapshotter::send(std::vector<raft::Message> messages) {
+void Snapshots::send(std::vector<raft::Message> messages) {
   for (raft::Message& message : messages) {
     const raft::NodeId to = message.to;
     if (const Result<> sent = send(message); !sent) {
@@ -54,7 +54,7 @@ void Snapshotter::send(std::vector<raft::Message> messages) {
   }
 }
 
-Result<> Snapshotter::send(raft::Message& message) {
+Result<> Snapshots::send(raft::Message& message) {
   TRUSS_ASSIGN(auto image, FileSnapshotReader::open(member_.env.files, p_.backend, pace_));
   TRUSS_ASSIGN(const std::uint64_t index, image->consistent_index());
   const raft::SnapshotMetadata& meta = message.snapshot.metadata;
@@ -72,7 +72,7 @@ Result<> Snapshotter::send(raft::Message& message) {
 // --- Receiving -------------------------------------------------------------------------------
 
 /// Once raft has taken a snapshot there is no way back, so an unfit one must not reach it.
-void Snapshotter::receive(raft::Message message, std::string path, DoneCallback done) {
+void Snapshots::receive(raft::Message message, std::string path, DoneCallback done) {
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {
     const bool ignored_by_raft =
@@ -90,7 +90,7 @@ void Snapshotter::receive(raft::Message message, std::string path, DoneCallback 
   });
 }
 
-void Snapshotter::install(raft::Index index, Task done) {
+void Snapshots::install(raft::Index index, Task done) {
   const std::string path = received_db_path(member_.dir.snap, index);
   auto noted = received_->take(path);
   p_.store.install(

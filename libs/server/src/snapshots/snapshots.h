@@ -14,7 +14,7 @@ namespace truss::server {
 
 /// Snapshots of this member: saved beside the log, sent to peers, taken over from the leader.
 /// Thread: any, where nothing else is said.
-class Snapshotter {
+class Snapshots {
  public:
   struct Parts {
     ThisMember& member;
@@ -24,7 +24,7 @@ class Snapshotter {
     WalThread& wal;
     RaftLoop& raft;
   };
-  explicit Snapshotter(Parts parts);
+  explicit Snapshots(Parts parts);
 
   /// Keeps the membership as of the snapshot's index, so that the log before it may go.
   void save(raft::Snapshot snapshot);
