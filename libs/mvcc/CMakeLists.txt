@@ -12,6 +12,7 @@ truss_library(mvcc
     src/index/key_index.cc
     src/index/key_run.cc
     src/index/key_tree.cc
+    src/index/key_tree_searches.cc
     src/index/received_index.cc
     src/kv.cc
     src/request_codec.cc

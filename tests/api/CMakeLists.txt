@@ -1,6 +1,7 @@
 truss_test(api
   SOURCES
     auth_service_test.cc
+    drain_round_test.cc
     gateway_json_test.cc
     gateway_timeout_test.cc
     guard_test.cc

@@ -161,6 +161,20 @@ class IndexComparison {
       }
     }
     CHECK(index_.live() == reference_.live(kAllKeys, now_).size());
+    compare_found_together();
+  }
+  /// They stay expected, so later changes meet wrong guesses, and compactions free their entries.
+  void compare_found_together() {
+    std::vector<std::string> names = {"", "kez"};
+    for (std::uint64_t i = random_.below(40); i > 0; --i) names.insert(names.begin(), key());
+    const std::vector<ByteView> keys(names.begin(), names.end());
+    std::vector<KeyEntry*> found(keys.size());
+    index_.find_all(keys, found);
+    index_.expect(keys);
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      CHECK(found[i] == index_.find(keys[i]));
+      if (i < keys.size() / 2) CHECK(index_.find_to_write(keys[i]) == found[i]);
+    }
   }
   void compare(const KeyRange& range, std::int64_t at) {
     const std::vector<std::string> want = reference_.live(range, at);

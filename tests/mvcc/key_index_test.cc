@@ -93,3 +93,22 @@ TEST_CASE("keys may hold any bytes and any length") {
               });
   CHECK(seen == 4);
 }
+
+TEST_CASE("an expected key is put like any other, whatever became of it meanwhile") {
+  KeyIndex index;
+  const std::vector<ByteView> keys = {"k"};
+  index.put("k", {2, 0});
+  index.expect(keys);
+  CHECK(index.put("other", {3, 0}).version == 1);
+  CHECK(index.put("k", {4, 0}).version == 2);
+
+  index.expect(keys);
+  index.tombstone("k", {5, 0});
+  CHECK(index.put("k", {6, 0}).version == 1);
+  CHECK(index.live() == 2);
+
+  index.expect(keys);
+  index.tombstone("k", {7, 0});
+  index.compact(8, "", 10);
+  CHECK(index.find_to_write("k") == nullptr);
+}

@@ -14,7 +14,8 @@ struct Watching {
   explicit Watching(Fixture& f, std::size_t limit = WatchQueue::kLimit,
                     std::size_t room = WatchQueue::kRoom)
       : fixture(f),
-        queue(std::make_shared<WatchQueue>([this] { ++wakes; }, limit, [room] { return room; })),
+        queue(std::make_shared<WatchQueue>([this](std::size_t) { ++wakes; }, limit,
+                                           [room] { return room; })),
         stream(f.store->watch_stream(queue)) {}
 
   /// Next response; runs the background work first. What several watches get comes once for each.
@@ -319,6 +320,53 @@ TEST_CASE("prev_kv of a live event is the last of a key's values") {
     }
   }
   CHECK(before == Strings{"none", "1", "2", "3", "none", "4"});
+}
+
+TEST_CASE("prev_kv of many replayed events, from the file and from memory") {
+  Fixture f;
+  std::map<std::string, std::string> present;
+  Strings expected;
+  SeededRandom random(1);
+  for (int i = 0; i < 500; ++i) {
+    const std::string key = "k" + std::to_string(random.below(30));
+    const bool known = present.contains(key);
+    expected.push_back(known ? present[key] : "none");
+    if (known && random.below(5) == 0) {
+      f.del(key);
+      present.erase(key);
+    } else {
+      f.put(key, present[key] = std::to_string(i));
+    }
+    if (i == 300) f.backend->force_commit();
+  }
+  Watching w(f);
+  w.stream->create({.key = "k", .range_end = "l", .start_revision = 1, .prev_kv = true});
+  Strings before;
+  while (auto response = w.next()) {
+    w.stream->fill_prev_kv(*response);
+    for (const Event& e : response->events) {
+      before.emplace_back(e.prev_kv ? (*e.prev_kv)->value : "none");
+    }
+  }
+  CHECK(before == expected);
+}
+
+TEST_CASE("watchers that are behind by different amounts don't read what lies between them") {
+  constexpr std::int64_t kRevisions = 12'000;
+  Fixture f;
+  for (std::int64_t i = 1; i < kRevisions; ++i) f.put("a", "");
+  Watching w(f, 1000, SIZE_MAX);
+  std::vector<std::int64_t> next = {2, kRevisions / 2};
+  for (const std::int64_t start : next) w.stream->create({.key = "a", .start_revision = start});
+  while (auto response = w.next()) {
+    for (const Event& e : response->events) {
+      REQUIRE(e.kv->mod_revision == next.at(static_cast<std::size_t>(response->watch_id))++);
+    }
+  }
+  CHECK(next == std::vector(2, kRevisions + 1));
+  const WatchStats stats = f.store->watch_stats();
+  CHECK(stats.records_replayed >= stats.events_total);
+  CHECK(stats.records_replayed < stats.events_total + 100);
 }
 
 TEST_CASE("progress: one answer for the stream if all its watches are synced") {

@@ -28,7 +28,11 @@ void PbWriter::put_bytes(std::uint32_t field, ByteView v) {
   out_.append(v);
 }
 
-bool PbReader::read_varint(std::uint64_t& v) {
+[[gnu::always_inline]] inline bool PbReader::read_varint(std::uint64_t& v) {
+  if (p_ != end_ && static_cast<unsigned char>(*p_) < 0x80) [[likely]] {
+    v = static_cast<unsigned char>(*p_++);
+    return true;
+  }
   v = 0;
   for (unsigned shift = 0; shift < 70; shift += 7) {
     if (p_ == end_) return false;
@@ -45,6 +49,14 @@ bool PbReader::read_tag() {
   if (!read_varint(tag) || tag >> 3 == 0 || tag >> 3 > kMaxField) return false;
   field_ = static_cast<std::uint32_t>(tag >> 3);
   type_ = static_cast<WireType>(tag & 7);
+  return true;
+}
+
+[[gnu::always_inline]] inline bool PbReader::read_bytes() {
+  std::uint64_t size = 0;
+  if (!read_varint(size) || size > static_cast<std::uint64_t>(end_ - p_)) return false;
+  bytes_ = ByteView(p_, size);
+  p_ += size;
   return true;
 }
 
@@ -74,14 +86,6 @@ bool PbReader::read_value(int depth) {
   }
 }
 
-bool PbReader::read_bytes() {
-  std::uint64_t size = 0;
-  if (!read_varint(size) || size > static_cast<std::uint64_t>(end_ - p_)) return false;
-  bytes_ = ByteView(p_, size);
-  p_ += size;
-  return true;
-}
-
 bool PbReader::skip_group(std::uint32_t field, int depth) {
   if (depth > kMaxGroupDepth) return false;
   while (read_tag()) {
@@ -97,6 +101,18 @@ bool PbReader::skip_group(std::uint32_t field, int depth) {
 
 bool PbReader::next() {
   if (!ok_ || p_ == end_) return false;
+  // Nearly all fields have a tag of one byte, and are a varint or bytes.
+  const auto tag = static_cast<unsigned char>(*p_);
+  const auto type = static_cast<WireType>(tag & 7);
+  if (tag >= 8 && tag < 0x80 && (type == WireType::kVarint || type == WireType::kBytes))
+      [[likely]] {
+    ++p_;
+    field_ = tag >> 3U;
+    type_ = type;
+    number_ = 0;
+    bytes_ = {};
+    return ok_ = type == WireType::kVarint ? read_varint(number_) : read_bytes();
+  }
   return ok_ = read_tag() && read_value(0);
 }
 

@@ -23,14 +23,18 @@ class DrainRound {
   /// Must outlive the executor's thread.
   explicit DrainRound(Executor& executor) : executor_(executor) {}
 
-  /// Drains `stream` in the next round, if it is still there. Thread: any.
-  void add(std::weak_ptr<Stream> stream) {
+  /// Drains `stream`, which has `bytes` to send, in the next round, if it is still there. That
+  /// begins when the caller's turn ends, unless the bytes are many: such a turn may go on to bring
+  /// more than the stream has room for, and its watches would have to catch up from history.
+  /// Thread: any.
+  void add(std::weak_ptr<Stream> stream, std::size_t bytes) {
     {
       const std::lock_guard lock(mutex_);
       streams_.push_back(std::move(stream));
       if (streams_.size() > 1) return;
     }
-    executor_.dispatch([this] { run(); });
+    Task round = [this] { run(); };
+    bytes < kManyBytes ? executor_.dispatch(std::move(round)) : executor_.post(std::move(round));
   }
 
   Executor& executor() const { return executor_; }
@@ -49,6 +53,7 @@ class DrainRound {
   }
 
  private:
+  static constexpr std::size_t kManyBytes = 64 << 10;
   static constexpr std::size_t kMostEncoded = 32;
   struct Encoded {
     mvcc::EventList events;

@@ -8,7 +8,7 @@ std::shared_ptr<KeyWatch> KeyWatch::start(const Context& context, const mvcc::Wa
                                           OnResponse on_response) {
   std::shared_ptr<KeyWatch> watch(new KeyWatch(std::move(on_response)));
   watch->queue_ = std::make_shared<mvcc::WatchQueue>(
-      [weak = std::weak_ptr(watch), &executor = context.watches] {
+      [weak = std::weak_ptr(watch), &executor = context.watches](std::size_t) {
         executor.post([weak] {
           if (const auto live = weak.lock()) live->drain();
         });

@@ -40,7 +40,8 @@ class WatchSession final : public net::StreamHandler,
 
   void start() {
     queue_ = std::make_shared<mvcc::WatchQueue>(
-        [weak = weak_from_this(), &round = round_] { round.add(weak); }, mvcc::WatchQueue::kLimit,
+        [weak = weak_from_this(), &round = round_](std::size_t bytes) { round.add(weak, bytes); },
+        mvcc::WatchQueue::kLimit,
         [&context = context_] { return context.unsent_limit(mvcc::WatchQueue::kRoom); });
     watches_ = context_.server.store().watch_stream(queue_);
     schedule_progress();

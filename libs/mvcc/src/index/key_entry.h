@@ -58,6 +58,9 @@ class KeyEntry {
   /// When it changed first and last; it isn't empty.
   Revision first() const { return items_.front().revision(); }
   Revision last() const { return items_.back().revision(); }
+  void prefetch_last() const {
+    if (items_.size() > 1) __builtin_prefetch(&items_.back());
+  }
   std::int64_t created() const { return created_; }
   std::int64_t version() const { return version_; }
 

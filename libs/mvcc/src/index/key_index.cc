@@ -1,10 +1,33 @@
 #include "index/key_index.h"
 
+#include <algorithm>
+
 #include "truss/common/check.h"
 
 namespace truss::mvcc {
 
+void KeyIndex::expect(std::span<const ByteView> keys) {
+  expected_.resize(keys.size());
+  tree_.find_all(keys, expected_);
+  std::erase(expected_, nullptr);
+  std::ranges::reverse(expected_);
+}
+
+KeyEntry* KeyIndex::take_expected(ByteView key) {
+  if (expected_.empty() || expected_.back()->key() != key) return nullptr;
+  KeyEntry* entry = expected_.back();
+  expected_.pop_back();
+  return entry;
+}
+
+KeyEntry* KeyIndex::find_to_write(ByteView key) {
+  KeyEntry* entry = take_expected(key);
+  return entry != nullptr ? entry : tree_.lower_bound(key).at(key);
+}
+
 KeyIndex::Put KeyIndex::put(ByteView key, Revision revision) {
+  if (KeyEntry* known = take_expected(key); known != nullptr && known->live())
+    return put(*known, revision);
   KeyTree::Place place = tree_.lower_bound(key);
   KeyEntry* entry = place.at(key);
   if (entry != nullptr && entry->live()) return put(*entry, revision);
@@ -49,6 +72,7 @@ std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, std::int64_t 
 
 std::optional<std::string> KeyIndex::compact(std::int64_t at, ByteView from, std::size_t limit) {
   log_.forget(at);
+  expected_.clear();
   return tree_.sweep(from, limit, [&](KeyEntry& entry) {
     entry.compact(at);
     return !entry.empty();

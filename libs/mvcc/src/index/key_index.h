@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,8 +32,15 @@ class KeyIndex {
   static Put put(KeyEntry& live, Revision revision);
   /// Notes a deletion of a live key; returns the revision of its last put.
   Revision tombstone(ByteView key, Revision revision);
-  KeyEntry* find(ByteView key) { return tree_.lower_bound(key).at(key); }
   const KeyEntry* find(ByteView key) const { return tree_.lower_bound(key).at(key); }
+  void find_all(std::span<const ByteView> keys, std::span<KeyEntry*> found) const {
+    tree_.find_all(keys, found);
+  }
+  /// Looks up ahead the keys that put() and find_to_write() will get next, in this order. A wrong
+  /// guess only costs time. Both this and find_to_write() need no more than the shared lock, but
+  /// are for the one writer.
+  void expect(std::span<const ByteView> keys);
+  KeyEntry* find_to_write(ByteView key);
 
   /// Calls visit(entry, item) for each key of the range that is live at `at`, in key order, until
   /// it returns false.
@@ -97,7 +105,11 @@ class KeyIndex {
     return range.end <= range.key ? first : tree_.lower_bound(range.end);
   }
 
+  /// Null if the key isn't the one expected next.
+  KeyEntry* take_expected(ByteView key);
+
   KeyTree tree_;
+  std::vector<KeyEntry*> expected_;  ///< the next one last
   GenerationLog log_;
 };
 

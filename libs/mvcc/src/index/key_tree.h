@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -60,6 +61,9 @@ class KeyTree {
   std::size_t live() const { return live_; }
   /// Before the first entry >= key.
   Place lower_bound(ByteView key) const;
+  /// The entry of each key, null if there is none. Several times as fast as one by one in a tree
+  /// that no cache holds: the searches wait for memory side by side.
+  void find_all(std::span<const ByteView> keys, std::span<KeyEntry*> found) const;
   Place end() const;
   /// Behind the entry that follows `place`.
   static Place next(Place place) {
@@ -102,6 +106,8 @@ class KeyTree {
   struct Inner : Node {
     std::array<Child, kFanout> children;
   };
+
+  class Searches;
 
   static void destroy(Node* node, std::size_t height);
   static std::uint32_t child_of(const Inner& node, ByteView key);

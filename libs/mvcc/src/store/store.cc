@@ -1,5 +1,7 @@
 #include "truss/mvcc/store.h"
 
+#include <algorithm>
+
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
 
@@ -67,10 +69,32 @@ Result<ReadView> Store::Impl::view(Revision oldest) {
   return backend->view(oldest);
 }
 
-std::optional<KeyValue> Store::Impl::value_at(ByteView key, std::int64_t revision) {
-  auto answer = range({.key = key, .revision = revision}, current_revision());
-  if (revision <= 0 || !answer || answer->kvs.empty()) return std::nullopt;
-  return std::move(answer->kvs.front());
+void Store::Impl::find_previous(std::span<Event* const> events) {
+  counters.ranges.fetch_add(events.size(), std::memory_order_relaxed);  // as etcd, which reads so
+  std::vector<ByteView> keys;
+  for (const Event* event : events) keys.push_back(event->kv->key);
+  std::vector<KeyEntry*> entries(keys.size());
+  std::vector<Event*> served;
+  std::vector<Revision> revisions;
+  std::shared_lock lock(mutex);
+  index.find_all(keys, entries);
+  for (std::size_t i = 0; i < events.size(); ++i) {
+    const std::int64_t before = events[i]->kv->mod_revision - 1;
+    const KeyEntry::Item* item = entries[i] ? entries[i]->live_at(before) : nullptr;
+    if (item == nullptr || before < compacted) continue;
+    served.push_back(events[i]);
+    revisions.push_back(item->revision());
+  }
+  if (served.empty()) return;
+  auto records = backend->view(*std::ranges::min_element(revisions));
+  lock.unlock();
+  std::vector<KeyValue> found;
+  if (records && records->fetch(revisions, found)) {
+    for (std::size_t i = 0; i < served.size(); ++i) served[i]->prev_kv = std::move(found[i]);
+  } else if (served.size() > 1) {
+    // A damaged record is no reason for the others to go without.
+    for (Event* const& event : served) find_previous({&event, 1});
+  }
 }
 
 std::optional<KeyValue> Store::Impl::record_at(Revision revision) {

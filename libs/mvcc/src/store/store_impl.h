@@ -152,7 +152,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
     return compacted;
   }
   Result<ReadView> view(Revision oldest) override;
-  std::optional<KeyValue> value_at(ByteView key, std::int64_t revision) override;
+  void find_previous(std::span<Event* const> events) override;
   std::optional<KeyValue> record_at(Revision revision) override;
 
   /// Pins the index against compactions asked for later.

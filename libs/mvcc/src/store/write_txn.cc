@@ -33,6 +33,11 @@ WriteTxn::~WriteTxn() {
   if (impl_) end();
 }
 
+void Store::expect(std::span<const ByteView> keys) {
+  const std::shared_lock lock(impl_->mutex);
+  impl_->index.expect(keys);
+}
+
 WriteTxn Store::write() { return WriteTxn(std::make_unique<WriteTxn::Impl>(impl_)); }
 
 std::int64_t WriteTxn::begin_revision() const { return impl_->begin; }
@@ -54,7 +59,7 @@ schema::KeyValueView WriteTxn::numbers_of(ByteView key) {
   ++impl_->operations;
   impl_->store->counters.ranges.fetch_add(1, std::memory_order_relaxed);
   std::shared_lock lock(impl_->store->mutex);
-  KeyEntry* entry = impl_->store->index.find(key);
+  KeyEntry* entry = impl_->store->index.find_to_write(key);
   if (entry == nullptr || !entry->live()) return {};
   impl_->compared = entry;
   return {.create_revision = entry->created(),

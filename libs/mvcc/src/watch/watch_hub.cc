@@ -12,6 +12,7 @@ constexpr char kEmptyRange[] = "mvcc: watcher range is empty";
 constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchStream";
 
 constexpr ByteView kZero{"\0", 1};
+constexpr std::size_t kLookedUpTogether = 64;  // old values; writers wait meanwhile
 
 bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
 
@@ -183,9 +184,12 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
 void WatchHub::fill_prev_kv(WatchResponse& response) {
   if (std::none_of(response.events.begin(), response.events.end(), lacks_previous)) return;
   std::vector<Event> events = response.events.copy();
+  std::vector<Event*> lacking;
   for (Event& event : events) {
-    if (lacks_previous(event))
-      event.prev_kv = source_->value_at(event.kv->key, event.kv->mod_revision - 1);
+    if (lacks_previous(event)) lacking.push_back(&event);
+    if (lacking.size() < kLookedUpTogether && &event != &events.back()) continue;
+    source_->find_previous(lacking);
+    lacking.clear();
   }
   response.events = std::move(events);
 }
@@ -250,6 +254,7 @@ WatchStats WatchHub::stats() const {
   out.watchers = watchers_.size();
   out.slow_watchers = unsynced_.size() + victims_.size();
   out.events_total = events_total_;
+  out.records_replayed = records_replayed_;
   for (const auto& [serial, watcher] : victims_) out.pending_events += watcher->held->events.size();
   return out;
 }

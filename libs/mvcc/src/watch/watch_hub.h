@@ -23,7 +23,8 @@ class WatchSource {
   virtual std::int64_t current_revision() const = 0;
   virtual std::int64_t compact_revision() const = 0;
   virtual Result<ReadView> view(Revision oldest) = 0;
-  virtual std::optional<KeyValue> value_at(ByteView key, std::int64_t revision) = 0;
+  /// Gives each event the value that its key had before, unless that is compacted.
+  virtual void find_previous(std::span<Event* const> events) = 0;
   virtual std::optional<KeyValue> record_at(Revision revision) = 0;
 
  protected:
@@ -136,6 +137,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::uint64_t next_serial_ = 1;
   std::uint64_t resume_after_ = 0;  // serial of the unsynced watcher last picked
   std::uint64_t events_total_ = 0;
+  std::uint64_t records_replayed_ = 0;
   std::atomic<std::size_t> want_previous_{0};  // of watchers_, those with prev_kv
   bool sync_scheduled_ = false;
   bool victims_armed_ = false;

@@ -22,7 +22,7 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
     was_empty = queue_.empty();
     queue_.push_back(std::move(response));
   }
-  if (was_empty && wake_) wake_();
+  if (was_empty && wake_) wake_(bytes);
   return true;
 }
 

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <deque>
 #include <tuple>
+#include <utility>
 
 #include "watch/watch_batch.h"
 #include "watch/watch_hub.h"
@@ -37,6 +38,8 @@ struct WatchHub::Replay {
   Target& target_of(const Watcher& watcher);
   /// Goes on behind what it has seen, for `most` records. True: there are no more to see.
   Result<bool> run(ReadView& view, std::size_t most);
+  /// Every target that begins at or before the revision is full.
+  bool sated_at(std::int64_t revision);
   Result<> see(const ReadView::Record& record);
   void take(Target& target, const Event& event);
 
@@ -46,6 +49,9 @@ struct WatchHub::Replay {
   std::int64_t current = 0;
   Revision next;
   std::size_t full = 0;
+  std::vector<std::int64_t> starts;  ///< of the targets, ascending
+  std::size_t begun = 0;             ///< of `starts`
+  std::uint64_t seen = 0;            ///< records
 };
 
 WatchHub::Replay::Replay(const std::vector<Watcher*>& picked, std::int64_t now) : current(now) {
@@ -61,6 +67,8 @@ WatchHub::Replay::Replay(const std::vector<Watcher*>& picked, std::int64_t now) 
     target.most_bytes = std::min(target.most_bytes, watcher->stream->queue->batch_bytes());
     oldest = std::min(oldest, std::max<std::int64_t>(watcher->next_revision, 0));
   }
+  for (const Target& target : targets) starts.push_back(target.copy.next_revision);
+  std::ranges::sort(starts);
   next = {oldest, 0};
 }
 
@@ -100,21 +108,34 @@ void WatchHub::Replay::take(Target& target, const Event& event) {
   target.events.push_back(event);
 }
 
+bool WatchHub::Replay::sated_at(std::int64_t revision) {
+  while (begun < starts.size() && starts[begun] <= revision) ++begun;
+  return full == begun;
+}
+
+/// What lies between a full target and one that begins much later is not read: each of the many
+/// passes would read it again.
 Result<bool> WatchHub::Replay::run(ReadView& view, std::size_t most) {
   bool more = false;
+  bool sated = false;
   const auto see_one = [&](const ReadView::Record& r) -> Result<bool> {
     more = most == 0;
     if (more) return false;
     --most;
     next = {r.revision.main, r.revision.sub + 1};
     TRUSS_TRY(see(r));
-    return full < targets.size();
+    sated = sated_at(r.revision.main);
+    return !sated;
   };
-  TRUSS_TRY(view.scan(next, {current + 1, 0}, see_one));
-  return !more;
+  for (;;) {
+    TRUSS_TRY(view.scan(next, {current + 1, 0}, see_one));
+    if (!std::exchange(sated, false) || begun == starts.size()) return !more;
+    next = {starts[begun], 0};
+  }
 }
 
 Result<> WatchHub::Replay::see(const ReadView::Record& r) {
+  ++seen;
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(r.value));
   std::optional<Event> event;
   Result<> made;
@@ -204,6 +225,7 @@ void WatchHub::replay(const std::vector<Watcher*>& picked, std::int64_t current,
   if (picked.empty()) return;
   Replay replay(picked, current);
   const Result<> ran = run_replay(replay, lock, near);
+  records_replayed_ += replay.seen;
   if (down_) return;
   if (ran)
     apply_replay(replay, source_->current_revision());

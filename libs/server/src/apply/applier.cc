@@ -1,5 +1,7 @@
 #include "apply/applier.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include "truss/mvcc/txn.h"
 #include "truss/server/errors.h"
 
@@ -21,7 +23,23 @@ Applier::Answer as_answer(Result<KvResult>&& result) {
   return answer_at(revision, *std::move(result));
 }
 
+/// The key that a put writes, or that a txn compares first, as Kubernetes' do before they put it.
+ByteView first_key(const LogRequest& request) {
+  if (const auto* put = std::get_if<mvcc::PutRequest>(&request.op)) return put->key;
+  const auto* txn = std::get_if<mvcc::TxnRequest>(&request.op);
+  return txn != nullptr && !txn->compare.empty() ? txn->compare.front().key : ByteView();
+}
+
 }  // namespace
+
+void Applier::expect(std::span<const Result<LogRequest>> requests) {
+  absl::InlinedVector<ByteView, 16> keys;
+  for (const Result<LogRequest>& request : requests) {
+    if (const ByteView key = request ? first_key(*request) : ByteView(); !key.empty())
+      keys.push_back(key);
+  }
+  p_.store.expect(keys);
+}
 
 /// Files differ in size between members, so a change beyond the quota is made all the same. Its
 /// client hears of the shortage, and the alarm that follows stops the next one on all members

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <span>
 #include <string>
 
 #include "apply/alarms.h"
@@ -32,6 +33,8 @@ class Applier {
       : p_(std::move(parts)),
         permissions_(p_.auth_store, p_.lessor, Permissions::rule_of(p_.level)) {}
 
+  /// These requests come next. Changes nothing but how long they take.
+  void expect(std::span<const Result<LogRequest>> requests);
   /// `index`: of the request's entry. Errors: those for the client; no_space also for a request
   /// that was carried out beyond the quota; kCorruption if this member's db is damaged.
   Answer apply(const LogRequest& request, raft::Index index);

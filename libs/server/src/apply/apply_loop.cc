@@ -21,6 +21,9 @@ constexpr Duration kBrief = std::chrono::milliseconds(1);
 /// etcd gives the answer of the removal a second to reach its client.
 constexpr Duration kLeaveAfter = std::chrono::seconds(1);
 
+/// Entries whose keys are looked up together.
+constexpr std::size_t kDecodedAhead = 16;
+
 /// A job is light if it has no more puts, and none larger.
 constexpr std::size_t kLightEntries = 2;
 constexpr std::size_t kLightBytes = 4096;
@@ -132,7 +135,10 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   const MonoTime start = member_.clock().now();
   const bool several = job.entries.size() > 1;
   if (several) p_.store.gather_events(true);
-  for (const raft::Entry& entry : job.entries) apply_entry(entry);
+  const std::span<const raft::Entry> entries(job.entries);
+  for (std::size_t at = 0; at < entries.size(); at += kDecodedAhead) {
+    apply_entries(entries.subspan(at, std::min(kDecodedAhead, entries.size() - at)));
+  }
   if (several) p_.store.gather_events(false);
   p_.raft.applied(applied_, std::move(job.responses));
   snapshot_if_due();
@@ -140,7 +146,17 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   brief_.store(took <= kBrief, std::memory_order_relaxed);
 }
 
-void ApplyLoop::apply_entry(const raft::Entry& entry) {
+void ApplyLoop::apply_entries(std::span<const raft::Entry> entries) {
+  for (const raft::Entry& entry : entries) {
+    const bool asks = entry.type == raft::EntryType::kNormal && !entry.data.empty();
+    requests_.push_back(asks ? decode_log_request(entry.data.view()) : Result<LogRequest>());
+  }
+  if (entries.size() > 1) applier_.expect(requests_);
+  for (std::size_t i = 0; i < entries.size(); ++i) apply_entry(entries[i], requests_[i]);
+  requests_.clear();
+}
+
+void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& request) {
   if (entry.index <= applied_) return;
   if (entry.index != applied_ + 1) diverged(entry, "an entry before it is missing");
   {
@@ -150,7 +166,7 @@ void ApplyLoop::apply_entry(const raft::Entry& entry) {
     if (entry.type == raft::EntryType::kConfChange) {
       apply_conf_change(entry);
     } else if (entry.type == raft::EntryType::kNormal) {
-      apply_normal(entry, fresh);
+      apply_normal(entry, request, fresh);
     } else {
       diverged(entry, "ConfChangeV2 entries are not used by any release of etcd");
     }
@@ -198,12 +214,12 @@ void ApplyLoop::store_versions() {
   p_.backend.put(schema::BucketId::kMeta, schema::kStorageVersionKey, version->minor_only().text());
 }
 
-void ApplyLoop::apply_normal(const raft::Entry& entry, bool fresh) {
+void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>& request,
+                             bool fresh) {
   if (entry.data.empty()) {
     if (status_.is_leader && entry.term.value() == status_.term) take_the_lead();
     return;
   }
-  const Result<LogRequest> request = decode_log_request(entry.data.view());
   if (!request) diverged(entry, request.error().message);
   const MonoTime start = member_.clock().now();
   const bool fine = apply_request(*request, fresh);

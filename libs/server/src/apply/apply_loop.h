@@ -4,6 +4,7 @@
 #include <deque>
 #include <mutex>
 #include <set>
+#include <span>
 #include <vector>
 
 #include "apply/applier.h"
@@ -76,10 +77,11 @@ class ApplyLoop final : public StateMachine {
   void pause() { paused_ = true; }
   void resume();  // any thread
   void apply_job(ApplyJob& job);
-  void apply_entry(const raft::Entry& entry);
+  void apply_entries(std::span<const raft::Entry> entries);
+  void apply_entry(const raft::Entry& entry, const Result<LogRequest>& request);
   void enter_fresh(const raft::Entry& entry);
   void tell_promotions(const std::vector<raft::NodeId>& stale);
-  void apply_normal(const raft::Entry& entry, bool fresh);
+  void apply_normal(const raft::Entry& entry, const Result<LogRequest>& request, bool fresh);
   void note_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
   bool apply_request(const LogRequest& request, bool fresh);
   bool apply_to_data(const LogRequest& request);
@@ -113,6 +115,7 @@ class ApplyLoop final : public StateMachine {
   LiveStatus& status_;
   const CompatLevel level_;
   Applier applier_;
+  std::vector<Result<LogRequest>> requests_;  // of apply_entries(), kept for its memory
   const std::uint64_t snapshot_count_;
   raft::Index applied_;
   raft::Term term_;  // of the last entry applied

@@ -154,6 +154,9 @@ class Store {
   Result<RangeResult> range(const RangeRequest& request);
   ReadTxn read();
   WriteTxn write();
+  /// A hint: the next write transactions will compare or put these keys, one each, in this order.
+  /// They are looked up together, which is faster. Thread: apply.
+  void expect(std::span<const ByteView> keys);
 
   /// How a compaction ended. Runs on the background or the backend executor, or within the call.
   using CompactionCallback = absl::AnyInvocable<void(Result<>)>;

@@ -77,15 +77,16 @@ struct WatchResponse {
 /// Thread: any.
 class WatchQueue {
  public:
+  using Wake = std::function<void(std::size_t bytes)>;
   using Room = std::function<std::size_t()>;
   static constexpr std::size_t kLimit = 128;
   static constexpr std::size_t kRoom = 2u << 20;
   /// What a watch missed comes in responses of no more bytes, or of one revision.
   static constexpr std::size_t kMostReplayed = 4u << 20;
-  /// `wake` runs on the offering thread when the queue stops being empty; it must only post.
-  /// `room` must not block.
+  /// `wake` runs on the offering thread when the queue stops being empty, with the bytes of the
+  /// events; it must only post. `room` must not block.
   explicit WatchQueue(
-      std::function<void()> wake, std::size_t limit = kLimit, Room room = [] { return kRoom; })
+      Wake wake, std::size_t limit = kLimit, Room room = [] { return kRoom; })
       : wake_(std::move(wake)), limit_(limit), room_(std::move(room)) {}
   /// Moves from the response and returns true; or, if the queue is full and it is not `forced`,
   /// leaves it untouched: the hub offers it again, in order. Acknowledgements of create and cancel
@@ -99,7 +100,7 @@ class WatchQueue {
   std::size_t size() const;
 
  private:
-  std::function<void()> wake_;
+  Wake wake_;
   const std::size_t limit_;
   const Room room_;
   mutable std::mutex mutex_;
@@ -149,9 +150,10 @@ class WatchStream {
 struct WatchStats {
   std::uint64_t streams = 0;
   std::uint64_t watchers = 0;
-  std::uint64_t slow_watchers = 0;   ///< unsynced and victims
-  std::uint64_t events_total = 0;    ///< offered and taken
-  std::uint64_t pending_events = 0;  ///< in victims
+  std::uint64_t slow_watchers = 0;     ///< unsynced and victims
+  std::uint64_t events_total = 0;      ///< offered and taken
+  std::uint64_t pending_events = 0;    ///< in victims
+  std::uint64_t records_replayed = 0;  ///< read for watchers that were behind
 };
 
 }  // namespace truss::mvcc

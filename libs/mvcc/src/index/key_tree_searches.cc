@@ -1,0 +1,70 @@
+#include "index/key_tree.h"
+#include "truss/common/check.h"
+
+namespace truss::mvcc {
+
+/// Binary searches for a few keys, in step: each asks for the memory of its next probe, and has it
+/// by the time that the others have asked for theirs.
+class KeyTree::Searches {
+ public:
+  static constexpr std::size_t kMost = 16;
+
+  Searches(const Node* root, std::span<const ByteView> keys) : keys_(keys) { nodes_.fill(root); }
+
+  void descend() {
+    count_not_above([](const Node* node) { return node->size - 1; },
+                    [](const Node* node, std::uint32_t i) {
+                      return static_cast<const Inner*>(node)->children[i + 1].first;
+                    });
+    for (std::size_t i = 0; i < keys_.size(); ++i) {
+      nodes_[i] = static_cast<const Inner*>(nodes_[i])->children[counts_[i]].node;
+      const char* bytes = reinterpret_cast<const char*>(nodes_[i]);
+      for (std::size_t at = 0; at < sizeof(Leaf); at += 64) __builtin_prefetch(bytes + at);
+    }
+  }
+
+  void finish(std::span<KeyEntry*> found) {
+    const auto entry_at = [](const Node* node, std::uint32_t i) {
+      return static_cast<const Leaf*>(node)->entries[i];
+    };
+    count_not_above([](const Node* node) { return node->size; }, entry_at);
+    for (std::size_t i = 0; i < keys_.size(); ++i) {
+      KeyEntry* entry = counts_[i] > 0 ? entry_at(nodes_[i], counts_[i] - 1) : nullptr;
+      found[i] = entry != nullptr && entry->key() == keys_[i] ? entry : nullptr;
+      if (found[i] != nullptr) entry->prefetch_last();
+    }
+  }
+
+ private:
+  /// Leaves in counts_ how many entries of each search's node are not above its key.
+  template <class SizeOf, class EntryAt>
+  void count_not_above(SizeOf size_of, EntryAt entry_at) {
+    counts_.fill(0);
+    std::array<const KeyEntry*, kMost> probes;
+    for (std::uint32_t step = 32; step > 0; step /= 2) {
+      for (std::size_t i = 0; i < keys_.size(); ++i) {
+        const std::uint32_t count = counts_[i] + step;
+        probes[i] = count <= size_of(nodes_[i]) ? entry_at(nodes_[i], count - 1) : nullptr;
+        if (probes[i] != nullptr) prefetch_entry(probes[i]);
+      }
+      for (std::size_t i = 0; i < keys_.size(); ++i) {
+        if (probes[i] != nullptr) counts_[i] += probes[i]->key() <= keys_[i] ? step : 0;
+      }
+    }
+  }
+
+  const std::span<const ByteView> keys_;
+  std::array<const Node*, kMost> nodes_;
+  std::array<std::uint32_t, kMost> counts_{};
+};
+
+void KeyTree::find_all(std::span<const ByteView> keys, std::span<KeyEntry*> found) const {
+  TRUSS_CHECK(keys.size() == found.size());
+  for (std::size_t at = 0; at < keys.size(); at += Searches::kMost) {
+    Searches searches(root_, keys.subspan(at, std::min(Searches::kMost, keys.size() - at)));
+    for (std::size_t level = 0; level < height_; ++level) searches.descend();
+    searches.finish(found.subspan(at));
+  }
+}
+
+}  // namespace truss::mvcc
