@@ -39,7 +39,7 @@ struct Member {
   Logger& logger;
   ThreadRuntime runtime;
   PosixFileSystem files;
-  ReservingFiles data_files;  ///< log and db: they alone draw on the reserve
+  ReservingFiles data_files{runtime};  ///< log and db: they alone draw on the reserve
   SystemProcess process;
   SeededRandom random{entropy64()};
   MemoryCeiling memory{options.api.memory_limit, runtime.clock(), anonymous_memory};

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "ballast.h"
+#include "gradual_removal.h"
 #include "truss/common/file_system.h"
 #include "truss/server/disk_reserve.h"
 
@@ -18,6 +19,8 @@ namespace truss::member {
 /// Thread: any. Outlives its files.
 class ReservingFiles final : public FileSystem, public server::DiskReserve {
  public:
+  explicit ReservingFiles(Runtime& runtime) : removal_(files_, runtime) {}
+
   Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override;
   Result<FileInfo> stat(const std::string& path) override { return files_.stat(path); }
   Result<std::vector<std::string>> list(const std::string& path) override {
@@ -25,7 +28,7 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   }
   Result<> make_dir(const std::string& path, std::uint32_t mode) override;
   Result<> rename(const std::string& from, const std::string& to) override;
-  Result<> remove(const std::string& path) override { return files_.remove(path); }
+  Result<> remove(const std::string& path) override { return removal_.remove(path); }
   Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
   Result<server::DiskRoom> room(const std::string& dir) override { return ballast_in(dir).room(); }
@@ -41,6 +44,7 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   auto drawing(dev_t disk, std::uint64_t bytes, Call call);
 
   PosixFileSystem files_;
+  GradualRemoval removal_;
   /// Held to allocate, to grow the reserve and to draw on it. An allocation that fails takes all
   /// free space for a moment, and no write may give up because of that.
   std::recursive_mutex taking_;

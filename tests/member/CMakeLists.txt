@@ -1,6 +1,7 @@
 truss_test(member
-  SOURCES config_file_test.cc discovery_options_test.cc flags_test.cc go_args_test.cc help_test.cc options_test.cc proxy_flags_test.cc
+  SOURCES config_file_test.cc discovery_options_test.cc flags_test.cc go_args_test.cc gradual_removal_test.cc help_test.cc options_test.cc proxy_flags_test.cc
     sd_notify_test.cc tls_options_test.cc ${PROJECT_SOURCE_DIR}/cmd/member/sd_notify.cc ${PROJECT_SOURCE_DIR}/cmd/member/signals.cc
+    ${PROJECT_SOURCE_DIR}/cmd/member/gradual_removal.cc
   LINK member_proxy_options member_options api server net test_support tool common_testing common)
 
 # What `cmake --install` lays down runs and is complete.

@@ -196,7 +196,7 @@ TEST_CASE("a watch gets much that it missed in several responses") {
 
 TEST_CASE("a queue takes no more once its events fill its room, and nothing is lost") {
   std::size_t room = 4000;
-  WatchQueue queue([] {}, WatchQueue::kLimit, [&room] { return room; });
+  WatchQueue queue(nullptr, WatchQueue::kLimit, [&room] { return room; });
   const auto response = [] {
     WatchResponse out;
     std::vector<Event> events(1);
