@@ -32,6 +32,7 @@ class Container:
     volumes: dict  # path inside: path below HOST
     probes: list  # commands, or Kubernetes' httpGet
     user: int = 0
+    sidecar: str = ""  # its name; it has the network of the container before it
 
     def connect(self, number):
         self.address = f"10.0.0.{number}"
@@ -43,7 +44,7 @@ class Container:
             print(self.address, self.host, file=hosts)
 
     def mount(self):
-        self.root = f"/run/{self.host}"
+        self.root = f"/run/{self.host}{self.sidecar}"
         for inside in [*self.volumes, "/proc"]:
             os.makedirs(f"{BUNDLE}/rootfs{inside}", exist_ok=True)
         run("mount", "--mkdir", "-o", "bind,ro", f"{BUNDLE}/rootfs", self.root)
@@ -62,7 +63,7 @@ class Container:
 
     def start(self):
         assert self.image == IMAGE, f"the manifest names {self.image}, not {IMAGE}"
-        self.log = pathlib.Path(HOST, f"{self.host}.log")
+        self.log = pathlib.Path(HOST, f"{self.host}{self.sidecar}.log")
         self.process = subprocess.Popen(self.inside(self.command), stderr=self.log.open("w"), start_new_session=True)
 
     def passes(self, probe):
@@ -91,17 +92,22 @@ def of_service(name, service):
 
 
 def of_pod(name, host, spec):
-    (container,) = spec["containers"]
+    first, *sidecars = spec["containers"]
+    return [of_container(name, host, spec, first), *(of_container(name, host, spec, one, one["name"]) for one in sidecars)]
+
+
+def of_container(name, host, spec, container, sidecar=""):
     fields = {"metadata.name": name}
-    variables = {one["name"]: fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container.get("env", [])}
+    variables = {one["name"]: one.get("value") or fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container.get("env", [])}
     command = container["command"]
     for variable, value in variables.items():
         command = [word.replace(f"$({variable})", value) for word in command]
-    paths = {one["name"]: one["hostPath"]["path"] for one in spec.get("volumes", [])}
+    paths = {one["name"]: one["hostPath"]["path"] for one in spec.get("volumes", []) if "hostPath" in one}
     volumes = {one["mountPath"]: paths.get(one["name"], f"{one['name']}-{name}") for one in container["volumeMounts"]}
-    probes = [container[kind]["httpGet"] for kind in ("livenessProbe", "readinessProbe")]
+    kinds = ("startupProbe",) if sidecar else ("livenessProbe", "readinessProbe")
+    probes = [container[kind].get("httpGet") or container[kind]["exec"]["command"] for kind in kinds]
     return Container(host, container["image"], command, variables, volumes, probes,
-                     spec.get("securityContext", {}).get("runAsUser", 0))
+                     spec.get("securityContext", {}).get("runAsUser", 0), sidecar)
 
 
 def containers_of(document):
@@ -109,8 +115,8 @@ def containers_of(document):
         return [of_service(*one) for one in document["services"].items()]
     name, spec = document["metadata"]["name"], document["spec"]
     if document["kind"] == "Pod":
-        return [of_pod(name, name, spec)]
-    return [of_pod(f"{name}-{i}", f"{name}-{i}.{spec['serviceName']}", spec["template"]["spec"]) for i in range(spec["replicas"])]
+        return of_pod(name, name, spec)
+    return [one for i in range(spec["replicas"]) for one in of_pod(f"{name}-{i}", f"{name}-{i}.{spec['serviceName']}", spec["template"]["spec"])]
 
 
 def main():
@@ -118,13 +124,14 @@ def main():
     run("mount", "-t", "tmpfs", "tmpfs", "/run")
     run(*"ip link add switch up type bridge".split())
     for number, container in enumerate(containers, 1):
-        container.connect(number)
+        if not container.sidecar:
+            container.connect(number)
         container.mount()
         container.start()
     for container in containers:
         container.await_probes()
     run(*containers[0].inside(COMMAND))
-    for container in containers:
+    for container in reversed(containers):
         container.stop()
 
 

@@ -1,0 +1,62 @@
+#!/bin/bash
+# backups.sh PACKAGES_DIR: docs/backups.md typed on a clean Debian machine that runs Debian's etcd, and has the tools but no member.
+# Needs root, debootstrap and the registry of Debian.
+source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/checks.sh"
+source "$(dirname "$0")/machine.sh"
+[ "$(id -u)" = 0 ] || skip "packages are installed by root"
+need debootstrap unshare nsenter ip
+root=$TRUSS_SOURCE/build/clean-root
+trap 'halt 2>/dev/null; rm -rf "$WORK"' EXIT
+
+typed() { inside env EDITOR=true bash -ec "cd /root; editor() { test -f \"\$1\"; }; $1"; }
+# page NAME [LINES]: nobody waits ten minutes here; `moment` is when the key was right
+page() { block backups "$1" | sed -n "${2:-1,\$}p" | sed "s/'10m ago'/$moment/"; }
+# archiving TEXT FOLDER: leaves that command running until the archive has a base
+archiving() {
+  typed "$1 >>archivers.log 2>&1 & echo \$! >>archivers"
+  soon typed "snapctl verify $2 && ls $2/*/*.base"
+}
+archived() { says "$1" typed "snapctl history /mnt/backup/etcd --only config"; }
+
+[ -x "$root/lib/systemd/systemd" ] || make_root "$root" systemd systemd-sysv dbus || skip "debootstrap can't reach Debian"
+rm -rf "$root/packages"
+mkdir "$root/packages"
+cp "$1"/truss-{libs,tools}_*.deb "$root/packages" || exit 1
+debs=("$root"/packages/*.deb)
+download "$root" "${debs[@]#"$root"}" etcd-server etcd-client || skip "apt can't reach Debian"
+boot "$root" "$WORK/machine" || exit 1
+check "Debian's etcd and the tools are installed" typed "apt-get install -y --no-install-recommends /packages/*.deb etcd-server etcd-client"
+
+moment=now
+check "an archive begins" archiving "$(page first 1)" /mnt/backup/etcd
+check "keys are made" typed "$(page encryption 1)"
+check "an encrypted one begins" archiving "$(page encryption 2)" /mnt/backup/secret
+typed "etcdctl put config right" >/dev/null
+check "it has a change" soon archived right
+moment=$(date -u +%FT%T.%3NZ)
+typed "etcdctl put later entry; etcdctl del config; etcdctl put last word" >/dev/null
+check "and the last one" soon says word typed "snapctl extract /mnt/backup/etcd --only last"
+
+check "the past is restored" typed "$(page first 2)"
+check "with the key" says right typed "snapctl extract default.etcd --only config"
+check "the encrypted archive is restored" typed "$(page encryption 3)"
+check "several members are restored" typed "$(page members); ls restored/n3/member/snap/db"
+check "history tells" says right typed "$(page keys 1)"
+check "extract gives the value" says right typed "$(page keys 2)"
+check "diff names the key" says config typed "$(page keys 3)"
+check "undelete runs" typed "$(page keys 4)"
+check "and the key is back" says right typed "etcdctl get config"
+check "and archived" soon says right typed "snapctl extract /mnt/backup/etcd --only config"
+check "a drill passes on Debian's etcd" typed "$(block backups drill); grep -x 'truss_archive_drill_success.* 1' drill.prom"
+
+check "Debian's etcd is restored" typed "$(page debian)"
+check "it has the key" soon says right typed "etcdctl get config"
+check "the archiver goes on in a new timeline" soon typed "ls /mnt/backup/etcd/timeline-000002/*.base"
+check "the archivers stop" typed 'kill $(cat archivers)'
+
+check "the service starts" typed "$(page service)"
+check "it archives" soon says right typed "snapctl extract /var/backups/truss"
+check "and its drill passes" soon typed "systemctl start truss-drill.service"
+[ "$failed" = 0 ] || typed "tail archivers.log; journalctl --no-pager -n 20 -u truss-drill -u etcd"
+finish
