@@ -41,7 +41,7 @@ check "and the last one" soon says word typed "snapctl extract /mnt/backup/etcd 
 check "the past is restored" typed "$(page first 2)"
 check "with the key" says right typed "snapctl extract default.etcd --only config"
 check "the encrypted archive is restored" typed "$(page encryption 3)"
-check "several members are restored" typed "$(page members); ls restored/n3/member/snap/db"
+check "several members are restored" typed "$(page members); ls restored/n3.etcd/member/snap/db"
 check "history tells" says right typed "$(page keys 1)"
 check "extract gives the value" says right typed "$(page keys 2)"
 check "diff names the key" says config typed "$(page keys 3)"
