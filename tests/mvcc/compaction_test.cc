@@ -148,3 +148,19 @@ TEST_CASE("a compaction deletes faster than clients write") {
   }
   CHECK(f.revisions().size() < 700);
 }
+
+TEST_CASE("a compaction hurries once the next one waits for it") {
+  const auto pauses_taken = [](std::int64_t next) {
+    Fixture f({.compaction_batch_limit = 10});
+    for (int i = 0; i < 1000; ++i) f.put("k", "v");
+    bool done = false;
+    REQUIRE(f.store->compact(1000, [&done](const Result<>&) { done = true; }));
+    (void)f.store->compact(next, [](const Result<>&) {});
+    int pauses = 0;
+    for (; !done; ++pauses) f.world.run_for(f.options.compaction_pause);
+    CHECK(f.revisions().size() <= 2);
+    return pauses;
+  };
+  CHECK(pauses_taken(1001) < 10);
+  CHECK(pauses_taken(999) > 90);  // refused
+}

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "store/store_impl.h"
 #include "truss/common/log_text.h"
 
@@ -80,6 +82,13 @@ std::int64_t Store::Impl::previous_compaction() {
   return jobs.front().previous;
 }
 
+/// The next one has been asked for already: at this pace they would pile up.
+bool Store::Impl::compaction_overdue() {
+  std::lock_guard lock(jobs_mutex);
+  return std::any_of(jobs.begin() + 1, jobs.end(),
+                     [](const CompactionJob& job) { return job.revision >= 0; });
+}
+
 void Store::Impl::forget_compactions() {
   std::lock_guard lock(jobs_mutex);
   for (CompactionJob& job : jobs) job.revision = -1;
@@ -125,7 +134,7 @@ void Store::Impl::compact_records() {
   if (compaction_slice.next == Revision{}) compaction_started = start;
   if (Result<> read = find_doomed(at); !read) return compaction_failed(std::move(read).error());
   if (!compaction_slice.finished && compaction_slice.doomed.size() < compaction_slice.limit) {
-    return continue_compaction(clock.now() - start);
+    return continue_compaction(compaction_overdue() ? Duration{} : clock.now() - start);
   }
   backend->update([impl = shared_from_this()](bolt::Tx& tx) { return impl->remove_doomed(tx); },
                   [impl = shared_from_this(), start](Result<> outcome) {
@@ -201,13 +210,16 @@ void Store::Impl::doomed_removed(MonoTime slice_started) {
 
 /// While clients write, it rests at least as long as the last slice took, which leaves them the
 /// disk half of the time. The next slice grows by twice what they wrote, so they can't outrun it.
+/// One that is overdue spares them no longer.
 void Store::Impl::pace_compaction(Duration slice_took) {
   const std::uint64_t puts = counters.puts.load(std::memory_order_relaxed);
   const std::uint64_t written = puts - std::exchange(compaction_slice.puts_before, puts);
   const std::uint64_t usual = std::max<std::uint64_t>(options.compaction_batch_limit, 1);
-  compaction_slice.limit = std::min(usual + 2 * written, kMostGrowth * usual);
-  continue_compaction(written > 0 ? std::max(options.compaction_pause, slice_took)
-                                  : options.compaction_pause);
+  const std::uint64_t most = kMostGrowth * usual;
+  const bool overdue = compaction_overdue();
+  compaction_slice.limit = overdue ? most : std::min(usual + 2 * written, most);
+  continue_compaction(written > 0 && !overdue ? std::max(options.compaction_pause, slice_took)
+                                              : options.compaction_pause);
 }
 
 void Store::Impl::compaction_failed(Error error) {

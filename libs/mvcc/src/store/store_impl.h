@@ -107,6 +107,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   Result<> check_compaction(std::int64_t revision) const;
   std::int64_t running_compaction();
   std::int64_t previous_compaction();
+  bool compaction_overdue();
   void forget_compactions();
   void run_compaction();
   void retry_compaction(Duration after);
