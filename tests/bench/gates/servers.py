@@ -23,6 +23,8 @@ def free_port():
 class Server:
     """One member alone. `kind`: ours or etcd; `data`: a directory of its own, kept if it is there."""
 
+    start_seconds = 120
+
     def __init__(self, kind, data):
         self.kind, self.data = kind, data
         self.port, self.peer = free_port(), free_port()
@@ -60,7 +62,7 @@ class Server:
     def wait_healthy(self):
         start = time.monotonic()
         while not self.healthy():
-            if self.process.poll() is not None or time.monotonic() - start > 120:
+            if self.process.poll() is not None or time.monotonic() - start > self.start_seconds:
                 with open(f"{self.data}.log", encoding="utf-8") as log:
                     sys.exit(f"{self.kind} did not start: {log.read()[-800:]}")
             time.sleep(0.005)

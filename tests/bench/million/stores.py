@@ -13,6 +13,7 @@ from gates import machine, servers
 class Store(servers.Server):
     """A member of ours or of etcd; `cluster` lists them all."""
     keeps_history = True
+    start_seconds = 900  # it may have to read gigabytes, or be sent them
 
     def __init__(self, program, data, cluster):
         super().__init__("etcd", data)
