@@ -51,6 +51,27 @@ TEST_CASE("a slow call is logged without the values of its keys") {
   CHECK(log.find("hidden") == std::string::npos);
 }
 
+TEST_CASE(
+    "of many slow calls in a second, the first hundred are logged and then one in a hundred") {
+  Options options;
+  options.slow_call = Duration(-1);
+  SimApi api(k36, options);
+  pb::RangeRequest request;
+  request.set_key("k");
+  request.set_serializable(true);  // takes no time
+  const auto lines_after = [&](int calls) {
+    while (calls-- > 0) REQUIRE(api.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
+    const std::string log = api.server.logger().text();
+    int lines = 0;
+    for (std::size_t at = 0; (at = log.find("request stats", at)) != std::string::npos; ++at)
+      ++lines;
+    return lines;
+  };
+  CHECK(lines_after(350) == 102);
+  api.world.run_for(std::chrono::seconds(1));
+  CHECK(lines_after(5) == 107);
+}
+
 TEST_CASE("a slow range is logged as a slow apply, with the limit that it passed") {
   Options options;
   options.slow_range = Duration(-1);

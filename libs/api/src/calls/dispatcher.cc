@@ -3,7 +3,6 @@
 #include <google/protobuf/message.h>
 
 #include "calls/api_errors.h"
-#include "calls/slow_calls.h"
 #include "calls/tracer.h"
 #include "codec/kv_rewrite.h"
 #include "codec/proto_bytes.h"
@@ -250,13 +249,15 @@ void Dispatcher::note_answer(const Method& method, const std::optional<net::Call
                          answer ? Code::kOk : answer.error().code,
                          answer ? std::string_view() : std::string_view(answer.error().message));
   }
-  const bool slow_range = took > context_.options.slow_range && method.name == "Range";
-  if (took <= context_.options.slow_call && !slow_range) return;
+  const bool slow_range = took > context_.options.slow_range && method.name == "Range" &&
+                          slow_ranges_.takes(start + took);
+  const bool slow_call = took > context_.options.slow_call && slow_calls_.takes(start + took);
+  if (!slow_call && !slow_range) return;
   const std::string_view remote = call ? call->peer() : std::string_view();
   const FinishedCall finished{method, remote,  context_.clock.wall() - took,
                               took,   request, answer ? answer->size() : 0};
   if (slow_range) log_slow_range(context_.logger, finished, context_.options.slow_range);
-  if (took > context_.options.slow_call) log_slow_call(context_.logger, finished);
+  if (slow_call) log_slow_call(context_.logger, finished);
 }
 
 std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, const CallInfo& info,

@@ -9,6 +9,7 @@
 
 #include "calls/context.h"
 #include "calls/method.h"
+#include "calls/slow_calls.h"
 
 namespace truss::api {
 
@@ -42,6 +43,8 @@ class Dispatcher {
 
   Context& context_;
   const MethodTable& methods_;
+  LogSampler slow_calls_;
+  LogSampler slow_ranges_;
   /// The client version that was counted last, as the next one most often is.
   struct LastClient {
     std::string version;

@@ -60,6 +60,17 @@ std::string time_text(WallTime time) {
 
 }  // namespace
 
+bool LogSampler::takes(MonoTime now) {
+  constexpr std::uint64_t kFirst = 100;
+  constexpr std::uint64_t kThereafter = 100;
+  const std::lock_guard lock(mutex_);
+  if (now >= until_) {
+    until_ = now + std::chrono::seconds(1);
+    lines_ = 0;
+  }
+  return ++lines_ <= kFirst || lines_ % kThereafter == 0;
+}
+
 void log_slow_call(Logger& logger, const FinishedCall& call) {
   const std::string start = time_text(call.start);
   const std::string took = duration_text(call.took);
