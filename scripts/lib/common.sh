@@ -7,9 +7,9 @@ export DEBIAN_FRONTEND=noninteractive
 export CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 export CCACHE_BASEDIR=$TRUSS_ROOT CCACHE_NOHASHDIR=1
 
-# Every source passed the linter at this commit, every header compiled alone. What has not changed since is left out by
-# scripts/check and looked at by `scripts/soak lint`; move it on after that.
-TRUSS_LINTED=89537e39
+# Every source as it is at this commit has passed the linter, every header compiled alone. What has not changed since is left out by
+# scripts/check and looked at by `scripts/soak lint`. Move it on to a commit at which either has passed.
+TRUSS_LINTED=483684a5
 
 say() { printf '%s\n' "truss: $*" >&2; }
 
