@@ -34,9 +34,11 @@ follows() { status "$1" && [ "$LEADER" != 0 ] && [ "$LEADER" != "$MEMBER" ]; }
 restarts() { halt "$1" KILL && launch "$1" && serves "$1"; }
 
 echo "alone"
-disk 1 170
+# What deletions give back must stand well above the 16 MiB that a db's file keeps for growth.
+disk 1 200
 # The reserve of so small a disk is less than a busy machine may leave uncommitted in a usual batch.
 ETCD_BACKEND_BATCH_LIMIT=2 new_cluster ours || exit 1
+for _ in {1..24}; do put_big 1 >/dev/null; done
 expect "/health warns beforehand" soon health 1 '200 OK.*nearly full'
 expect "so does the log" soon logged 1 'nearly full'
 expect "its own data fills the disk" until_refused || exit 1
