@@ -25,6 +25,15 @@ void start_sodium() {
 
 }  // namespace
 
+std::string hmac_sha256(ByteView key, ByteView bytes) {
+  crypto_auth_hmacsha256_state state;
+  crypto_auth_hmacsha256_init(&state, readable(key), key.size());
+  crypto_auth_hmacsha256_update(&state, readable(bytes), bytes.size());
+  std::string code(crypto_auth_hmacsha256_BYTES, '\0');
+  crypto_auth_hmacsha256_final(&state, writable(code));
+  return code;
+}
+
 std::string sha256(std::initializer_list<ByteView> pieces) {
   snap::ImageHasher hasher;
   for (const ByteView piece : pieces) hasher.update(piece);

@@ -15,6 +15,7 @@ inline constexpr std::size_t kKeyBytes = 32;
 
 /// Of the pieces, one after the other.
 std::string sha256(std::initializer_list<ByteView> pieces);
+std::string hmac_sha256(ByteView key, ByteView bytes);
 /// A digest that may stand in the clear: without the public key, which no object tells, guesses at
 /// `bytes` can't be tried against it.
 std::string short_digest(const Key& key, ByteView bytes);

@@ -1,4 +1,5 @@
 #include <absl/strings/ascii.h>
+#include <absl/time/clock.h>
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <strings.h>
@@ -6,6 +7,7 @@
 #include <array>
 #include <mutex>
 
+#include "store/signature.h"
 #include "truss/archive/s3.h"
 
 namespace truss::archive {
@@ -51,7 +53,6 @@ class Transfer {
   Result<HttpAnswer> run() {
     set_connection();
     set_request();
-    set_signature();
     set_answer();
     const CURLcode code = curl_.easy_perform(handle_);
     if (code != CURLE_OK)
@@ -77,19 +78,15 @@ class Transfer {
     if (!request_.ca_file.empty()) set(CURLOPT_CAINFO, request_.ca_file.c_str());
   }
   void set_request() {
-    for (const std::string& header : request_.headers)
+    const std::vector<std::string> headers =
+        request_.region.empty() ? request_.headers : signed_headers(request_, absl::Now());
+    for (const std::string& header : headers)
       headers_ = curl_.slist_append(headers_, header.c_str());
     set(CURLOPT_HTTPHEADER, headers_);
     set(CURLOPT_CUSTOMREQUEST, request_.method.c_str());
     if (request_.method != "PUT" && request_.method != "POST") return;
     set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.body.size()));
     set(CURLOPT_POSTFIELDS, request_.body.empty() ? "" : request_.body.data());
-  }
-  void set_signature() {
-    if (request_.region.empty()) return;
-    set(CURLOPT_AWS_SIGV4, ("aws:amz:" + request_.region + ":s3").c_str());
-    set(CURLOPT_USERNAME, request_.access_key.c_str());
-    set(CURLOPT_PASSWORD, request_.secret_key.c_str());
   }
   void set_answer() {
     set(CURLOPT_ERRORBUFFER, why_.data());
