@@ -18,13 +18,7 @@ using namespace std::chrono_literals;
 
 /// Member 0 is this process, which dials member 1, this process again as the server behind.
 struct TwoMembers {
-  TwoMembers() {
-    sockaddr_in address = loopback(ports[1].listens);
-    listener = ::socket(AF_INET, SOCK_STREAM, 0);
-    REQUIRE(::bind(listener, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0);
-    REQUIRE(::listen(listener, 10) == 0);
-    links.set_pid(0, ::getpid());
-  }
+  TwoMembers() { links.set_pid(0, ::getpid()); }
   ~TwoMembers() {
     for (const int fd : {listener, dialled, served}) ::close(fd);
   }
@@ -36,10 +30,23 @@ struct TwoMembers {
     REQUIRE(served >= 0);
   }
 
-  std::vector<Links::Ports> ports = {{tool::free_port(), tool::free_port()},
-                                     {tool::free_port(), tool::free_port()}};
+  /// The server has its port from the start: one that is only found free can be found twice.
+  static std::vector<Links::Ports> listen_and_choose(int listener) {
+    sockaddr_in address = loopback(0);
+    socklen_t size = sizeof(address);
+    REQUIRE(::bind(listener, reinterpret_cast<sockaddr*>(&address), size) == 0);
+    REQUIRE(::listen(listener, 10) == 0);
+    REQUIRE(::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size) == 0);
+    std::vector<Links::Ports> chosen = {{tool::free_port(), tool::free_port()},
+                                        {tool::free_port(), tool::free_port()}};
+    chosen[1].listens = ntohs(address.sin_port);
+    while (chosen[1].dialled == chosen[0].dialled) chosen[1].dialled = tool::free_port();
+    return chosen;
+  }
+
+  int listener = ::socket(AF_INET, SOCK_STREAM, 0);
+  std::vector<Links::Ports> ports = listen_and_choose(listener);
   Links links{ports};
-  int listener = -1;
   int dialled = -1;
   int served = -1;
 };
