@@ -31,38 +31,38 @@ Ballast::~Ballast() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-Result<server::DiskRoom> Ballast::room() {
+Result<server::DiskRoom> Ballast::room(const std::string& dir) {
   const std::lock_guard lock(mutex_);
-  auto now = measure();
+  auto now = measure(dir);
   if (now && denied_) now->free_bytes = 0;
   return now;
 }
 
-Result<server::DiskRoom> Ballast::measure() const {
+Result<server::DiskRoom> Ballast::measure(const std::string& dir) const {
   struct statvfs disk {};
-  if (::statvfs(dir_.c_str(), &disk) != 0) return fail_errno("statvfs " + dir_, errno);
-  if (disk.f_blocks == 0) return fail(Code::kUnimplemented, dir_ + ": the disk tells no size");
+  if (::statvfs(dir.c_str(), &disk) != 0) return fail_errno("statvfs " + dir, errno);
+  if (disk.f_blocks == 0) return fail(Code::kUnimplemented, dir + ": the disk tells no size");
   struct stat file {};
-  if (fd_ >= 0 && ::fstat(fd_, &file) != 0) return fail_errno("the reserve in " + dir_, errno);
+  if (fd_ >= 0 && ::fstat(fd_, &file) != 0) return fail_errno("the reserve in " + dir, errno);
   const std::uint64_t held = static_cast<std::uint64_t>(file.st_blocks) * kStatBlockBytes;
   return server::DiskRoom{disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize,
                           std::min(held, size_), owed_};
 }
 
 /// Leaves an eighth of `bytes` free, so as not to fill the disk itself.
-void Ballast::hold(std::uint64_t bytes) {
+void Ballast::hold(const std::string& dir, std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   wanted_ = bytes;
   denied_ = false;
   if (size_ > bytes) shrink_to(bytes);
   if (size_ >= bytes) return;
-  const auto now = measure();
+  const auto now = measure(dir);
   if (now && now->free_bytes > bytes / 8)
-    grow_by(std::min(bytes - size_, now->free_bytes - bytes / 8));
+    grow_by(dir, std::min(bytes - size_, now->free_bytes - bytes / 8));
 }
 
-void Ballast::grow_by(std::uint64_t bytes) {
-  if (fd_ < 0) fd_ = open_nameless(dir_);
+void Ballast::grow_by(const std::string& dir, std::uint64_t bytes) {
+  if (fd_ < 0) fd_ = open_nameless(dir);
   if (fd_ >= 0 && ::fallocate(fd_, 0, static_cast<off_t>(size_), static_cast<off_t>(bytes)) == 0) {
     size_ += bytes;
     return;
@@ -82,13 +82,15 @@ bool Ballast::release(std::uint64_t bytes) {
   return size_ > 0 && shrink_to(size_ - std::min(size_, bytes + kReleaseSlack));
 }
 
-bool Ballast::affords_segment(std::uint64_t bytes) {
+bool Ballast::affords_segment(const std::string& dir, std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
-  const auto now = measure();
-  const bool fits =
-      !now || now->free_bytes + now->held_bytes >= bytes + std::min(wanted_, bytes) / 4;
-  owed_ = fits ? 0 : bytes;
-  return fits;
+  const auto now = measure(dir);
+  return !now || now->free_bytes + now->held_bytes >= bytes + std::min(wanted_, bytes) / 4;
+}
+
+void Ballast::owe(std::uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  owed_ = bytes;
 }
 
 }  // namespace truss::member

@@ -16,27 +16,28 @@ namespace truss::member {
 /// Thread: any.
 class Ballast {
  public:
-  explicit Ballast(std::string dir) : dir_(std::move(dir)) {}
+  Ballast() = default;
   ~Ballast();
   Ballast(const Ballast&) = delete;
   Ballast& operator=(const Ballast&) = delete;
 
-  Result<server::DiskRoom> room();
+  /// `dir`, here and below: any directory on its disk.
+  Result<server::DiskRoom> room(const std::string& dir);
   /// Grows or shrinks towards `bytes`.
-  void hold(std::uint64_t bytes);
+  void hold(const std::string& dir, std::uint64_t bytes);
   /// Gives the disk room for a write of `bytes`. False if nothing is left.
   bool release(std::uint64_t bytes);
-  /// Whether a log segment of `bytes` fits and leaves the db some of the reserve. If not, it is
-  /// owed until one does.
-  bool affords_segment(std::uint64_t bytes);
+  /// Whether a log segment of `bytes` fits and leaves the db some of the reserve.
+  bool affords_segment(const std::string& dir, std::uint64_t bytes);
+  /// The size of the segment that could not be made, or 0 once one could.
+  void owe(std::uint64_t bytes);
 
  private:
   // Under `mutex_`.
-  Result<server::DiskRoom> measure() const;
-  void grow_by(std::uint64_t bytes);
+  Result<server::DiskRoom> measure(const std::string& dir) const;
+  void grow_by(const std::string& dir, std::uint64_t bytes);
   bool shrink_to(std::uint64_t bytes);
 
-  const std::string dir_;
   std::mutex mutex_;  ///< guards those below
   int fd_ = -1;
   std::uint64_t size_ = 0;

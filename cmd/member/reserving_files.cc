@@ -18,6 +18,9 @@ bool is_want_of_space(const Error& error) {
   return error.sys_errno == ENOSPC || error.sys_errno == EDQUOT;
 }
 
+/// Among the files that are allocated in advance; the others are received databases.
+bool is_segment(std::string_view path) { return path.ends_with(".wal") || path.ends_with(".tmp"); }
+
 }  // namespace
 
 /// A long write may need only a part of its length, so the reserve is released in parts.
@@ -28,8 +31,7 @@ auto ReservingFiles::drawing(dev_t disk, std::uint64_t bytes, Call call) {
   for (;;) {
     auto outcome = call();
     if (outcome || !is_want_of_space(outcome.error())) return outcome;
-    Ballast* ballast = ballast_on(disk);
-    if (ballast == nullptr || !ballast->release(bytes / 4)) return outcome;
+    if (!ballast_on(disk).release(bytes / 4)) return outcome;
   }
 }
 
@@ -49,16 +51,17 @@ class ReservingFiles::DrawingFile final : public File {
   Result<> truncate(std::uint64_t bytes) override {
     return owner_.drawing(disk_, 0, [&] { return file_->truncate(bytes); });
   }
-  /// What is allocated from nothing is a log segment. One that can't fit is not tried: the attempt
-  /// would keep all that is free, and the reserve too.
+  /// A new log segment is owed for as long as none can be had.
   Result<> allocate(std::uint64_t bytes) override {
     TRUSS_ASSIGN(const std::uint64_t present, file_->size());
     const std::lock_guard alone(owner_.taking_);
-    Ballast* ballast = owner_.ballast_on(disk_);
-    if (present == 0 && ballast != nullptr && !ballast->affords_segment(bytes)) {
-      return fail_errno("allocate " + path_, ENOSPC);
+    if (present != 0 || !is_segment(path_)) {
+      return owner_.drawing(disk_, bytes, [&] { return file_->allocate(bytes); });
     }
-    return owner_.drawing(disk_, bytes, [&] { return file_->allocate(bytes); });
+    Ballast& ballast = owner_.ballast_on(disk_);
+    Result<> made = allocate_segment(ballast, bytes);
+    ballast.owe(made || !is_want_of_space(made.error()) ? 0 : bytes);
+    return made;
   }
 
   Result<std::size_t> pread(std::span<char> dst, std::uint64_t offset) override {
@@ -84,6 +87,17 @@ class ReservingFiles::DrawingFile final : public File {
   }
 
  private:
+  /// An attempt that fails keeps all that was free, and the reserve too. So a segment that can't
+  /// fit is not tried, and one that another program got ahead of is given back.
+  Result<> allocate_segment(Ballast& ballast, std::uint64_t bytes) {
+    if (!ballast.affords_segment(parent_path(path_), bytes)) {
+      return fail_errno("allocate " + path_, ENOSPC);
+    }
+    Result<> made = owner_.drawing(disk_, bytes, [&] { return file_->allocate(bytes); });
+    if (!made) static_cast<void>(file_->truncate(0));
+    return made;
+  }
+
   ReservingFiles& owner_;
   const dev_t disk_;
   const std::string path_;
@@ -105,24 +119,18 @@ Result<> ReservingFiles::rename(const std::string& from, const std::string& to) 
   return drawing(disk_of(parent_path(to)), 0, [&] { return files_.rename(from, to); });
 }
 
+Result<server::DiskRoom> ReservingFiles::room(const std::string& dir) {
+  return ballast_on(disk_of(dir)).room(dir);
+}
+
 void ReservingFiles::hold(const std::string& dir, std::uint64_t bytes) {
   const std::lock_guard alone(taking_);
-  ballast_in(dir).hold(bytes);
+  ballast_on(disk_of(dir)).hold(dir, bytes);
 }
 
-Ballast& ReservingFiles::ballast_in(const std::string& dir) {
-  Ballast*& known = by_dir_[dir];
-  if (known != nullptr) return *known;
-  const dev_t disk = disk_of(dir);
+Ballast& ReservingFiles::ballast_on(dev_t disk) {
   const std::lock_guard lock(mutex_);
-  known = &by_disk_.try_emplace(disk, dir).first->second;
-  return *known;
-}
-
-Ballast* ReservingFiles::ballast_on(dev_t disk) {
-  const std::lock_guard lock(mutex_);
-  const auto found = by_disk_.find(disk);
-  return found == by_disk_.end() ? nullptr : &found->second;
+  return by_disk_[disk];
 }
 
 }  // namespace truss::member

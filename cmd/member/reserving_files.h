@@ -31,15 +31,14 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   Result<> remove(const std::string& path) override { return removal_.remove(path); }
   Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
-  Result<server::DiskRoom> room(const std::string& dir) override { return ballast_in(dir).room(); }
+  Result<server::DiskRoom> room(const std::string& dir) override;
   void hold(const std::string& dir, std::uint64_t bytes) override;
 
  private:
   class DrawingFile;
 
-  Ballast& ballast_in(const std::string& dir);
-  /// Null if that disk has none.
-  Ballast* ballast_on(dev_t disk);
+  /// Empty until the first hold().
+  Ballast& ballast_on(dev_t disk);
   template <class Call>
   auto drawing(dev_t disk, std::uint64_t bytes, Call call);
 
@@ -48,8 +47,7 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   /// Held to allocate, to grow the reserve and to draw on it. An allocation that fails takes all
   /// free space for a moment, and no write may give up because of that.
   std::recursive_mutex taking_;
-  std::map<std::string, Ballast*> by_dir_;  ///< for room() and hold(), which one thread calls
-  std::mutex mutex_;                        ///< guards `by_disk_`, which only grows
+  std::mutex mutex_;  ///< guards `by_disk_`, which only grows
   std::map<dev_t, Ballast> by_disk_;
 };
 

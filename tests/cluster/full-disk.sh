@@ -32,6 +32,8 @@ until_refused() { while put_big 1; do :; done; refuses 1; }
 until_paused() { put_big 3 && logged 1 'taking no entries'; }
 follows() { status "$1" && [ "$LEADER" != 0 ] && [ "$LEADER" != "$MEMBER" ]; }
 restarts() { halt "$1" KILL && launch "$1" && serves "$1"; }
+has_next_segment() { [ -s "${DATA[$1]}/member/wal/0.tmp" ]; }
+db_kilobytes() { du -k "${DATA[$1]}/member/snap/db" | cut -f 1; }
 
 echo "alone"
 # What deletions give back must stand well above the 16 MiB that a db's file keeps for growth.
@@ -44,13 +46,26 @@ expect "so does the log" soon logged 1 'nearly full'
 expect "its own data fills the disk" until_refused || exit 1
 expect "/health says so" health 1 '503.*disk is full'
 expect "but not to who excludes NOSPACE" health 1 '200 OK' '?exclude=NOSPACE'
+before=$(db_kilobytes 1)
 expect "it starts on the full disk" restarts 1 || exit 1
 expect "and still refuses" soon refuses 1
+expect "the start took no space for the db's unwritten end" test "$(db_kilobytes 1)" -lt $((before + 8192))
+# It is made anew in the background; a filler that came first would keep its space.
+expect "it has its next segment again" soon has_next_segment 1
 fill 1
 expect "without a free byte it reads" reads 1
 expect "deletes" at 1 del --prefix big/
 expect "compacts" compacts 1
 expect "and takes puts again by itself" soon puts 1
+free_up 1
+halt 1 KILL
+rm "${DATA[1]}"/member/wal/*.tmp
+fill 1
+truncate -s -40M "${DATA[1]}/filler"
+launch 1
+expect "a start without room for the next segment refuses puts" soon refuses 1
+free_up 1
+expect "until there is room" soon puts 1
 kill_all
 rm -rf "${DATA[1]:?}"/*
 
@@ -59,6 +74,7 @@ disk 1 160
 disk 2 200
 ETCD_COMPAT=$LEVEL new_cluster ours ours real || exit 1
 lead 1
+soon has_next_segment 1 && soon has_next_segment 2
 fill 1
 expect "one full member refuses" soon refuses 1
 expect "and hands the lead over" soon follows 1

@@ -189,6 +189,20 @@ TEST_CASE_TEMPLATE("a mapping sees later writes and growth", Fs, Posix, Simulate
   CHECK(ByteView(map->data() + 30000, 3) == "far");
 }
 
+TEST_CASE_TEMPLATE("a mapping that is read ahead shows data and holes", Fs, Posix, Simulated) {
+  Fs at;
+  auto file = at.fs.open(at.dir + "/a", kCreateReal).value();
+  REQUIRE(file->truncate(3 << 20).has_value());
+  REQUIRE(file->pwrite("near", 70001).has_value());
+  REQUIRE(file->pwrite("far", 2 << 20).has_value());
+  const auto map = file->map(4 << 20, {.populate = true}).value();
+  REQUIRE(file->pwrite("late", 1 << 20).has_value());
+  CHECK(map->data()[0] == 0);
+  CHECK(ByteView(map->data() + 70001, 4) == "near");
+  CHECK(ByteView(map->data() + (1 << 20), 4) == "late");
+  CHECK(ByteView(map->data() + (2 << 20), 3) == "far");
+}
+
 TEST_CASE_TEMPLATE("make_dirs, remove_all and read_file", Fs, Posix, Simulated) {
   Fs at;
   REQUIRE(make_dirs(at.fs, at.dir + "/x/y/z").has_value());

@@ -15,6 +15,25 @@
 namespace truss {
 namespace {
 
+/// Maps what the file holds once more, with MAP_POPULATE. Not its holes: on tmpfs a hole that is
+/// read takes space.
+bool populate(int fd, char* mapped, std::uint64_t length) {
+  const auto end = static_cast<off_t>(length);
+  const off_t page = ::sysconf(_SC_PAGESIZE);
+  for (off_t hole = 0; hole < end;) {
+    const off_t data = ::lseek(fd, hole, SEEK_DATA);
+    if (data < hole || data >= end) break;
+    hole = std::min(::lseek(fd, data, SEEK_HOLE), end);
+    if (hole <= data) break;
+    const off_t start = data - data % page;
+    if (::mmap(mapped + start, static_cast<std::size_t>(hole - start), PROT_READ,
+               MAP_SHARED | MAP_FIXED | MAP_POPULATE, fd, start) == MAP_FAILED) {
+      return false;
+    }
+  }
+  return true;
+}
+
 /// Calls until it is not interrupted.
 template <class Call>
 auto retry_interrupted(Call call) {
@@ -194,10 +213,10 @@ Result<> PosixFile::try_ofd_lock(bool exclusive) {
 }
 
 Result<std::unique_ptr<Mapping>> PosixFile::map(std::uint64_t length, MapOptions options) {
-  const int flags = MAP_SHARED | (options.populate ? MAP_POPULATE : 0);
-  void* data = ::mmap(nullptr, length, PROT_READ, flags, fd_, 0);
+  void* data = ::mmap(nullptr, length, PROT_READ, MAP_SHARED, fd_, 0);
   if (data == MAP_FAILED) return failed("mmap");
   auto mapping = std::make_unique<PosixMapping>(data, length);
+  if (options.populate && !populate(fd_, static_cast<char*>(data), length)) return failed("mmap");
   if (options.lock && ::mlock(data, length) != 0) return failed("mlock");
   return mapping;
 }
