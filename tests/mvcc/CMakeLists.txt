@@ -17,6 +17,7 @@ truss_test(mvcc
     store_test.cc
     txn_check_test.cc
     txn_test.cc
+    watch_replay_test.cc
     watch_test.cc
   LINK lease mvcc schema bolt common common_testing test_support)
 target_include_directories(tests-mvcc PRIVATE ${PROJECT_SOURCE_DIR}/libs/mvcc/src)

@@ -1,68 +1,10 @@
 #include <map>
 
-#include "fixture.h"
 #include "truss/common/random.h"
+#include "watching.h"
 
 using namespace truss;
 using namespace truss::mvcc;
-using Strings = std::vector<std::string>;
-
-namespace {
-
-/// A stream with a queue of its own.
-struct Watching {
-  explicit Watching(Fixture& f, std::size_t limit = WatchQueue::kLimit,
-                    std::size_t room = WatchQueue::kRoom)
-      : fixture(f),
-        queue(std::make_shared<WatchQueue>([this](std::size_t) { ++wakes; }, limit,
-                                           [room] { return room; })),
-        stream(f.store->watch_stream(queue)) {}
-
-  /// Next response; runs the background work first. What several watches get comes once for each.
-  std::optional<WatchResponse> next() {
-    fixture.world.run_until_idle();
-    if (!shared) shared = queue->take();
-    if (!shared) return std::nullopt;
-    WatchResponse out = *shared;
-    out.others = {};
-    std::vector<std::int64_t> left = shared->others.copy();
-    if (left.empty()) {
-      shared.reset();
-    } else {
-      shared->watch_id = left.front();
-      left.erase(left.begin());
-      shared->others = std::move(left);
-    }
-    return out;
-  }
-  /// All that is there as text: "1: put a=1@2", "created 0", "canceled 0 compacted 5", ...
-  Strings all() {
-    Strings out;
-    while (auto response = next()) out.push_back(text(*response));
-    return out;
-  }
-  static std::string text(const WatchResponse& r) {
-    std::string out = std::to_string(r.watch_id) + ":";
-    if (r.created) out += " created";
-    if (r.canceled) out += " canceled";
-    if (r.compact_revision != 0) out += " compacted " + std::to_string(r.compact_revision);
-    if (!r.cancel_reason.empty()) out += " " + r.cancel_reason;
-    for (const Event& e : r.events) {
-      out += e.type == Event::Type::kPut ? " put " : " del ";
-      out += std::string(e.kv->key) + "=" + std::string(e.kv->value) + "@" +
-             std::to_string(e.kv->mod_revision);
-    }
-    return out + " r" + std::to_string(r.revision);
-  }
-
-  Fixture& fixture;
-  int wakes = 0;
-  std::optional<WatchResponse> shared;
-  std::shared_ptr<WatchQueue> queue;
-  std::unique_ptr<WatchStream> stream;
-};
-
-}  // namespace
 
 TEST_CASE("a watch gets later changes of its keys, one response a revision") {
   Fixture f;
@@ -119,104 +61,6 @@ TEST_CASE("filters drop events and then empty responses") {
   f.put("a", "1");
   f.del("a");
   CHECK(w.all() == Strings{"0: created r1", "1: created r1", "1: put a=1@2 r2", "0: del a=@3 r3"});
-}
-
-TEST_CASE("history is replayed from the start revision, then the watch is live") {
-  Fixture f;
-  for (int i = 0; i < 6; ++i) f.put("a", std::to_string(i));
-  f.backend->force_commit();
-  f.put("a", "6");
-  Watching w(f);
-  w.stream->create({.key = "a", .start_revision = 5});
-  CHECK(w.all() == Strings{"0: created r8", "0: put a=3@5 put a=4@6 put a=5@7 put a=6@8 r8"});
-  f.put("a", "7");
-  CHECK(w.all() == Strings{"0: put a=7@9 r9"});
-}
-
-TEST_CASE("changes between creation and replay come once, in order") {
-  Fixture f;
-  for (int i = 0; i < 3; ++i) f.put("a", std::to_string(i));
-  Watching w(f);
-  w.stream->create({.key = "a", .start_revision = 3});
-  f.put("a", "3");
-  CHECK(w.all() == Strings{"0: created r4", "0: put a=1@3 put a=2@4 put a=3@5 r5"});
-}
-
-TEST_CASE("a replay never splits a revision and holds at most 1000 revisions a response") {
-  Fixture f;
-  const int revisions = 2500;
-  for (int i = 0; i < revisions; ++i) {
-    WriteTxn txn = f.store->write();
-    txn.put("a", std::to_string(i), kNoLease);
-    txn.put("b", std::to_string(i), kNoLease);
-    txn.put("c", std::to_string(i), kNoLease);
-  }
-  Watching w(f);
-  w.stream->create({.key = "a", .range_end = kAll, .start_revision = 2});
-  CHECK(w.next()->created);
-  std::vector<std::size_t> sizes;
-  std::int64_t last = 1;
-  while (auto response = w.next()) {
-    sizes.push_back(response->events.size());
-    CHECK(response->events.front().kv->mod_revision == last + 1);
-    last = response->events.back().kv->mod_revision;
-    CHECK(response->events.back().kv->key == "c");
-  }
-  CHECK(sizes == std::vector<std::size_t>{3000, 3000, 1500});
-}
-
-TEST_CASE("a watch with little room gets what it missed in small responses, and all of it") {
-  Fixture f;
-  for (int i = 0; i < 100; ++i) f.put("a", std::string(100, 'v'));
-  Watching w(f, WatchQueue::kLimit, 1000);
-  w.stream->create({.key = "a", .start_revision = 2});
-  CHECK(w.next()->created);
-  std::int64_t last = 1;
-  while (auto response = w.next()) {
-    CHECK(response->events.size() < 12);
-    for (const Event& event : response->events) CHECK(event.kv->mod_revision == ++last);
-    f.world.run_for(std::chrono::seconds(1));  // what found no room is offered again
-  }
-  CHECK(last == 101);
-}
-
-TEST_CASE("a watch gets much that it missed in several responses") {
-  Fixture f;
-  for (int i = 0; i < 5; ++i) f.put("a", std::string(WatchQueue::kMostReplayed / 2, 'v'));
-  Watching w(f);
-  w.stream->create({.key = "a", .start_revision = 2});
-  CHECK(w.next()->created);
-  std::vector<std::size_t> events;
-  while (const auto response = w.next()) {
-    events.push_back(response->events.size());
-    f.world.run_for(std::chrono::seconds(1));  // what found no room is offered again
-  }
-  CHECK(events == std::vector<std::size_t>{2, 2, 1});
-}
-
-TEST_CASE("a queue takes no more once its events fill its room, and nothing is lost") {
-  std::size_t room = 4000;
-  WatchQueue queue(nullptr, WatchQueue::kLimit, [&room] { return room; });
-  const auto response = [] {
-    WatchResponse out;
-    std::vector<Event> events(1);
-    events[0].kv = KeyValue::encode({.key = "k", .value = ByteView("0123456789")});
-    out.events = std::move(events);
-    return out;
-  };
-  std::size_t taken = 0;
-  for (WatchResponse one = response(); queue.offer(one, false); one = response()) ++taken;
-  CHECK(taken > 5);
-  CHECK(taken < WatchQueue::kLimit);
-  WatchResponse forced = response();
-  CHECK(queue.offer(forced, true));
-  CHECK(queue.batch_bytes() == room);
-  room = 0;  // one at least
-  while (queue.take()) {
-  }
-  WatchResponse last = response();
-  CHECK(queue.offer(last, false));
-  CHECK_FALSE(queue.offer(forced = response(), false));
 }
 
 TEST_CASE(
@@ -322,53 +166,6 @@ TEST_CASE("prev_kv of a live event is the last of a key's values") {
   CHECK(before == Strings{"none", "1", "2", "3", "none", "4"});
 }
 
-TEST_CASE("prev_kv of many replayed events, from the file and from memory") {
-  Fixture f;
-  std::map<std::string, std::string> present;
-  Strings expected;
-  SeededRandom random(1);
-  for (int i = 0; i < 500; ++i) {
-    const std::string key = "k" + std::to_string(random.below(30));
-    const bool known = present.contains(key);
-    expected.push_back(known ? present[key] : "none");
-    if (known && random.below(5) == 0) {
-      f.del(key);
-      present.erase(key);
-    } else {
-      f.put(key, present[key] = std::to_string(i));
-    }
-    if (i == 300) f.backend->force_commit();
-  }
-  Watching w(f);
-  w.stream->create({.key = "k", .range_end = "l", .start_revision = 1, .prev_kv = true});
-  Strings before;
-  while (auto response = w.next()) {
-    w.stream->fill_prev_kv(*response);
-    for (const Event& e : response->events) {
-      before.emplace_back(e.prev_kv ? (*e.prev_kv)->value : "none");
-    }
-  }
-  CHECK(before == expected);
-}
-
-TEST_CASE("watchers that are behind by different amounts don't read what lies between them") {
-  constexpr std::int64_t kRevisions = 12'000;
-  Fixture f;
-  for (std::int64_t i = 1; i < kRevisions; ++i) f.put("a", "");
-  Watching w(f, 1000, SIZE_MAX);
-  std::vector<std::int64_t> next = {2, kRevisions / 2};
-  for (const std::int64_t start : next) w.stream->create({.key = "a", .start_revision = start});
-  while (auto response = w.next()) {
-    for (const Event& e : response->events) {
-      REQUIRE(e.kv->mod_revision == next.at(static_cast<std::size_t>(response->watch_id))++);
-    }
-  }
-  CHECK(next == std::vector(2, kRevisions + 1));
-  const WatchStats stats = f.store->watch_stats();
-  CHECK(stats.records_replayed >= stats.events_total);
-  CHECK(stats.records_replayed < stats.events_total + 100);
-}
-
 TEST_CASE("progress: one answer for the stream if all its watches are synced") {
   Fixture f;
   Watching w(f);
@@ -387,30 +184,6 @@ TEST_CASE("progress: one answer for the stream if all its watches are synced") {
   w.stream->create({.key = "a", .start_revision = 9});
   w.stream->request_progress();
   CHECK(w.all() == Strings{"2: created r4"});
-}
-
-TEST_CASE("a slow consumer loses nothing and holds up nobody") {
-  Fixture f;
-  Watching slow(f, 3), fast(f);
-  slow.stream->create({.key = "a", .start_revision = 0});
-  fast.stream->create({.key = "a"});
-  CHECK(slow.next()->created);
-  CHECK(fast.next()->created);
-  for (int i = 0; i < 50; ++i) f.put("a", std::to_string(i));
-  CHECK(fast.all().size() == 50);
-  CHECK(slow.queue->size() == 3);
-  CHECK(f.store->watch_stats().slow_watchers == 1);
-  std::int64_t last = 1;
-  for (int round = 0; round < 100 && last < 51; ++round) {
-    while (auto response = slow.queue->take()) {
-      for (const Event& event : response->events) CHECK(event.kv->mod_revision == ++last);
-    }
-    f.world.run_for(std::chrono::milliseconds(11));
-  }
-  CHECK(last == 51);
-  CHECK(f.store->watch_stats().slow_watchers == 0);
-  f.put("a", "live");
-  CHECK(slow.all().size() == 1);
 }
 
 TEST_CASE("watches that get the same share it: live, held back and replayed") {
@@ -454,32 +227,6 @@ TEST_CASE("closing a stream ends its offers; closing the store ends them all") {
   auto late = f.store->watch_stream(queue);
   f.shut();
   CHECK(late->create({.key = "a"}) == -1);
-}
-
-TEST_CASE("after the store is replaced, watches replay what they lack") {
-  Fixture f;
-  Watching w(f);
-  f.put("a", "1");
-  w.stream->create({.key = "a"});
-  CHECK(w.all().size() == 1);
-  // Another db, further on, as a snapshot from the leader would be.
-  REQUIRE(f.disk.make_dir("/other"));
-  auto other = Backend::open(f.disk, *f.backend_executor, f.world.clock(), f.world.process(),
-                             f.logger, {.path = "/other/db"});
-  REQUIRE(other);
-  const auto record = [](std::int64_t revision, ByteView value) {
-    return schema::encode_key_value({"a", 2, revision, revision - 1, value, 0});
-  };
-  for (std::int64_t r = 2; r <= 5; ++r)
-    (*other)->put_revision({r, 0}, false, record(r, std::to_string(r)));
-  (*other)->close();
-  other->reset();
-  bool installed = false;
-  f.store->install("/other/db", [&] { installed = true; });
-  REQUIRE(f.world.run_until([&] { return installed; }));
-  CHECK(w.all() == Strings{"0: put a=3@3 put a=4@4 put a=5@5 r5"});
-  CHECK(f.put("a", "next") == 6);
-  CHECK(w.all() == Strings{"0: put a=next@6 r6"});
 }
 
 TEST_CASE("many random watches each see exactly the changes of their range") {
