@@ -153,8 +153,10 @@ class Front(http.server.ThreadingHTTPServer):
     """Spoils every `period`th request, but never the same one twice in a row: a reader always gets through."""
     request_queue_size = 64
 
-    def __init__(self, behind, period, slowest):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, behind, period, slowest, port=0, tls=None):
+        super().__init__(("127.0.0.1", port), Handler)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.behind, self.period, self.slowest, self.requests, self.later_pages, self.spoiled = behind, period, slowest, 0, 0, set()
         self.env = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.server_port}", "AWS_REGION": REGION, "AWS_ACCESS_KEY_ID": KEY,
                     "AWS_SECRET_ACCESS_KEY": SECRET}

@@ -32,8 +32,18 @@ moment=now
 check "an archive begins" archiving "$(page first 1)" /mnt/backup/etcd
 check "keys are made" typed "$(page encryption 1)"
 check "an encrypted one begins" archiving "$(page encryption 2)" /mnt/backup/secret
+
+# The bucket is a mock in the machine's own network.
+"$TRUSS_SOURCE/scripts/certificates" "$WORK/pki" s3=s3.example.org 2>/dev/null
+typed "cat >s3-ca.crt; echo 127.0.0.1 s3.example.org >>/etc/hosts" <"$WORK/pki/ca.crt"
+nsenter --target "$MACHINE" --net --pid python3 "$(dirname "$0")/bucket.py" "$WORK/pki/s3" eu-central-1 >"$WORK/keys" &
+soon grep -q AWS "$WORK/keys"
+keys="export $(cat "$WORK/keys") AWS_CA_BUNDLE=s3-ca.crt; $(page bucket 1)"$'\n'
+typed "$keys $(page bucket 2) >>archivers.log 2>&1 & echo \$! >>archivers"
+
 typed "etcdctl put config right" >/dev/null
-check "it has a change" soon archived right
+check "one in a bucket, by https, has a change" soon says right typed "$keys snapctl extract s3://backups/etcd --only config"
+check "so has the first" soon archived right
 moment=$(date -u +%FT%T.%3NZ)
 typed "etcdctl put later entry; etcdctl del config; etcdctl put last word" >/dev/null
 check "and the last one" soon says word typed "snapctl extract /mnt/backup/etcd --only last"

@@ -1,30 +1,45 @@
 #!/bin/bash
-# clean-system.sh SUITE [CTEST ARGUMENTS...]: the README's first commands and ./scripts/test on a fresh Debian (bookworm, trixie),
-# which stays in build/clean-SUITE until it has passed. Needs root, debootstrap and the registry of Debian.
+# clean-system.sh SYSTEM [CTEST ARGUMENTS...]: the README's first commands, ./scripts/test and the manual's ways to build, on a fresh
+# system, which stays in build/clean-SYSTEM until it has passed. Needs root, debootstrap and the registry of Debian.
+#   bookworm, trixie   Debian 12, 13
+#   like-noble         Debian 13 with GCC 13 and the flags that are built into the compiler of Ubuntu 24.04
+# TRUSS_CCACHE names a folder of ccache to share with it.
 source "$(dirname "$0")/../interop/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 [ "$(id -u)" = 0 ] || skip "a system is installed by root"
 need debootstrap unshare
-root=$TRUSS_SOURCE/build/clean-$1
+root=$TRUSS_SOURCE/build/clean-$1 suite=$1 compiler=''
+if [ "$1" = like-noble ]; then
+  suite=trixie
+  compiler="export CC=gcc-13 CXX=g++-13 LDFLAGS='-Wl,--as-needed -Wl,-z,relro -Wl,-z,now' CXXFLAGS='-D_FORTIFY_SOURCE=3 \
+    -fstack-protector-strong -fstack-clash-protection -fcf-protection -Wformat -Wformat-security';"
+fi
 
 # there TEXT [OPTIONS OF unshare...]: types it in the checkout; what it starts ends with it
 there() {
   unshare --mount --pid --fork --kill-child "${@:2}" bash -ec '
     mount --bind "$0" "$0" && cd "$0"
     mount -t proc proc proc && mount --rbind /dev dev && mount -t sysfs -o ro sysfs sys
+    [ -z "${TRUSS_CCACHE:-}" ] || mount --mkdir --bind "$TRUSS_CCACHE" root/.cache/ccache
     pivot_root . mnt && umount -l /mnt && cd /truss
-    exec env -i HOME=/root LC_ALL=C.UTF-8 PATH=/usr/sbin:/usr/bin bash -ec "$1"' "$root" "$1"
+    exec env -i HOME=/root LC_ALL=C.UTF-8 PATH=/usr/sbin:/usr/bin bash -ec "$1"' "$root" "$compiler $1"
 }
 
 if [ ! -d "$root/truss" ]; then
-  debootstrap --variant=minbase "$1" "$root" >"$WORK/log" 2>&1 || skip "debootstrap can't reach Debian"
+  debootstrap --variant=minbase "$suite" "$root" >"$WORK/log" 2>&1 || skip "debootstrap can't reach Debian"
   printf '%s localhost\n' 127.0.0.1 ::1 >"$root/etc/hosts"
   git clone -q "$TRUSS_SOURCE" "$root/truss"
+  [ -z "$compiler" ] || there "apt-get update && apt-get install -y --no-install-recommends g++-13" >"$WORK/log" 2>&1 || skip "no GCC 13"
 fi
 mapfile -t lines < <(block ../README first | sed 's/ *#.*//')
 check "it installs and builds" there "${lines[0]} --version"
 check "the tests pass" there "./scripts/test $(shift && echo "${*@Q}")"
 check "it serves" says $'greeting\nhello' there "ip link set lo up; export ETCDCTL_COMMAND_TIMEOUT=120s ETCDCTL_DIAL_TIMEOUT=120s
   ${lines[0]} 2>/dev/null & $(printf '%s\n' "${lines[@]:1}")" --net
+check "it is installed by hand" says "etcd Version" there "$(block operating by-hand); /usr/local/bin/member --version"
+if [ "$1" = bookworm ]; then
+  check "archive and packages are made" there "$(block packages make); ls build/archives/*.tar.gz build/static-amd64/packages/*.deb"
+  check "the benchmark runs" there "$(block large-clusters measure) --nodes 2000 --rate 1000 --seconds 1; test -s million.svg"
+fi
 [ "$failed" -gt 0 ] || rm -rf --one-file-system "$root"
 finish

@@ -1,0 +1,117 @@
+#!/bin/bash
+# manual.sh PACKAGES_DIR [IMAGE]: the commands of the manual, in blocks and in its sentences, typed on a clean Debian machine. Those
+# of the quick starts and of backups.md have scripts of their own. Needs root, debootstrap and the registry of Debian.
+source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/checks.sh"
+source "$(dirname "$0")/machine.sh"
+[ "$(id -u)" = 0 ] || skip "packages are installed by root"
+need debootstrap unshare nsenter ip
+root=$TRUSS_SOURCE/build/clean-root image=${2:-}
+trap 'halt 2>/dev/null; rm -rf "$WORK"' EXIT
+helpers=(curl man-db iproute2) engines=(podman skopeo containerd docker-registry)
+
+# typed TEXT: in /packages, by somebody who answers yes
+typed() { inside bash -ec "cd /packages; apt() { command apt -y --no-install-recommends \"\$@\"; }"$'\n'"$1"; }
+# serve NAME TEXT: leaves it running, in a folder of its own
+serve() { inside systemd-run --quiet --collect --unit "$1" -p RuntimeDirectory="$1" -p WorkingDirectory="/run/$1" bash -c "$2"; }
+at() { echo "--listen-client-urls http://$1:2379 --advertise-client-urls http://$1:2379 --listen-peer-urls http://$1:2380 --initial-advertise-peer-urls http://$1:2380"; }
+runs_etcd_service() { says "$1" typed 'readlink /proc/$(systemctl show -P MainPID etcd)/exe'; }
+
+[ -x "$root/lib/systemd/systemd" ] || make_root "$root" systemd systemd-sysv dbus || skip "debootstrap can't reach Debian"
+rm -rf "$root/packages"
+mkdir -p "$root/packages/build/archives" "$root/packages/docs"
+cp "$1"/truss-{libs,member,tools}_*.deb "$root/packages" || exit 1
+cp -r "$TRUSS_SOURCE/docs/man" "$root/packages/docs"
+[ -z "$image" ] || cp "$image" "$root/packages/build/archives" || exit 1
+debs=("$root"/packages/*.deb)
+download "$root" "${debs[@]#"$root"}" etcd-server etcd-client "${helpers[@]}" ${image:+"${engines[@]}"} || skip "apt can't reach Debian"
+boot "$root" "$WORK/machine" || exit 1
+typed "apt install ${helpers[*]}; for i in 1 2 3 9; do ip address add 10.0.0.\$i/32 dev lo; done; echo 10.0.0.9 HOST >>/etc/hosts" &>"$WORK/log" ||
+  { tail "$WORK/log"; exit 1; }
+
+# --- packages.md ---------------------------------------------------------------------------------------------------------------------
+check "the packages are installed" says OK typed "$(block packages install)"
+typed 'mkdir /mnt/fast; printf "#!/bin/sh\nprintf \"[Service]\\\\nReadWritePaths=/mnt/fast\\\\n\" >\$1\n" >editor; chmod +x editor'
+check "the unit is edited" typed "EDITOR=/packages/editor script -eqc '$(block packages edit)' /dev/null </dev/null; systemctl restart truss-member"
+check "and has the directory" says /mnt/fast typed "systemctl show -P ReadWritePaths truss-member"
+check "Debian's etcd comes" typed "apt purge truss-member; apt install etcd-server; etcdctl put from etcd"
+check "it is taken over" typed "$(block packages take-over); etcdctl put back truss"
+check "by member" runs_etcd_service /usr/bin/member
+check "and given back" typed "$(block packages give-back)"
+check "to etcd" runs_etcd_service /usr/bin/etcd
+check "with all" says $'back\ntruss\nfrom\netcd' typed "etcdctl get --prefix ''"
+
+if [ -n "$image" ]; then
+  typed "mkdir -p /var/lib/container{s,d}; for dir in /var/lib/container{s,d}; do mount -t tmpfs none \$dir; done; apt install ${engines[*]}
+    printf '[[registry]]\nlocation = \"localhost:5001\"\ninsecure = true\n' >/etc/containers/registries.conf.d/own.conf
+    printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: /run/registry}}\nhttp: {addr: \"127.0.0.1:5001\"}\n' >registry.yml" &>"$WORK/log"
+  serve registry "docker-registry serve /packages/registry.yml"
+  soon typed "curl -s localhost:5001/v2/" >/dev/null
+  check "the image is loaded and pushed" typed "$(block packages load | sed s/REGISTRY/localhost:5001/)"
+  check "podman knows it" says localhost/truss typed "podman images"
+  check "the registry has both processors" says arm64 typed "skopeo inspect --raw docker://localhost:5001/truss:\$(podman images --format '{{.Tag}}')"
+  check "containerd takes it" says localhost/truss: typed "cd build/archives; $(grep -o 'ctr -n [^`]*' "$TRUSS_SOURCE/docs/quick-starts.md"); ctr -n k8s.io images ls -q"
+fi
+
+# --- proxies.md, security.md: a member at HOST, and three that meet there ------------------------------------------------------------
+serve host "$(block security browsers) $(at 10.0.0.9) --initial-cluster default=http://10.0.0.9:2380"
+ask_host() { typed "curl -so /dev/null -w %{http_code} -H 'Host: $1' -H 'Origin: $2' -d '{\"key\":\"aw==\"}' 10.0.0.9:2379/v3/kv/range"; }
+check "a listed page is served" soon says 200 ask_host db.example https://console.example:443
+check "another is not" says 403 ask_host db.example https://other.example
+check "a size is set" typed "$(block proxies discovery | head -n 1)"
+for i in 1 2 3; do serve "s$i" "$(block proxies discovery | sed -n "2{s/s1/s$i/; s|….*|$(at 10.0.0.$i)|p}")"; done
+check "three founders meet" soon says "10.0.0.3:2379 is healthy" typed "etcdctl --endpoints 10.0.0.1:2379 endpoint health --cluster"
+
+# --- files with the names that the manual gives them ---------------------------------------------------------------------------------
+inside systemctl stop host
+serve host "member $(at 10.0.0.9) --initial-cluster default=http://10.0.0.9:2380"
+typed "mkdir /files" && check "files are made" soon typed "cd /files; rm -rf ./*; export ETCDCTL_ENDPOINTS=HOST:2379
+  for key in KEY PREFIX/1 P/1; do etcdctl put \$key value; done; snapctl save FILE --endpoints HOST:2379; etcdctl del P/1
+  timeout --preserve-status 3 snapctl archive --endpoints HOST:2379 --to ARCHIVE; snapctl verify ARCHIVE"
+inside systemctl kill --signal STOP host
+typed "cd /files; cp -a /run/host/default.etcd DIR; for name in DATA-DIR OTHER-DIR; do cp -a DIR \$name; done
+  cp DIR/member/snap/db db; for name in A B BACKUP; do cp FILE \$name; done"
+inside systemctl kill --signal CONT host
+# anew TEXT: in a copy of those
+anew() { typed "rm -rf /tmp/files; cp -a /files /tmp; cd /tmp/files; $1"; }
+
+check "operating: remember" anew "cp -a DIR /var/lib/etcd/s2; $(block operating remember)"
+check "repair: what stands apart" anew "boltctl surgery rename-bucket db --bucket key --as lost+found --to salvaged.db; $(block repair salvaged)"
+
+# --- the commands in sentences and tables --------------------------------------------------------------------------------------------
+in_sentences() {
+  cat "$TRUSS_SOURCE"/README.md "$TRUSS_SOURCE"/docs/*.md | awk '/^```/ { fenced = !fenced; next } !fenced' | tr '\n' ' ' | grep -o '`[^`]*`' |
+    tr -d '`' | grep -E '^((wal|snap|bolt)ctl|peerbench|man|curl) |^member (--|gateway|grpc-proxy)' | grep -v ' …' | sort -u
+}
+# is_known WORDS...: a command that is only named is there, with these flags
+is_known() {
+  local word help command=()
+  for word; do [[ $word == -* ]] || command+=("$word"); done
+  help=$(typed "${command[*]} --help" 2>&1) && [[ $help == *"${command[*]}"* ]] || return 1
+  for word; do [[ $word != -* || $help == *"$word"* ]] || return 1; done
+}
+# as_typed COMMAND: with what must come before it, and with less patience
+as_typed() {
+  local command=${1//:PORT/:2379}
+  command=${command//ENDPOINT/HOST:2379} command=${command/DIR…/DIR OTHER-DIR} command=${command/--follow 600/--follow 1}
+  case $command in
+    *'|'*) command="for by in $(tr '|' ' ' <<<"${command##* }"); do ${command% *} \$by; done" ;;
+    'snapctl save'* | 'snapctl cut'* | *'--to FILE') echo "rm FILE" ;;
+    'walctl remember --undo'*) echo "walctl remember --members s1=http://a:2380 --name s1 DIR" ;;
+    'peerbench compare'*) echo "peerbench channels -o json | tee before.json >after.json" ;;
+    # exit code 1 is an answer: they differ, or the machine is slow
+    'snapctl diff'* | 'peerbench doctor'* | 'peerbench heartbeat'*) command="$command || [ \$? = 1 ]" ;;
+    curl*) command="$command --fail" ;;
+  esac
+  echo "$command"
+}
+mapfile -t commands < <(in_sentences)
+for command in "${commands[@]}"; do
+  read -ra words <<<"$command"
+  if [[ $command =~ ^(man|curl|peerbench\ channels)|[A-Z/.] ]]; then
+    check "$command" anew "$(as_typed "$command")"
+  else
+    check "$command is there" is_known "${words[@]}"
+  fi
+done
+finish

@@ -1,0 +1,17 @@
+#!/bin/bash
+# manual-blocks.sh SOURCE: every block of commands in README and manual has a name, by which some test asks for it.
+cd "$1" || exit 1
+passed=0 failed=0
+programs='member|walctl|snapctl|boltctl|peerbench|etcdctl|apt|systemctl|cmake|curl|export|podman|\./scripts/.*|tests/.*'
+refuse() { echo "FAILED: $*"; failed=$((failed + 1)); }
+
+for page in README.md docs/*.md; do
+  while IFS= read -r line; do refuse "$page: fence it as \`\`\`sh NAME, and let a test type it: $line"; done < <(
+    awk '/^```/ { fenced = !fenced; named = $2 != ""; next } fenced ? !named : /^    /' "$page" | grep -E "^ *($programs) ")
+  mapfile -t typists < <(grep -rlE "block (\.\./)?$(basename "$page" .md) " --include='*.sh' tests)
+  while read -r name; do
+    if grep -qw -e "$name" "${typists[@]}" /dev/null; then passed=$((passed + 1)); else refuse "$page: no test types \"$name\""; fi
+  done < <(sed -n 's/^```sh //p' "$page")
+done
+echo "$passed passed, $failed failed, 0 skipped"
+exit $((failed > 0))
