@@ -19,14 +19,14 @@ runs_etcd_service() { says "$1" typed 'readlink /proc/$(systemctl show -P MainPI
 
 [ -x "$root/lib/systemd/systemd" ] || make_root "$root" systemd systemd-sysv dbus || skip "debootstrap can't reach Debian"
 rm -rf "$root/packages"
-mkdir -p "$root/packages/build/archives" "$root/packages/docs"
+mkdir -p "$root/packages/build/archives"
 cp "$1"/truss-{libs,member,tools}_*.deb "$root/packages" || exit 1
-cp -r "$TRUSS_SOURCE/docs/man" "$root/packages/docs"
+cp -r "$TRUSS_SOURCE/docs" "$root/packages"
 [ -z "$image" ] || cp "$image" "$root/packages/build/archives" || exit 1
 debs=("$root"/packages/*.deb)
 download "$root" "${debs[@]#"$root"}" etcd-server etcd-client "${helpers[@]}" ${image:+"${engines[@]}"} || skip "apt can't reach Debian"
 boot "$root" "$WORK/machine" || exit 1
-typed "apt install ${helpers[*]}; for i in 1 2 3 9; do ip address add 10.0.0.\$i/32 dev lo; done; echo 10.0.0.9 HOST >>/etc/hosts" &>"$WORK/log" ||
+typed "apt install ${helpers[*]}; for i in 1 2 3 8 9; do ip address add 10.0.0.\$i/32 dev lo; done; echo 10.0.0.9 HOST >>/etc/hosts" &>"$WORK/log" ||
   { tail "$WORK/log"; exit 1; }
 
 # --- packages.md ---------------------------------------------------------------------------------------------------------------------
@@ -49,6 +49,9 @@ if [ -n "$image" ]; then
   soon typed "curl -s localhost:5001/v2/" >/dev/null
   check "the image is loaded and pushed" typed "$(block packages load | sed s/REGISTRY/localhost:5001/)"
   check "podman knows it" says localhost/truss typed "podman images"
+  check "and runs it" typed "podman run -d --name c --network host --cgroups disabled --ulimit host localhost/truss:\$(podman images --format '{{.Tag}}') \
+    etcd $(at 10.0.0.8) --initial-cluster default=http://10.0.0.8:2380"
+  check "with etcdctl inside" soon typed "podman exec c etcdctl --endpoints 10.0.0.8:2379 endpoint health"
   check "the registry has both processors" says arm64 typed "skopeo inspect --raw docker://localhost:5001/truss:\$(podman images --format '{{.Tag}}')"
   check "containerd takes it" says localhost/truss: typed "cd build/archives; $(grep -o 'ctr -n [^`]*' "$TRUSS_SOURCE/docs/quick-starts.md"); ctr -n k8s.io images ls -q"
 fi
@@ -69,7 +72,7 @@ typed "mkdir /files" && check "files are made" soon typed "cd /files; rm -rf ./*
   for key in KEY PREFIX/1 P/1; do etcdctl put \$key value; done; snapctl save FILE --endpoints HOST:2379; etcdctl del P/1
   timeout --preserve-status 3 snapctl archive --endpoints HOST:2379 --to ARCHIVE; snapctl verify ARCHIVE"
 inside systemctl kill --signal STOP host
-typed "cd /files; cp -a /run/host/default.etcd DIR; for name in DATA-DIR OTHER-DIR; do cp -a DIR \$name; done
+typed "cd /files; ln -s /packages/docs; cp -a /run/host/default.etcd DIR; cp -a DIR DATA-DIR
   cp DIR/member/snap/db db; for name in A B BACKUP; do cp FILE \$name; done"
 inside systemctl kill --signal CONT host
 # anew TEXT: in a copy of those
@@ -98,6 +101,7 @@ as_typed() {
     *'|'*) command="for by in $(tr '|' ' ' <<<"${command##* }"); do ${command% *} \$by; done" ;;
     'snapctl save'* | 'snapctl cut'* | *'--to FILE') echo "rm FILE" ;;
     'walctl remember --undo'*) echo "walctl remember --members s1=http://a:2380 --name s1 DIR" ;;
+    'walctl survey'*) echo "rm -r DIR; cp -a /run/s1/s1.etcd DIR; cp -a /run/s2/s2.etcd OTHER-DIR" ;;
     'peerbench compare'*) echo "peerbench channels -o json | tee before.json >after.json" ;;
     # exit code 1 is an answer: they differ, or the machine is slow
     'snapctl diff'* | 'peerbench doctor'* | 'peerbench heartbeat'*) command="$command || [ \$? = 1 ]" ;;
