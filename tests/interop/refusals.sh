@@ -56,6 +56,9 @@ cp -a "$WORK/good" "$WORK/bad-type" && printf '\011' | dd of="$WORK/bad-type/mem
 refused 'a WAL record of unknown type' "$WORK/bad-type" '\.wal.*offset [0-9]+'
 mkdir -p "$WORK/file-member" && : >"$WORK/file-member/member"
 refused 'member is a file' "$WORK/file-member" 'member'
+mkdir -p "$WORK/begun/member/snap" && exec {maker}<"$WORK/begun/member" && flock "$maker"
+refused 'another member is just making it' "$WORK/begun" 'member: locked by another process'
+exec {maker}<&-
 
 # a directory of ours at level 3.6 is newer than 3.4
 choose_ports
