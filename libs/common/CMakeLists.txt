@@ -3,6 +3,7 @@ truss_library(common
     src/base64.cc
     src/bytes.cc
     src/check.cc
+    src/claim.cc
     src/clock.cc
     src/coding.cc
     src/crc32c.cc

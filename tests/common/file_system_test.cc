@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <array>
 
@@ -201,6 +202,16 @@ TEST_CASE_TEMPLATE("a mapping that is read ahead shows data and holes", Fs, Posi
   CHECK(ByteView(map->data() + 70001, 4) == "near");
   CHECK(ByteView(map->data() + (1 << 20), 4) == "late");
   CHECK(ByteView(map->data() + (2 << 20), 3) == "far");
+}
+
+TEST_CASE("remove_all follows no link") {
+  Posix at;
+  REQUIRE(make_dirs(at.fs, at.dir + "/kept/inner").has_value());
+  REQUIRE(make_dirs(at.fs, at.dir + "/gone").has_value());
+  REQUIRE(::symlink("../kept", (at.dir + "/gone/link").c_str()) == 0);
+  CHECK(remove_all(at.fs, at.dir + "/gone").has_value());
+  CHECK(!exists(at.fs, at.dir + "/gone"));
+  CHECK(exists(at.fs, at.dir + "/kept/inner"));
 }
 
 TEST_CASE_TEMPLATE("make_dirs, remove_all and read_file", Fs, Posix, Simulated) {

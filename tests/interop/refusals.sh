@@ -57,7 +57,7 @@ refused 'a WAL record of unknown type' "$WORK/bad-type" '\.wal.*offset [0-9]+'
 mkdir -p "$WORK/file-member" && : >"$WORK/file-member/member"
 refused 'member is a file' "$WORK/file-member" 'member'
 mkdir -p "$WORK/begun/member/snap" && exec {maker}<"$WORK/begun/member" && flock "$maker"
-refused 'another member is just making it' "$WORK/begun" 'member: locked by another process'
+refused 'another member is just making it' "$WORK/begun" 'member: another process is making it'
 exec {maker}<&-
 
 # a directory of ours at level 3.6 is newer than 3.4

@@ -114,6 +114,22 @@ TEST_CASE("one that never ends leaves the older file, and no part") {
   CHECK_FALSE(exists(posix, dir / "s.part"));
 }
 
+TEST_CASE("a second save to one file is refused, and the first keeps its bytes") {
+  Breaker member(0);
+  const test_support::TempDir dir;
+  std::vector<std::uint64_t> left;
+  const auto options = options_for(member.address, dir / "s", left);
+  int refused = 0;
+  const auto save_too = [&](std::uint64_t, std::uint64_t) {
+    const auto second = snaptool::save(posix, member.clock, options);
+    REQUIRE_FALSE(second);
+    refused += second.error().code == Code::kFailedPrecondition ? 1 : 0;
+  };
+  REQUIRE(snaptool::save(posix, member.clock, options, save_too));
+  CHECK(refused > 0);
+  CHECK(contents(dir / "s") == member.image);
+}
+
 TEST_CASE("of several end points the first that answers is asked") {
   Breaker member(0);
   const test_support::TempDir dir;

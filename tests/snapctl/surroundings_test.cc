@@ -7,6 +7,7 @@
 #include "../tool/shared_export.h"
 #include "commands.h"
 #include "small_db.h"
+#include "truss/common/claim.h"
 #include "truss/common/random.h"
 #include "truss/schema/revision.h"
 #include "truss/test_support/temp_dir.h"
@@ -132,6 +133,23 @@ TEST_CASE_FIXTURE(Surroundings, "restore stays on the volumes, and keeps their o
                                                {dir / "log/wal.restoring", dir / "log"}});
   CHECK(restore_with({"--data-dir", dir / "data"}) == tool::kRefused);
   CHECK(says("--data-dir " + dir / "data/new"));
+}
+
+TEST_CASE_FIXTURE(Surroundings, "restore and cut leave alone what another run is making") {
+  const std::string half_db = dir / "data.restoring/member/db", half_cut = dir / "cut.part";
+  REQUIRE(make_dirs(posix, parent_path(half_db)));
+  for (const auto& path : {half_db, half_cut}) snaptool_test::write_file(path, "half");
+  {
+    const Claim restoring = claim_directory(posix, dir / "data.restoring").value();
+    const Claim cutting = claim_file(posix, half_cut).value();
+    CHECK(restore_with({"--data-dir", dir / "data"}) == tool::kRefused);
+    CHECK_MESSAGE(says("another process is making it"), said);
+    CHECK(type(posix, {"cut", db, dir / "cut"}) == tool::kRefused);
+    for (const auto& path : {half_db, half_cut}) CHECK(read_file(posix, path).value() == "half");
+  }
+  CHECK_MESSAGE(restore_with({"--data-dir", dir / "data"}) == 0, said);
+  CHECK(*posix.list(dir / "data/member") == Words{"snap", "wal"});
+  CHECK_MESSAGE(type(posix, {"cut", db, dir / "cut"}) == 0, said);
 }
 
 TEST_CASE_FIXTURE(Surroundings, "restore hands over the folders that it makes, or names chown") {

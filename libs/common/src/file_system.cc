@@ -1,5 +1,7 @@
 #include "truss/common/file_system.h"
 
+#include <cerrno>
+
 namespace truss {
 
 Result<> File::begin_write_back(std::uint64_t /*offset*/, std::uint64_t /*length*/) { return {}; }
@@ -27,6 +29,12 @@ Result<> remove_all(FileSystem& fs, const std::string& path) {
   if (!info && info.error().code == Code::kNotFound) return {};
   if (!info) return Unexpected(info.error());
   if (info->directory) {
+    // A link to a directory goes here, and what it leads to stays.
+    auto removed = fs.remove(path);
+    if (removed ||
+        (removed.error().sys_errno != ENOTEMPTY && removed.error().sys_errno != EEXIST)) {
+      return removed;
+    }
     TRUSS_ASSIGN(const auto names, fs.list(path));
     for (const auto& name : names) TRUSS_TRY(remove_all(fs, join_path(path, name)));
   }

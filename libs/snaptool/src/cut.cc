@@ -1,5 +1,6 @@
 #include "truss/snaptool/cut.h"
 
+#include "truss/common/claim.h"
 #include "truss/schema/meta.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/next.h"
@@ -40,6 +41,7 @@ Result<Cut> copy(FileSystem& fs, DbFile& file, const CutOptions& options,
 Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock lock,
                      const Progress& progress) {
   TRUSS_ASSIGN(DbFile file, DbFile::open(fs, options.source, lock));
+  TRUSS_ASSIGN(const Claim claim, claim_file(fs, options.path + ".part"));
   auto out = copy(fs, file, options, progress);
   if (out) return out;
   (void)fs.remove(options.path + ".part");

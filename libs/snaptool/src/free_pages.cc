@@ -45,7 +45,8 @@ Result<snap::ImageInfo> append_trailer(File& file) {
 
 Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
                                                 const std::string& to) {
-  TRUSS_ASSIGN(DbFile source, DbFile::open(fs, from));
+  // No lock: on NFS it would meet the claim of the save that made the file.
+  TRUSS_ASSIGN(DbFile source, DbFile::open(fs, from, DbFile::Lock::kNone));
   TRUSS_TRY(check_pages(source));  // a copy would hide the damage, and what free pages still hold
   TRUSS_ASSIGN(const auto file, fs.open(to, {.write = true, .create = true, .truncate = true}));
   bolt::Builder builder(*file, to, {.page_size = source.db().page_size(), .fill = 1.0});

@@ -2,6 +2,7 @@
 
 #include "restore_db.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/claim.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -148,6 +149,7 @@ Result<bolt::PageSet> make_db(FileSystem& fs, const RestoreOptions& options,
 
 Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const RestoreOptions& options,
                        RestorePlan plan, const StagingDirs& staging, const Progress& progress) {
+  TRUSS_TRY(remove_all(fs, staging.wal));  // on a disk of its own, it may outlast the root
   TRUSS_TRY(make_dirs(fs, staging.snap));
   const std::string db = join_path(staging.snap, "db");
   TRUSS_ASSIGN(const bolt::PageSet reached, make_db(fs, options, db, progress));
@@ -168,7 +170,14 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
   TRUSS_ASSIGN(RestorePlan plan, plan_restore(fs, options));
   if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
   const StagingDirs staging(fs, plan);
-  TRUSS_TRY(staging.clear(fs));
+  // What is there may be of a restore that still runs.
+  Claim remains;
+  if (exists(fs, staging.root)) {
+    TRUSS_ASSIGN(remains, claim_directory(fs, staging.root));
+    TRUSS_TRY(remove_all(fs, staging.root));
+  }
+  TRUSS_TRY(make_dirs(fs, staging.root));
+  TRUSS_ASSIGN(const Claim claim, claim_directory(fs, staging.root));
   const tool::Unfinished root(staging.root);
   const tool::Unfinished wal(staging.wal);
   auto restored = build(fs, process, log, options, std::move(plan), staging, progress);

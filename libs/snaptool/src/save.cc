@@ -5,6 +5,7 @@
 
 #include "free_pages.h"
 #include "image_sink.h"
+#include "truss/common/claim.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::snaptool {
@@ -89,6 +90,7 @@ Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
   auto member = connect(fs, clock, options.from);
   if (!member) return Unexpected(std::move(member).error());
   for (std::uint64_t broken = 0;; ++broken) {
+    TRUSS_ASSIGN(const Claim claim, claim_file(fs, options.path + ".part"));
     auto saved = member ? save_once(fs, **member, options, progress)
                         : Result<Saved>(Unexpected(member.error()));
     if (saved) {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <set>
 
-#include "snapshots/db_summary.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/claim.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
@@ -137,22 +137,13 @@ ClusterId cluster_id(const std::vector<Member>& founders) {
   return compute_cluster_id(std::move(ids));
 }
 
-/// A new directory has no log or db to lock yet, and two starts at once would remove each other's
-/// first segment. Null where the file system locks no directories.
-Result<std::unique_ptr<File>> lock_directory(FileSystem& files, const std::string& path) {
-  auto directory = files.open(path, {});
-  if (!directory) return nullptr;
-  auto locked = (*directory)->try_lock(LockKind::kFlock, true);
-  if (locked || locked.error().code != Code::kUnavailable) return directory;
-  return Unexpected(explain_lock(path, std::move(locked).error()));
-}
-
 /// Makes directory and log of a member whose ids and level are set in `opened`.
 Result<> make_directory(const Config& config, FileSystem& files, Process& process,
                         Executor& allocator, Opened& opened) {
   opened.fresh = true;
   TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
-  TRUSS_ASSIGN(const auto lock, lock_directory(files, opened.dir.member));
+  // There is no log or db yet whose lock would keep a second member away.
+  TRUSS_ASSIGN(const Claim claim, claim_directory(files, opened.dir.member));
   TRUSS_TRY(remove_all(files, lost_data_mark(config)));  // of a log that is gone
   TRUSS_TRY(make_durable_dirs(files, parent_path(opened.dir.wal)));
   TRUSS_ASSIGN(opened.wal,

@@ -1,0 +1,26 @@
+#include "truss/common/claim.h"
+
+namespace truss {
+namespace {
+
+Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options, LockKind kind) {
+  auto file = fs.open(path, options);
+  if (!file) return nullptr;
+  const Result<> locked = (*file)->try_lock(kind, true);
+  if (locked || locked.error().code != Code::kUnavailable) return file;
+  return fail(Code::kFailedPrecondition,
+              path + ": another process is making it; wait for that one, or name another place");
+}
+
+}  // namespace
+
+Result<Claim> claim_file(FileSystem& fs, const std::string& path) {
+  // Not flock, which its own process may take to read it as a bolt file.
+  return claim(fs, path, {.write = true, .create = true}, LockKind::kOfd);
+}
+
+Result<Claim> claim_directory(FileSystem& fs, const std::string& path) {
+  return claim(fs, path, {}, LockKind::kFlock);
+}
+
+}  // namespace truss
