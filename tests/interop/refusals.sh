@@ -56,8 +56,8 @@ cp -a "$WORK/good" "$WORK/bad-type" && printf '\011' | dd of="$WORK/bad-type/mem
 refused 'a WAL record of unknown type' "$WORK/bad-type" '\.wal.*offset [0-9]+'
 mkdir -p "$WORK/file-member" && : >"$WORK/file-member/member"
 refused 'member is a file' "$WORK/file-member" 'member'
-mkdir -p "$WORK/begun/member/snap" && exec {maker}<"$WORK/begun/member" && flock "$maker"
-refused 'another member is just making it' "$WORK/begun" 'member: another process is making it'
+mkdir -p "$WORK"/begun/member/{snap,wal.tmp} && exec {maker}<"$WORK/begun/member/wal.tmp" && flock "$maker"
+refused 'another member is just making it' "$WORK/begun" 'wal.tmp: another process is making it'
 exec {maker}<&-
 
 # a directory of ours at level 3.6 is newer than 3.4

@@ -137,11 +137,11 @@ TEST_CASE_FIXTURE(Surroundings, "restore stays on the volumes, and keeps their o
 
 TEST_CASE_FIXTURE(Surroundings, "restore and cut leave alone what another run is making") {
   const std::string half_db = dir / "data.restoring/member/db", half_cut = dir / "cut.part";
-  REQUIRE(make_dirs(posix, parent_path(half_db)));
-  for (const auto& path : {half_db, half_cut}) snaptool_test::write_file(path, "half");
   {
-    const Claim restoring = claim_directory(posix, dir / "data.restoring").value();
+    const Claim restoring = claim_new_directory(posix, dir / "data.restoring").value();
     const Claim cutting = claim_file(posix, half_cut).value();
+    REQUIRE(make_dirs(posix, parent_path(half_db)));
+    for (const auto& path : {half_db, half_cut}) snaptool_test::write_file(path, "half");
     CHECK(restore_with({"--data-dir", dir / "data"}) == tool::kRefused);
     CHECK_MESSAGE(says("another process is making it"), said);
     CHECK(type(posix, {"cut", db, dir / "cut"}) == tool::kRefused);

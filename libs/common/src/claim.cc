@@ -19,7 +19,13 @@ Result<Claim> claim_file(FileSystem& fs, const std::string& path) {
   return claim(fs, path, {.write = true, .create = true}, LockKind::kOfd);
 }
 
-Result<Claim> claim_directory(FileSystem& fs, const std::string& path) {
+Result<Claim> claim_new_directory(FileSystem& fs, const std::string& path) {
+  Claim remains;
+  if (exists(fs, path)) {
+    TRUSS_ASSIGN(remains, claim(fs, path, {}, LockKind::kFlock));
+    TRUSS_TRY(remove_all(fs, path));
+  }
+  TRUSS_TRY(fs.make_dir(path, 0700));
   return claim(fs, path, {}, LockKind::kFlock);
 }
 

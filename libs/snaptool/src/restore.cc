@@ -170,14 +170,8 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
   TRUSS_ASSIGN(RestorePlan plan, plan_restore(fs, options));
   if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
   const StagingDirs staging(fs, plan);
-  // What is there may be of a restore that still runs.
-  Claim remains;
-  if (exists(fs, staging.root)) {
-    TRUSS_ASSIGN(remains, claim_directory(fs, staging.root));
-    TRUSS_TRY(remove_all(fs, staging.root));
-  }
-  TRUSS_TRY(make_dirs(fs, staging.root));
-  TRUSS_ASSIGN(const Claim claim, claim_directory(fs, staging.root));
+  TRUSS_TRY(make_dirs(fs, parent_path(staging.root)));
+  TRUSS_ASSIGN(const Claim claim, claim_new_directory(fs, staging.root));
   const tool::Unfinished root(staging.root);
   const tool::Unfinished wal(staging.wal);
   auto restored = build(fs, process, log, options, std::move(plan), staging, progress);

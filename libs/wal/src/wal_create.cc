@@ -1,3 +1,4 @@
+#include "truss/common/claim.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/wal.h"
 #include "wal_impl.h"
@@ -50,11 +51,14 @@ Result<> publish(FileSystem& fs, const std::string& from, const std::string& dir
 Result<std::unique_ptr<Wal>> Wal::create(FileSystem& fs, Process& process, std::string dir,
                                          ByteView metadata, const Options& options) {
   while (dir.size() > 1 && dir.back() == '/') dir.pop_back();
-  if (has_wal(fs, dir))
-    return fail(Code::kAlreadyExists, "wal " + dir + ": there is a log already");
+  const auto taken = fail(Code::kAlreadyExists, "wal " + dir + ": there is a log already");
+  if (has_wal(fs, dir)) return taken;
   const std::string temporary = dir + ".tmp";
-  TRUSS_TRY(remove_all(fs, temporary));
-  TRUSS_TRY(fs.make_dir(temporary, 0700));
+  TRUSS_ASSIGN(const Claim claim, claim_new_directory(fs, temporary));
+  if (has_wal(fs, dir)) {  // another process has just finished it
+    static_cast<void>(fs.remove(temporary));
+    return taken;
+  }
 
   FrameBuffer frames = first_records(metadata);
   const std::uint64_t bytes = frames.bytes();

@@ -6,7 +6,6 @@
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
 #include "truss/cluster/member_json.h"
-#include "truss/common/claim.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
@@ -141,10 +140,8 @@ ClusterId cluster_id(const std::vector<Member>& founders) {
 Result<> make_directory(const Config& config, FileSystem& files, Process& process,
                         Executor& allocator, Opened& opened) {
   opened.fresh = true;
-  TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
-  // There is no log or db yet whose lock would keep a second member away.
-  TRUSS_ASSIGN(const Claim claim, claim_directory(files, opened.dir.member));
   TRUSS_TRY(remove_all(files, lost_data_mark(config)));  // of a log that is gone
+  TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
   TRUSS_TRY(make_durable_dirs(files, parent_path(opened.dir.wal)));
   TRUSS_ASSIGN(opened.wal,
                wal::Wal::create(files, process, opened.dir.wal,

@@ -14,7 +14,7 @@ using Claim = std::unique_ptr<File>;
 
 /// Creates the file if need be, and leaves its bytes alone.
 Result<Claim> claim_file(FileSystem& fs, const std::string& path);
-/// The directory must be there.
-Result<Claim> claim_directory(FileSystem& fs, const std::string& path);
+/// Makes it, empty: what is there and unclaimed is removed. Also fails if that can't be done.
+Result<Claim> claim_new_directory(FileSystem& fs, const std::string& path);
 
 }  // namespace truss
