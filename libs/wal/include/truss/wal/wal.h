@@ -70,7 +70,7 @@ class Wal {
   /// Makes a new log in `dir` (which must hold none), by way of `dir`.tmp and a rename: after a
   /// crash there is a whole log or none. The parent directory must exist.
   /// \param metadata  payload of METADATA, see encode_identity
-  /// *Errors:* kAlreadyExists if there is a log, or I/O errors.
+  /// *Errors:* kAlreadyExists if there is a log; kFailedPrecondition if one is being made; I/O.
   /// *Durability:* log, its name and its directory are on disk.
   static Result<std::unique_ptr<Wal>> create(FileSystem& fs, Process& process, std::string dir,
                                              ByteView metadata, const Options& options);
