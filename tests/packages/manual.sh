@@ -88,9 +88,9 @@ in_sentences() {
 }
 # is_known WORDS...: a command that is only named is there, with these flags
 is_known() {
-  local word help command=()
-  for word; do [[ $word == -* ]] || command+=("$word"); done
-  help=$(typed "${command[*]} --help" 2>&1) && [[ $help == *"${command[*]}"* ]] || return 1
+  local word help names=()
+  for word; do [[ $word == -* ]] || names+=("$word"); done
+  help=$(typed "${names[*]} --help" 2>&1) && [[ $help == *"${names[*]}"* ]] || return 1
   for word; do [[ $word != -* || $help == *"$word"* ]] || return 1; done
 }
 # as_typed COMMAND: with what must come before it, and with less patience
