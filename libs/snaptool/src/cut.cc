@@ -1,6 +1,5 @@
 #include "truss/snaptool/cut.h"
 
-#include "truss/common/claim.h"
 #include "truss/schema/meta.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/next.h"
@@ -19,7 +18,6 @@ Result<Cut> copy(FileSystem& fs, DbFile& file, const CutOptions& options,
   TRUSS_ASSIGN(const Revisions revisions, read_revisions(file.tx()));
   out.consistent_index = meta.consistent_index;
   out.revision = revisions.newest;
-  const tool::Unfinished unfinished(options.path + ".part");
   TRUSS_ASSIGN(snap::ImageWriter writer, snap::ImageWriter::create(fs, options.path));
   MemorySparer memory(file.tx());
   std::uint64_t done = 0;
@@ -41,7 +39,7 @@ Result<Cut> copy(FileSystem& fs, DbFile& file, const CutOptions& options,
 Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock lock,
                      const Progress& progress) {
   TRUSS_ASSIGN(DbFile file, DbFile::open(fs, options.source, lock));
-  TRUSS_ASSIGN(const Claim claim, claim_file(fs, options.path + ".part"));
+  TRUSS_ASSIGN(const auto part, tool::Unfinished::claimed(claim_file, fs, options.path + ".part"));
   auto out = copy(fs, file, options, progress);
   if (out) return out;
   (void)fs.remove(options.path + ".part");

@@ -2,7 +2,6 @@
 
 #include "restore_db.h"
 #include "truss/cluster/member_json.h"
-#include "truss/common/claim.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -85,7 +84,7 @@ struct StagingDirs {
 Result<> write_log(FileSystem& fs, Process& process, Logger& log, const RestorePlan& plan,
                    const StagingDirs& staging) {
   const raft::Snapshot snapshot = founding_snapshot(plan);
-  TRUSS_TRY(make_dirs(fs, parent_path(staging.wal)));
+  if (staging.own_wal_dir) TRUSS_TRY(make_dirs(fs, parent_path(staging.wal)));
   TRUSS_ASSIGN(auto wal,
                wal::Wal::create(fs, process, staging.wal,
                                 wal::encode_identity({plan.self, plan.cluster.value()}), {}));
@@ -150,7 +149,9 @@ Result<bolt::PageSet> make_db(FileSystem& fs, const RestoreOptions& options,
 Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const RestoreOptions& options,
                        RestorePlan plan, const StagingDirs& staging, const Progress& progress) {
   TRUSS_TRY(remove_all(fs, staging.wal));  // on a disk of its own, it may outlast the root
-  TRUSS_TRY(make_dirs(fs, staging.snap));
+  // One by one: a root that an interruption has just removed must not come back.
+  if (staging.member != staging.root) TRUSS_TRY(fs.make_dir(staging.member));
+  TRUSS_TRY(fs.make_dir(staging.snap));
   const std::string db = join_path(staging.snap, "db");
   TRUSS_ASSIGN(const bolt::PageSet reached, make_db(fs, options, db, progress));
   TRUSS_ASSIGN(const EditedDb edited, edit_db(fs, process, options, plan, db, reached));
@@ -171,8 +172,7 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
   if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
   const StagingDirs staging(fs, plan);
   TRUSS_TRY(make_dirs(fs, parent_path(staging.root)));
-  TRUSS_ASSIGN(const Claim claim, claim_new_directory(fs, staging.root));
-  const tool::Unfinished root(staging.root);
+  TRUSS_ASSIGN(const auto root, tool::Unfinished::claimed(claim_new_directory, fs, staging.root));
   const tool::Unfinished wal(staging.wal);
   auto restored = build(fs, process, log, options, std::move(plan), staging, progress);
   if (!restored) (void)staging.clear(fs);

@@ -5,7 +5,6 @@
 
 #include "free_pages.h"
 #include "image_sink.h"
-#include "truss/common/claim.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::snaptool {
@@ -51,7 +50,6 @@ void drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) {
 Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOptions& options,
                         const Progress& progress) {
   const std::string part = options.path + ".part";
-  const tool::Unfinished unfinished(part);
   TRUSS_ASSIGN(const auto sink,
                ImageSink::create(
                    fs, part, {.trailer_bytes = snap::kImageHashBytes, .threads = options.threads}));
@@ -90,7 +88,8 @@ Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
   auto member = connect(fs, clock, options.from);
   if (!member) return Unexpected(std::move(member).error());
   for (std::uint64_t broken = 0;; ++broken) {
-    TRUSS_ASSIGN(const Claim claim, claim_file(fs, options.path + ".part"));
+    TRUSS_ASSIGN(const auto part,
+                 tool::Unfinished::claimed(claim_file, fs, options.path + ".part"));
     auto saved = member ? save_once(fs, **member, options, progress)
                         : Result<Saved>(Unexpected(member.error()));
     if (saved) {

@@ -98,7 +98,18 @@ Unfinished::Unfinished(std::string path) : path_(std::move(path)) {
   under_way().paths.push_back(path_);
 }
 
-Unfinished::Unfinished(Unfinished&& other) noexcept : path_(std::move(other.path_)) {
+Result<Unfinished> Unfinished::claimed(Result<Claim> (*claim)(FileSystem&, const std::string&),
+                                       FileSystem& fs, const std::string& path) {
+  begin();
+  std::unique_lock lock(under_way().mutex);
+  TRUSS_ASSIGN(Claim made, claim(fs, path));
+  under_way().paths.push_back(path);
+  lock.unlock();
+  return Unfinished(path, std::move(made));
+}
+
+Unfinished::Unfinished(Unfinished&& other) noexcept
+    : path_(std::move(other.path_)), claim_(std::move(other.claim_)) {
   other.path_.clear();
 }
 
