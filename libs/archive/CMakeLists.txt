@@ -23,7 +23,8 @@ truss_library(archive
     src/store/curl_http.cc
     src/store/folder_store.cc
     src/store/s3_bucket.cc
-    src/store/s3_store.cc src/store/signature.cc
+    src/store/s3_store.cc
+    src/store/signature.cc
     src/store/store.cc
     src/times.cc
     src/write/archiver.cc

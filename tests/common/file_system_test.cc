@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <bit>
 
 #include "truss/common/testing/sim_file_system.h"
 
@@ -202,6 +203,26 @@ TEST_CASE_TEMPLATE("a mapping that is read ahead shows data and holes", Fs, Posi
   CHECK(ByteView(map->data() + 70001, 4) == "near");
   CHECK(ByteView(map->data() + (1 << 20), 4) == "late");
   CHECK(ByteView(map->data() + (2 << 20), 3) == "far");
+}
+
+TEST_CASE("reading ahead maps the pages of the data, and none of a hole") {
+  Posix at;
+  auto file = at.fs.open(at.dir + "/a", kCreateReal).value();
+  REQUIRE(file->truncate(64 << 20).has_value());
+  REQUIRE(file->pwrite("near", 0).has_value());
+  REQUIRE(file->pwrite("far", 32 << 20).has_value());
+  const auto map = file->map(64 << 20, {.populate = true}).value();
+  const auto pages = at.fs.open("/proc/self/pagemap", {}).value();
+  const auto is_mapped = [&](std::uint64_t offset) {
+    const std::uint64_t page = (std::bit_cast<std::uintptr_t>(map->data()) + offset) /
+                               static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+    std::array<char, 8> entry{};
+    REQUIRE(pages->pread(entry, page * entry.size()).value() == entry.size());
+    return std::bit_cast<std::uint64_t>(entry) >> 63 == 1;
+  };
+  CHECK(is_mapped(0));
+  CHECK(is_mapped(32 << 20));
+  CHECK(!is_mapped(63 << 20));
 }
 
 TEST_CASE("remove_all follows no link") {

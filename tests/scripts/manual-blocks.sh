@@ -10,7 +10,8 @@ for page in README.md docs/*.md; do
     awk '/^```/ { fenced = !fenced; named = $2 != ""; next } fenced ? !named : /^    /' "$page" | grep -E "^ *($programs) ")
   mapfile -t typists < <(grep -rlE "block (\.\./)?$(basename "$page" .md) " --include='*.sh' tests)
   while read -r name; do
-    if grep -qw -e "$name" "${typists[@]}" /dev/null; then passed=$((passed + 1)); else refuse "$page: no test types \"$name\""; fi
+    asked="\\b(block [^ ]+|page|on_node|for proxy in)( [a-z-]+)* $name([^a-z-]|\$)|\\[$name\\]="
+    if grep -qE "$asked" "${typists[@]}" /dev/null; then passed=$((passed + 1)); else refuse "$page: no test types \"$name\""; fi
   done < <(sed -n 's/^```sh //p' "$page")
 done
 echo "$passed passed, $failed failed, 0 skipped"

@@ -15,7 +15,7 @@ Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options
 }  // namespace
 
 Result<Claim> claim_file(FileSystem& fs, const std::string& path) {
-  // Not flock, which its own process may take to read it as a bolt file.
+  // Not flock, which would turn readers of the finished bolt file away.
   return claim(fs, path, {.write = true, .create = true}, LockKind::kOfd);
 }
 
