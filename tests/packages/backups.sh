@@ -29,7 +29,7 @@ boot "$root" "$WORK/machine" || exit 1
 check "Debian's etcd and the tools are installed" typed "apt-get install -y --no-install-recommends /packages/*.deb etcd-server etcd-client"
 
 moment=now
-check "an archive begins" archiving "$(page first 1)" /mnt/backup/etcd
+check "an archive begins" archiving "$(page begin 1)" /mnt/backup/etcd
 check "keys are made" typed "$(page encryption 1)"
 check "an encrypted one begins" archiving "$(page encryption 2)" /mnt/backup/secret
 
@@ -48,7 +48,7 @@ moment=$(date -u +%FT%T.%3NZ)
 typed "etcdctl put later entry; etcdctl del config; etcdctl put last word" >/dev/null
 check "and the last one" soon says word typed "snapctl extract /mnt/backup/etcd --only last"
 
-check "the past is restored" typed "$(page first 2)"
+check "the past is restored" typed "$(page begin 2)"
 check "with the key" says right typed "snapctl extract default.etcd --only config"
 check "the encrypted archive is restored" typed "$(page encryption 3)"
 check "several members are restored" typed "$(page members); ls restored/n3.etcd/member/snap/db"

@@ -30,7 +30,7 @@ typed "apt install ${helpers[*]}; for i in 1 2 3 8 9; do ip address add 10.0.0.\
   { tail "$WORK/log"; exit 1; }
 
 # --- packages.md ---------------------------------------------------------------------------------------------------------------------
-check "the packages are installed" says OK typed "$(block packages install)"
+check "the packages are installed" says OK typed "$(block packages debs)"
 typed 'mkdir /mnt/fast; printf "#!/bin/sh\nprintf \"[Service]\\\\nReadWritePaths=/mnt/fast\\\\n\" >\$1\n" >editor; chmod +x editor'
 check "the unit is edited" typed "EDITOR=/packages/editor script -eqc '$(block packages edit)' /dev/null </dev/null; systemctl restart truss-member"
 check "and has the directory" says /mnt/fast typed "systemctl show -P ReadWritePaths truss-member"

@@ -77,7 +77,7 @@ check "with what was saved" says hello on 2 "etcdctl get greeting"
 if [ $# -gt 1 ]; then
   boot_all
   exports=''
-  check "the archive is installed" on 0 "$(block packages unpack; block packages service)"
+  check "the archive is installed" on 0 "$(block packages unpack; block packages enable)"
   check "and its service answers" on 0 "$(page save)"
 fi
 finish

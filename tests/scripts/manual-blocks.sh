@@ -5,6 +5,7 @@ passed=0 failed=0
 programs='member|walctl|snapctl|boltctl|peerbench|etcdctl|apt|systemctl|cmake|curl|export|podman|\./scripts/.*|tests/.*'
 refuse() { echo "FAILED: $*"; failed=$((failed + 1)); }
 
+for name in $(sed -n 's/^```sh //p' README.md docs/*.md | sort | uniq -d); do refuse "two blocks are named \"$name\""; done
 for page in README.md docs/*.md; do
   while IFS= read -r line; do refuse "$page: fence it as \`\`\`sh NAME, and let a test type it: $line"; done < <(
     awk '/^```/ { fenced = !fenced; named = $2 != ""; next } fenced ? !named : /^    /' "$page" | grep -E "^ *($programs) ")
