@@ -16,15 +16,18 @@ endif()
 
 enable_testing()
 
-# One line a layer, in dependency order; a layer may only link what stands above it.
-set(TRUSS_LIBS common tool proto raft cluster wal snap bolt schema auth mvcc net client peer server api ui
-  proxy discovery waltool snaptool archive bolttool measure peertool)
+# The directories below libs/, in dependency order. A library may link only the libraries listed before it.
+set(TRUSS_LIBS
+  common raft cluster wal bolt
+  rpc/proto rpc/net rpc/client
+  store/snap store/schema store/auth store/mvcc
+  peer
+  node/server node/api node/ui node/proxy node/discovery
+  tools/tool tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)
 
 foreach(lib IN LISTS TRUSS_LIBS)
-  if(EXISTS ${PROJECT_SOURCE_DIR}/libs/${lib}/CMakeLists.txt)
-    add_subdirectory(libs/${lib})
-  endif()
+  add_subdirectory(libs/${lib})
 endforeach()
 foreach(command IN LISTS TRUSS_COMMANDS)
   if(EXISTS ${PROJECT_SOURCE_DIR}/cmd/${command}/CMakeLists.txt)

@@ -26,6 +26,6 @@ truss_test(api_allocation
   SOURCES allocation_test.cc ../support/heap_count.cc
   LINK api server mvcc proto net common common_testing test_support OpenSSL::Crypto)
 target_include_directories(tests-api_allocation PRIVATE
-  ${CMAKE_SOURCE_DIR}/libs/api/src ${CMAKE_SOURCE_DIR}/tests/server)
+  ${CMAKE_SOURCE_DIR}/libs/node/api/src ${CMAKE_SOURCE_DIR}/tests/server)
 target_include_directories(tests-api PRIVATE
-  ${CMAKE_SOURCE_DIR}/libs/api/src ${CMAKE_SOURCE_DIR}/tests/server ${CMAKE_SOURCE_DIR}/tests/net)
+  ${CMAKE_SOURCE_DIR}/libs/node/api/src ${CMAKE_SOURCE_DIR}/tests/server ${CMAKE_SOURCE_DIR}/tests/net)

@@ -1,7 +1,7 @@
 truss_test(archive
   SOURCES format_test.cc restore_test.cc small_archive.cc store_test.cc
   LINK archive snaptool bolt schema common common_testing test_support)
-target_include_directories(tests-archive PRIVATE ${CMAKE_SOURCE_DIR}/libs/archive/src)
+target_include_directories(tests-archive PRIVATE ${CMAKE_SOURCE_DIR}/libs/tools/archive/src)
 add_dependencies(tests-archive member)  # a drill starts one
 
 # archive_test(NAME SCRIPT ARGUMENTS...): real processes

@@ -22,7 +22,7 @@ target_link_libraries(truss_wal_bench PRIVATE truss_wal truss_flags)
 find_package(benchmark QUIET)
 if(benchmark_FOUND)
   add_executable(truss_mvcc_bench EXCLUDE_FROM_ALL mvcc_bench.cc)
-  target_include_directories(truss_mvcc_bench PRIVATE ${PROJECT_SOURCE_DIR}/libs/mvcc/src)
+  target_include_directories(truss_mvcc_bench PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src)
   target_link_libraries(truss_mvcc_bench PRIVATE truss_mvcc truss_bolt truss_schema truss_common
     truss_test_support absl::btree absl::inlined_vector benchmark::benchmark truss_flags)
 endif()

@@ -20,7 +20,7 @@ truss_test(mvcc
     watch_replay_test.cc
     watch_test.cc
   LINK lease mvcc schema bolt common common_testing test_support)
-target_include_directories(tests-mvcc PRIVATE ${PROJECT_SOURCE_DIR}/libs/mvcc/src)
+target_include_directories(tests-mvcc PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src)
 target_link_libraries(tests-mvcc PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 
 truss_test(mvcc_crash

@@ -24,12 +24,12 @@ truss_test(net
     tls_stream_test.cc
     websocket_test.cc
   LINK net truss_asio truss_test_support PkgConfig::nghttp2 OpenSSL::SSL ${packages})
-target_include_directories(tests-net PRIVATE ${PROJECT_SOURCE_DIR}/libs/net/src)
+target_include_directories(tests-net PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 
 truss_test(net_allocation
   SOURCES allocation_test.cc ../support/heap_count.cc
   LINK net truss_test_support PkgConfig::nghttp2 ${packages})
-target_include_directories(tests-net_allocation PRIVATE ${PROJECT_SOURCE_DIR}/libs/net/src)
+target_include_directories(tests-net_allocation PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 
 truss_test(net_server
   SOURCES
@@ -44,7 +44,7 @@ truss_test(net_server
     tls_server_test.cc
   LINK net common_testing truss_test_support OpenSSL::SSL
   LABELS threads)
-target_include_directories(tests-net_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/net/src)
+target_include_directories(tests-net_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 
 add_executable(net-echo-server echo_server.cc)
 target_link_libraries(net-echo-server PRIVATE truss_net truss_flags)

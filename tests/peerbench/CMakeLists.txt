@@ -7,7 +7,7 @@ truss_test(peerbench
     profile_test.cc
     report_test.cc
   LINK peertool peerbench_commands net peer tool wal truss_test_support)
-target_include_directories(tests-peerbench PRIVATE ${PROJECT_SOURCE_DIR}/libs/peertool/src)
+target_include_directories(tests-peerbench PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
 
 truss_test(peerbench_rig
   SOURCES
@@ -16,7 +16,7 @@ truss_test(peerbench_rig
     rig_test.cc
   LINK peertool net truss_test_support
   LABELS threads)
-target_include_directories(tests-peerbench_rig PRIVATE ${PROJECT_SOURCE_DIR}/libs/peertool/src)
+target_include_directories(tests-peerbench_rig PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
 set_tests_properties(peerbench_rig PROPERTIES COST 90)  # the longest under TSan: first
 
 truss_test(peerbench_delay
@@ -25,7 +25,7 @@ truss_test(peerbench_delay
     delay_test.cc
   LINK peertool truss_test_support
   LABELS long)  # it judges times
-target_include_directories(tests-peerbench_delay PRIVATE ${PROJECT_SOURCE_DIR}/libs/peertool/src)
+target_include_directories(tests-peerbench_delay PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
 
 truss_test(peerbench_freeze
   SOURCES
@@ -33,7 +33,7 @@ truss_test(peerbench_freeze
     freeze_test.cc
   LINK peertool truss_test_support
   LABELS long)
-target_include_directories(tests-peerbench_freeze PRIVATE ${PROJECT_SOURCE_DIR}/libs/peertool/src)
+target_include_directories(tests-peerbench_freeze PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
 
 add_test(NAME interop-peerbench COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/against.sh short)
 add_test(NAME interop-peerbench-long COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/against.sh)

@@ -7,10 +7,10 @@ truss_test(proxy
     target_pool_test.cc
     watch_terms_test.cc
   LINK proxy proto absl::flat_hash_map)
-target_include_directories(tests-proxy PRIVATE ${PROJECT_SOURCE_DIR}/libs/proxy/src)
+target_include_directories(tests-proxy PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/proxy/src)
 
 truss_test(proxy_server
   SOURCES gateway_test.cc grpc_proxy_test.cc grpc_proxy_watch_test.cc
   LINK proxy net proto
   LABELS threads)
-target_include_directories(tests-proxy_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/proxy/src)
+target_include_directories(tests-proxy_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/proxy/src)

@@ -144,7 +144,7 @@ class World {
     after(exponential(kLoadEvery), [this] { load(); });
   }
 
-  /// As libs/server does with a Ready.
+  /// As libs/node/server does with a Ready.
   void pump(Node& node) {
     while (node.raft->has_ready()) {
       Ready& ready = node.raft->ready();
@@ -257,7 +257,7 @@ class World {
     healthy_since_ = now_ + starts[starts.size() / 2];
   }
 
-  /// As libs/server/src/upkeep/upkeep.cc does.
+  /// As libs/node/server/src/upkeep/upkeep.cc does.
   void advance(Node& node) {
     std::size_t others = 0;
     for (const auto& [id, other] : nodes_) others += other->raft && other.get() != &node ? 1 : 0;

@@ -37,7 +37,7 @@ truss_test(server
     applier_test.cc
     proposal_queue_test.cc
   LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
-target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/server/src)
+target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 
 truss_test(server_threads
   SOURCES threads_test.cc

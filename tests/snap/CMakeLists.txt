@@ -7,4 +7,4 @@ truss_test(snap
     snapshotter_test.cc
     v2_store_test.cc
   LINK snap common_testing truss_test_support)
-target_include_directories(tests-snap PRIVATE ${CMAKE_SOURCE_DIR}/libs/snap/src)
+target_include_directories(tests-snap PRIVATE ${CMAKE_SOURCE_DIR}/libs/store/snap/src)

@@ -16,5 +16,5 @@ truss_fuzz(net_http1_client
   LINK net truss_asio ${packages}
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/http1_client)
 foreach(target IN ITEMS net_http2 net_http1 net_http1_client)
-  target_include_directories(fuzz-${target} PRIVATE ${PROJECT_SOURCE_DIR}/libs/net/src)
+  target_include_directories(fuzz-${target} PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 endforeach()

@@ -20,7 +20,7 @@ namespace truss::net {
 /// runs a turn in its place when its own ends, the writes to the sockets included, which never
 /// block.
 ///
-/// Thread: Executor's methods from any; the rest of libs/net reaches the loop through impl().
+/// Thread: Executor's methods from any; the rest of libs/rpc/net reaches the loop through impl().
 class IoThread final : public Executor {
  public:
   /// `name` shows in the thread list. The thread starts at once. With `turns` it lends itself to
