@@ -116,7 +116,7 @@ Result<Written> write_output(Session& session, tool::Console& console, const std
   TRUSS_ASSIGN(Replacement result, Replacement::begin(session.files, written.path));
   // In place, a writer that the lock didn't keep away would go on with the old file.
   TRUSS_TRY(write_while_still(*held, path, out.in_place ? 1 : kReadings, result, write));
-  const tool::Undivided steps;
+  const tool::InterruptGuard steps;
   if (!written.original.empty()) TRUSS_TRY(keep_original(session, path, written.original));
   const auto& keep_owner = session.environment.keep_owner;
   TRUSS_TRY(result.commit(path, out.in_place ? keep_owner : where_allowed(keep_owner)));

@@ -37,7 +37,7 @@ Result<std::string> by_registry(const DiscoveryOptions& how, server::Config& con
   config.initial_cluster_token = how.url.empty() ? how.where.token : how.url;
   const raft::NodeId id =
       server::compute_member_id(config.advertise_peer_urls, config.initial_cluster_token);
-  const discovery::Founder founder{server::id_text(id), urls_text(config)};
+  const discovery::InitialMember founder{server::id_text(id), urls_text(config)};
   if (!how.url.empty()) {
     logger.warn("V2 discovery is deprecated!", {});
     return discovery::join_by_url(how.url, how.proxy, founder, clock, logger, pause);

@@ -51,7 +51,7 @@ TEST_CASE("steps that must not be broken off are done to the last, and a closed 
   const int code = code_of([&] {
     const tool::Unfinished file(dir / "a");
     {
-      const tool::Undivided steps;
+      const tool::InterruptGuard steps;
       std::ofstream(dir / "a") << "1";
       ::raise(SIGINT);
       int pipe[2];

@@ -26,7 +26,7 @@ Unexpected stopped() { return fail(Code::kCanceled, "discovery: told to stop whi
 /// One founder's way into a registry.
 class Joining {
  public:
-  Joining(Registry& registry, const Founder& founder, Logger& logger, const Pause& pause)
+  Joining(Registry& registry, const InitialMember& founder, Logger& logger, const Pause& pause)
       : registry_(registry), founder_(founder), logger_(logger), pause_(pause) {}
 
   Result<std::string> run() {
@@ -106,7 +106,7 @@ class Joining {
   }
 
   Registry& registry_;
-  const Founder& founder_;
+  const InitialMember& founder_;
   Logger& logger_;
   const Pause& pause_;
   std::size_t size_ = 0;
@@ -114,14 +114,14 @@ class Joining {
 
 }  // namespace
 
-Result<std::string> join_by_cluster(const RegistryCluster& where, const Founder& founder,
+Result<std::string> join_by_cluster(const RegistryCluster& where, const InitialMember& founder,
                                     Clock& clock, Logger& logger, const Pause& pause) {
   V3Registry registry(where, clock);
   return Joining(registry, founder, logger, pause).run();
 }
 
 Result<std::string> join_by_url(const std::string& url, const std::string& proxy,
-                                const Founder& founder, Clock& clock, Logger& logger,
+                                const InitialMember& founder, Clock& clock, Logger& logger,
                                 const Pause& pause) {
   V2Registry registry(url, proxy, clock);
   return Joining(registry, founder, logger, pause).run();

@@ -129,7 +129,7 @@ Result<> move_log(FileSystem& fs, const RestorePlan& plan, const StagingDirs& st
 }
 
 Result<> move_into_place(FileSystem& fs, const RestorePlan& plan, const StagingDirs& staging) {
-  const tool::Undivided steps;
+  const tool::InterruptGuard steps;
   TRUSS_TRY(fs.sync_dir(staging.snap));
   TRUSS_TRY(fs.sync_dir(staging.member));
   TRUSS_TRY(fs.sync_dir(staging.root));

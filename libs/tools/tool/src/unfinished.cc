@@ -119,13 +119,13 @@ Unfinished::~Unfinished() {
   std::erase(under_way().paths, path_);
 }
 
-Undivided::Undivided() {
+InterruptGuard::InterruptGuard() {
   begin();
   const std::lock_guard lock(under_way().mutex);
   ++under_way().undivided;
 }
 
-Undivided::~Undivided() {
+InterruptGuard::~InterruptGuard() {
   const std::lock_guard lock(under_way().mutex);
   --under_way().undivided;
 }

@@ -125,7 +125,8 @@ std::string free_name(FileSystem& fs, const std::string& path) {
 }
 
 Result<> NewLog::put_in_place(const std::string& kept) {
-  const tool::Undivided steps;  // for some of them the old log has the name of an unfinished one
+  const tool::InterruptGuard
+      steps;  // for some of them the old log has the name of an unfinished one
   FileSystem& fs = impl_->fs;
   const std::string& wal = impl_->dir.wal;
   TRUSS_TRY(impl_->names.keep_owner(wal, impl_->path));

@@ -176,7 +176,7 @@ struct Work {
     TRUSS_ASSIGN(auto log, make_log(conf));
     TRUSS_ASSIGN(const LogFacts facts, facts_of(fs, NewLog::path_of(dir)));
     undo.end_crc = facts.end_crc;
-    const tool::Undivided steps;
+    const tool::InterruptGuard steps;
     const std::string kept = free_name(fs, dir.wal + ".remembered");
     undo.kept = base_name(kept);
     TRUSS_TRY(write_undo(fs, names, dir, undo));
@@ -317,7 +317,7 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
   TRUSS_ASSIGN(const std::string text, read_file(fs, undo_file, kMaxUndoBytes));
   TRUSS_ASSIGN(const UndoFile undo, decode_undo(text));
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  const tool::Undivided steps;
+  const tool::InterruptGuard steps;
   TRUSS_ASSIGN(const LogFacts facts, facts_of(fs, dir.wal));
   const std::string kept = join_path(parent_path(dir.wal), undo.kept);
   if (facts.identity == undo.now) {

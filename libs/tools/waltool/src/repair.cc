@@ -162,7 +162,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
   if (plan.kind == RepairKind::kRefused)
     return fail(Code::kFailedPrecondition, dir.wal + ": " + steps.front());
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  const tool::Undivided steps_of_it;
+  const tool::InterruptGuard steps_of_it;
   std::string kept;
   if (plan.kind == RepairKind::kTrim) {
     TRUSS_ASSIGN(kept, trim(fs, names, dir, evidence, plan.trim_offset));

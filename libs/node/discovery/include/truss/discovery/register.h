@@ -12,7 +12,7 @@
 namespace truss::discovery {
 
 /// Who is to found a cluster with others that it doesn't know yet.
-struct Founder {
+struct InitialMember {
   std::string id;    ///< in hex
   std::string urls;  ///< `name=url,…`
 };
@@ -33,13 +33,13 @@ struct RegistryCluster {
 /// Returns: all of them, as `--initial-cluster` has it.
 /// Errors: nobody has said how many; they are complete without this one; the pause was cut short.
 /// *Source:* etcd v3discovery, whose keys these are.
-Result<std::string> join_by_cluster(const RegistryCluster& where, const Founder& founder,
+Result<std::string> join_by_cluster(const RegistryCluster& where, const InitialMember& founder,
                                     Clock& clock, Logger& logger, const Pause& pause);
 
 /// Likewise by the v2 API of a discovery service.
 /// \param url  `http://host/v2/keys/…/TOKEN`  \param proxy  an HTTP proxy's; empty: none
 Result<std::string> join_by_url(const std::string& url, const std::string& proxy,
-                                const Founder& founder, Clock& clock, Logger& logger,
+                                const InitialMember& founder, Clock& clock, Logger& logger,
                                 const Pause& pause);
 
 }  // namespace truss::discovery

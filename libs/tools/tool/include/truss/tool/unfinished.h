@@ -13,7 +13,7 @@ namespace truss::tool {
 void outlive_closed_pipes();
 
 /// Ends the process as an interruption does, with `why` on standard error. Returns only while an
-/// Undivided lives.
+/// InterruptGuard lives.
 void give_up(const std::string& why, int exit_code);
 
 /// A file or folder that is of no use before it is finished: an interruption removes it, then ends
@@ -38,12 +38,12 @@ class Unfinished {
 
 /// While one lives, an interruption is left out: the steps are done to the last, and the command
 /// ends as if nothing had been. *Thread:* any.
-class Undivided {
+class InterruptGuard {
  public:
-  Undivided();
-  ~Undivided();
-  Undivided(const Undivided&) = delete;
-  Undivided& operator=(const Undivided&) = delete;
+  InterruptGuard();
+  ~InterruptGuard();
+  InterruptGuard(const InterruptGuard&) = delete;
+  InterruptGuard& operator=(const InterruptGuard&) = delete;
 };
 
 }  // namespace truss::tool
