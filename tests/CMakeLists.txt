@@ -29,7 +29,7 @@ endfunction()
 set(TRUSS_TEST_FOLDERS
   common tool measure raft wal snap bolt schema auth mvcc net client peer server api ui proxy discovery member
   walctl snapctl archive boltctl peerbench
-  golden sim fuzz interop cluster bench conformance scripts releases packages)
+  golden sim fuzz interop cluster e2e bench conformance scripts releases packages)
 foreach(folder IN LISTS TRUSS_TEST_FOLDERS)
   if(folder STREQUAL "bench")
     add_subdirectory(${folder} EXCLUDE_FROM_ALL)  # no test: the scripts there build what they run
@@ -41,6 +41,7 @@ endforeach()
 # The test programs labelled threads, which scripts/check builds under TSan.
 get_property(threaded GLOBAL PROPERTY TRUSS_THREADED_TESTS)
 add_custom_target(tests-threads)
+add_dependencies(tests-threads member)  # for the end-to-end tests marked tsan
 if(threaded)
   add_dependencies(tests-threads ${threaded})
 endif()

@@ -76,7 +76,7 @@ failures() {
       if (open && !passed) {
         print "FAILED test " name
         first = n > 40 ? n - 39 : 1
-        for (i = 1; i < first; i++) if (line[i] ~ /^ *FAILED|ERROR: |[Ss]anitizer/ && shown++ < 40) print "  " line[i]
+        for (i = 1; i < first; i++) if (line[i] ~ /^ *FAILED|^E  |ERROR: |[Ss]anitizer/ && shown++ < 40) print "  " line[i]
         for (i = first; i <= n; i++) print "  " line[i]
       }
       open = passed = n = shown = 0

@@ -1,0 +1,41 @@
+# Each file tests/e2e/SUBJECT/test_NAME.py is the ctest case e2e-SUBJECT-NAME. Its tests that are marked long are e2e-SUBJECT-NAME-long.
+
+# e2e_test(NAME FILE MARKERS LABELS TIMEOUT): runs the tests of FILE that the pytest expression MARKERS selects.
+function(e2e_test name file markers labels timeout)
+  add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/scripts/e2e -m ${markers} --allow-empty ${file})
+  # These tests wait more than they compute, so they start first and overlap with the CPU-bound tests.
+  set(slots 1)
+  set(cost 100)
+  if(name MATCHES "^e2e-cluster-")
+    set(slots 2)
+    set(cost 200)
+  endif()
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout} PROCESSORS ${slots} COST ${cost}
+    ENVIRONMENT "TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};TRUSS_SANITIZE=${TRUSS_SANITIZE}")
+endfunction()
+
+file(GLOB files CONFIGURE_DEPENDS */test_*.py)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${files})
+foreach(file IN LISTS files)
+  string(REGEX REPLACE ".*/([^/]+)/test_([^/]+)\\.py$" "e2e-\\1-\\2" name ${file})
+  string(REPLACE _ - name ${name})
+  file(READ ${file} text)
+  if(TRUSS_SANITIZE MATCHES "thread")
+    if(text MATCHES "mark\\.tsan")
+      e2e_test(${name} ${file} "tsan and not long" "interop;threads" 900)
+    endif()
+  elseif(TRUSS_SANITIZE)
+    # Sanitizers slow the servers down, so all but the tests of bad input are left to `scripts/soak sanitized`.
+    if(text MATCHES "mark\\.asan")
+      e2e_test(${name} ${file} "asan and not long" interop 900)
+    endif()
+    e2e_test(${name}-long ${file} "not asan and not long" "interop;long" 1800)
+  else()
+    if(NOT text MATCHES "\npytestmark = [^\n]*mark\\.long")
+      e2e_test(${name} ${file} "not long" interop 900)
+    endif()
+    if(text MATCHES "mark\\.long|_RELEASES?")
+      e2e_test(${name}-long ${file} long "interop;long" 7200)
+    endif()
+  endif()
+endforeach()
