@@ -7,7 +7,7 @@
 
 namespace truss::auth::testing {
 
-/// Buckets in memory.
+/// An in-memory auth backend.
 class MemoryBackend final : public AuthBackend {
  public:
   using Bucket = std::map<std::string, std::string>;
@@ -28,7 +28,7 @@ class MemoryBackend final : public AuthBackend {
   std::map<schema::BucketId, Bucket> buckets;
 };
 
-/// Tokens that say whose they are: `alice@17`.
+/// A token provider whose tokens contain the user name, as in `alice@17`.
 class PlainTokens final : public TokenProvider {
  public:
   void enable() override { on = true; }
@@ -49,19 +49,19 @@ class PlainTokens final : public TokenProvider {
   std::map<std::string, bool> gone;
 };
 
-/// A store that has just been opened.
+/// A newly opened auth store.
 struct Fixture {
   explicit Fixture(CompatLevel level = CompatLevel::k36, MemoryBackend content = {})
       : backend(std::move(content)), store(backend, tokens, logger, {level, 4}) {
     recovered = store.recover();
   }
-  /// root, and authentication on.
+  /// Adds the root user and enables authentication.
   void secure() {
     (void)store.user_add({.name = "root", .no_password = true});
     (void)store.user_grant_role({"root", "root"});
     (void)store.enable();
   }
-  /// A user who may do this alone, by a role of the same name.
+  /// Adds a user, and a role of the same name that has only the given permission.
   void allow(const std::string& user, schema::Permission permission) {
     (void)store.user_add({.name = user, .no_password = true});
     (void)store.role_add({user});

@@ -5,7 +5,7 @@
 using namespace truss;
 using namespace truss::auth;
 
-TEST_CASE("a hash is spelled as Go spells it, salted, and only its password matches") {
+TEST_CASE("a hash has Go's format, is salted, and matches only its password") {
   const std::string hash = hash_password("secret", 4).value();
   CHECK(hash.size() == 60);
   CHECK(hash.starts_with("$2a$04$"));
@@ -15,8 +15,8 @@ TEST_CASE("a hash is spelled as Go spells it, salted, and only its password matc
   CHECK_FALSE(password_matches(hash, ""));
 }
 
-TEST_CASE("hashes of other implementations match, also with letters above 127") {
-  // crypt_blowfish's own vectors, which Go's tests share; Go ignores the version's letter
+TEST_CASE("hashes from other implementations match, including for bytes above 127") {
+  // Test vectors from crypt_blowfish, which Go's tests also use. Go ignores the version letter.
   for (const char* version : {"$2a$", "$2b$", "$2y$"}) {
     const std::string v = version;
     CHECK(password_matches(v + "05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW", "U*U"));
@@ -24,7 +24,7 @@ TEST_CASE("hashes of other implementations match, also with letters above 127") 
   }
 }
 
-TEST_CASE("what is no hash matches nothing") {
+TEST_CASE("a malformed hash matches no password") {
   for (const char* text :
        {"", "$2a$", "secret", "$2a$99$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW",
         "$1a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW"}) {
@@ -33,7 +33,7 @@ TEST_CASE("what is no hash matches nothing") {
   }
 }
 
-TEST_CASE("passwords that bcrypt can't tell apart are refused") {
+TEST_CASE("passwords longer than bcrypt's limit are rejected") {
   CHECK(hash_password(std::string(72, 'x'), 4));
   CHECK(hash_password(std::string(73, 'x'), 4).error().message ==
         "bcrypt: password length exceeds 72 bytes");
@@ -46,6 +46,6 @@ TEST_CASE("a zero byte is part of a password") {
   CHECK_FALSE(password_matches(hash, "a"));
 }
 
-TEST_CASE("a cost below the least becomes the default") {
+TEST_CASE("a cost below the minimum is replaced by the default") {
   CHECK(hash_password("x", 3).value().starts_with("$2a$10$"));
 }

@@ -18,7 +18,7 @@ PasswordOptions cheap() {
   return options;
 }
 
-/// Asks and runs until the answer is there; counts the tasks that took: none if nothing was hashed.
+/// Runs a check to completion and counts the tasks that it needed. No task runs on a cache hit.
 struct Asker {
   truss::testing::SimRuntime& runtime;
   PasswordWorkers& workers;
@@ -38,8 +38,8 @@ struct Asker {
 }  // namespace
 
 TEST_CASE(
-    "a proved password isn't hashed again until a minute after its last use; a wrong one always "
-    "is") {
+    "a correct password is cached until a minute after its last use, and a wrong one is never "
+    "cached") {
   truss::testing::SimRuntime runtime(1);
   PasswordWorkers workers(runtime, cheap());
   Asker ask{runtime, workers};
@@ -64,7 +64,7 @@ TEST_CASE(
   CHECK(ask.hashed > 0);
 }
 
-TEST_CASE("a new hash ends what was remembered of the old one") {
+TEST_CASE("a new hash invalidates the cached check") {
   truss::testing::SimRuntime runtime(1);
   PasswordWorkers workers(runtime, cheap());
   Asker ask{runtime, workers};
@@ -72,7 +72,7 @@ TEST_CASE("a new hash ends what was remembered of the old one") {
   CHECK_FALSE(ask.check("alice", hash_password("changed", 4).value(), "secret"));
 }
 
-TEST_CASE("thousands who come with the same password wait for one hash") {
+TEST_CASE("thousands of concurrent checks of one password share one hash") {
   truss::testing::SimRuntime runtime(1);
   PasswordOptions options = cheap();
   options.max_waiting = 1;
@@ -87,7 +87,7 @@ TEST_CASE("thousands who come with the same password wait for one hash") {
   CHECK(in == 10'000);
 }
 
-TEST_CASE("what comes when too many wait, or has waited too long, is told so") {
+TEST_CASE("requests fail when the queue is full or they have waited too long") {
   truss::testing::SimRuntime runtime(1);
   PasswordOptions options = cheap();
   options.max_waiting = 2;

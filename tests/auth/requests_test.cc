@@ -28,7 +28,7 @@ std::string message(std::initializer_list<std::pair<std::uint32_t, std::string>>
 
 }  // namespace
 
-TEST_CASE("each request takes its fields") {
+TEST_CASE("each request decodes its fields") {
   const auto add = decode<UserAddRequest>(message({{1, "u"}, {2, "p"}, {3, "\x08\x01"}, {4, "h"}}));
   CHECK(add.name == "u");
   CHECK(add.password == "p");
@@ -43,7 +43,7 @@ TEST_CASE("each request takes its fields") {
   CHECK(revoke.role + revoke.key + revoke.range_end == "rke");
 }
 
-TEST_CASE("a permission may be absent, or given and all default") {
+TEST_CASE("a permission may be absent, or present with default values") {
   CHECK_FALSE(decode<RoleGrantPermissionRequest>(message({{1, "r"}})).permission);
   const auto grant = decode<RoleGrantPermissionRequest>(message({{1, "r"}, {2, ""}}));
   CHECK(grant.permission == schema::Permission{});
@@ -52,13 +52,13 @@ TEST_CASE("a permission may be absent, or given and all default") {
   CHECK(full.permission == schema::Permission{schema::PermissionType::kReadWrite, "k", "e"});
 }
 
-TEST_CASE("other fields of the log entry are none of these") {
+TEST_CASE("other fields of the log entry are not auth requests") {
   for (const std::uint32_t field : {0U, 4U, 100U, 1001U, 1108U, 1205U, 1300U}) {
     CHECK_FALSE(request_of(field));
   }
 }
 
-TEST_CASE("malformed bytes turn the entry bad") {
+TEST_CASE("malformed bytes make the entry invalid") {
   auto request = request_of(UserAddRequest::kField);
   FieldReader root(ByteView{});
   read(*request, "\x0a\x05u", root);

@@ -29,7 +29,7 @@ bool fails(const Result<T>& result, const Error& error) {
 
 }  // namespace
 
-TEST_CASE("a new database gets revision 1, and an old one keeps what it has") {
+TEST_CASE("a new database gets revision 1, and an existing one keeps its state") {
   Fixture fresh;
   REQUIRE(fresh.recovered);
   CHECK(fresh.store.revision() == 1);
@@ -47,7 +47,7 @@ TEST_CASE("a new database gets revision 1, and an old one keeps what it has") {
   CHECK(again.backend.buckets == fresh.backend.buckets);
 }
 
-TEST_CASE("a damaged record is named without its content") {
+TEST_CASE("a corrupt record is reported without its content") {
   MemoryBackend content;
   content.put(BucketId::kAuthUsers, "alice", "\x12\x7f$2a$");
   Fixture f(CompatLevel::k36, content);
@@ -55,7 +55,7 @@ TEST_CASE("a damaged record is named without its content") {
   CHECK(f.recovered.error().message.find("$2a$") == std::string::npos);
 }
 
-TEST_CASE("every change counts, and what changes nothing doesn't") {
+TEST_CASE("every change increments the revision, and a no-op does not") {
   Fixture f;
   AuthStore& store = f.store;
   const auto costs = [&](auto&& change) {
@@ -82,7 +82,7 @@ TEST_CASE("every change counts, and what changes nothing doesn't") {
         }) == 0);
 }
 
-TEST_CASE("wrong uses get etcd's answers") {
+TEST_CASE("invalid requests get etcd's errors") {
   Fixture f;
   AuthStore& store = f.store;
   CHECK(fails(store.enable(), errors::root_user_not_exist()));
@@ -107,7 +107,7 @@ TEST_CASE("wrong uses get etcd's answers") {
   CHECK(fails(store.password_check("root"), errors::auth_not_enabled()));
 }
 
-TEST_CASE("what authentication stands on can't be taken away while it is on") {
+TEST_CASE("the root user and role cannot be removed while authentication is enabled") {
   Fixture f;
   f.secure();
   REQUIRE(f.store.role_add({"root"}));
@@ -119,7 +119,7 @@ TEST_CASE("what authentication stands on can't be taken away while it is on") {
   CHECK(f.store.user_delete({"root"}));
 }
 
-TEST_CASE("ranges upside down are refused since 3.5, and open nothing before") {
+TEST_CASE("inverted ranges are rejected since 3.5, and grant nothing before") {
   const schema::Permission upside_down{PermissionType::kReadWrite, "z", "a"};
   Fixture now;
   REQUIRE(now.store.role_add({"r"}));
@@ -138,8 +138,9 @@ TEST_CASE("ranges upside down are refused since 3.5, and open nothing before") {
   }
 }
 
-// Answers of pkg/adt in etcd 3.6.14 and 3.7.1. All of these may see the first key itself.
-TEST_CASE("ranges that hold no key are judged as etcd's tree of permissions happens to stand") {
+// The expected results come from pkg/adt in etcd 3.6.14 and 3.7.1. In every case, the user may read
+// the first key itself.
+TEST_CASE("empty ranges are authorized according to the shape of etcd's permission tree") {
   struct Row {
     std::vector<std::pair<std::string, std::string>> permissions;  // in the roles' order
     std::string key, end;
@@ -203,7 +204,7 @@ TEST_CASE("permissions of several roles together cover a range") {
   CHECK(f.store.is_put_permitted(f.now("alice"), "\xff\xff"));
 }
 
-TEST_CASE("who asks must be somebody, known, and up to date") {
+TEST_CASE("a request needs a named, existing user and a current auth revision") {
   Fixture f;
   CHECK(f.store.is_put_permitted({}, "k"));
   CHECK(f.store.is_admin_permitted({}));
@@ -219,7 +220,7 @@ TEST_CASE("who asks must be somebody, known, and up to date") {
   CHECK(f.store.is_admin_permitted(before));
 }
 
-TEST_CASE("a role that changes or goes changes what its users may do") {
+TEST_CASE("changing or deleting a role changes its users' permissions") {
   Fixture f;
   f.secure();
   f.allow("alice", {PermissionType::kRead, "k", ""});
@@ -238,7 +239,7 @@ TEST_CASE("a role that changes or goes changes what its users may do") {
   CHECK_FALSE(f.store.has_role("alice", "alice"));
 }
 
-TEST_CASE("a token stands for the revision of the moment, and for nobody once the user is gone") {
+TEST_CASE("a simple token uses the current revision, and is invalid once its user is deleted") {
   Fixture f;
   f.secure();
   REQUIRE(f.store.user_add(
@@ -252,7 +253,7 @@ TEST_CASE("a token stands for the revision of the moment, and for nobody once th
   CHECK_FALSE(f.store.info_from_token(*token));
 }
 
-TEST_CASE("a snapshot ends the tokens of users who have another password in it, or are gone") {
+TEST_CASE("a snapshot invalidates the tokens of users that it deletes or gives a new password") {
   Fixture f;
   f.secure();
   const std::string hashed = base64_encode(hash_password("secret", 4).value());
@@ -269,7 +270,7 @@ TEST_CASE("a snapshot ends the tokens of users who have another password in it, 
   CHECK(f.store.info_from_token("carol@1") == f.now("carol"));
 }
 
-TEST_CASE("a login is checked against the hash of a moment") {
+TEST_CASE("a login is checked against the hash at one auth revision") {
   Fixture f;
   f.secure();
   const std::string hash = hash_password("secret", 4).value();
@@ -287,7 +288,7 @@ TEST_CASE("a login is checked against the hash of a moment") {
   CHECK(f.store.password_check("alice")->hash == hash);
 }
 
-TEST_CASE("an entry of 3.4 holds the password itself") {
+TEST_CASE("a 3.4 entry contains the plaintext password") {
   Fixture f(CompatLevel::k34);
   f.secure();
   const auto has_password = [&](const std::string& user, const std::string& password) {
@@ -295,7 +296,8 @@ TEST_CASE("an entry of 3.4 holds the password itself") {
   };
   REQUIRE(f.store.user_add({.name = "alice", .password = "secret"}));
   CHECK(has_password("alice", "secret"));
-  // 3.4.23 hashes what bcrypt looks at, also nothing, and gives a password to who had none
+  // etcd 3.4.23 hashes the first 72 bytes, even of an empty password, and also sets a password for
+  // a user who had none.
   REQUIRE(f.store.user_add({.name = "long", .password = std::string(80, 'x')}));
   CHECK(has_password("long", std::string(72, 'x')));
   const std::string other = base64_encode(hash_password("other", 4).value());
@@ -312,7 +314,7 @@ TEST_CASE("an entry of 3.4 holds the password itself") {
   CHECK(f.backend.at(BucketId::kAuthUsers, "root").find("$2a$") != std::string::npos);
 }
 
-TEST_CASE("role root shows what it may do since 3.6") {
+TEST_CASE("the root role lists its permissions since 3.6") {
   for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k35, CompatLevel::k36}) {
     Fixture f(level);
     REQUIRE(f.store.role_add({"root"}));
@@ -320,7 +322,7 @@ TEST_CASE("role root shows what it may do since 3.6") {
   }
 }
 
-TEST_CASE("records are those of etcd 3.4.23 after the same changes") {
+TEST_CASE("records match those of etcd 3.4.23 after the same changes") {
   Fixture f(CompatLevel::k34);
   AuthStore& store = f.store;
   const auto grant = [&](const std::string& role, PermissionType type, const std::string& key,
@@ -361,13 +363,13 @@ TEST_CASE("records are those of etcd 3.4.23 after the same changes") {
         "bob\x1a\areaders\"\x02\b\x01"s);
   std::string alice = f.backend.at(BucketId::kAuthUsers, "alice");
   REQUIRE(alice.size() == 89);
-  alice.replace(9, 60, "");  // the hash is another each time
+  alice.replace(9, 60, "");  // the hash is salted, so it differs each time
   CHECK(alice ==
         "\n\x05"
         "alice\x12<\x1a\areaders\x1a\awriters\"\0"s);
 }
 
-TEST_CASE("a logged name that no bolt file can hold is refused") {
+TEST_CASE("a name that is too long for a bolt key is rejected when it is applied") {
   Fixture f(CompatLevel::k36);
   CHECK(f.store.role_add({std::string(32768, 'r')}));
   CHECK(f.store.role_add({std::string(32769, 'r')}).error().code == Code::kInvalidArgument);

@@ -50,7 +50,7 @@ KeyPair new_key_pair(const std::string& method) {
   return pair;
 }
 
-/// Of RSA always the same: it takes long to find.
+/// The RSA key is reused, because generating one is slow.
 KeyPair key_pair(const std::string& method) {
   if (method.starts_with("ES") || method == "EdDSA") return new_key_pair(method);
   static const KeyPair rsa = new_key_pair(method);
@@ -81,7 +81,7 @@ std::string claims_of(const std::string& token) {
 
 }  // namespace
 
-TEST_CASE("a simple token is 16 letters and the index of its entry, and lives while it is used") {
+TEST_CASE("a simple token is 16 letters and its entry's index, and stays valid while it is used") {
   World world;
   auto tokens = world.make("simple", std::chrono::seconds(10)).value();
   tokens->enable();
@@ -99,7 +99,7 @@ TEST_CASE("a simple token is 16 letters and the index of its entry, and lives wh
   CHECK_FALSE(tokens->info(token));
 }
 
-TEST_CASE("simple tokens go with their user and with authentication itself") {
+TEST_CASE("simple tokens are discarded when their user is deleted or authentication is disabled") {
   World world;
   auto tokens = world.make("simple").value();
   tokens->enable();
@@ -113,7 +113,7 @@ TEST_CASE("simple tokens go with their user and with authentication itself") {
   CHECK_FALSE(tokens->info(tokens->assign("bob", 1, "c", 3).value()));
 }
 
-TEST_CASE("signed tokens say what etcd's say, and each method takes its own alone") {
+TEST_CASE("JWTs have etcd's claims, and each signing method accepts only its own tokens") {
   const std::vector<std::string> methods = {"HS256", "HS384", "HS512", "RS256", "RS384",
                                             "RS512", "PS256", "PS384", "PS512", "ES256",
                                             "ES384", "ES512", "EdDSA"};
@@ -162,7 +162,7 @@ TEST_CASE("a public key verifies and can't sign") {
         "auth: token signing attempted with verify-only key");
 }
 
-TEST_CASE("a public key is no secret for HMAC, whatever the token claims") {
+TEST_CASE("a public key is never used as an HMAC secret, whatever the token claims") {
   World world;
   const KeyPair keys = key_pair("RS256");
   world.write("/pub", keys.open);
@@ -171,7 +171,7 @@ TEST_CASE("a public key is no secret for HMAC, whatever the token claims") {
   CHECK_FALSE(reader->info(forger->assign("root", 3, "", 0).value()));
 }
 
-TEST_CASE("tokens cut, lengthened or of no form are nobody's") {
+TEST_CASE("truncated, extended and malformed tokens are rejected") {
   World world;
   world.write("/secret", "0123456789abcdef");
   const auto tokens = world.make("jwt,sign-method=HS256,priv-key=/secret").value();
@@ -185,7 +185,7 @@ TEST_CASE("tokens cut, lengthened or of no form are nobody's") {
   CHECK(tokens->info(good));
 }
 
-TEST_CASE("changed key files are taken up; while they are no good the old keys go on") {
+TEST_CASE("changed key files are reloaded, and invalid ones leave the old keys in use") {
   World world;
   world.write("/secret", "one");
   const auto tokens = world.make("jwt,sign-method=HS256,priv-key=/secret").value();
@@ -200,7 +200,7 @@ TEST_CASE("changed key files are taken up; while they are no good the old keys g
   CHECK(tokens->info(tokens->assign("alice", 3, "", 0).value()));
 }
 
-TEST_CASE("options that make no sense are refused by name") {
+TEST_CASE("invalid options are rejected with an error that names them") {
   World world;
   const KeyPair rsa = key_pair("RS256");
   const KeyPair ec = key_pair("ES384");
@@ -209,17 +209,21 @@ TEST_CASE("options that make no sense are refused by name") {
   world.write("/ec.key", ec.secret);
   world.write("/empty", "");
   const auto why = [&](const std::string& options) { return world.make(options).error().message; };
-  CHECK(why("plain") == "auth: invalid auth options: \"plain\" is neither simple nor jwt");
-  CHECK(why("jwt,priv-key") == "auth: invalid auth options: \"priv-key\" is not NAME=VALUE");
+  CHECK(why("plain") ==
+        "auth: invalid auth options: \"plain\" is not a token type; use simple or jwt");
+  CHECK(why("jwt,priv-key") ==
+        "auth: invalid auth options: \"priv-key\" must have the form NAME=VALUE");
   CHECK(why("jwt,ttl=1s,ttl=2s") == "auth: invalid auth options: ttl is given twice");
-  CHECK(why("jwt").starts_with("auth: invalid auth options: sign-method \"\" is none of"));
+  CHECK(why("jwt").starts_with("auth: invalid auth options: sign-method \"\" is not supported"));
   CHECK(why("jwt,sign-method=none").starts_with("auth: invalid auth options: sign-method"));
-  CHECK(why("jwt,sign-method=RS256,ttl=5").ends_with("is no duration like 5m"));
+  CHECK(why("jwt,sign-method=RS256,ttl=5").ends_with("is not a valid duration (example: 5m)"));
   CHECK(why("jwt,sign-method=RS256") == "auth: missing key data");
   CHECK(why("jwt,sign-method=HS256,pub-key=/rsa.pub") == "auth: missing key data");
   CHECK(why("jwt,sign-method=HS256,priv-key=/empty") == "auth: missing key data");
-  CHECK(why("jwt,sign-method=RS256,pub-key=/ec.pub") == "pub-key is no key for RS256");
-  CHECK(why("jwt,sign-method=ES256,pub-key=/ec.pub") == "pub-key is no key for ES256");
+  CHECK(why("jwt,sign-method=RS256,pub-key=/ec.pub") ==
+        "pub-key has the wrong key type for signing method RS256");
+  CHECK(why("jwt,sign-method=ES256,pub-key=/ec.pub") ==
+        "pub-key has the wrong key type for signing method ES256");
   CHECK(why("jwt,sign-method=RS256,pub-key=/nowhere").find("/nowhere") != std::string::npos);
   world.write("/other.pub", key_pair("ES384").open);
   CHECK(why("jwt,sign-method=ES384,pub-key=/other.pub,priv-key=/ec.key") ==

@@ -3,9 +3,9 @@
 #include "truss/common/testing/sweep.h"
 #include "truss/test_support/soak.h"
 
-// Power cuts at every write and sync while a file grows smaller. Whatever comes back must hold the
-// last acknowledged state or the one in flight, and each root that the file has must be whole: the
-// older one is what a member falls back to.
+// Simulates a power failure at every write and sync while a file shrinks. The recovered file must
+// hold the last acknowledged state or the one in flight. Both of its roots must be intact, because
+// a member may fall back to the older one.
 using namespace truss;
 using namespace truss::bolt;
 using namespace truss::bolt::testing;
@@ -24,7 +24,7 @@ Options options_of(bool unsynced) {
   return options;
 }
 
-/// Every root in the file, by itself.
+/// Checks each root in the file separately.
 Verdict judge_roots(SimFileSystem& disk) {
   const auto file = must(disk.open("/d/db", {}));
   const std::uint64_t size = must(file->size());
@@ -33,7 +33,7 @@ Verdict judge_roots(SimFileSystem& disk) {
   Verdict verdict;
   for (const std::uint64_t slot : {0, 1}) {
     const auto meta = decode_meta(ByteView(map->data() + slot * kPageSize, kPageSize));
-    if (!meta) continue;  // torn, and the other one counts
+    if (!meta) continue;  // this meta page is torn, so the other one is used
     View view{nullptr, map->data(), kPageSize, std::min(meta->high_water, size / kPageSize), &path};
     check_state(view, *meta, 1, [&](const std::string& fault) {
       if (verdict.empty()) verdict = "root " + std::to_string(meta->txid) + ": " + fault;
@@ -42,7 +42,7 @@ Verdict judge_roots(SimFileSystem& disk) {
   return verdict;
 }
 
-/// The number of the last commit, or what is wrong.
+/// Returns the number of the last commit, or a description of the problem.
 tl::expected<int, std::string> state_of(SimFileSystem& disk, const Options& options) {
   auto opened = DB::open(disk, "/d/db", options);
   if (!opened) return tl::unexpected("open: " + opened.error().message);
@@ -54,7 +54,7 @@ tl::expected<int, std::string> state_of(SimFileSystem& disk, const Options& opti
 
 }  // namespace
 
-TEST_CASE("bolt crash: at every point of a defragmentation both roots are whole") {
+TEST_CASE("bolt crash: both roots are intact at every point of a defragmentation") {
   std::uint64_t crashes = 0;
   const auto copies = 2 * static_cast<unsigned>(truss::test_support::usual_share(3));
   for (const bool unsynced : {true, false}) {

@@ -14,7 +14,7 @@ namespace {
 
 using Pairs = std::map<std::string, std::string>;
 
-/// What member does, for files of any size.
+/// The options that `member` uses, but without a minimum file size.
 Options small_steps() {
   Options options;
   options.defragment_pages = 64;
@@ -22,8 +22,8 @@ Options small_steps() {
   return options;
 }
 
-/// Fills bucket "key" and takes away all pairs but each tenth, by chance, so that what stays is
-/// scattered over the whole file.
+/// Fills bucket "key" and randomly deletes nine in ten pairs, so that the remaining pairs are
+/// scattered across the file.
 Pairs fill_and_thin(DB& db, int keys, std::size_t value_bytes) {
   for (int i = 0; i < keys; i += 1000) {
     fill(db, "key", i, std::min(i + 1000, keys), std::string(value_bytes, 'v'));
@@ -41,7 +41,7 @@ Pairs fill_and_thin(DB& db, int keys, std::size_t value_bytes) {
   return pairs_of(bucket_of(tx, "key"));
 }
 
-/// A commit as a member makes it: a little in another bucket.
+/// Commits a small write to another bucket, as a member does.
 void small_commit(DB& db, int n) {
   Tx tx = must(db.begin_write());
   must(must(tx.create_bucket_if_absent("meta")).put("index", std::to_string(n)));
@@ -59,7 +59,7 @@ Pairs keys_in(DB& db) {
   return pairs_of(bucket_of(tx, "key"));
 }
 
-/// High-water mark in bytes of a file made of `pairs` alone, one after the other.
+/// Returns the high-water mark, in bytes, of a new file that holds only `pairs`, written in order.
 std::uint64_t size_alone(const Pairs& pairs) {
   truss::testing::SimFileSystem fs;
   const auto db = open_db(fs, "/db");
@@ -73,10 +73,10 @@ std::uint64_t size_alone(const Pairs& pairs) {
 
 }  // namespace
 
-TEST_CASE("bolt defragmentation: a file that holds little grows small by ordinary commits") {
+TEST_CASE("bolt defragmentation: ordinary commits shrink a mostly empty file") {
   for (const std::size_t value_bytes : {100, 1000, 9000}) {
     for (const bool unsynced : {true, false}) {
-      // Usually each size with one form of the freelist.
+      // By default, each size is tested with only one freelist format.
       if (truss::test_support::usual_stride() > 1 && unsynced == (value_bytes == 1000)) continue;
       CAPTURE(value_bytes);
       CAPTURE(unsynced);
@@ -98,7 +98,7 @@ TEST_CASE("bolt defragmentation: a file that holds little grows small by ordinar
   }
 }
 
-TEST_CASE("bolt defragmentation: no commit writes much more than it may") {
+TEST_CASE("bolt defragmentation: no commit writes much more than its page budget") {
   truss::testing::SimFileSystem fs;
   const auto db = open_db(fs, "/db", small_steps());
   fill_and_thin(*db, 20000, 300);
@@ -109,10 +109,10 @@ TEST_CASE("bolt defragmentation: no commit writes much more than it may") {
     most = std::max(most, db->stats().pages_written - before);
   }
   CHECK(most > 16);
-  CHECK(most < 64 + 32);  // and the ways to them
+  CHECK(most < 64 + 32);  // the allowance covers the parent branches
 }
 
-TEST_CASE("bolt defragmentation: no commit cuts off so much that other syncs would wait long") {
+TEST_CASE("bolt defragmentation: each commit truncates only a bounded amount") {
   truss::testing::SimFileSystem fs;
   const auto db = open_db(fs, "/db", small_steps());
   fill_and_thin(*db, 6000, 9000);
@@ -128,7 +128,7 @@ TEST_CASE("bolt defragmentation: no commit cuts off so much that other syncs wou
   CHECK(size < 2 * db->stats().size_bytes + 65536);
 }
 
-TEST_CASE("bolt defragmentation: a file in good order is left alone") {
+TEST_CASE("bolt defragmentation: a compact file is not changed") {
   truss::testing::SimFileSystem fs;
   const auto db = open_db(fs, "/db", small_steps());
   for (int i = 0; i < 5000; i += 500) fill(*db, "key", i, i + 500, std::string(200, 'v'));
@@ -138,8 +138,8 @@ TEST_CASE("bolt defragmentation: a file in good order is left alone") {
   CHECK(db->stats().pages_written - before <= 100 * 3);
 }
 
-TEST_CASE("bolt defragmentation: readers keep what they see, and the file its end for them") {
-  TempDir dir;  // a real mapping faults past the end of its file
+TEST_CASE("bolt defragmentation: the file is not truncated while readers use its last pages") {
+  TempDir dir;  // accessing a real mapping past the end of its file faults
   const auto db = open_db(dir.fs, dir.file("db"), small_steps());
   const Pairs left = fill_and_thin(*db, 20000, 500);
   const std::uint64_t size = dir.fs.stat(dir.file("db"))->size;
@@ -161,13 +161,13 @@ TEST_CASE("bolt defragmentation: readers keep what they see, and the file its en
   CHECK(keys_in(*db) == left);
 }
 
-TEST_CASE("bolt defragmentation: a copy made meanwhile may read to where its state ended") {
+TEST_CASE("bolt defragmentation: a concurrent copy can read up to the end of its state") {
   const TempDir dir;
   PosixFileSystem fs;
   const auto db = open_db(fs, dir.file("db"), small_steps());
   fill_and_thin(*db, 20000, 500);
   const std::uint64_t size = must(fs.stat(dir.file("db"))).size;
-  std::deque<Tx> readers;  // none so old that it would keep the pages at the end
+  std::deque<Tx> readers;  // no reader is old enough to pin the pages at the end
   for (int n = 0; n < 5000 && (db->stats().to_defragment || n % 8 != 0); ++n) {
     small_commit(*db, n);
     readers.push_back(must(db->begin_read()));

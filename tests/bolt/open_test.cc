@@ -171,7 +171,7 @@ TEST_CASE("bolt open: a file cut short is refused for writing, and named") {
   must(must(fs.open("/db", {.write = true}))->truncate(5 * 4096));
   const auto db = DB::open(fs, "/db", {});
   CHECK(db.error().code == Code::kCorruption);
-  CHECK(db.error().message.find("cut off") != std::string::npos);
+  CHECK(db.error().message.find("truncated") != std::string::npos);
   auto reader = open_db(fs, "/db", {.read_only = true});
   CHECK(must(reader->check([](const std::string&) {})) > 0);
 }

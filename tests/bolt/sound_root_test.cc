@@ -11,10 +11,10 @@ namespace {
 
 constexpr std::uint64_t kPageBytes = 4096;
 
-/// The file before and after one more commit, which changed some leaves of many.
+/// The file before and after one more commit, which changed a few of its many leaves.
 struct LastCommit {
   std::string before, after;
-  std::vector<std::uint64_t> pages;  ///< that it wrote, but the meta page
+  std::vector<std::uint64_t> pages;  ///< the pages that the commit wrote, except the meta page
 };
 
 std::string bytes_of(FileSystem& fs) { return must(read_file(fs, "/db")); }
@@ -55,7 +55,7 @@ std::string value_of(FileSystem& fs, int key) {
   return get(bucket_of(tx, "key"), key_of(key));
 }
 
-/// What comes of the file if the disk has `found` in the place of some bytes of the last commit.
+/// Checks the recovery when some bytes of the last commit are replaced by `found`.
 void lose(const LastCommit& last, std::uint64_t at, ByteView found) {
   truss::testing::SimFileSystem fs;
   std::string torn = last.after;
@@ -75,7 +75,7 @@ void lose(const LastCommit& last, std::uint64_t at, ByteView found) {
 
 }  // namespace
 
-TEST_CASE("bolt sound root: whatever part of the last commit is lost, the one before it is found") {
+TEST_CASE("bolt sound root: the previous commit is used if any part of the last one is lost") {
   const LastCommit last = last_commit(true);
   REQUIRE(last.pages.size() >= 8);
   for (const std::uint64_t page : last.pages) {
@@ -88,7 +88,8 @@ TEST_CASE("bolt sound root: whatever part of the last commit is lost, the one be
   }
 }
 
-TEST_CASE("bolt sound root: the newest of a file in order, and its pages spare a second walk") {
+TEST_CASE(
+    "bolt sound root: an intact file yields its newest root, and pages that save a second walk") {
   const LastCommit last = last_commit(true);
   truss::testing::SimFileSystem fs;
   write_file(fs, last.after);
@@ -102,14 +103,14 @@ TEST_CASE("bolt sound root: the newest of a file in order, and its pages spare a
   CHECK(value_of(fs, 500) == "changed");
 }
 
-TEST_CASE("bolt sound root: without checksums, what a walk meets") {
+TEST_CASE("bolt sound root: without checksums, only structural corruption is found") {
   const LastCommit last = last_commit(false);
   for (const std::uint64_t page : last.pages) {
     lose(last, page * kPageBytes, std::string(kPageBytes, '\0'));
   }
 }
 
-TEST_CASE("bolt sound root: none if both share the damage") {
+TEST_CASE("bolt sound root: no root is found if both share a corrupt page") {
   const LastCommit last = last_commit(true);
   truss::testing::SimFileSystem fs;
   std::string torn = last.after;

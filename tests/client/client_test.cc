@@ -190,7 +190,8 @@ TEST_CASE("a member that takes the connection and says nothing, or nothing more"
   }
   const auto answer = status.get();
   REQUIRE_FALSE(answer);
-  CHECK(answer.error() == Error{Code::kUnavailable, member.address + ": no answer in time"});
+  CHECK(answer.error() ==
+        Error{Code::kUnavailable, member.address + ": timed out waiting for a response"});
 }
 
 }  // namespace

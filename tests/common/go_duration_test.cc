@@ -8,7 +8,7 @@
 namespace truss {
 namespace {
 
-TEST_CASE("durations as Go reads them") {
+TEST_CASE("durations are parsed as in Go") {
   const std::pair<const char*, std::int64_t> rows[] = {{"0", 0},
                                                        {"1h30m", 5'400'000'000'000},
                                                        {"1.5s", 1'500'000'000},

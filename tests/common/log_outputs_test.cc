@@ -17,7 +17,7 @@ using namespace truss;
 
 namespace {
 
-/// A folder that lives as long as the test.
+/// A temporary directory that is removed when the test ends.
 class TempFolder {
  public:
   TempFolder() { REQUIRE(::mkdtemp(path_.data()) != nullptr); }
@@ -38,7 +38,7 @@ LogOptions into(std::string output) {
   return options;
 }
 
-/// What `gzip -dc` makes of a file.
+/// Returns the output of `gzip -dc` for a file.
 std::string unzipped(const std::string& path) {
   FILE* const pipe = ::popen(("gzip -dc " + path).c_str(), "r");
   REQUIRE(pipe != nullptr);
@@ -51,7 +51,7 @@ std::string unzipped(const std::string& path) {
   return out;
 }
 
-/// A journal's end of the socket.
+/// The journal's side of the socket.
 class Journal {
  public:
   explicit Journal(const std::string& path) : fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
@@ -62,7 +62,7 @@ class Journal {
   }
   ~Journal() { ::close(fd_); }
 
-  /// The next entry, wherever it lies.
+  /// Returns the next entry, whether it was sent as a datagram or as a file descriptor.
   std::string next() {
     std::array<char, 4096> data;
     iovec piece{data.data(), data.size()};
@@ -90,51 +90,51 @@ class Journal {
 
 }  // namespace
 
-TEST_CASE("log outputs: one that can't be opened is an error, not an end") {
-  TempFolder folder;
-  REQUIRE(folder.files.make_dir(folder / "log", 0755));
-  const auto log = open_log(into(folder / "log"));
+TEST_CASE("log outputs: an output that cannot be opened returns an error") {
+  TempFolder directory;
+  REQUIRE(directory.files.make_dir(directory / "log", 0755));
+  const auto log = open_log(into(directory / "log"));
   REQUIRE_FALSE(log);
   CHECK(log.error().message ==
-        "open sink \"" + folder / "log" + "\": open " + folder / "log" + ": is a directory");
+        "open sink \"" + directory / "log" + "\": open " + directory / "log" + ": is a directory");
   const auto journal = [&] {
     LogOptions options = into("systemd/journal");
-    options.journal = folder / "no-journal";
+    options.journal = directory / "no-journal";
     return open_log(options);
   }();
   REQUIRE_FALSE(journal);
-  CHECK(journal.error().message == "can't find journal (dial unixgram " + folder / "no-journal" +
+  CHECK(journal.error().message == "can't find journal (dial unixgram " + directory / "no-journal" +
                                        ": connect: no such file or directory)");
 }
 
-TEST_CASE("log outputs: a file is appended to, and its folder made") {
-  TempFolder folder;
+TEST_CASE("log outputs: a file is appended to, and its directory is created") {
+  TempFolder directory;
   for (const char* const message : {"one", "two"}) {
-    const auto log = open_log(into(folder / "a/b.log"));
+    const auto log = open_log(into(directory / "a/b.log"));
     REQUIRE(log);
     (*log)->info(message);
   }
-  const std::string text = folder.text("a/b.log");
+  const std::string text = directory.text("a/b.log");
   CHECK(std::count(text.begin(), text.end(), '\n') == 2);
 }
 
 TEST_CASE("log outputs: the console form has tabs, and fields only if there are any") {
-  TempFolder folder;
-  LogOptions options = into(folder / "log");
+  TempFolder directory;
+  LogOptions options = into(directory / "log");
   options.format = LogFormat::kConsole;
   const auto log = open_log(options);
   REQUIRE(log);
   (*log)->warn("no\nbreak", {{"a", std::int64_t{1}}, {"b", "x"}});
   (*log)->info("bare");
-  const std::string text = folder.text("log");
+  const std::string text = directory.text("log");
   CHECK(text.find("\tno break\t{\"a\":1,\"b\":\"x\"}\n") != std::string::npos);
   CHECK(text.ends_with("\tbare\n"));
   CHECK(text.find("\twarn\tcommon/log_outputs_test.cc:") != std::string::npos);
 }
 
 TEST_CASE("log outputs: a rotated log loses no line; old files are kept, compressed or removed") {
-  TempFolder folder;
-  LogOptions options = into(folder / "etcd.log");
+  TempFolder directory;
+  LogOptions options = into(directory / "etcd.log");
   options.rotation = LogRotation{.max_size_bytes = 1000};
   const std::string filler(100, 'x');
   const auto fill = [&](int lines) {
@@ -142,47 +142,49 @@ TEST_CASE("log outputs: a rotated log loses no line; old files are kept, compres
     REQUIRE(log);
     for (int i = 0; i < lines; ++i) {
       (*log)->info(filler);
-      ::usleep(1100);  // two files of one millisecond would have one name
+      ::usleep(1100);  // two rotations in one millisecond would use the same file name
     }
   };
   fill(40);
   std::size_t lines = 0;
-  for (const std::string& name : folder.names()) {
-    const std::string text = folder.text(name);
+  for (const std::string& name : directory.names()) {
+    const std::string text = directory.text(name);
     CHECK(text.size() <= 1000);
     lines += std::count(text.begin(), text.end(), '\n');
   }
   CHECK(lines == 40);
-  CHECK(folder.names().size() > 5);
+  CHECK(directory.names().size() > 5);
 
-  options.rotation->max_size_bytes = 10'000;  // one more file meanwhile would stay until the next
+  // Avoid another rotation, whose file would stay until the next cleanup.
+  options.rotation->max_size_bytes = 10'000;
   options.rotation->max_backups = 2;
   options.rotation->compress = true;
-  fill(1);  // an opened log tidies up first, and waits for it at its end
-  const auto names = folder.names();
+  fill(1);  // a log cleans up when it is opened, and waits for the cleanup when it is closed
+  const auto names = directory.names();
   REQUIRE(names.size() == 3);
   CHECK(names[0].ends_with(".log.gz"));
   CHECK(names[0].size() == std::string("etcd-2026-01-31T15-04-05.000.log.gz").size());
-  CHECK(unzipped(folder / names[1]).find(filler) != std::string::npos);
+  CHECK(unzipped(directory / names[1]).find(filler) != std::string::npos);
   CHECK(names[2] == "etcd.log");
 }
 
-TEST_CASE("log outputs: old files go by the age in their names, and others stay") {
-  TempFolder folder;
+TEST_CASE(
+    "log outputs: rotated files expire by the time in their names, and other files are kept") {
+  TempFolder directory;
   for (const char* const name : {"l-2020-01-01T00-00-00.000", "l-2999-01-01T00-00-00.000", "l-x"}) {
-    REQUIRE(folder.files.open(folder / name, {.write = true, .create = true}));
+    REQUIRE(directory.files.open(directory / name, {.write = true, .create = true}));
   }
-  LogOptions options = into(folder / "l");
+  LogOptions options = into(directory / "l");
   options.rotation = LogRotation{.max_age_days = 7};
   REQUIRE(open_log(options));
-  CHECK(folder.names() == std::vector<std::string>{"l", "l-2999-01-01T00-00-00.000", "l-x"});
+  CHECK(directory.names() == std::vector<std::string>{"l", "l-2999-01-01T00-00-00.000", "l-x"});
 }
 
-TEST_CASE("log outputs: the journal gets the line, its priority, and long ones whole") {
-  TempFolder folder;
-  Journal journal(folder / "socket");
+TEST_CASE("log outputs: the journal receives each line with its priority, and long lines in full") {
+  TempFolder directory;
+  Journal journal(directory / "socket");
   LogOptions options = into("systemd/journal");
-  options.journal = folder / "socket";
+  options.journal = directory / "socket";
   const auto log = open_log(options);
   REQUIRE(log);
   (*log)->warn("short");
@@ -196,10 +198,10 @@ TEST_CASE("log outputs: the journal gets the line, its priority, and long ones w
   CHECK(whole.ends_with(long_text + "\"}\n"));
 }
 
-TEST_CASE("log outputs: the journal's socket is found again when it was made anew") {
-  TempFolder folder;
+TEST_CASE("log outputs: the sink reconnects after the journal's socket is recreated") {
+  TempFolder directory;
   LogOptions options = into("systemd/journal");
-  options.journal = folder / "socket";
+  options.journal = directory / "socket";
   const auto log = [&] {
     const Journal first(options.journal);
     return open_log(options);

@@ -2,7 +2,7 @@
 #include "truss/common/crc32c.h"
 #include "truss/schema/revision.h"
 
-/// Hashes by slot: what members compare to find the keys that they hold differently.
+/// Tests the slot hashes that members compare to find the keys on which they differ.
 using namespace truss;
 using namespace truss::mvcc;
 
@@ -12,7 +12,7 @@ using Slots = std::vector<std::uint32_t>;
 
 std::uint32_t slot_of(ByteView key) { return crc32c(key) % cluster::kSlots; }
 
-/// Reads all records; how many slices it took.
+/// Scans all records and returns the number of slices that the scan took.
 Result<int> scan(Fixture& f, std::int64_t revision) {
   SlotScan scan(revision);
   for (int slices = 1;; ++slices) {
@@ -35,7 +35,7 @@ Slots differing(const Slots& a, const Slots& b) {
   return out;
 }
 
-/// Changes bucket `key` behind the store's back.
+/// Modifies the `key` bucket directly, bypassing the store.
 void edit(Fixture& f, const std::function<Result<>(bolt::Bucket&)>& change) {
   f.backend->force_commit();
   Result<> outcome = fail(Code::kUnavailable, "not done");
@@ -67,8 +67,7 @@ void write_keys(Fixture& f) {
 
 }  // namespace
 
-TEST_CASE(
-    "a compaction finds of each slot what a scan of its revision does, however much follows") {
+TEST_CASE("a compaction computes the same slot hashes as a scan, regardless of later writes") {
   Fixture f({.compaction_batch_limit = 50});
   f.store->hash_slots(true);
   write_keys(f);
@@ -87,7 +86,7 @@ TEST_CASE(
   CHECK(differing(in_memory, scanned(f, at + 1)).size() == 1);
 }
 
-TEST_CASE("a compaction that a restart broke up still finds all slots") {
+TEST_CASE("a compaction interrupted by a restart still computes all slot hashes") {
   Fixture f({.compaction_batch_limit = 5});
   write_keys(f);
   const Slots before = scanned(f, 390);
@@ -100,7 +99,8 @@ TEST_CASE("a compaction that a restart broke up still finds all slots") {
   CHECK(f.store->slot_hashes(390)->slots == before);
 }
 
-TEST_CASE("another value, a missing record and one too many show in their slots, and by name") {
+TEST_CASE(
+    "a changed, missing or extra record changes its slot's hash and shows in the slot's keys") {
   Fixture f;
   write_keys(f);
   const std::int64_t now = f.store->current_revision();
@@ -134,13 +134,13 @@ TEST_CASE("another value, a missing record and one too many show in their slots,
   CHECK(differing(sound, scanned(f, now)).size() == 2);
 
   write_record(f, {290, 0}, "stray", "bit");
-  CHECK(find("stray").key.empty());  // the index knows nothing of it
+  CHECK(find("stray").key.empty());  // the key is not in the index
   f.reopen();
   CHECK(find("stray").revision == 290);
   CHECK(differing(sound, scanned(f, now)).size() == 3);
 }
 
-TEST_CASE("a record takes the place of one with another value, and of nothing else") {
+TEST_CASE("a record is replaced only if nothing but its value differs") {
   Fixture f;
   write_keys(f);
   f.backend->force_commit();
@@ -164,8 +164,8 @@ TEST_CASE("a record takes the place of one with another value, and of nothing el
   write_record(f, {202, 0}, "k200", "wrong");
   CHECK(scanned(f, now) != sound);
   CHECK(f.pairs({.key = "k200"}).front() == "k200=wrong");
-  CHECK(replace({{at(203), right.front().value}}) == 0);  // another key's
-  CHECK(replace({{at(990), right.front().value}}) == 0);  // nobody's
+  CHECK(replace({{at(203), right.front().value}}) == 0);  // the record of another key
+  CHECK(replace({{at(990), right.front().value}}) == 0);  // a revision without a record
   CHECK(replace(right) == 1);
   CHECK(f.pairs({.key = "k200"}).front() == "k200=200");
   f.reopen();
@@ -174,7 +174,7 @@ TEST_CASE("a record takes the place of one with another value, and of nothing el
   CHECK(replace({{"bad", "v"}}) == 99);
 }
 
-TEST_CASE("a scan rests between slices, and ends where a compaction overtakes it") {
+TEST_CASE("a scan pauses between slices, and fails if a compaction overtakes it") {
   Fixture f;
   const std::string large(100'000, 'x');
   for (int i = 0; i < 25; ++i) f.put("large", large);
@@ -187,11 +187,11 @@ TEST_CASE("a scan rests between slices, and ends where a compaction overtakes it
   f.put("a", "b");
   f.compact(now + 1);
   CHECK(errors::is(f.store->scan_slots(overtaken).error(), errors::compacted()));
-  CHECK(f.store->slot_hashes(now + 1) == nullptr);  // nobody asked for them
+  CHECK(f.store->slot_hashes(now + 1) == nullptr);  // these hashes were never requested
   CHECK(errors::is(f.store->slot_keys(now, {}, 1).error(), errors::compacted()));
 }
 
-TEST_CASE("of a slot's keys no more are told than asked for, and of a long one its beginning") {
+TEST_CASE("slot_keys respects the limit and truncates long keys") {
   Fixture f;
   const std::string long_key(1'000, 'l');
   f.put(long_key, "v");

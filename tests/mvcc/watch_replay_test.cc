@@ -1,4 +1,4 @@
-// Watches that begin in the past, or fall behind.
+// Tests watches that start at a past revision or fall behind.
 #include <map>
 
 #include "watching.h"
@@ -50,7 +50,7 @@ TEST_CASE("a replay never splits a revision and holds at most 1000 revisions a r
   CHECK(sizes == std::vector<std::size_t>{3000, 3000, 1500});
 }
 
-TEST_CASE("a watch with little room gets what it missed in small responses, and all of it") {
+TEST_CASE("a watch with a small budget receives all missed events in small responses") {
   Fixture f;
   for (int i = 0; i < 100; ++i) f.put("a", std::string(100, 'v'));
   Watching w(f, WatchQueue::kLimit, 1000);
@@ -60,12 +60,13 @@ TEST_CASE("a watch with little room gets what it missed in small responses, and 
   while (auto response = w.next()) {
     CHECK(response->events.size() < 12);
     for (const Event& event : response->events) CHECK(event.kv->mod_revision == ++last);
-    f.world.run_for(std::chrono::seconds(1));  // what found no room is offered again
+    // The hub retries events that did not fit in the queue.
+    f.world.run_for(std::chrono::seconds(1));
   }
   CHECK(last == 101);
 }
 
-TEST_CASE("a watch gets much that it missed in several responses") {
+TEST_CASE("a large backlog is delivered in several responses") {
   Fixture f;
   for (int i = 0; i < 5; ++i) f.put("a", std::string(WatchQueue::kMostReplayed / 2, 'v'));
   Watching w(f);
@@ -74,12 +75,13 @@ TEST_CASE("a watch gets much that it missed in several responses") {
   std::vector<std::size_t> events;
   while (const auto response = w.next()) {
     events.push_back(response->events.size());
-    f.world.run_for(std::chrono::seconds(1));  // what found no room is offered again
+    // The hub retries events that did not fit in the queue.
+    f.world.run_for(std::chrono::seconds(1));
   }
   CHECK(events == std::vector<std::size_t>{2, 2, 1});
 }
 
-TEST_CASE("a queue takes no more once its events fill its room, and nothing is lost") {
+TEST_CASE("a full queue accepts no more events, and none are lost") {
   std::size_t room = 4000;
   WatchQueue queue(nullptr, WatchQueue::kLimit, [&room] { return room; });
   const auto response = [] {
@@ -96,7 +98,7 @@ TEST_CASE("a queue takes no more once its events fill its room, and nothing is l
   WatchResponse forced = response();
   CHECK(queue.offer(forced, true));
   CHECK(queue.batch_bytes() == room);
-  room = 0;  // one at least
+  room = 0;  // the queue still accepts one response
   while (queue.take()) {
   }
   WatchResponse last = response();
@@ -133,7 +135,7 @@ TEST_CASE("prev_kv of many replayed events, from the file and from memory") {
   CHECK(before == expected);
 }
 
-TEST_CASE("watchers that are behind by different amounts don't read what lies between them") {
+TEST_CASE("watchers that lag by different amounts do not read the revisions between them") {
   constexpr std::int64_t kRevisions = 12'000;
   Fixture f;
   for (std::int64_t i = 1; i < kRevisions; ++i) f.put("a", "");
@@ -151,7 +153,7 @@ TEST_CASE("watchers that are behind by different amounts don't read what lies be
   CHECK(stats.records_replayed < stats.events_total + 100);
 }
 
-TEST_CASE("a slow consumer loses nothing and holds up nobody") {
+TEST_CASE("a slow consumer loses no events and does not delay other watchers") {
   Fixture f;
   Watching slow(f, 3), fast(f);
   slow.stream->create({.key = "a", .start_revision = 0});
@@ -175,13 +177,13 @@ TEST_CASE("a slow consumer loses nothing and holds up nobody") {
   CHECK(slow.all().size() == 1);
 }
 
-TEST_CASE("after the store is replaced, watches replay what they lack") {
+TEST_CASE("after the store is replaced, watches replay the events that they missed") {
   Fixture f;
   Watching w(f);
   f.put("a", "1");
   w.stream->create({.key = "a"});
   CHECK(w.all().size() == 1);
-  // Another db, further on, as a snapshot from the leader would be.
+  // Use another database at a later revision, like a snapshot from the leader.
   REQUIRE(f.disk.make_dir("/other"));
   auto other = Backend::open(f.disk, *f.backend_executor, f.world.clock(), f.world.process(),
                              f.logger, {.path = "/other/db"});

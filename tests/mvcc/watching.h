@@ -6,7 +6,7 @@ namespace truss::mvcc {
 
 using Strings = std::vector<std::string>;
 
-/// A stream with a queue of its own.
+/// A watch stream with its own queue.
 struct Watching {
   explicit Watching(Fixture& f, std::size_t limit = WatchQueue::kLimit,
                     std::size_t room = WatchQueue::kRoom)
@@ -15,7 +15,8 @@ struct Watching {
                                            [room] { return room; })),
         stream(f.store->watch_stream(queue)) {}
 
-  /// Next response; runs the background work first. What several watches get comes once for each.
+  /// Runs the background work and returns the next response. A response that is shared by several
+  /// watches is returned once for each of them.
   std::optional<WatchResponse> next() {
     fixture.world.run_until_idle();
     if (!shared) shared = queue->take();
@@ -32,7 +33,8 @@ struct Watching {
     }
     return out;
   }
-  /// All that is there as text: "1: put a=1@2", "created 0", "canceled 0 compacted 5", ...
+  /// Returns all pending responses as text: "1: put a=1@2", "created 0", "canceled 0 compacted 5",
+  /// ...
   Strings all() {
     Strings out;
     while (auto response = next()) out.push_back(text(*response));

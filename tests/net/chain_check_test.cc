@@ -1,5 +1,5 @@
-// Chains of certificates: ours takes and refuses what Go's crypto/x509 does. x509/main.go made them
-// and wrote down Go's words.
+// Checks that Truss accepts and rejects the same certificate chains as Go's crypto/x509.
+// x509/main.go generated the chains and recorded Go's results.
 #include "tls/chain_check.h"
 
 #include <doctest/doctest.h>
@@ -52,7 +52,7 @@ struct Corpus {
     }
   }
 
-  /// "ok", or what is said of the chain, without details.
+  /// Returns "ok", or the chain's error text without its details.
   std::string verdict(const std::string& roots, const std::string& chain,
                       std::uint32_t usage) const {
     const OpensslPtr<X509_STORE, X509_STORE_free> store(X509_STORE_new());
@@ -78,12 +78,12 @@ struct Corpus {
   }
 };
 
-/// Of a chain with several faults either may name another.
+/// If a chain has several problems, Go and Truss may each report a different one.
 bool alike(const std::string& name, const std::string& ours, const std::string& go) {
   return name.starts_with("chance ") ? (ours == "ok") == (go == "ok") : ours == go;
 }
 
-TEST_CASE("chains are taken and refused as by Go") {
+TEST_CASE("chains are accepted and rejected as in Go") {
   const char* const other = std::getenv("TRUSS_X509_CORPUS");
   const Corpus corpus(
       other != nullptr ? other : truss::test_support::source_dir() + "/tests/net/x509/corpus.txt");

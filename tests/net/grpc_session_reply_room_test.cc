@@ -40,7 +40,8 @@ TEST_CASE("answers beyond the bound turn into errors until the client reads on")
   }
   for (std::size_t i = 5; i < 8; ++i) {
     CHECK(answers[i]->status() ==
-          "8 grpc: answers that this connection's client does not take exceed 10000 bytes");
+          "8 grpc: the client is not reading its responses, and the queued responses on this "
+          "connection exceed 10000 bytes");
   }
   CHECK_FALSE(pair.server->finished());
   for (std::size_t i = 0; i < 5; ++i) {

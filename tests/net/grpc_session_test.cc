@@ -73,7 +73,7 @@ TEST_CASE("a dropped reply does not leave the client waiting") {
   net.pump();
   net.held.clear();
   net.pump();
-  CHECK(answer.status() == "2 handler dropped the call");
+  CHECK(answer.status() == "2 the handler ended the call without a response");
 }
 
 TEST_CASE("the first answer counts") {

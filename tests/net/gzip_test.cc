@@ -9,7 +9,7 @@
 namespace truss::net {
 namespace {
 
-TEST_CASE("gzip: what is packed comes out again, whatever its size") {
+TEST_CASE("gzip: data of any size survives a round trip") {
   SeededRandom random(7);
   for (const std::size_t size : {0u, 1u, 100u, 65'535u, 65'536u, 65'537u, 1'000'000u}) {
     CAPTURE(size);
@@ -25,18 +25,18 @@ TEST_CASE("gzip: what is packed comes out again, whatever its size") {
   CHECK(gzip(zeros).size() < 20'000);
 }
 
-TEST_CASE("gzip: several members are one text") {
+TEST_CASE("gzip: several members are concatenated") {
   CHECK(gunzip(gzip("one ") + gzip("") + gzip("two"), 7).value_or("bad") == "one two");
 }
 
-TEST_CASE("gzip: what is larger than allowed is not unpacked") {
+TEST_CASE("gzip: output above the limit is rejected") {
   const std::string packed = gzip(std::string(10'000'000, 'x'));
   CHECK(gunzip(packed, 9'999'999).error().code == Code::kResourceExhausted);
   CHECK(gunzip(packed, 0).error().code == Code::kResourceExhausted);
   CHECK(gunzip(packed, 10'000'000));
 }
 
-TEST_CASE("gzip: damage and cuts are errors, at every byte") {
+TEST_CASE("gzip: corruption or truncation at any byte is an error") {
   const std::string packed = gzip("some text that is long enough, some text, some text");
   for (std::size_t i = 0; i < packed.size(); ++i) {
     CAPTURE(i);

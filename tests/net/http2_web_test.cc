@@ -11,7 +11,7 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 
 const std::string kDay = "Tue, 14 Nov 2023 22:13:20 GMT";
 
-/// Routes as a member's, and a client that asks for them.
+/// A server with routes like a member's, and a client that requests them.
 struct WebPair : Pair {
   explicit WebPair(ServerOptions server_options = {}, std::uint32_t client_window = 1u << 20)
       : Pair(std::move(server_options), client_window) {
@@ -68,7 +68,7 @@ struct WebPair : Pair {
   int writable = 0;
 };
 
-TEST_CASE("a route of HTTP/1 answers on HTTP/2 as well") {
+TEST_CASE("an HTTP/1 route is also served over HTTP/2") {
   WebPair net;
   const Answer& answer = net.ask("POST", "/echo?a=b", "{}");
   CHECK(answer.fields == Fields{{":status", "200"},
@@ -92,7 +92,7 @@ TEST_CASE("a route of HTTP/1 answers on HTTP/2 as well") {
   CHECK(head.closed == Http2Code::kNoError);
 }
 
-TEST_CASE("HTTP/2: a body above its limit reaches the handler cut, and the stream ends") {
+TEST_CASE("HTTP/2: an oversized body reaches the handler truncated, and the stream ends") {
   WebPair net;
   const Answer& answer = net.ask("POST", "/echo", "123456789", false);
   CHECK(answer.field(":status") == "413");
@@ -100,12 +100,12 @@ TEST_CASE("HTTP/2: a body above its limit reaches the handler cut, and the strea
   CHECK(answer.closed == Http2Code::kNoError);
 }
 
-TEST_CASE("HTTP/2: what has no route is refused as grpc-go refuses it") {
+TEST_CASE("HTTP/2: a request without a route is rejected as in grpc-go") {
   WebPair net;
   CHECK(net.ask("POST", "/nowhere").field(":status") == "415");
 }
 
-TEST_CASE("HTTP/2 that was agreed on by TLS: what has no route is not found") {
+TEST_CASE("HTTP/2 negotiated by TLS: a request without a route gets 404") {
   WebPair net;
   net.server = std::make_unique<GrpcServerSession>(net.table, net.options, net.clock, net.mailbox,
                                                    RemoteEnd{"1.2.3.4:5", std::nullopt, true},
@@ -117,7 +117,7 @@ TEST_CASE("HTTP/2 that was agreed on by TLS: what has no route is not found") {
   CHECK(net.last.secure);
 }
 
-TEST_CASE("HTTP/2: bodies stream both ways, and an answer ends with its trailers") {
+TEST_CASE("HTTP/2: bodies stream both ways, and a response ends with its trailers") {
   WebPair net;
   Answer& answer = net.ask("POST", "/stream", "one ", false);
   CHECK(net.body == "one ");
@@ -140,7 +140,7 @@ TEST_CASE("HTTP/2: bodies stream both ways, and an answer ends with its trailers
   CHECK(net.gone == 0);
 }
 
-TEST_CASE("HTTP/2: a client that leaves, and an answer that is cut") {
+TEST_CASE("HTTP/2: a client disconnects, and a handler aborts its response") {
   WebPair net;
   Answer& left = net.ask("POST", "/stream");
   net.client.session.reset(left, Http2Code::kCancel);
@@ -157,7 +157,7 @@ TEST_CASE("HTTP/2: a client that leaves, and an answer that is cut") {
   CHECK(net.gone == 1);
 }
 
-TEST_CASE("HTTP/2: a handler that pauses its body stops the client, and no other stream") {
+TEST_CASE("HTTP/2: pausing a request body blocks only that stream") {
   WebPair net({.stream_window_bytes = 1000});
   Answer& answer = net.ask("POST", "/stream", "", false);
   net.held.pause_body(true);
@@ -170,7 +170,7 @@ TEST_CASE("HTTP/2: a handler that pauses its body stops the client, and no other
   CHECK(net.body.size() == 5000);
 }
 
-TEST_CASE("HTTP/2: a client that takes nothing is waited for, and no more is kept than allowed") {
+TEST_CASE("HTTP/2: a client that does not read causes backpressure and bounded buffering") {
   WebPair net({.max_queued_reply_bytes = 3000, .stream_high_water = 1000, .stream_low_water = 500},
               100);
   net.client.auto_consume = false;

@@ -1,4 +1,4 @@
-// Requests that go through an HTTP proxy: told to it whole, or by a tunnel that it makes for TLS.
+// Tests requests through an HTTP proxy, both forwarded directly and tunneled for TLS.
 #include "http/http_proxy.h"
 
 #include <poll.h>
@@ -14,7 +14,8 @@ namespace {
 
 using namespace testing;  // NOLINT: one file
 
-/// Takes one connection, hears a head, answers it, and then joins it with `to`, if that is given.
+/// A proxy that accepts one connection, reads a request header and responds to it. If `to` is
+/// given, it then relays the connection to that address.
 class ProxyServer {
  public:
   ProxyServer(std::string answer, std::string to = {})
@@ -37,7 +38,7 @@ class ProxyServer {
   }
 
   std::string address;
-  std::string head;  ///< after its answer
+  std::string head;  ///< valid after the proxy has responded
 
  private:
   void serve(const std::string& answer, const std::string& to) {
@@ -72,7 +73,7 @@ class ProxyServer {
   std::thread thread_;
 };
 
-TEST_CASE("http proxy: is told the whole URL, and who asks") {
+TEST_CASE("http proxy: the proxy receives the full URL and the credentials") {
   ProxyServer proxy("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi");
   WebClient web({.proxy = "http://me:secret@" + proxy.address});
   const auto answer = web.fetch({.url = "http://discovery.test/v2/keys?x=1"});
@@ -83,7 +84,7 @@ TEST_CASE("http proxy: is told the whole URL, and who asks") {
   CHECK(proxy.head.find("\r\nProxy-Authorization: Basic bWU6c2VjcmV0\r\n") != std::string::npos);
 }
 
-TEST_CASE("http proxy: TLS goes through a tunnel, to who has the certificate") {
+TEST_CASE("http proxy: TLS is tunneled, and the target's certificate is verified") {
   const Identity identity("IP:127.0.0.1");
   const test_support::TempDir dir;
   PosixFileSystem disk;
@@ -118,12 +119,13 @@ TEST_CASE("http proxy: TLS goes through a tunnel, to who has the certificate") {
   WebClient web({.tls = always(*trust), .proxy = strict.address});
   const auto refused = web.fetch({.url = "https://" + *bound + "/"});
   REQUIRE_FALSE(refused);
-  CHECK(refused.error().message.find("the proxy answers \"HTTP/1.1 403 Forbidden\"") !=
+  CHECK(refused.error().message.find(
+            "the proxy rejected the CONNECT request with \"HTTP/1.1 403 Forbidden\"") !=
         std::string::npos);
   server.stop();
 }
 
-TEST_CASE("http proxy: its address as people write it") {
+TEST_CASE("http proxy: common forms of the proxy address are parsed") {
   CHECK(parse_http_proxy("proxy:3128")->port == "3128");
   CHECK(parse_http_proxy("http://proxy/")->port == "80");
   CHECK(parse_http_proxy("http://[::1]:8080")->host == "::1");

@@ -102,7 +102,7 @@ TEST_CASE("one port takes gRPC and HTTP/1.1 by TLS, and nothing plain") {
   Caller plain(service.address);
   const auto refused = plain.call(kEcho, "x");
   REQUIRE_FALSE(refused);
-  CHECK(refused.error().message.find("does it want TLS") != std::string::npos);
+  CHECK(refused.error().message.find("if it requires TLS") != std::string::npos);
 }
 
 TEST_CASE("a port that demands certificates takes those of its authorities") {
@@ -115,7 +115,7 @@ TEST_CASE("a port that demands certificates takes those of its authorities") {
   };
   const auto without = echo();
   REQUIRE_FALSE(without);
-  CHECK(without.error().message == service.address + ": wants a certificate from its clients");
+  CHECK(without.error().message == service.address + ": the server requires a client certificate");
   options.cert_file = files.dir / "client.pem";
   options.key_file = files.dir / "client.key";
   CHECK(echo());
@@ -123,7 +123,8 @@ TEST_CASE("a port that demands certificates takes those of its authorities") {
   options.key_file = files.dir / "server.key";
   const auto stranger = echo();
   REQUIRE_FALSE(stranger);
-  CHECK(stranger.error().message.find("refuses our certificate") != std::string::npos);
+  CHECK(stranger.error().message.find("the server rejected the client certificate") !=
+        std::string::npos);
 }
 
 TEST_CASE("the log says who is turned away and why, but not again and again") {
@@ -151,7 +152,7 @@ TEST_CASE("the log says who is turned away and why, but not again and again") {
   CHECK(times("x509: certificate signed by unknown authority") == 2);
   CHECK(times("tls: client didn't provide a certificate") == 2);
   CHECK(times("tls: first record does not look like a TLS handshake") == 2);
-  CHECK(times("rejected connection on client endpoint, again and again") == 3);
+  CHECK(times("rejected connection on client endpoint (repeated)") == 3);
 }
 
 TEST_CASE("a port may look at whom a client's certificate is for") {
@@ -234,8 +235,9 @@ TEST_CASE("what TLS can't be served with is refused by the name of its file") {
   files.put("empty", "");
   files.put("bom.pem", "\xef\xbb\xbf" + files.server.certificate_pem());
   CHECK(trouble("none", "server.key") == "open none: no such file or directory");
-  CHECK(trouble("server.pem", "client.key") ==
-        "client.key: tls: private key does not match public key: it is not the key of server.pem");
+  CHECK(
+      trouble("server.pem", "client.key") ==
+      "client.key: tls: private key does not match public key: this is not the key for server.pem");
   CHECK(trouble("empty", "server.key") ==
         "empty: tls: failed to find any PEM data in certificate input: the file is empty");
   CHECK(trouble("server.key", "server.key") ==

@@ -220,10 +220,11 @@ TEST_CASE("a certificate is refused with its reason") {
         "its certificate is for *.example, 127.0.0.1, ::1, not for tester");
 
   const Identity nameless("");
-  CHECK(refusal(nameless, trusting(nameless), "tester") ==
-        "its certificate is for no host (subject alternative names count alone), not for tester");
+  CHECK(
+      refusal(nameless, trusting(nameless), "tester") ==
+      "its certificate lists no hosts as subject alternative names, so it is not valid for tester");
   CHECK(refusal(nameless, trust, "tester") ==
-        "the certificate of CN=tester is signed by an authority unknown here: CN=tester");
+        "the certificate of CN=tester is signed by an untrusted CA: CN=tester");
 
   const Identity old("DNS:a", -3600);
   const std::string expired = refusal(old, trusting(old), "a");
@@ -251,13 +252,13 @@ TEST_CASE("a server that wants a certificate, and gets none, one, or a strange o
     }
     return pair.client.trouble();
   };
-  CHECK(outcome() == "wants a certificate from its clients");
+  CHECK(outcome() == "the server requires a client certificate");
   options.cert_file = write_text(dir / "a.pem", identity.certificate_pem());
   options.key_file = write_text(dir / "a.key", identity.key_pem());
   CHECK(outcome() == "");
   options.cert_file = write_text(dir / "s.pem", stranger.certificate_pem());
   options.key_file = write_text(dir / "s.key", stranger.key_pem());
-  CHECK(outcome().starts_with("refuses our certificate: "));
+  CHECK(outcome().starts_with("the server rejected the client certificate: "));
 }
 
 TEST_CASE("a refusal is heard though the server closed before we wrote") {
@@ -267,7 +268,7 @@ TEST_CASE("a refusal is heard though the server closed before we wrote") {
   pair.server.turn();
   pair.pipes.reset = true;
   CHECK(pair.client.write("question").kind == IoOutcome::Kind::kBroken);
-  CHECK(pair.client.trouble() == "wants a certificate from its clients");
+  CHECK(pair.client.trouble() == "the server requires a client certificate");
 }
 
 TEST_CASE("who doesn't speak TLS is told from who does") {
@@ -277,12 +278,13 @@ TEST_CASE("who doesn't speak TLS is told from who does") {
   SUBCASE("by an answer") {
     pipes.to_client = "HTTP/1.1 400 Bad Request\r\n\r\n";
     CHECK(client.open().kind == IoOutcome::Kind::kBroken);
-    CHECK(client.trouble() == "answers, but not in TLS");
+    CHECK(client.trouble() == "the remote side responded without TLS");
   }
   SUBCASE("by its end") {
     pipes.server_ended = true;
     CHECK(client.open().kind == IoOutcome::Kind::kBroken);
-    CHECK(client.trouble() == "closed the connection during the TLS handshake: does it speak TLS?");
+    CHECK(client.trouble() ==
+          "the remote side closed the connection during the TLS handshake; check that it uses TLS");
   }
 }
 
@@ -302,13 +304,15 @@ TEST_CASE("files that are no certificate or key are named") {
   };
   CHECK(why({.ca_file = cert, .cert_file = cert, .key_file = key}) == "");
   CHECK(why({.ca_file = dir / "none"}).find(dir / "none") != std::string::npos);
-  CHECK(why({.ca_file = key}) == key + ": it has a PRIVATE KEY, no certificate");
-  CHECK(why({.ca_file = bad}).starts_with(bad + ": certificate 2 doesn't decode"));
-  CHECK(why({.cert_file = cert}) == "certificate " + cert + " without a key");
-  CHECK(why({.key_file = key}) == "key " + key + " without a certificate");
+  CHECK(why({.ca_file = key}) ==
+        key + ": the file contains a PRIVATE KEY block instead of a certificate");
+  CHECK(why({.ca_file = bad}).starts_with(bad + ": certificate 2 cannot be decoded"));
+  CHECK(why({.cert_file = cert}) == "certificate " + cert + " was given without a private key");
+  CHECK(why({.key_file = key}) == "key " + key + " was given without a certificate");
+  CHECK(why({.cert_file = cert, .key_file = cert})
+            .ends_with("the file contains a CERTIFICATE block instead of a private key"));
   CHECK(
-      why({.cert_file = cert, .key_file = cert}).ends_with("it has a CERTIFICATE, no private key"));
-  CHECK(why({.cert_file = cert, .key_file = other_key}).ends_with("it is not the key of " + cert));
+      why({.cert_file = cert, .key_file = other_key}).ends_with("this is not the key for " + cert));
 }
 
 TEST_CASE("key exchange by RSA is there by name alone, as in Go") {

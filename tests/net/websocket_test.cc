@@ -17,14 +17,14 @@ constexpr char kBinaryFrame = 2;
 constexpr char kCloseFrame = 8;
 constexpr char kPingFrame = 9;
 
-/// A client's frame of at most 125 bytes, its mask all zeros.
+/// Builds a client frame of at most 125 bytes, with an all-zero mask.
 std::string client_frame(char opcode, const std::string& payload, bool last = true) {
   std::string out(1, static_cast<char>((last ? 0x80 : 0) | opcode));
   out += static_cast<char>(0x80 | payload.size());
   return out + std::string(4, '\0') + payload;
 }
 
-/// ... and a server's, which has none.
+/// Builds a server frame, which has no mask.
 std::string server_frame(char opcode, const std::string& payload) {
   return std::string(1, static_cast<char>(0x80 | opcode)) + static_cast<char>(payload.size()) +
          payload;
@@ -47,7 +47,7 @@ const Metadata kUpgradeFields = {{"connection", "keep-alive, Upgrade"},
                                  {"sec-websocket-version", "13"},
                                  {"sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ=="}};
 
-TEST_CASE("the handshake is answered as RFC 6455's example") {
+TEST_CASE("the handshake response matches the example in RFC 6455") {
   CHECK(asks_for_websocket(upgrade(kUpgradeFields)));
   const auto fields = accept_websocket(upgrade(kUpgradeFields));
   REQUIRE(fields);
@@ -55,7 +55,7 @@ TEST_CASE("the handshake is answered as RFC 6455's example") {
                                                               "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="));
 }
 
-TEST_CASE("no WebSocket: other upgrades, versions and keys") {
+TEST_CASE("other upgrades, unsupported versions and invalid keys are rejected") {
   CHECK_FALSE(asks_for_websocket(upgrade({{"connection", "Upgrade"}, {"upgrade", "h2c"}})));
   CHECK_FALSE(asks_for_websocket(upgrade({{"upgrade", "websocket"}})));
   for (const std::size_t field : {2, 3}) {
@@ -68,7 +68,7 @@ TEST_CASE("no WebSocket: other upgrades, versions and keys") {
   CHECK_FALSE(accept_websocket(post));
 }
 
-TEST_CASE("messages come whole, however they are cut, and ours go out as text") {
+TEST_CASE("messages are reassembled however they are split, and sent as text") {
   Talk talk;
   const std::string said = client_frame(kTextFrame, "one") + client_frame(kTextFrame, "t", false) +
                            client_frame(kPingFrame, "?") + client_frame(0, "wo") +
@@ -81,7 +81,7 @@ TEST_CASE("messages come whole, however they are cut, and ours go out as text") 
   CHECK_FALSE(talk.socket.finished());
 }
 
-TEST_CASE("the end is said by both") {
+TEST_CASE("both sides send a close frame") {
   Talk talk;
   talk.socket.receive(client_frame(kCloseFrame, "\x03\xe8"));
   CHECK(talk.socket.finished());
@@ -93,7 +93,7 @@ TEST_CASE("the end is said by both") {
   CHECK(ours.socket.pull().empty());
 }
 
-TEST_CASE("what is no WebSocket, and what is too long for one message, ends it") {
+TEST_CASE("a protocol error or an oversized message closes the WebSocket") {
   Talk unmasked;
   unmasked.socket.receive(server_frame(kTextFrame, "a server's"));
   CHECK(unmasked.socket.pull().substr(2, 2) == "\x03\xea");  // 1002
@@ -103,7 +103,7 @@ TEST_CASE("what is no WebSocket, and what is too long for one message, ends it")
   CHECK(large.heard.empty());
 }
 
-TEST_CASE("after 101 the connection is the handler's, both ways, until it ends it") {
+TEST_CASE("after a 101 response, the handler owns the connection until it closes it") {
   Web web;
   const std::string head =
       "GET /body HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: y\r\n\r\n";

@@ -32,7 +32,7 @@ struct Checked {
   }
 };
 
-TEST_CASE("a peer calls from where its certificate says") {
+TEST_CASE("a peer is accepted from an address that its certificate names") {
   Checked checked;
   CHECK(checked.of({}) == "");
   CHECK(checked.of({{}, {"10.0.0.1", kAddress}}) == "");
@@ -43,7 +43,7 @@ TEST_CASE("a peer calls from where its certificate says") {
   CHECK(checked.of({{"seven.example"}, {}}) == "");
 }
 
-TEST_CASE("a peer that calls from elsewhere is refused in etcd's words") {
+TEST_CASE("a peer from another address is rejected with etcd's error text") {
   Checked checked;
   CHECK(checked.of({{}, {"10.0.0.1", "::1"}}) ==
         "x509: certificate is valid for 10.0.0.1, ::1, not 10.0.0.7");
@@ -52,7 +52,7 @@ TEST_CASE("a peer that calls from elsewhere is refused in etcd's words") {
   CHECK(checked.of({{"seven.example"}, {}}, "10.0.0.8") != "");
 }
 
-TEST_CASE("names that were good are not looked up for every connection") {
+TEST_CASE("successful lookups are cached") {
   Checked checked;
   for (int i = 0; i < 5; ++i) CHECK(checked.of({{"*.example"}, {}}) == "");
   CHECK(checked.lookups == 1);

@@ -94,7 +94,7 @@ TEST_CASE("a length above the limit is refused before a byte of it is held") {
   const auto read = reader.receive(from_hex("0000000000000065"), messages);
   REQUIRE_FALSE(read);
   CHECK(read.error().code == Code::kResourceExhausted);
-  CHECK(read.error().message == "message stream: message of 101 bytes (limit 100)");
+  CHECK(read.error().message == "message stream: message is too large: 101 bytes (limit 100)");
 }
 
 TEST_CASE("only what has come is held, whatever length was announced") {

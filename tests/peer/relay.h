@@ -16,10 +16,10 @@
 
 namespace truss::peer::testing {
 
-/// Stands on a port of 127.0.0.1 before another one there. Breaks the connection on which so many
-/// bytes have gone in, for a number of times, and lets everything else pass.
+/// A TCP relay between two ports on 127.0.0.1. It breaks a connection after a given number of
+/// inbound bytes, a given number of times, and forwards all other traffic.
 ///
-/// Thread: any; the bytes are moved by threads inside.
+/// Thread: any. Internal threads move the bytes.
 class Relay {
  public:
   Relay(const std::string& before, std::uint64_t break_after, int breaks)
@@ -42,7 +42,7 @@ class Relay {
   Relay& operator=(const Relay&) = delete;
 
   std::string url;
-  std::atomic<std::uint64_t> carried{0};  ///< bytes taken from those who dialled
+  std::atomic<std::uint64_t> carried{0};  ///< bytes received from clients
   std::atomic<int> broken{0};
 
  private:
@@ -105,7 +105,7 @@ class Relay {
   const int listener_;
   std::atomic<bool> ending_{false};
   std::thread acceptor_;
-  std::vector<std::thread> connections_;  ///< the acceptor's, then the destructor's
+  std::vector<std::thread> connections_;  ///< used by the accepting thread, then by the destructor
 };
 
 }  // namespace truss::peer::testing

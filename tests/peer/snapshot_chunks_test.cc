@@ -1,4 +1,4 @@
-// Databases that come in by chunks: on a simulated disk, over a wire that breaks where it likes.
+// Tests chunked snapshot transfers on a simulated disk, with connections that break at any point.
 #include "truss/peer/snapshot_chunks.h"
 
 #include <doctest/doctest.h>
@@ -24,7 +24,7 @@ struct HandClock final : Clock {
   MonoTime time{std::chrono::hours(1)};
 };
 
-/// A sender's image: what goes over the wire from any offset on, in chunks of 100 bytes.
+/// A sender's image. It produces the request body from any offset, in chunks of 100 bytes.
 struct Image {
   std::uint64_t name = 1;
   std::uint64_t term = 1;
@@ -53,13 +53,14 @@ struct Image {
   }
 };
 
-/// A member that receives.
+/// The receiving member.
 struct Receiver {
   Receiver() {
     REQUIRE(disk.make_dir("/snap"));
     REQUIRE(disk.sync_dir("/"));
   }
-  /// One connection that brings `body` in pieces of 7 bytes. How it ended; kOk: the body did.
+  /// Simulates one connection that delivers `body` 7 bytes at a time. Returns the error code, or
+  /// kOk if the whole body was accepted.
   Code connection(ByteView body) {
     SnapshotChunkReader reader(1000);
     turn = {};
@@ -107,7 +108,7 @@ Image numbered() {
 
 }  // namespace
 
-TEST_CASE("a database cut off anywhere goes on from the last whole chunk, and is the same") {
+TEST_CASE("a transfer interrupted at any point resumes after the last complete chunk") {
   const Image image = numbered();
   const std::string whole = image.body(0);
   const std::size_t head = whole.size() - 950 - 10 * kChunkPrefixBytes;
@@ -126,7 +127,7 @@ TEST_CASE("a database cut off anywhere goes on from the last whole chunk, and is
   }
 }
 
-TEST_CASE("a chunk that came damaged comes again, and never gets into the database") {
+TEST_CASE("a corrupt chunk is resent and never reaches the database") {
   const Image image = numbered();
   const std::string body = image.body(0);
   for (std::size_t chunk = 0; chunk < 10; ++chunk) {
@@ -160,7 +161,7 @@ TEST_CASE("there is one database at a time: a newer one replaces the older, neve
   CHECK(r.files().size() == 1);
 }
 
-TEST_CASE("a head that claims a late term and brings nothing doesn't keep the leader's out") {
+TEST_CASE("an idle transfer that claims a high term does not block the leader's transfer") {
   Receiver r;
   REQUIRE(r.connection(Image{.name = 3, .term = 1000}.body(0).substr(0, 100)) == Code::kOk);
   CHECK(r.connection(Image().body(0)) == Code::kFailedPrecondition);
@@ -168,7 +169,7 @@ TEST_CASE("a head that claims a late term and brings nothing doesn't keep the le
   CHECK(r.connection(Image().body(0)) == Code::kOk);
 }
 
-TEST_CASE("a connection that hangs loses its turn to the one that goes on") {
+TEST_CASE("a resuming connection replaces a stalled one") {
   Receiver r;
   const Image image = numbered();
   REQUIRE(r.connection(image.body(0).substr(0, 500)) == Code::kOk);
@@ -179,7 +180,7 @@ TEST_CASE("a connection that hangs loses its turn to the one that goes on") {
   CHECK(read_file(r.disk, r.inbox.finish(r.turn).value()).value() == image.bytes);
 }
 
-TEST_CASE("who begins at the wrong place, or ends early, is told to ask again") {
+TEST_CASE("a sender that starts at the wrong offset or ends early is told to retry") {
   Receiver r;
   const Image image = numbered();
   CHECK(r.connection(image.body(300)) == Code::kAborted);
@@ -189,7 +190,7 @@ TEST_CASE("who begins at the wrong place, or ends early, is told to ask again") 
   CHECK(r.kept(image) > 0);
 }
 
-TEST_CASE("what nobody goes on with is dropped after a while, and what another way made useless") {
+TEST_CASE("an abandoned or superseded transfer is discarded") {
   Receiver r;
   const Image image;
   REQUIRE(r.connection(image.body(0).substr(0, 500)) == Code::kOk);
@@ -208,7 +209,7 @@ TEST_CASE("what nobody goes on with is dropped after a while, and what another w
   CHECK(r.files().empty());
 }
 
-TEST_CASE("a sender that missed the answer learns that all has come, or that it was refused") {
+TEST_CASE("a sender that missed the response learns whether the snapshot was accepted") {
   for (const bool taken : {true, false}) {
     Receiver r;
     const Image image;
@@ -222,14 +223,15 @@ TEST_CASE("a sender that missed the answer learns that all has come, or that it 
   }
 }
 
-TEST_CASE("a database for which there is no room is refused at its head, and leaves nothing") {
+TEST_CASE("a database that does not fit on the disk is rejected at its header and leaves no file") {
   Receiver r;
   const Image image{.bytes = std::string(2 << 20, 'x')};
   CHECK(r.connection(image.body(0)) == Code::kResourceExhausted);
   CHECK(r.files().empty());
 }
 
-TEST_CASE("chunks that are too long, empty, or no head are refused before they are held") {
+TEST_CASE(
+    "oversized chunks, empty chunks and invalid headers are rejected before they are buffered") {
   const auto ends = [](std::string bytes) {
     Receiver r;
     return r.connection(bytes + std::string(100, '\0'));

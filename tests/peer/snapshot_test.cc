@@ -242,7 +242,8 @@ TEST_CASE("the question what is there, and who may not ask it") {
   Browser browser(r.b);
   const std::string path = "/raft/snapshot/chunks";
   CHECK(browser.said("GET", path + "?image=ab", passing()) == "200 0");
-  CHECK(browser.said("GET", path + "?image=x", passing()) == "400 invalid image\n");
+  CHECK(browser.said("GET", path + "?image=x", passing()) ==
+        "400 invalid snapshot image ID or sender ID\n");
   CHECK(browser.said("GET", path + "?image=ab") == "412 incompatible version\n");
   CHECK(browser.said("PUT", path, passing()) == "405 Method Not Allowed\n");
   CHECK(browser.said("POST", path, passing()) == "400 unexpected EOF\n");
@@ -264,7 +265,7 @@ TEST_CASE(
     return browser.said("POST", path, passing(), std::move(body));
   };
   const std::string right(100, 'x');
-  CHECK(post(0, {right, std::string(100, 'y')}) == "409 a chunk's digest is wrong\n");
+  CHECK(post(0, {right, std::string(100, 'y')}) == "409 checksum mismatch in a snapshot chunk\n");
   CHECK(r.files() == std::vector<std::string>{"tmp1"});
   CHECK(r.b.sink.size() == 0);
   CHECK(post(100, {right}) == "204 ");

@@ -1,4 +1,4 @@
-// Everything that members say to each other, by TLS.
+// Tests all kinds of peer traffic over TLS.
 #include <algorithm>
 #include <span>
 
@@ -41,7 +41,7 @@ class Zeros final : public SnapshotSource {
 
 }  // namespace
 
-TEST_CASE("messages, databases and questions go by TLS") {
+TEST_CASE("messages, snapshots and queries work over TLS") {
   const test_support::TempDir dir;
   const Options options = secure(dir / "own");
   Station a(1, options);

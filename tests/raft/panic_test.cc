@@ -73,7 +73,7 @@ TEST_CASE("an empty proposal, two Readys in a row and a lone advance end the pro
                (void)node.ready();
              }),
              "without advance()"));
-  CHECK(says(last_words([&] { node.advance(); }), "without a raft Ready"));
+  CHECK(says(last_words([&] { node.advance(); }), "without a preceding ready()"));
 }
 
 TEST_CASE("a gap in the stored log ends the process") {

@@ -41,12 +41,12 @@ MissingHistory missing_of(const std::vector<Put>& puts, std::int64_t compacted =
 
 }  // namespace
 
-TEST_CASE("a whole history lacks nothing, nor does one that was compacted") {
+TEST_CASE("a complete or compacted history has no gaps") {
   CHECK(missing_of({{2, "a", 2, 1}, {3, "b", 3, 1}, {4, "a", 2, 2}}).whole());
   CHECK(missing_of({{3, "b", 3, 1}, {9, "a", 2, 5}, {11, "a", 2, 6}}, 10).whole());
 }
 
-TEST_CASE("revisions that are gone are named, and keys that lack a version") {
+TEST_CASE("missing revisions and keys with missing versions are reported") {
   const MissingHistory missing =
       missing_of({{2, "a", 2, 1}, {5, "a", 2, 3}, {6, "b", 6, 1}, {9, "c", 8, 2}});
   CHECK(missing.revisions == std::vector<RevisionRange>{{3, 4}, {7, 8}});
@@ -55,11 +55,12 @@ TEST_CASE("revisions that are gone are named, and keys that lack a version") {
   CHECK(missing.last == 9);
 }
 
-TEST_CASE("keys of bucket key are read as revisions in a message, others stay") {
+TEST_CASE("revision keys in a message are shown as revisions, and other keys are unchanged") {
   const std::string raw(RevisionKey({248, 3}).view());
   CHECK(with_revisions("keys from " + truss::quoted(raw) + " below \"a\\\"b\"") ==
         "keys from 248_3 below \"a\\\"b\"");
-  const std::string dead(RevisionKey({2620, 34}, true).view());  // bytes that have names: \n, "
+  // These bytes have named escapes: \n and \".
+  const std::string dead(RevisionKey({2620, 34}, true).view());
   CHECK(with_revisions(truss::quoted(dead)) == "2620_34t");
   CHECK(with_revisions("an open \"quote") == "an open \"quote");
 }

@@ -87,7 +87,7 @@ TEST_CASE("bad documents are refused with a place") {
   CHECK(refusal(document(members + R"("xyz":{"Children":{}}}}}})"))
             .find("/0/members/xyz: not a member id") != std::string::npos);
   CHECK(refusal(document(members + R"("a":{"Children":{}}}}}})"))
-            .find("/0/members/a: no raftAttributes") != std::string::npos);
+            .find("/0/members/a: raftAttributes is missing") != std::string::npos);
   CHECK(refusal(document(members + R"("a":{"Children":{"odd":{"Value":""}}}}}}})"))
             .find("/0/members/a/odd: unknown attribute") != std::string::npos);
   CHECK(refusal(document(members +
@@ -95,10 +95,10 @@ TEST_CASE("bad documents are refused with a place") {
             .find("peerURLs is not a list") != std::string::npos);
 }
 
-TEST_CASE("a member that is there twice is refused") {
+TEST_CASE("a member that appears twice is refused") {
   const std::string node = R"({"Children":{"raftAttributes":{"Value":"{}"}}})";
   CHECK(refusal(document(std::string(kMembersOf) + R"("a":)" + node + R"(,"0a":)" + node + "}}}}"))
-            .find("/0/members: id a is there twice") != std::string::npos);
+            .find("/0/members: id a appears twice") != std::string::npos);
 }
 
 TEST_CASE("v2 keys are refused, empty v2 directories are not") {

@@ -55,7 +55,8 @@ TEST_CASE("a lost sector under later saves is damage, and left as it is") {
     const auto opened = log.opened();
     REQUIRE_FALSE(opened.has_value());
     CHECK(opened.error().code == Code::kCorruption);
-    CHECK(opened.error().message.find("with entries " + std::to_string(lost)) != std::string::npos);
+    CHECK(opened.error().message.find("including entries " + std::to_string(lost)) !=
+          std::string::npos);
     CHECK(log.bytes_of(kFirstSegment) == before);
     CHECK(log.files().size() == 1);
 
@@ -119,7 +120,8 @@ TEST_CASE("entries of many appends and one sync are not taken for later saves") 
   const auto hole = find_hole(log.fs, log.dir).value();
   REQUIRE(hole.has_value());
   CHECK_FALSE(hole->synced);
-  CHECK(hole->message().find("may be a write that a crash broke off") != std::string::npos);
+  CHECK(hole->message().find("may belong to a write that a crash interrupted") !=
+        std::string::npos);
 }
 
 TEST_CASE("without syncs nothing is proved") {

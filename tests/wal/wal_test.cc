@@ -348,7 +348,7 @@ TEST_CASE("a commit past the last entry is reported") {
   log.save(entries(1, 1, 10), hard_state(1, 1, 9));
   const auto contents = log.reopen();
   REQUIRE(contents.report.findings.size() == 1);
-  CHECK(contents.report.findings[0].find("commit index 9 lies past the last entry 1") !=
+  CHECK(contents.report.findings[0].find("commit index 9 is past the last entry 1") !=
         std::string::npos);
 }
 

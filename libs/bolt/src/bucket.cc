@@ -20,7 +20,7 @@ Result<> check_key(const Tx::Impl& tx, ByteView key) {
   if (key.empty()) return refuse(tx, Code::kInvalidArgument, "a key must not be empty");
   if (key.size() <= kMaxKeyBytes) return {};
   return refuse(tx, Code::kInvalidArgument,
-                "key of " + std::to_string(key.size()) + " bytes (at most 32768)");
+                "key is too long: " + std::to_string(key.size()) + " bytes (the maximum is 32768)");
 }
 
 Unexpected not_a_bucket(const Tx::Impl& tx, ByteView name) {
@@ -52,8 +52,8 @@ Result<> Bucket::Impl::read_value(ByteView value) {
   root = load_le<std::uint64_t>(value.data());
   sequence = load_le<std::uint64_t>(value.data() + 8);
   if (root == 0 && !View::load_inline(value, inline_page)) {
-    return Unexpected(
-        tx.view.corrupt(value.data(), "bucket " + truss::quoted(name) + " has a bad inline page"));
+    return Unexpected(tx.view.corrupt(
+        value.data(), "bucket " + truss::quoted(name) + " has a corrupt inline page"));
   }
   if (nesting <= kMaxNesting) return {};
   return Unexpected(
@@ -83,7 +83,8 @@ Result<Bucket::Impl*> Bucket::Impl::create(ByteView bucket_name) {
   TRUSS_ASSIGN(const bool found, find(bucket_name, kv));
   if (found && !kv.is_bucket) return not_a_bucket(tx, bucket_name);
   if (found)
-    return refuse(tx, Code::kAlreadyExists, "bucket " + truss::quoted(bucket_name) + " exists");
+    return refuse(tx, Code::kAlreadyExists,
+                  "bucket " + truss::quoted(bucket_name) + " already exists");
   TRUSS_TRY(put(bucket_name, ByteView(kEmptyBucket, sizeof kEmptyBucket), true));
   return open(bucket_name);
 }
@@ -92,7 +93,8 @@ Result<> Bucket::Impl::remove_child(ByteView bucket_name) {
   TRUSS_TRY(writable());
   KeyValue kv;
   TRUSS_ASSIGN(const bool found, find(bucket_name, kv));
-  if (!found) return refuse(tx, Code::kNotFound, "no bucket " + truss::quoted(bucket_name));
+  if (!found)
+    return refuse(tx, Code::kNotFound, "there is no bucket " + truss::quoted(bucket_name));
   if (!kv.is_bucket) return not_a_bucket(tx, bucket_name);
   TRUSS_ASSIGN(Impl * child, open(bucket_name));
   if (auto dropped = child->drop(); !dropped) {
@@ -134,17 +136,20 @@ void Bucket::Impl::set_nesting(std::uint32_t level) {
 Result<> Bucket::Impl::move_child(ByteView bucket_name, Impl& to) {
   TRUSS_TRY(writable());
   if (&to.tx != &tx || &to == this) {
-    return refuse(tx, Code::kInvalidArgument, "a bucket moves to another one of its transaction");
+    return refuse(tx, Code::kInvalidArgument,
+                  "a bucket can be moved only within the same transaction");
   }
   TRUSS_TRY(to.writable());
   KeyValue kv, taken;
   TRUSS_ASSIGN(const bool found, find(bucket_name, kv));
-  if (!found) return refuse(tx, Code::kNotFound, "no bucket " + truss::quoted(bucket_name));
+  if (!found)
+    return refuse(tx, Code::kNotFound, "there is no bucket " + truss::quoted(bucket_name));
   if (!kv.is_bucket) return not_a_bucket(tx, bucket_name);
   TRUSS_ASSIGN(const bool in_the_way, to.find(bucket_name, taken));
   if (in_the_way && !taken.is_bucket) return not_a_bucket(tx, bucket_name);
   if (in_the_way) {
-    return refuse(tx, Code::kAlreadyExists, "bucket " + truss::quoted(bucket_name) + " exists");
+    return refuse(tx, Code::kAlreadyExists,
+                  "bucket " + truss::quoted(bucket_name) + " already exists");
   }
   TRUSS_ASSIGN(Impl * child, open(bucket_name));
   for (const Impl* above = &to; above != nullptr; above = above->parent) {
@@ -181,12 +186,14 @@ Result<std::optional<ByteView>> Bucket::get(ByteView key) const {
 Result<> Bucket::put(ByteView key, ByteView value) {
   TRUSS_TRY(impl_->writable());
   if (!impl_->parent) {
-    return refuse(impl_->tx, Code::kInvalidArgument, "the top level takes buckets only");
+    return refuse(impl_->tx, Code::kInvalidArgument,
+                  "the top level can hold only buckets, not values");
   }
   TRUSS_TRY(check_key(impl_->tx, key));
   if (value.size() > kMaxValueBytes) {
     return refuse(impl_->tx, Code::kInvalidArgument,
-                  "value of " + std::to_string(value.size()) + " bytes (at most 2147483646)");
+                  "value is too long: " + std::to_string(value.size()) +
+                      " bytes (the maximum is 2147483646)");
   }
   return impl_->put(key, value, false);
 }

@@ -91,7 +91,8 @@ struct Builder::Impl {
   Result<> check_key(ByteView key) {
     OpenBucket& bucket = open.back();
     if (key.empty() || key.size() > kMaxKeyBytes) {
-      return bad(Code::kInvalidArgument, "key of " + std::to_string(key.size()) + " bytes");
+      return bad(Code::kInvalidArgument,
+                 "invalid key size of " + std::to_string(key.size()) + " bytes");
     }
     if (bucket.has_key && compare_keys(key, bucket.last_key) <= 0) {
       return bad(Code::kCorruption, "key " + truss::quoted(key.substr(0, 64)) +
@@ -203,12 +204,12 @@ Builder::~Builder() = default;
 
 Result<> Builder::put(ByteView key, ByteView value) {
   if (impl_->open.size() == 1) {
-    return impl_->bad(Code::kInvalidArgument, "the top level holds buckets only");
+    return impl_->bad(Code::kInvalidArgument, "the top level can hold only buckets, not values");
   }
   TRUSS_TRY(impl_->check_key(key));
   if (value.size() > kMaxValueBytes) {
     return impl_->bad(Code::kInvalidArgument,
-                      "value of " + std::to_string(value.size()) + " bytes");
+                      "invalid value size of " + std::to_string(value.size()) + " bytes");
   }
   ++impl_->pairs;
   return impl_->add(impl_->open.back(), 0, Item::pair(key, value, false));
@@ -216,7 +217,7 @@ Result<> Builder::put(ByteView key, ByteView value) {
 
 Result<> Builder::begin_bucket(ByteView name, std::uint64_t sequence) {
   if (impl_->open.size() > kMaxNesting) {
-    return impl_->bad(Code::kInvalidArgument, "buckets nested too deep");
+    return impl_->bad(Code::kInvalidArgument, "buckets are nested too deeply");
   }
   if (!impl_->sorts_later()) TRUSS_TRY(impl_->check_key(name));
   impl_->open.back().has_buckets = true;
@@ -244,7 +245,9 @@ Result<> Builder::end_bucket() {
 }
 
 Result<Meta> Builder::finish() {
-  if (impl_->open.size() != 1) return impl_->bad(Code::kInvalidArgument, "a bucket is open");
+  if (impl_->open.size() != 1)
+    return impl_->bad(Code::kInvalidArgument,
+                      "cannot finish the file while a bucket is still open");
   for (const auto& [name, value] : impl_->unsorted) {
     TRUSS_TRY(impl_->check_key(name));
     TRUSS_TRY(impl_->add(impl_->open.back(), 0, Item::pair(name, value, true)));

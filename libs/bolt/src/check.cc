@@ -28,7 +28,7 @@ class Audit {
     }
     for (const std::uint64_t id : stored->ids) {
       if (id < kFirstDataPage || id >= view_.page_limit) {
-        pages({id, 1}, " is listed as free, but outside the file");
+        pages({id, 1}, " is listed as free but is outside the file");
       } else if (!free.insert({id, 1})) {
         pages({id, 1}, " is listed as free twice");
       }
@@ -42,7 +42,8 @@ class Audit {
     int kind = 0;
     const auto flush = [&] {
       if (kind != 0)
-        pages(same, kind == 1 ? " is neither reachable nor free" : " is reachable and free");
+        pages(same, kind == 1 ? " is neither reachable nor free"
+                              : " is both reachable and listed as free");
     };
     for (std::uint64_t id = kFirstDataPage; id < view_.page_limit; ++id) {
       const bool reached = seen.contains(id);
@@ -80,7 +81,7 @@ std::uint64_t check_state(const View& view, const Meta& meta, unsigned threads,
   Audit audit(view, meta, report);
   if (view.page_limit < meta.high_water) {
     audit.fault("bolt " + *view.path + ": file ends at page " + std::to_string(view.page_limit) +
-                ", the high-water mark is " + std::to_string(meta.high_water));
+                ", but the high-water mark is " + std::to_string(meta.high_water));
   }
   PageSet seen(view.page_limit);
   if (threads > 1 && !walk_tree(view, meta, true, threads, seen, nullptr, progress).empty())

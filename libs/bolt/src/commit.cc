@@ -106,7 +106,8 @@ Result<std::shared_ptr<Mapping>> Database::map(std::uint64_t wanted_bytes) {
   if (!mapping) {
     Error error = std::move(mapping).error();
     error.code = Code::kResourceExhausted;
-    return fail("bolt " + path_ + ": map " + std::to_string(size) + " bytes", std::move(error));
+    return fail("bolt " + path_ + ": cannot map " + std::to_string(size) + " bytes",
+                std::move(error));
   }
   return std::shared_ptr<Mapping>(std::move(*mapping));
 }
@@ -116,9 +117,10 @@ Result<> Database::fits(std::uint64_t high_water) const {
   if (options_.max_size_bytes == 0 || bytes <= std::max(options_.max_size_bytes, file_bytes_)) {
     return {};
   }
-  return fail(Code::kResourceExhausted,
-              "bolt " + path_ + ": would grow to " + std::to_string(bytes) + " bytes, at most " +
-                  std::to_string(options_.max_size_bytes) + " are allowed");
+  return fail(Code::kResourceExhausted, "bolt " + path_ + ": the file would grow to " +
+                                            std::to_string(bytes) + " bytes, but at most " +
+                                            std::to_string(options_.max_size_bytes) +
+                                            " are allowed");
 }
 
 Result<std::shared_ptr<Mapping>> Database::mapping_for(std::uint64_t high_water) {

@@ -36,7 +36,8 @@ Result<> lock_file(File& file, const std::string& path, bool exclusive) {
   auto locked = file.try_lock(LockKind::kFlock, exclusive);
   if (!locked && !exclusive && has_no_locks(locked.error())) return {};
   if (locked || locked.error().code != Code::kUnavailable) return locked;
-  return fail("bolt " + path + ": held by another process", std::move(locked).error());
+  return fail("bolt " + path + ": the file is in use by another process",
+              std::move(locked).error());
 }
 
 Result<std::unique_ptr<File>> create_file(FileSystem& fs, const std::string& path,

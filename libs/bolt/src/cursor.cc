@@ -11,8 +11,9 @@ Result<> Cursor::Impl::usable() const {
 
 Result<> Cursor::Impl::placed() const {
   if (where_ != Where::kLost) return usable();
-  return fail(Code::kFailedPrecondition, "bolt " + *bucket.tx.view.path +
-                                             ": the cursor lost its place by an error; seek again");
+  return fail(Code::kFailedPrecondition,
+              "bolt " + *bucket.tx.view.path +
+                  ": the cursor has no position after an earlier error; seek again");
 }
 
 /// After an error the way down is half done: only a jump helps.
@@ -204,7 +205,7 @@ Result<> Cursor::Impl::remove() {
   TRUSS_TRY(bucket.writable());
   if (where_ != Where::kAt && where_ != Where::kGap) {
     return fail(Code::kFailedPrecondition,
-                "bolt " + *bucket.tx.view.path + ": the cursor is not on a pair");
+                "bolt " + *bucket.tx.view.path + ": the cursor is not positioned on a key");
   }
   TRUSS_TRY(find_again());
   if (where_ == Where::kGap) return {};

@@ -71,11 +71,14 @@ std::uint64_t Database::highest_read() const {
 
 Result<> Database::take_turn() {
   if (options_.read_only) {
-    return fail(Code::kFailedPrecondition, "bolt " + path_ + ": opened read-only");
+    return fail(Code::kFailedPrecondition,
+                "bolt " + path_ + ": cannot write because the file was opened read-only");
   }
   std::unique_lock lock(mutex_);
   writer_left_.wait(lock, [&] { return !writing_; });
-  if (dead_) return fail(Code::kFailedPrecondition, "bolt " + path_ + ": a write has failed");
+  if (dead_)
+    return fail(Code::kFailedPrecondition,
+                "bolt " + path_ + ": cannot write because an earlier write failed");
   writing_ = true;
   return {};
 }

@@ -10,30 +10,31 @@
 namespace truss::bolt {
 namespace {
 
-/// What a commit moved is free in the next but one, whose root is the first that ends before it;
-/// the third is the first beside which the other root does, too.
+/// The number of commits after a pass until the file can shrink. Pages released by a commit become
+/// free two commits later, and that commit's root is the first to exclude them. After the third
+/// commit, both roots exclude them.
 constexpr unsigned kSettling = 3;
 constexpr std::uint64_t kFirstRest = 16;
 constexpr std::uint64_t kLongestRest = 1 << 14;
-/// Leaves looked at for each page that may be written.
-constexpr std::uint64_t kLooks = 8;
-/// Share of a page that joined leaves fill, as in a copy made by bbolt compact.
+/// The number of leaves to examine for each page that a commit may write.
+constexpr std::uint64_t kLeavesScannedPerPage = 8;
+/// The fill factor of merged leaves, the same as in a copy made by `bbolt compact`.
 constexpr double kFill = 0.9;
 
 struct Leaf {
-  ByteView key;            ///< in its branch
-  std::uint64_t page = 0;  ///< 0: in memory already
+  ByteView key;            ///< the leaf's key in its parent branch
+  std::uint64_t page = 0;  ///< 0 if the leaf is already in memory
   std::uint64_t pages = 1;
   std::uint64_t items = 0;
   std::uint64_t bytes = 0;
 };
 
-/// The branch above the leaf for a key.
+/// The parent branch of the leaf that holds a key.
 struct Branch {
-  TreeRef at;  ///< or the leaf itself, if it is the root
+  TreeRef at;  ///< the branch, or the leaf itself if it is the root
   std::uint32_t index = 0;
-  std::optional<ByteView> next;  ///< first key after it
-  std::uint64_t highest = 0;     ///< of the pages on the way
+  std::optional<ByteView> next;  ///< the first key after this branch
+  std::uint64_t highest = 0;     ///< the highest page ID on the path from the root
 };
 
 std::uint64_t data_bytes(const PageRef& leaf) {
@@ -44,16 +45,16 @@ std::uint64_t data_bytes(const PageRef& leaf) {
 
 }  // namespace
 
-/// The part of a pass that one commit does.
+/// Performs one commit's share of a pass.
 class Defragmentation::Pass {
  public:
   Pass(Defragmentation& pass, Tx::Impl& tx, std::uint64_t pages)
-      : pass_(pass), tx_(tx), pages_(pages), looks_(pages * kLooks) {}
+      : pass_(pass), tx_(tx), pages_(pages), scan_budget_(pages * kLeavesScannedPerPage) {}
 
   Result<bool> run() {
-    while (pages_ > 0 && looks_ > 0) {
+    while (pages_ > 0 && scan_budget_ > 0) {
       const auto tree = present_tree();
-      if (!tree || *tree == nullptr) {  // a damaged file is left as it is
+      if (!tree || *tree == nullptr) {  // leave a corrupt file unchanged
         pass_.settling_ = kSettling;
         break;
       }
@@ -81,7 +82,7 @@ class Defragmentation::Pass {
     pass_.key_.clear();
   }
 
-  /// False if there is no such thing: an inline bucket, or a page that lies.
+  /// Finds the branch for the current key. Returns false for an inline bucket or a corrupt page.
   bool find(Bucket::Impl& tree, Branch& out) const {
     if (!tree.top(out.at)) return false;
     if (!out.at.node) out.highest = tree.root;
@@ -103,20 +104,20 @@ class Defragmentation::Pass {
 
   Result<> take(Bucket::Impl& tree, const Branch& branch) {
     if (branch.at.leaf()) {
-      --looks_;
+      --scan_budget_;
       if (branch.highest >= pass_.limit_) moved_ = tree.root_in_memory().has_value() || moved_;
       next_tree();
       return {};
     }
     std::vector<Leaf> leaves;
     std::uint32_t i = branch.index;
-    for (Leaf leaf; i < branch.at.count() && leaves.size() < std::min(pages_, looks_); ++i) {
-      if (look(branch.at, i, leaf)) leaves.push_back(leaf);
+    for (Leaf leaf; i < branch.at.count() && leaves.size() < std::min(pages_, scan_budget_); ++i) {
+      if (read_leaf(branch.at, i, leaf)) leaves.push_back(leaf);
     }
-    looks_ -= std::min(looks_, leaves.size() + 1);
-    const bool branch_lies_high = branch.highest >= pass_.limit_;
+    scan_budget_ -= std::min(scan_budget_, leaves.size() + 1);
+    const bool branch_above_limit = branch.highest >= pass_.limit_;
     const std::optional<ByteView> next = key_after(branch, i);
-    if (branch_lies_high && !leaves.empty()) bring(tree, leaves.front());
+    if (branch_above_limit && !leaves.empty()) load_leaf(tree, leaves.front());
     TRUSS_TRY(take(tree, leaves));
     go_to(next);
     return {};
@@ -128,13 +129,14 @@ class Defragmentation::Pass {
     if (!branch.at.key(i, key)) return std::nullopt;
     return key;
   }
-  /// Keys ascend, or the file is damaged and the pass would have no end.
+  /// Advances to `key`. Skips to the next bucket if the key does not increase, because the pass
+  /// would never end in a corrupt file.
   void go_to(const std::optional<ByteView>& key) {
     if (!key || *key <= ByteView(pass_.key_)) return next_tree();
     pass_.key_ = *key;
   }
 
-  bool look(const TreeRef& branch, std::uint32_t i, Leaf& out) const {
+  bool read_leaf(const TreeRef& branch, std::uint32_t i, Leaf& out) const {
     TreeRef leaf;
     if (!branch.key(i, out.key) || !branch.child(tx_.view, i, leaf) || !leaf.leaf()) return false;
     out.page = branch.child_page(i);
@@ -145,14 +147,14 @@ class Defragmentation::Pass {
     return true;
   }
 
-  /// Joins the neighbours that take a page each, where that spares enough of them, and moves the
-  /// others if need be.
+  /// Merges runs of single-page leaves where that saves enough pages, and moves the other leaves if
+  /// they are at or above the limit.
   Result<> take(Bucket::Impl& tree, std::span<const Leaf> leaves) {
     while (!leaves.empty()) {
       const auto large = std::find_if(leaves.begin(), leaves.end(),
                                       [](const Leaf& leaf) { return leaf.pages > 1; });
       const auto small = static_cast<std::size_t>(large - leaves.begin());
-      if (spares_enough(leaves.first(small))) {
+      if (saves_enough_pages(leaves.first(small))) {
         TRUSS_TRY(join(tree, leaves.first(small)));
       } else {
         for (const Leaf& leaf : leaves.first(small)) move(tree, leaf);
@@ -163,7 +165,7 @@ class Defragmentation::Pass {
     return {};
   }
 
-  bool spares_enough(std::span<const Leaf> leaves) const {
+  bool saves_enough_pages(std::span<const Leaf> leaves) const {
     std::uint64_t items = 0, bytes = 0;
     for (const Leaf& leaf : leaves) {
       items += leaf.items;
@@ -196,11 +198,11 @@ class Defragmentation::Pass {
   void move(Bucket::Impl& tree, const Leaf& leaf) {
     if (leaf.page < pass_.limit_) return;
     const auto place = tx_.writer->freelist.place(leaf.pages);
-    if (place && *place < leaf.page) bring(tree, leaf);
+    if (place && *place < leaf.page) load_leaf(tree, leaf);
   }
 
-  /// What is in memory is written anew, and so is the way to it.
-  void bring(Bucket::Impl& tree, const Leaf& leaf) {
+  /// Loads a leaf and its ancestors into memory, so that the commit rewrites them.
+  void load_leaf(Bucket::Impl& tree, const Leaf& leaf) {
     Path path;
     static_cast<void>(tree.descend(leaf.key, path));
     moved_ = true;
@@ -209,16 +211,17 @@ class Defragmentation::Pass {
 
   Defragmentation& pass_;
   Tx::Impl& tx_;
-  std::uint64_t pages_;  ///< that may still be moved
-  std::uint64_t looks_;
+  std::uint64_t pages_;  ///< pages that this commit may still move
+  std::uint64_t scan_budget_;
   bool moved_ = false;
 };
 
-/// A little above what is in use, since commits go on writing meanwhile.
+/// The limit is slightly above the number of pages in use, because commits continue to write during
+/// the pass.
 std::uint64_t Defragmentation::limit_for(const Freelist& list) {
-  constexpr std::uint64_t kLeast = 8;
+  constexpr std::uint64_t kMinSlackPages = 8;
   const std::uint64_t used = list.high_water() - spare(list);
-  return used + used / 16 + kLeast;
+  return used + used / 16 + kMinSlackPages;
 }
 
 bool Defragmentation::worthwhile(const Freelist& list) const {
@@ -235,7 +238,8 @@ void Defragmentation::begin(Freelist& list) {
   settling_ = waited_ = 0;
 }
 
-/// What was freed last can't be written to yet: better to wait for it, but not for readers.
+/// Whether to start a pass now. Recently freed pages cannot be reused yet, so this waits a few
+/// commits for them. It does not wait longer, because readers may hold them indefinitely.
 bool Defragmentation::due(const Freelist& list) {
   if (!by_itself_) return false;
   if (rest_ > 0) --rest_;
@@ -252,11 +256,12 @@ Result<bool> Defragmentation::advance(Tx::Impl& tx, std::uint64_t pages) {
   if (!active() && due(list)) begin(list);
   if (!active() || pages == 0) return false;
   pages = std::min(pages, list.free_count() / 2);
-  if (pages == 0 && ++waited_ >= kSettling) settling_ = kSettling;  // readers hold all of it
+  if (pages == 0 && ++waited_ >= kSettling) settling_ = kSettling;  // readers hold all freed pages
   return Pass(*this, tx, pages).run();
 }
 
-/// After a pass in vain, because of a reader for example, the next one waits longer.
+/// Ends the pass. If the file did not shrink, for example because of a long reader, the delay
+/// before the next pass doubles.
 void Defragmentation::settle(Freelist& list) {
   if (--settling_ > 0) return;
   const bool smaller = list.high_water() < high_water_ - high_water_ / 16;

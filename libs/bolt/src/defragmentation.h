@@ -7,28 +7,31 @@
 
 namespace truss::bolt {
 
-/// Makes a file smaller while it is in use, a few pages with each commit.
+/// Shrinks a file while it is in use, by moving a few pages in each commit.
 ///
-/// A pass goes over all leaves in key order. Those that lie at or past a limit, a little above what
-/// is in use, come into memory, so that the commit writes them anew, and for as long as the pass
-/// lasts whatever is written goes below the limit. Neighbours that would fill fewer pages are
-/// joined on the way. A few commits later the end is free in both roots, and the file can be cut.
+/// A pass visits all leaves in key order. It sets a page limit slightly above the number of pages
+/// in use, and loads the leaves at or above the limit into memory so that the commit rewrites them.
+/// During the pass, new pages are allocated below the limit. Adjacent leaves are merged if that
+/// saves pages. A few commits after the pass, neither root uses the end of the file, and the file
+/// can be truncated.
 ///
 /// Thread: the writer's.
 class Defragmentation {
  public:
-  /// Begins by itself when `least_free` pages are free, if `pages` a commit isn't 0.
+  /// If `pages` (per commit) is not 0, a pass starts automatically once at least `least_free` pages
+  /// are free.
   Defragmentation(std::uint64_t pages, std::uint64_t least_free)
       : by_itself_(pages > 0), least_free_(least_free) {}
 
-  /// Begins a pass, whatever is free.
+  /// Starts a pass, regardless of the number of free pages.
   void begin(Freelist& list);
-  /// Called once in each commit, before its nodes are written: brings pages to move into memory, up
-  /// to `pages`. Returns whether it did. Errors: kCorruption, the commit must fail.
+  /// Loads up to `pages` pages into memory so that the commit moves them. Call it once per commit,
+  /// before the nodes are written. Returns whether any page was loaded.
+  /// Errors: kCorruption, after which the commit must fail.
   Result<bool> advance(Tx::Impl& tx, std::uint64_t pages);
-  /// A pass is under way, or what it freed is.
+  /// Whether a pass is running, or the pages that it released are not yet free.
   bool active() const { return limit_ > 0; }
-  /// The next commit would go on.
+  /// Whether the next commit would start or continue a pass.
   bool wanted(const Freelist& list) const {
     return active() || (by_itself_ && rest_ == 0 && worthwhile(list));
   }
@@ -45,14 +48,14 @@ class Defragmentation {
 
   const bool by_itself_;
   const std::uint64_t least_free_;
-  std::uint64_t limit_ = 0;       ///< 0: no pass
-  std::uint64_t high_water_ = 0;  ///< when the pass began
-  std::string tree_;              ///< where it is: the bucket, empty for the top level, ...
-  std::string key_;               ///< ... and the first key not seen yet
-  unsigned settling_ = 0;         ///< commits until all that was moved is free
-  unsigned waited_ = 0;           ///< for what was freed last
-  std::uint64_t rest_ = 0;        ///< commits before the next pass
-  std::uint64_t next_rest_ = 16;  ///< after one that was in vain
+  std::uint64_t limit_ = 0;       ///< the page limit, or 0 if no pass is active
+  std::uint64_t high_water_ = 0;  ///< the high-water mark at the start of the pass
+  std::string tree_;              ///< the current bucket, or empty for the top level
+  std::string key_;               ///< the first key in `tree_` not yet visited
+  unsigned settling_ = 0;         ///< commits left until all moved pages are free
+  unsigned waited_ = 0;           ///< commits spent waiting for pending pages to become free
+  std::uint64_t rest_ = 0;        ///< commits left before the next pass may start
+  std::uint64_t next_rest_ = 16;  ///< the value of `rest_` after an unsuccessful pass
 };
 
 }  // namespace truss::bolt

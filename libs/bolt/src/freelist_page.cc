@@ -15,7 +15,8 @@ std::uint64_t freelist_pages(std::uint64_t count, std::uint64_t page_size) {
 Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id) {
   if (id < kFirstDataPage || id >= view.page_limit) {
     return fail(Code::kCorruption, "bolt " + *view.path + ": freelist page " + std::to_string(id) +
-                                       " is outside [2, " + std::to_string(view.page_limit) + ")");
+                                       " is outside the valid page range [2, " +
+                                       std::to_string(view.page_limit) + ")");
   }
   const char* p = view.base + id * view.page_size;
   const std::uint64_t overflow = load_le<std::uint32_t>(p + 12);
@@ -32,8 +33,8 @@ Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id) {
     skipped = 1;
   }
   if (count > room - skipped) {
-    return Unexpected(
-        view.corrupt(p, "freelist of " + std::to_string(count) + " ids doesn't fit its pages"));
+    return Unexpected(view.corrupt(
+        p, "freelist of " + std::to_string(count) + " page IDs does not fit in its pages"));
   }
   StoredFreelist list{{id, overflow + 1}, {}};
   list.ids.resize(count);

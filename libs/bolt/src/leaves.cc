@@ -101,7 +101,7 @@ Result<LeafParts> cut_leaves(const Bucket::Impl& bucket, std::size_t wanted) {
 
 Error not_reading(const Bucket::Impl& bucket) {
   return {Code::kFailedPrecondition,
-          "bolt " + *bucket.tx.view.path + ": leaves are read in a read transaction"};
+          "bolt " + *bucket.tx.view.path + ": leaves can be read only in a read transaction"};
 }
 
 }  // namespace

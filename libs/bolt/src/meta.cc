@@ -24,10 +24,11 @@ Result<> check_fields(const Meta& m) {
                " is not a power of two in [1024, 16777216]");
   }
   if (m.high_water > (std::uint64_t{1} << 62) / m.page_size) {
-    return bad("high-water mark " + std::to_string(m.high_water) + " is beyond any file");
+    return bad("high-water mark " + std::to_string(m.high_water) +
+               " exceeds the maximum file size");
   }
   if (m.root < kFirstDataPage || m.root >= m.high_water) {
-    return bad("root page " + std::to_string(m.root) + " is outside [2, " +
+    return bad("root page " + std::to_string(m.root) + " is outside the valid page range [2, " +
                std::to_string(m.high_water) + ")");
   }
   return {};
@@ -58,12 +59,13 @@ Result<Meta> second_of_size(ByteView head, std::uint32_t page_size) {
 }  // namespace
 
 Result<Meta> decode_tree_meta(ByteView page) {
-  if (page.size() < kMetaBytes) return bad("only " + std::to_string(page.size()) + " bytes");
+  if (page.size() < kMetaBytes)
+    return bad("the meta page is truncated to " + std::to_string(page.size()) + " bytes");
   const char* p = page.data() + kHeaderBytes;
   if (load_le<std::uint32_t>(p) != kMagic)
-    return bad("no bolt magic (not a bolt file, or damaged)");
+    return bad("no bolt magic number (the file is not a bolt database, or is corrupt)");
   if (const auto version = load_le<std::uint32_t>(p + 4); version != kVersion) {
-    return bad("version " + std::to_string(version) + " (want 2)");
+    return bad("unsupported format version " + std::to_string(version) + " (expected 2)");
   }
   const auto stored = load_le<std::uint64_t>(p + 56);
   const auto computed = fnv1a(ByteView(p, kChecksummedBytes));
@@ -82,8 +84,8 @@ Result<Meta> decode_tree_meta(ByteView page) {
 Result<Meta> decode_meta(ByteView page) {
   TRUSS_ASSIGN(const Meta m, decode_tree_meta(page));
   if (!freelist_out_of_range(m)) return m;
-  return bad("freelist page " + std::to_string(m.freelist) + " is outside [2, " +
-             std::to_string(m.high_water) + ")");
+  return bad("freelist page " + std::to_string(m.freelist) +
+             " is outside the valid page range [2, " + std::to_string(m.high_water) + ")");
 }
 
 void encode_meta(const Meta& meta, int slot, char* page) {

@@ -18,7 +18,8 @@ Result<> prepare_for_writer(MetaChoice& choice, const std::string& path) {
   if (choice.meta.page_size <= kMaxWrittenPageSize) return {};
   return fail(Code::kFailedPrecondition,
               "bolt " + path + ": pages of " + std::to_string(choice.meta.page_size) +
-                  " bytes can only be read: `boltctl compact --page-size` makes smaller ones");
+                  " bytes are supported only for reading; use `boltctl compact --page-size` to "
+                  "make a copy with smaller pages");
 }
 
 }  // namespace
@@ -55,8 +56,8 @@ Result<> Database::await_file() {
 Result<> Database::choose_state(MetaChoice& choice) const {
   if (options_.txid == 0 || choice.meta.txid == options_.txid) return {};
   if (!choice.other_valid || choice.other.txid != options_.txid || !options_.read_only) {
-    return fail(Code::kNotFound,
-                "bolt " + path_ + ": no root of transaction " + std::to_string(options_.txid));
+    return fail(Code::kNotFound, "bolt " + path_ + ": neither meta page belongs to transaction " +
+                                     std::to_string(options_.txid));
   }
   choice.meta = choice.other;
   choice.slot = 1 - choice.slot;
@@ -74,9 +75,9 @@ Result<> Database::load_state() {
   const std::uint64_t file_pages = file_bytes_ / page_size_;
   if (!options_.read_only && file_pages < choice.meta.high_water) {
     return fail(Code::kCorruption, "bolt " + path_ + ": file of " + std::to_string(file_bytes_) +
-                                       " bytes is cut off: its last page, " +
+                                       " bytes is truncated: it should extend to page " +
                                        std::to_string(choice.meta.high_water - 1) +
-                                       ", ends at offset " +
+                                       ", which ends at offset " +
                                        std::to_string(choice.meta.high_water * page_size_));
   }
   if (choice.other_valid && !options_.read_only) older_ = choice.other;
@@ -149,10 +150,10 @@ Result<> Database::load_freelist(const View& view) {
   for (const std::uint64_t id : stored.ids) {
     const bool own = id >= stored.pages.first && id < stored.pages.first + stored.pages.count;
     if (!own && list.load({id, 1})) continue;
-    return fail(Code::kCorruption, "bolt " + path_ + ": freelist on page " +
-                                       std::to_string(stored.pages.first) + " lists page " +
-                                       std::to_string(id) +
-                                       ", which is out of range, listed twice or its own");
+    return fail(Code::kCorruption,
+                "bolt " + path_ + ": freelist on page " + std::to_string(stored.pages.first) +
+                    " lists page " + std::to_string(id) +
+                    ", which is out of range, is listed twice, or holds the freelist itself");
   }
   return {};
 }

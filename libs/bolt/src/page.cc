@@ -20,23 +20,25 @@ Error View::corrupt(const char* at, const std::string& what) const {
 Error View::explain(std::uint64_t id) const {
   if (id < kFirstDataPage || id >= page_limit) {
     return Error{Code::kCorruption, "bolt " + *path + ": page " + number(id) +
-                                        " is referenced but outside [2, " + number(page_limit) +
-                                        ")"};
+                                        " is referenced but is outside the valid page range [2, " +
+                                        number(page_limit) + ")"};
   }
   const char* p = base + id * page_size;
   const auto own_id = load_le<std::uint64_t>(p);
   const auto flags = load_le<std::uint16_t>(p + 8);
   const auto count = load_le<std::uint16_t>(p + 10);
   const auto overflow = load_le<std::uint32_t>(p + 12);
-  if (own_id != id) return corrupt(p, "its header names page " + number(own_id));
+  if (own_id != id) return corrupt(p, "the page header has the wrong page ID " + number(own_id));
   if (overflow >= page_limit - id) {
-    return corrupt(
-        p, "its " + number(overflow) + " overflow pages pass the end, page " + number(page_limit));
+    return corrupt(p, "its " + number(overflow) +
+                          " overflow pages extend past the end of the data at page " +
+                          number(page_limit));
   }
   if (flags != kLeafFlag && flags != kBranchFlag) {
     return corrupt(p, "flags " + number(flags) + " are neither leaf (2) nor branch (1)");
   }
-  return corrupt(p, "its " + number(count) + " elements don't fit, or a branch has none");
+  return corrupt(p, "its " + number(count) +
+                        " elements do not fit in the page, or it is an empty branch page");
 }
 
 Error View::explain_element(const PageRef& page, std::uint32_t i) const {

@@ -14,13 +14,14 @@ std::uint32_t checksum(const char* page, std::uint64_t used, const char* trailer
   return crc32c(ByteView(trailer, 12), crc32c(ByteView(page, used)));
 }
 
-/// Where the data of a page ends; past its end if its last element lies.
+/// Returns the offset at which the page's data ends, or an offset past the end of the page if its
+/// last element is corrupt.
 std::uint64_t used_bytes(const PageRef& page) {
   if (page.count == 0) return kHeaderBytes;
   KeyValue last;
-  const bool sound =
+  const bool valid =
       page.leaf ? page.pair(page.count - 1, last) : page.key(page.count - 1, last.key);
-  if (!sound) return page.bytes + 1;
+  if (!valid) return page.bytes + 1;
   const ByteView end = page.leaf ? last.value : last.key;
   return static_cast<std::uint64_t>(end.data() + end.size() - page.data);
 }

@@ -5,9 +5,9 @@
 
 namespace truss::bolt {
 
-/// Walks what the tree under `id` has and another hasn't, `skipped` being pages of that one: gives
-/// each page to `visit`, which may stop the walk by returning false, and the highest pages that
-/// both have to `shared`. Returns false if it was stopped, or met a page that lies.
+/// Walks the pages of the tree under `id` that are not in `skipped`, the page set of another tree.
+/// Calls `visit` for each such page, and `shared` for the root of each subtree that both trees
+/// share. Returns false if `visit` stopped the walk by returning false, or if a page is corrupt.
 template <class Visit, class Shared>
 bool walk_difference(const View& view, std::uint64_t id, const PageSet& skipped, const Visit& visit,
                      const Shared& shared, int depth = 0) {
@@ -26,7 +26,7 @@ bool walk_difference(const View& view, std::uint64_t id, const PageSet& skipped,
     } else if (pair.is_bucket && pair.value.size() >= kBucketHeaderBytes) {
       child = load_le<std::uint64_t>(pair.value.data());
     }
-    // A child 0 is an inline bucket, or none.
+    // A child ID of 0 means that the element is a plain value or an inline bucket.
     if (child != 0 && !walk_difference(view, child, skipped, visit, shared, depth + 1))
       return false;
   }

@@ -12,7 +12,7 @@
 namespace truss::bolt {
 namespace {
 
-/// A file with both of its roots.
+/// An open file and its two roots.
 struct Roots {
   std::unique_ptr<File> file;
   std::shared_ptr<Mapping> map;
@@ -20,7 +20,7 @@ struct Roots {
   Meta newest;
   int slot = 0;
   std::optional<Meta> older;
-  bool checksums = false;  ///< in the pages of the newest root's commit
+  bool checksums = false;  ///< the newest commit wrote page checksums
 
   View view(const Meta& meta, const std::string& path) const {
     return {map, map->data(), meta.page_size, std::min(meta.high_water, file_pages), &path};
@@ -48,12 +48,13 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
   return out;
 }
 
-/// Whether all that the newest commit wrote is there: the pages that its tree has and the one
-/// before hasn't. `newest_pages`: all of its tree.
+/// Verifies that every page written by the newest commit reached the disk. Those are the pages that
+/// are in its tree but not in the older tree. `newest_pages` holds all pages of the newest tree.
 Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& newest_pages,
                            const View& older, const Meta& older_meta) {
   PageSet shared(newest_pages.limit());
-  // Another program may have begun to write there: then nothing can be told, nor gone back to.
+  // Another program may have started to overwrite the older tree. In that case, neither the check
+  // nor a rollback is possible.
   const auto untouched = [&](const PageRef& page) {
     return written_by(page).value_or(UINT64_MAX) <= older_meta.txid;
   };
@@ -68,41 +69,42 @@ Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& 
   walk_difference(newest, meta.root, shared, as_written, [](std::uint64_t) {});
   if (wrong == nullptr) return {};
   return Unexpected(newest.corrupt(
-      wrong, "it isn't what transaction " + std::to_string(meta.txid) + " wrote there"));
+      wrong, "the page does not contain what transaction " + std::to_string(meta.txid) + " wrote"));
 }
 
-/// No page of the older root's tree has been written to since.
+/// Checks that no later transaction has overwritten a page of the older root's tree.
 class Untouched final : public PageWalk::Observer {
  public:
   explicit Untouched(std::uint64_t txid) : txid_(txid) {}
   void page(std::uint64_t, const PageRef& page, int) override {
-    whole_ = whole_ && written_by(page).value_or(0) <= txid_;
+    intact_ = intact_ && written_by(page).value_or(0) <= txid_;
   }
   void enter_bucket(const KeyValue&, const PageRef*) override {}
   void leave_bucket() override {}
-  bool whole() const { return whole_; }
+  bool intact() const { return intact_; }
 
  private:
   std::uint64_t txid_;
-  bool whole_ = true;
+  bool intact_ = true;
 };
 
-Unexpected cut_off(const Meta& meta, const View& view) {
-  return fail(Code::kCorruption, "bolt " + *view.path + ": file is cut off after page " +
-                                     std::to_string(view.page_limit) + ": its last page, " +
-                                     std::to_string(meta.high_water - 1) + ", ends at offset " +
-                                     std::to_string(meta.high_water * meta.page_size));
+Unexpected truncated_error(const Meta& meta, const View& view) {
+  return fail(Code::kCorruption,
+              "bolt " + *view.path + ": the file is truncated after page " +
+                  std::to_string(view.page_limit) + "; it should extend to page " +
+                  std::to_string(meta.high_water - 1) + ", which ends at offset " +
+                  std::to_string(meta.high_water * meta.page_size));
 }
 
-/// All pages of a tree that can be used.
+/// Returns all pages of a tree, or an error if the tree is not usable.
 Result<std::shared_ptr<const PageSet>> pages_of(const View& view, const Meta& meta,
                                                 unsigned threads) {
-  if (view.page_limit < meta.high_water) return cut_off(meta, view);
+  if (view.page_limit < meta.high_water) return truncated_error(meta, view);
   TRUSS_ASSIGN(PageSet pages, reachable_pages(view, meta, threads));
   return std::make_shared<const PageSet>(std::move(pages));
 }
 
-/// Errors: kCorruption, if the older root is damaged, too.
+/// Validates and returns the older root. Errors: kCorruption if it is corrupt too.
 Result<SoundRoot> take_older(const Roots& roots, const std::string& path, unsigned threads) {
   const View view = roots.view(*roots.older, path);
   std::optional<std::string> fault;
@@ -115,7 +117,8 @@ Result<SoundRoot> take_older(const Roots& roots, const std::string& path, unsign
   PageWalk walk(view, seen, false, false, [](const Error&) {});
   walk.observe(&untouched);
   walk.tree(roots.older->root);
-  if (!untouched.whole()) return fail(Code::kCorruption, "a later transaction wrote to its pages");
+  if (!untouched.intact())
+    return fail(Code::kCorruption, "a later transaction overwrote pages of the older root");
   SoundRoot out{*roots.older, 1 - roots.slot, true, {}, nullptr};
   TRUSS_ASSIGN(out.pages, pages_of(view, out.meta, threads));
   return out;
@@ -128,14 +131,14 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
   TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, populate));
   const View view = roots.view(roots.newest, path);
   const auto pages = pages_of(view, roots.newest, threads);
-  Result<> sound = pages.map([](const auto&) {});
-  if (sound && roots.older && roots.checksums) {
+  Result<> status = pages.map([](const auto&) {});
+  if (status && roots.older && roots.checksums) {
     const View older = roots.view(*roots.older, path);
-    sound = check_last_commit(view, roots.newest, **pages, older, *roots.older);
+    status = check_last_commit(view, roots.newest, **pages, older, *roots.older);
   }
   SoundRoot newest{roots.newest, roots.slot, false, {}, pages.value_or(nullptr)};
-  if (sound) return newest;
-  newest.damage = sound.error().message;
+  if (status) return newest;
+  newest.damage = status.error().message;
   if (roots.older && roots.older->txid != roots.newest.txid) {
     if (auto older = take_older(roots, path, threads)) {
       older->damage = newest.damage;
@@ -143,15 +146,15 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
     }
   }
   if (pages) return newest;
-  return Unexpected(sound.error());
+  return Unexpected(status.error());
 }
 
 namespace {
 
-/// Sees pages that are no longer there.
-class Holes final : public PageWalk::Observer {
+/// Collects the IDs of referenced pages that cannot be read.
+class MissingPages final : public PageWalk::Observer {
  public:
-  explicit Holes(PageSet& pages) : pages_(pages) {}
+  explicit MissingPages(PageSet& pages) : pages_(pages) {}
   void page(std::uint64_t, const PageRef&, int) override {}
   void enter_bucket(const KeyValue&, const PageRef*) override {}
   void leave_bucket() override {}
@@ -166,7 +169,7 @@ Result<> set_aside(const Roots& roots, const PageSet& kept, FileSystem& fs, cons
   const View view = roots.view(roots.newest, path);
   PageSet pages(view.page_limit);
   pages.insert({0, kFirstDataPage});
-  Holes holes(pages);
+  MissingPages holes(pages);
   PageWalk walk(view, pages, false, false, [](const Error&) {});
   walk.observe(&holes);
   walk.tree(roots.newest.root);
@@ -186,7 +189,8 @@ Result<> go_back_to(const SoundRoot& root, FileSystem& fs, const std::string& pa
                     const std::string& aside) {
   TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {.write = true}, false));
   TRUSS_TRY(set_aside(roots, *root.pages, fs, path, aside));
-  // Under a number of its own: what the damaged transaction left must not pass for the next one's.
+  // Use a new transaction ID, so that pages left by the corrupt transaction cannot be mistaken for
+  // pages of the next one.
   Meta meta = root.meta;
   meta.txid = roots.newest.txid + 2;
   std::string page(root.meta.page_size, '\0');

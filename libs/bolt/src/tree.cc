@@ -30,14 +30,16 @@ Error Bucket::Impl::element_error(const TreeRef& at, std::uint32_t i) const {
 Error Bucket::Impl::too_deep() const {
   return Error{Code::kCorruption, "bolt " + *tx.view.path + ": the tree under page " +
                                       std::to_string(root) + " is deeper than " +
-                                      std::to_string(kMaxDepth) + " levels (a loop)"};
+                                      std::to_string(kMaxDepth) +
+                                      " levels, so its pages form a cycle"};
 }
 
 Error Bucket::Impl::too_many_leaves() const {
   return Error{Code::kCorruption, "bolt " + *tx.view.path + ": the tree under page " +
                                       std::to_string(root) +
-                                      " has more leaves than the file pages (" +
-                                      std::to_string(tx.meta.high_water) + "): a page is shared"};
+                                      " has more leaves than the file has pages (" +
+                                      std::to_string(tx.meta.high_water) +
+                                      "), so a page is referenced more than once"};
 }
 
 Result<bool> Bucket::Impl::find(ByteView key, KeyValue& out) const {
@@ -124,7 +126,7 @@ Result<> Bucket::Impl::put(ByteView key, ByteView value, bool is_bucket) {
   const std::uint32_t at = after_all ? leaf->count : leaf->lower_bound(key, exact);
   if (exact && leaf->items[at].is_bucket() != is_bucket) {
     return fail(Code::kInvalidArgument, "bolt " + *tx.view.path + ": key " + truss::quoted(key) +
-                                            " names a bucket, it can't hold a value");
+                                            " is a bucket and cannot hold a value");
   }
   ++version;
   if (exact) {

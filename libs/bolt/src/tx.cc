@@ -37,7 +37,7 @@ Result<> Tx::Impl::free(Run run) {
   if (run.count == 0 || writer->freelist.free(run)) return {};
   return fail(Code::kCorruption, "bolt " + *view.path + ": pages [" + std::to_string(run.first) +
                                      ", " + std::to_string(run.first + run.count) +
-                                     ") are referenced twice, or free, or outside the file");
+                                     ") are referenced twice, already free, or outside the file");
 }
 
 char* Tx::Impl::new_page(std::uint64_t id, std::uint64_t pages) {

@@ -15,7 +15,7 @@ std::string at_risk(const KeyBounds& bounds) {
   std::string out;
   if (bounds.has_low) out += " from " + shown(bounds.low);
   if (bounds.has_high) out += " below " + shown(bounds.high);
-  return out.empty() ? out : "; out of reach: keys" + out;
+  return out.empty() ? out : "; unreachable keys:" + out;
 }
 
 }  // namespace
@@ -51,7 +51,7 @@ std::uint64_t PageSet::next(std::uint64_t first, std::uint64_t last, bool absent
 
 void PageWalk::report(Error error) {
   if (way_.size() > 1) {
-    error.message += "; on the way";
+    error.message += "; page path:";
     for (const std::uint64_t id : way_) error.message += " " + std::to_string(id);
   }
   for (const ByteView name : buckets_) error.message += "; in bucket " + shown(name);
@@ -120,13 +120,15 @@ void PageWalk::page(const Part& part) {
   PageRef page;
   if (!view_.load(part.root, page)) return lost_page(view_.explain(part.root), part);
   if (part.depth > kMaxWalkDepth) {
-    return lost_page(view_.corrupt(page.data, "more than " + std::to_string(kMaxWalkDepth) +
-                                                  " levels above it (a loop)"),
-                     part);
+    return lost_page(
+        view_.corrupt(page.data, "more than " + std::to_string(kMaxWalkDepth) +
+                                     " levels above this page, so the pages form a cycle"),
+        part);
   }
   if (!seen_.insert({part.root, std::uint64_t{page.overflow()} + 1})) {
-    return lost_page(view_.corrupt(page.data, "it, or an overflow page of it, is referenced twice"),
-                     part);
+    return lost_page(
+        view_.corrupt(page.data, "this page or one of its overflow pages is referenced twice"),
+        part);
   }
   spare_memory();
   way_.push_back(part.root);
@@ -146,13 +148,14 @@ void PageWalk::element(const PageRef& page, std::uint32_t i, ByteView key, const
                          "element " + std::to_string(i) + ": key " + shown(key) + what));
   };
   const char* begin = i == 0 ? page.data + page.element_at(page.count) : before.data_end;
-  if (key.data() != begin) fault(" doesn't begin where the data before it ends");
+  if (key.data() != begin) fault(" does not start where the previous element's data ends");
   if (key.empty()) fault(" is empty");
   if (key.size() > kMaxKeyBytes) fault(" is longer than 32768 bytes");
   if (i > 0 && compare_keys(key, before.key) <= 0) fault(" is not greater than the key before it");
-  if (i == 0 && bounds.has_low && key < bounds.low) fault(" is below the key of its parent");
+  if (i == 0 && bounds.has_low && key < bounds.low)
+    fault(" is less than this page's key in its parent");
   if (i + 1 == page.count && bounds.has_high && key >= bounds.high) {
-    fault(" is not below the next key of its parent");
+    fault(" is not less than the next key in the parent page");
   }
 }
 
@@ -165,7 +168,7 @@ void PageWalk::leaf_element(const PageRef& page, std::uint32_t i, const KeyValue
   }
   if (nesting == 0 && !kv.is_bucket) [[unlikely]] {
     report(view_.corrupt(at, "element " + std::to_string(i) + ": key " + shown(kv.key) +
-                                 " holds a value, but the top level holds buckets only"));
+                                 " holds a value, but the top level can hold only buckets"));
   }
 }
 
@@ -205,7 +208,8 @@ void PageWalk::leaf(const PageRef& at, const Part& part) {
 void PageWalk::bucket(const KeyValue& kv, const Part& part) {
   if (kv.value.size() < kBucketHeaderBytes) {
     return report(view_.corrupt(kv.value.data(), "bucket " + shown(kv.key) + " has a value of " +
-                                                     std::to_string(kv.value.size()) + " bytes"));
+                                                     std::to_string(kv.value.size()) +
+                                                     " bytes, too short for its header"));
   }
   const Part inside{0, {}, part.depth + 1, part.nesting + 1};
   if (inside.nesting > kMaxNesting) {
@@ -235,7 +239,7 @@ void PageWalk::inline_bucket(const KeyValue& kv, const Part& part) {
   PageRef page;
   if (!View::load_inline(kv.value, page)) {
     return report(
-        view_.corrupt(kv.value.data(), "bucket " + shown(kv.key) + " has a bad inline page"));
+        view_.corrupt(kv.value.data(), "bucket " + shown(kv.key) + " has a corrupt inline page"));
   }
   if (observer_) observer_->enter_bucket(kv, &page);
   leaf(page, part);

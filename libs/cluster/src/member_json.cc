@@ -15,15 +15,15 @@ Unexpected bad_json(std::string_view json, std::string_view why) {
               "member JSON " + truss::quoted(json.substr(0, 200)) + ": " + std::string(why));
 }
 
-/// Iterative: hostile nesting must not eat the stack.
+/// Parses iteratively, so that deeply nested input cannot overflow the stack.
 Result<rapidjson::Document> parse(std::string_view json) {
   rapidjson::Document document;
   document.Parse<rapidjson::kParseIterativeFlag>(json.data(), json.size());
-  if (document.HasParseError()) return bad_json(json, "not JSON");
+  if (document.HasParseError()) return bad_json(json, "not valid JSON");
   return document;
 }
 
-/// Null if absent or JSON null.
+/// Returns the field `key`, or a null pointer if the field is absent or JSON null.
 const Json* find(const Json& object, const char* key) {
   const auto it = object.FindMember(key);
   return it == object.MemberEnd() || it->value.IsNull() ? nullptr : &it->value;
@@ -70,7 +70,7 @@ bool read_member(const Json& object, Member& out) {
          read_strings(object, "clientURLs", out.client_urls);
 }
 
-/// The fields of what a member publishes, each with a comma before it.
+/// Encodes a member's published attributes as JSON fields, each preceded by a comma.
 std::string published(std::string_view name, const std::vector<std::string>& client_urls) {
   std::string out;
   if (!name.empty()) append_json_string(out += ",\"name\":", name);
@@ -116,7 +116,7 @@ Result<std::vector<Member>> parse_members_json(std::string_view json) {
   std::vector<Member> out;
   for (const Json& item : document.GetArray()) {
     if (!read_member(item, out.emplace_back())) {
-      return bad_json(json, "a member lacks a field, or has one of the wrong type");
+      return bad_json(json, "a member has a missing field or a field of the wrong type");
     }
   }
   return out;

@@ -3,7 +3,9 @@
 namespace truss::cluster {
 namespace {
 
-Unexpected nobody() { return fail(Code::kUnavailable, "this member has no way to ask its peers"); }
+Unexpected nobody() {
+  return fail(Code::kUnavailable, "this member has no transport for querying its peers");
+}
 
 }  // namespace
 

@@ -8,14 +8,15 @@ Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options
   if (!file) return nullptr;
   const Result<> locked = (*file)->try_lock(kind, true);
   if (locked || locked.error().code != Code::kUnavailable) return file;
-  return fail(Code::kFailedPrecondition,
-              path + ": another process is making it; wait for that one, or name another place");
+  return fail(Code::kFailedPrecondition, path +
+                                             ": another process is creating it; wait for that "
+                                             "process to finish, or choose another path");
 }
 
 }  // namespace
 
 Result<Claim> claim_file(FileSystem& fs, const std::string& path) {
-  // Not flock, which would turn readers of the finished bolt file away.
+  // Use an OFD lock, because flock would block readers of the finished bolt file.
   return claim(fs, path, {.write = true, .create = true}, LockKind::kOfd);
 }
 

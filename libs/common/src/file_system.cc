@@ -46,7 +46,7 @@ Result<std::string> read_file(FileSystem& fs, const std::string& path, std::uint
   TRUSS_ASSIGN(const std::uint64_t size, file->size());
   if (size > limit_bytes) {
     return fail(Code::kResourceExhausted, path + ": " + std::to_string(size) +
-                                              " bytes, more than the limit of " +
+                                              " bytes exceeds the file size limit of " +
                                               std::to_string(limit_bytes));
   }
   std::string out(size, '\0');

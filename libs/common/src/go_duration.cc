@@ -10,7 +10,7 @@
 namespace truss {
 namespace {
 
-/// Exact to the nanosecond up to the greatest duration.
+/// This type represents every duration exactly, to the nanosecond.
 using Nanoseconds = long double;
 
 constexpr std::array<std::pair<std::string_view, Nanoseconds>, 8> kUnits = {{{"ns", 1},
@@ -24,13 +24,13 @@ constexpr std::array<std::pair<std::string_view, Nanoseconds>, 8> kUnits = {{{"n
 
 constexpr std::string_view kNumber = "0123456789.";
 
-/// `12.5` is 125 tenths. Digits that don't fit make it too great, which is noticed later.
+/// A decimal number as value / scale: `12.5` is 125 / 10. The caller checks for overflow.
 struct Decimal {
   Nanoseconds value = 0;
   Nanoseconds scale = 1;
 };
 
-/// `12.5`, `.5` or `5.`
+/// Parses a number such as `12.5`, `.5` or `5.`.
 std::optional<Decimal> number_of(std::string_view text) {
   Decimal out;
   bool any = false;
@@ -56,7 +56,7 @@ std::optional<Nanoseconds> unit_of(std::string_view name) {
   return std::nullopt;
 }
 
-/// Takes all up to the first character that is, or isn't, part of a number.
+/// Removes the first `end` characters from `text` and returns them.
 std::string_view take(std::string_view& text, std::size_t end) {
   const std::string_view taken = text.substr(0, std::min(end, text.size()));
   text.remove_prefix(taken.size());
@@ -77,8 +77,8 @@ std::optional<Duration> parse_go_duration(std::string_view text) {
     if (!number || !unit) return std::nullopt;
     sum += std::floor(number->value * *unit / number->scale);
   }
-  constexpr auto kMost = static_cast<Nanoseconds>(std::numeric_limits<std::int64_t>::max());
-  if (!(sum <= kMost)) return std::nullopt;
+  constexpr auto kMax = static_cast<Nanoseconds>(std::numeric_limits<std::int64_t>::max());
+  if (!(sum <= kMax)) return std::nullopt;
   const auto nanoseconds = static_cast<std::int64_t>(sum);
   return Duration(negative ? -nanoseconds : nanoseconds);
 }

@@ -6,9 +6,8 @@
 #include <numeric>
 #include <span>
 
-/// Orson Peters' pattern-defeating quicksort.
-/// Caution: every threshold, sample and swap decides where equal items end up, so none is free to
-/// be tuned, nor to be left to the standard library.
+/// Orson Peters' pattern-defeating quicksort. Every threshold, sample and swap affects the order of
+/// equal items, so do not tune them or replace them with standard library algorithms.
 namespace truss {
 namespace {
 
@@ -19,7 +18,7 @@ class GoOrder {
 
   GoOrder(Part all, const LessByPosition& less, GoRelease go) : all_(all), less_(less), go_(go) {}
 
-  /// Parts are independent of each other, so they wait on a stack.
+  /// Sorts all items. Partitions are independent, so they are kept on a stack.
   void run() {
     todo_.push_back({all_, static_cast<int>(std::bit_width(all_.size()))});
     while (!todo_.empty()) {
@@ -36,14 +35,15 @@ class GoOrder {
  private:
   static constexpr std::size_t kShort = 12;
   static constexpr std::size_t kLong = 50;
-  static constexpr int kMostRepairs = 5;
+  static constexpr int kMaxRepairs = 5;
   static constexpr int kAllInverted = 12;  // three comparisons for each of four medians
 
-  /// The flags tell of the partition whose larger side this is.
+  /// A range to sort. The flags describe the partitioning step that produced this range as its
+  /// larger side.
   struct Job {
     Part part;
     int shuffles_left = 0;
-    bool lopsided = false;
+    bool unbalanced = false;
     bool disturbed = false;
   };
   struct Sample {
@@ -57,7 +57,7 @@ class GoOrder {
 
   void divide(Job job) {
     const Part part = job.part;
-    if (job.lopsided) {
+    if (job.unbalanced) {
       shuffle(part);
       --job.shuffles_left;
     }
@@ -66,13 +66,14 @@ class GoOrder {
       std::reverse(part.begin(), part.end());
       pivot = {part.end() - 1 - (pivot.median - part.begin())};
     }
-    if (pivot.inversions == 0 && !job.lopsided && !job.disturbed && repair(part)) return;
+    if (pivot.inversions == 0 && !job.unbalanced && !job.disturbed && repair(part)) return;
     std::iter_swap(part.begin(), pivot.median);
     const bool is_least = part.data() != all_.data() && !less_(*(part.data() - 1), part.front());
     is_least ? skip_equal(job) : split(job);
   }
 
-  /// The pivot, in front, equals the item before the part: all its like are in place once gathered.
+  /// Handles a pivot (the first item) that equals the item before the range. All items equal to the
+  /// pivot are in their final positions once they are moved to the front.
   void skip_equal(Job job) {
     const auto equal = [&](std::size_t item) { return !less_(job.part.front(), item); };
     job.part = {gather(job.part.subspan(1), equal).at, job.part.end()};
@@ -86,26 +87,27 @@ class GoOrder {
     std::iter_swap(part.begin(), border.at - 1);
     const Part low(part.begin(), border.at - 1);
     const Part high(border.at, part.end());
-    // The pivot weighs on the high side.
-    const bool lopsided = std::min(low.size(), high.size() + 1) < part.size() / 8;
+    // The pivot counts toward the size of the high side.
+    const bool unbalanced = std::min(low.size(), high.size() + 1) < part.size() / 8;
     const bool high_is_larger = low.size() <= high.size();
-    todo_.push_back({high_is_larger ? high : low, job.shuffles_left, lopsided, border.swapped});
+    todo_.push_back({high_is_larger ? high : low, job.shuffles_left, unbalanced, border.swapped});
     todo_.push_back({high_is_larger ? low : high, job.shuffles_left});
   }
 
-  /// Hoare's partition: the wanted items come first.
-  template <class Wanted>
-  static Border gather(Part part, Wanted wanted) {
+  /// Hoare's partition: moves the items that satisfy `matches` to the front.
+  template <class Predicate>
+  static Border gather(Part part, Predicate matches) {
     Border border{part.begin()};
     for (Place end = part.end();; border.swapped = true) {
-      border.at = std::find_if_not(border.at, end, wanted);
-      while (border.at != end && !wanted(end[-1])) --end;
+      border.at = std::find_if_not(border.at, end, matches);
+      while (border.at != end && !matches(end[-1])) --end;
       if (border.at == end) return border;
       std::iter_swap(border.at++, --end);
     }
   }
 
-  /// The median of the three quartiles; in a long part each stands for its neighbours too.
+  /// Picks the median of the three quartile items as the pivot. In a long range, each quartile item
+  /// is first replaced by the median of itself and its two neighbors.
   Sample sample(Part part) const {
     Sample out;
     const auto median = [&](std::array<Place, 3> three) {
@@ -124,10 +126,11 @@ class GoOrder {
     return out;
   }
 
-  /// Puts a few stray items of a long part right. True if the part was then seen to be sorted.
+  /// Moves a few misplaced items of a long range into order. Returns true if the range is then
+  /// known to be sorted.
   bool repair(Part part) const {
     Place stray = part.begin() + 1;
-    for (int repairs = 0; repairs < kMostRepairs; ++repairs) {
+    for (int repairs = 0; repairs < kMaxRepairs; ++repairs) {
       stray = std::is_sorted_until(stray - 1, part.end(), std::cref(less_));
       if (stray == part.end()) return true;
       if (part.size() < kLong) break;
@@ -138,14 +141,14 @@ class GoOrder {
     return false;
   }
 
-  /// Moves an item down past all greater ones right before it.
+  /// Moves `item` toward `first`, past all greater items that immediately precede it.
   void sink(Place first, Place item) const {
     Place to = item;
     while (to != first && less_(*item, to[-1])) --to;
     std::rotate(to, item, item + 1);
   }
 
-  /// Trades the three items in the middle for others, drawn by Marsaglia's xorshift.
+  /// Swaps the three middle items with items chosen by Marsaglia's xorshift generator.
   void shuffle(Part part) const {
     const bool old = go_ == GoRelease::k119;
     std::uint64_t state = part.size();
@@ -158,22 +161,22 @@ class GoOrder {
   }
 
   void sort_by_heap(Part heap) const {
-    for (std::size_t node = heap.size() / 2; node-- > 0;) settle(heap, node);
+    for (std::size_t node = heap.size() / 2; node-- > 0;) sift_down(heap, node);
     while (heap.size() > 1) {
       std::swap(heap.front(), heap.back());
       heap = heap.first(heap.size() - 1);
-      settle(heap, 0);
+      sift_down(heap, 0);
     }
   }
 
-  void settle(Part heap, std::size_t node) const {
+  void sift_down(Part heap, std::size_t node) const {
     std::size_t greatest = node;
     for (const std::size_t child : {2 * node + 1, 2 * node + 2}) {
       if (child < heap.size() && less_(heap[greatest], heap[child])) greatest = child;
     }
     if (greatest == node) return;
     std::swap(heap[node], heap[greatest]);
-    settle(heap, greatest);
+    sift_down(heap, greatest);
   }
 
   const Part all_;

@@ -7,9 +7,9 @@
 namespace truss {
 namespace {
 
-constexpr std::size_t kPiece = std::size_t{1} << 20;
+constexpr std::size_t kChunkBytes = std::size_t{1} << 20;
 
-/// A gzip stream into a file.
+/// Compresses data into a file in the gzip format.
 class GzipWriter {
  public:
   explicit GzipWriter(File& to) : to_(to) {
@@ -25,9 +25,9 @@ class GzipWriter {
     stream_->end_of_stream = last ? 1 : 0;
     do {
       stream_->next_out = out_.get();
-      stream_->avail_out = kPiece;
+      stream_->avail_out = kChunkBytes;
       if (isal_deflate(stream_.get()) != COMP_OK) return fail(Code::kInternal, "gzip failed");
-      const std::size_t size = kPiece - stream_->avail_out;
+      const std::size_t size = kChunkBytes - stream_->avail_out;
       TRUSS_TRY(to_.pwrite({reinterpret_cast<const char*>(out_.get()), size}, written_));
       written_ += size;
     } while (stream_->avail_out == 0);
@@ -39,7 +39,7 @@ class GzipWriter {
   std::uint64_t written_ = 0;
   std::unique_ptr<isal_zstream> stream_ = std::make_unique<isal_zstream>();
   std::unique_ptr<std::uint8_t[]> level_ = std::make_unique<std::uint8_t[]>(ISAL_DEF_LVL1_DEFAULT);
-  std::unique_ptr<std::uint8_t[]> out_ = std::make_unique<std::uint8_t[]>(kPiece);
+  std::unique_ptr<std::uint8_t[]> out_ = std::make_unique<std::uint8_t[]>(kChunkBytes);
 };
 
 }  // namespace
@@ -51,12 +51,12 @@ Result<> gzip_file(FileSystem& files, const std::string& from, const std::string
       const auto out,
       files.open(to, {.write = true, .create = true, .truncate = true, .mode = info.mode & 0777}));
   GzipWriter writer(*out);
-  std::string piece(kPiece, '\0');
+  std::string chunk(kChunkBytes, '\0');
   std::uint64_t at = 0;
   while (true) {
-    TRUSS_ASSIGN(const std::size_t size, in->pread(piece, at));
-    const bool last = size < kPiece;
-    TRUSS_TRY(writer.add(std::span(piece).first(size), last));
+    TRUSS_ASSIGN(const std::size_t size, in->pread(chunk, at));
+    const bool last = size < kChunkBytes;
+    TRUSS_TRY(writer.add(std::span(chunk).first(size), last));
     if (last) return out->sync_data();
     at += size;
   }

@@ -13,7 +13,7 @@
 namespace truss {
 namespace {
 
-/// Syslog's numbers.
+/// Returns the syslog priority for a log level.
 int priority_of(spdlog::level::level_enum level) {
   switch (level) {
     case spdlog::level::critical:
@@ -29,7 +29,7 @@ int priority_of(spdlog::level::level_enum level) {
   }
 }
 
-/// An entry too long for a datagram goes as a sealed file, whose descriptor is sent.
+/// Sends an entry that is too large for a datagram, by passing the descriptor of a sealed memfd.
 bool send_as_file(int socket, const std::string& entry) {
   const int fd = ::memfd_create("journal-entry", MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (fd < 0) return false;
@@ -81,12 +81,12 @@ JournalSink::~JournalSink() { ::close(fd_); }
 
 void JournalSink::sink_it_(const spdlog::details::log_msg& message) {
   spdlog::memory_buf_t line;
-  formatter_->format(message, line);  // ends with the only line end there is
+  formatter_->format(message, line);  // the result has exactly one newline, at the end
   const std::string entry = "PRIORITY=" + std::to_string(priority_of(message.level)) +
                             "\nSYSLOG_IDENTIFIER=" + identifier_ +
                             "\nMESSAGE=" + std::string(line.data(), line.size());
   if (send_entry(fd_, entry)) return;
-  // A journal that was restarted has a new socket under the old name.
+  // Reconnect, because a restarted journal has a new socket at the same path.
   if (connect_journal(fd_, socket_) && send_entry(fd_, entry)) return;
   (void)!::write(STDERR_FILENO, line.data(), line.size());
 }

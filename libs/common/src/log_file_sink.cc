@@ -29,37 +29,40 @@ Result<> LogFileSink::reopen() {
   struct stat now {};
   size_ = ::fstat(fd, &now) == 0 ? static_cast<std::uint64_t>(now.st_size) : 0;
   if (known) {
-    (void)!::fchown(fd, before.st_uid, before.st_gid);  // as lumberjack: the owner may be another
+    // Preserve the file's owner, as Go's lumberjack does.
+    (void)!::fchown(fd, before.st_uid, before.st_gid);
     ::close(fd_);
   }
   fd_ = fd;
   return {};
 }
 
-// Where the old file can't be put aside it simply goes on growing: no line is lost.
+// If the file cannot be renamed, logging continues in it, so no line is lost.
 void LogFileSink::rotate() {
-  const std::string aside = backup_name(path_, clock_.wall(), rotation_->local_time);
-  if (exists(files_, aside) || !files_.rename(path_, aside)) return;
+  const std::string rotated = backup_name(path_, clock_.wall(), rotation_->local_time);
+  if (exists(files_, rotated) || !files_.rename(path_, rotated)) return;
   if (reopen()) tidy();
 }
 
 void LogFileSink::tidy() {
   const bool busy =
       tidying_.valid() && tidying_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  if (busy) return;  // the next time finds what is left
+  if (busy) return;  // the next rotation cleans up the remaining files
   tidying_ = std::async(std::launch::async, [path = path_, rotation = *rotation_] {
     PosixFileSystem files;
-    (void)tidy_backups(files, path, rotation, SystemClock().wall());  // nowhere to tell it
+    // A failure cannot be logged from here.
+    (void)tidy_backups(files, path, rotation, SystemClock().wall());
   });
 }
 
 void LogFileSink::sink_it_(const spdlog::details::log_msg& message) {
   spdlog::memory_buf_t line;
   formatter_->format(message, line);
-  const std::uint64_t most = rotation_ ? rotation_->max_size_bytes : UINT64_MAX;
-  if (size_ > 0 && size_ + line.size() > most) rotate();
+  const std::uint64_t max_bytes = rotation_ ? rotation_->max_size_bytes : UINT64_MAX;
+  if (size_ > 0 && size_ + line.size() > max_bytes) rotate();
   const auto written = ::write(fd_, line.data(), line.size());
-  if (written < 0) (void)!::write(STDERR_FILENO, line.data(), line.size());  // a full disk, say
+  // Fall back to stderr, for example when the disk is full.
+  if (written < 0) (void)!::write(STDERR_FILENO, line.data(), line.size());
   if (written > 0) size_ += static_cast<std::uint64_t>(written);
 }
 

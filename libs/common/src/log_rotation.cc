@@ -11,7 +11,8 @@ namespace {
 constexpr std::string_view kGzip = ".gz";
 constexpr std::string_view kStampForm = "dddd-dd-ddTdd-dd-dd.ddd";
 
-/// The parts of `etcd.log` around the time: `etcd-` and `.log`.
+/// The text before and after the timestamp in a rotated file's name. For `etcd.log`, these are
+/// `etcd-` and `.log`.
 struct NameParts {
   explicit NameParts(const std::string& path) {
     const std::string name = path.substr(path.rfind('/') + 1);
@@ -60,7 +61,7 @@ std::string stamp_of(WallTime time, bool local) {
   return out;
 }
 
-/// Newest first.
+/// Lists the rotated files of the log at `path`, newest first.
 Result<std::vector<Backup>> list_backups(FileSystem& files, const std::string& path) {
   const NameParts parts(path);
   TRUSS_ASSIGN(const auto names, files.list(parent_path(path)));

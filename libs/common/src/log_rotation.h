@@ -8,14 +8,15 @@
 
 namespace truss {
 
-/// `dir/etcd.log` as it is called once put aside: `dir/etcd-2026-01-31T15-04-05.000.log`.
+/// Returns the name that the log file `path` gets when it is rotated. For example, `dir/etcd.log`
+/// becomes `dir/etcd-2026-01-31T15-04-05.000.log`.
 std::string backup_name(const std::string& path, WallTime now, bool local_time);
 
-/// Removes and compresses old files of the log at `path`, as `rotation` says.
+/// Deletes and compresses the rotated files of the log at `path`, according to `rotation`.
 Result<> tidy_backups(FileSystem& files, const std::string& path, const LogRotation& rotation,
                       WallTime now);
 
-/// Writes `from` as a gzip file `to`, with the same mode.
+/// Compresses the file `from` into the gzip file `to`, which gets the same permissions.
 Result<> gzip_file(FileSystem& files, const std::string& from, const std::string& to);
 
 }  // namespace truss

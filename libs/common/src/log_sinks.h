@@ -11,9 +11,9 @@
 
 namespace truss {
 
-/// A log file to append to, its folder made if need be. With a rotation it is put aside for a fresh
-/// one before it outgrows its size; old ones are compressed and removed beside, so that whoever
-/// logs never waits for it.
+/// Appends to a log file, creating its directory if necessary. If rotation is enabled, the file is
+/// rotated before it exceeds the size limit. Rotated files are compressed and deleted on a
+/// background thread, so logging never waits for that work.
 class LogFileSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   static Result<std::shared_ptr<LogFileSink>> open(const std::string& path,
@@ -38,7 +38,8 @@ class LogFileSink final : public spdlog::sinks::base_sink<std::mutex> {
   std::future<void> tidying_;
 };
 
-/// systemd's journal, by its native protocol. What it won't take goes to stderr.
+/// Writes to the systemd journal using its native protocol. Lines that cannot be delivered are
+/// written to stderr.
 class JournalSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   static Result<std::shared_ptr<JournalSink>> open(const std::string& socket,
@@ -56,7 +57,7 @@ class JournalSink final : public spdlog::sinks::base_sink<std::mutex> {
   const std::string identifier_;
 };
 
-/// `open /log/x: permission denied`: a failed system call in Go's words.
+/// Returns the error for a failed system call, worded as in Go: `open /log/x: permission denied`.
 Unexpected fail_as_go(const std::string& what, int sys_errno);
 
 }  // namespace truss

@@ -5,7 +5,7 @@
 namespace truss {
 namespace {
 
-/// `count / unit` with as many decimals as it takes, `digits` at most.
+/// Formats `count / unit` with up to `digits` decimals and no trailing zeros.
 std::string decimal(std::uint64_t count, std::uint64_t unit, int digits) {
   std::string out = std::to_string(count / unit);
   std::string rest = std::to_string(count % unit);

@@ -8,7 +8,7 @@
 namespace truss {
 namespace {
 
-constexpr Duration kBetweenLooks = std::chrono::milliseconds(100);
+constexpr Duration kSampleInterval = std::chrono::milliseconds(100);
 
 std::uint64_t less(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
 
@@ -19,12 +19,12 @@ std::uint64_t MemoryCeiling::room() {
   return less(limit_, rest_.load(std::memory_order_relaxed) + shared_bytes_in_use());
 }
 
-/// One thread looks, the others go by what was seen last.
+/// Samples the memory use. One thread takes the sample while the others use the previous value.
 void MemoryCeiling::look() {
   const std::unique_lock lock(mutex_, std::try_to_lock);
   const MonoTime now = clock_.now();
   if (!lock || now < next_look_) return;
-  next_look_ = now + kBetweenLooks;
+  next_look_ = now + kSampleInterval;
   rest_.store(less(held_(), shared_bytes_in_use()), std::memory_order_relaxed);
 }
 

@@ -119,7 +119,9 @@ void log_end(std::string_view message, std::string_view signal, std::string_view
   write_everywhere(line.text());
 }
 
-void on_fatal(std::string_view why) { log_end("the member can't go on", {}, why); }
+void on_fatal(std::string_view why) {
+  log_end("the member is exiting after a fatal error", {}, why);
+}
 
 /// The handler is gone already, so that the signal, raised again, kills (and dumps core) where it
 /// came when this returns.

@@ -9,12 +9,12 @@ namespace {
 
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
-/// `low_first`: little-endian. Errors: none, lone surrogates become U+FFFD.
-std::string from_utf16(std::string_view bytes, bool low_first) {
+/// Converts UTF-16 to UTF-8. Lone surrogates become U+FFFD.
+std::string from_utf16(std::string_view bytes, bool little_endian) {
   const auto unit = [&](std::size_t i) {
     const auto first = static_cast<unsigned char>(bytes[i]);
     const auto second = static_cast<unsigned char>(bytes[i + 1]);
-    return low_first ? first | second << 8U : first << 8U | second;
+    return little_endian ? first | second << 8U : first << 8U | second;
   };
   std::string out;
   for (std::size_t i = 0; i + 1 < bytes.size(); i += 2) {

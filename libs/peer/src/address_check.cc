@@ -8,8 +8,8 @@
 namespace truss::peer {
 namespace {
 
-constexpr Duration kGoodFor = std::chrono::seconds(30);
-constexpr std::size_t kMostAnswers = 1000;
+constexpr Duration kCacheTtl = std::chrono::seconds(30);
+constexpr std::size_t kMaxCacheEntries = 1000;
 
 std::vector<std::string> hosts_in(const net::NameRecords& found) {
   std::vector<std::string> out;
@@ -30,8 +30,8 @@ bool has(const std::vector<std::string>& all, const std::string& one) {
   return std::find(all.begin(), all.end(), one) != all.end();
 }
 
-/// `*.example` stands for whatever ends in `.example`, at any depth.
-bool stands_for(const std::string& pattern, const std::string& name) {
+/// Whether `name` matches `pattern`. `*.example` matches any name that ends in `.example`.
+bool name_matches(const std::string& pattern, const std::string& name) {
   return pattern.starts_with("*.") ? name.ends_with(pattern.substr(1)) : name == pattern;
 }
 
@@ -44,19 +44,19 @@ std::string listed(const std::vector<std::string>& all, std::string_view separat
   return out;
 }
 
-bool any_stands_for(const std::vector<std::string>& patterns,
-                    const std::vector<std::string>& names) {
+bool any_name_matches(const std::vector<std::string>& patterns,
+                      const std::vector<std::string>& names) {
   return std::find_first_of(patterns.begin(), patterns.end(), names.begin(), names.end(),
-                            stands_for) != patterns.end();
+                            name_matches) != patterns.end();
 }
 
 }  // namespace
 
-/// The look-ups for one connection. Lives on: `loop_`.
+/// The lookups for one connection. Accessed only on `loop_`.
 struct AddressCheck::Inquiry {
   std::vector<std::string> hosts;
   std::string address;
-  std::function<void(std::string trouble)> done;  ///< null: answered
+  std::function<void(std::string trouble)> done;  ///< null once it has been called
   std::size_t open = 0;
 };
 
@@ -111,7 +111,7 @@ void AddressCheck::look_up(const std::shared_ptr<Inquiry>& inquiry, net::LookupK
 
 void AddressCheck::take(Inquiry& inquiry, net::LookupKind kind,
                         const std::vector<std::string>& found) {
-  const bool fits = kind == net::LookupKind::kNames ? any_stands_for(inquiry.hosts, found)
+  const bool fits = kind == net::LookupKind::kNames ? any_name_matches(inquiry.hosts, found)
                                                     : has(found, inquiry.address);
   if (!inquiry.done || (!fits && --inquiry.open > 0)) return;
   const auto done = std::exchange(inquiry.done, nullptr);
@@ -119,8 +119,8 @@ void AddressCheck::take(Inquiry& inquiry, net::LookupKind kind,
     return done("tls: " + truss::quoted(inquiry.address) + " does not match any of DNSNames [" +
                 listed(inquiry.hosts, " ", true) + "]");
   }
-  if (good_until_.size() < kMostAnswers) {
-    good_until_[{inquiry.address, inquiry.hosts}] = clock_.now() + kGoodFor;
+  if (good_until_.size() < kMaxCacheEntries) {
+    good_until_[{inquiry.address, inquiry.hosts}] = clock_.now() + kCacheTtl;
   }
   done({});
 }

@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t kMaxBodyBytes = 4u << 20;
 
 Unexpected malformed(const char* what) {
-  return fail(Code::kInvalidArgument, std::string(what) + ": not of the expected form");
+  return fail(Code::kInvalidArgument, std::string(what) + ": malformed message");
 }
 
 std::int64_t as_signed(std::uint64_t value) { return static_cast<std::int64_t>(value); }

@@ -4,7 +4,7 @@ namespace truss::peer {
 
 Result<rapidjson::Document> parse_json(std::string_view text, std::size_t limit_bytes) {
   if (text.size() > limit_bytes) {
-    return fail(Code::kInvalidArgument, "json: body of " + std::to_string(text.size()) +
+    return fail(Code::kInvalidArgument, "json: body is too large: " + std::to_string(text.size()) +
                                             " bytes (limit " + std::to_string(limit_bytes) + ")");
   }
   rapidjson::Document document;

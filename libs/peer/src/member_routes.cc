@@ -174,7 +174,7 @@ void post_stored_records(const ImplPtr& impl, const net::HttpRequest& request,
   if (!is_whole_post(request, reply) || !names_cluster(impl, request, reply)) return;
   auto asked = parse_stored_records(request.body);
   if (!asked) return refuse(std::move(reply), 400, "error unmarshalling request");
-  impl->context->logger.info("a peer asks about stored records",
+  impl->context->logger.info("received a peer request to read or repair stored records",
                              {{"remote-addr", request.peer}, {"records", asked->records.size()}});
   ask(impl, reply,
       [asked = *std::move(asked)](Transport::Impl&, LocalMember& local, net::HttpReply r) {

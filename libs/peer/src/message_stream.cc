@@ -27,9 +27,9 @@ Result<> MessageStreamReader::receive(ByteView bytes, std::vector<raft::Message>
     if (!in_message_) {
       length_ = load_be64(part->data());
       if (length_ > max_bytes_) {
-        return fail(Code::kResourceExhausted, "message stream: message of " +
-                                                  std::to_string(length_) + " bytes (limit " +
-                                                  std::to_string(max_bytes_) + ")");
+        return fail(Code::kResourceExhausted,
+                    "message stream: message is too large: " + std::to_string(length_) +
+                        " bytes (limit " + std::to_string(max_bytes_) + ")");
       }
     } else {
       TRUSS_ASSIGN(raft::Message message, raft::decode_message(*part));

@@ -17,8 +17,9 @@ void put_be64(std::uint64_t value, std::string& out) {
 }
 
 Unexpected too_large(std::uint64_t size, std::uint64_t limit) {
-  return fail(Code::kResourceExhausted, "msgapp stream: frame of " + std::to_string(size) +
-                                            " bytes or more (limit " + std::to_string(limit) + ")");
+  return fail(Code::kResourceExhausted,
+              "msgapp stream: frame is too large: " + std::to_string(size) +
+                  " bytes or more (limit " + std::to_string(limit) + ")");
 }
 
 }  // namespace

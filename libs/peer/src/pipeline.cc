@@ -73,7 +73,8 @@ void Pipeline::posted(const std::string& url, const Result<net::HttpResponse>& a
   } else if (answer->status == 204) {
     if (activity_) activity_->works(context_->now());
   } else {
-    failed(url, "answered " + std::to_string(answer->status) + ": " + answer->body.substr(0, 200));
+    failed(url, "the peer returned HTTP status " + std::to_string(answer->status) + ": " +
+                    answer->body.substr(0, 200));
     if (answer->status == 403) context_->report_removed();
   }
   if (queue_.empty() || stopped_) return;
@@ -86,7 +87,7 @@ void Pipeline::posted(const std::string& url, const Result<net::HttpResponse>& a
 void Pipeline::failed(const std::string& url, const std::string& why) {
   urls_->failed(url);
   if (!activity_) {
-    context_->logger.debug("failed to post to a remote",
+    context_->logger.debug("failed to send a raft message to a peer",
                            {{"peer-id", id_text(peer_.value())}, {"error", why}});
     return;
   }

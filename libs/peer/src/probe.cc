@@ -119,9 +119,10 @@ Result<ProbeAnswer> parse_probe_json(std::string_view text) {
   TRUSS_ASSIGN(const auto document, parse_json(text, kMaxProbeBytes));
   const auto ok = json_bool(document, "OK");
   const auto now = json_string(document, "Now");
-  if (!ok || !now) return fail(Code::kInvalidArgument, "probe: OK or Now is missing");
+  if (!ok || !now)
+    return fail(Code::kInvalidArgument, "probe: the response lacks the OK or Now field");
   const auto time = parse_rfc3339(*now);
-  if (!time) return fail(Code::kInvalidArgument, "probe: malformed time");
+  if (!time) return fail(Code::kInvalidArgument, "probe: the response contains a malformed time");
   return ProbeAnswer{*ok, *time};
 }
 

@@ -57,11 +57,12 @@ void Prober::probe() {
 void Prober::answered(MonoTime sent, const Result<net::HttpResponse>& answer) {
   if (!answer) return status_.record_failure(answer.error().message);
   if (answer->status != 200) {
-    return status_.record_failure("answered " + std::to_string(answer->status));
+    return status_.record_failure("the peer returned HTTP status " +
+                                  std::to_string(answer->status));
   }
   const auto probe = parse_probe_json(answer->body);
   if (!probe) return status_.record_failure(probe.error().message);
-  if (!probe->ok) return status_.record_failure("answered not OK");
+  if (!probe->ok) return status_.record_failure("the peer's probe response has OK set to false");
   activity_->counts().round_trips.add(context_->now() - sent);
   status_.record(sent, context_->now(), context_->clock.wall(), *probe);
 }

@@ -52,7 +52,8 @@ Result<T> readable(Result<T> parsed) {
 
 Result<PeerMembers> read_members(const net::HttpResponse& response) {
   const auto cluster = parse_id(response.header("x-etcd-cluster-id"));
-  if (!cluster) return fail(Code::kUnknown, "members: no X-Etcd-Cluster-ID");
+  if (!cluster)
+    return fail(Code::kUnknown, "the response to GET /members lacks the X-Etcd-Cluster-ID header");
   TRUSS_ASSIGN(auto members, readable(parse_members(response.body)));
   return PeerMembers{ClusterId(*cluster), std::move(members)};
 }
@@ -60,7 +61,7 @@ Result<PeerMembers> read_members(const net::HttpResponse& response) {
 Result<bool> read_flag(const net::HttpResponse& response) {
   if (response.body == "true") return true;
   if (response.body == "false") return false;
-  return fail(Code::kUnknown, "downgrade: neither true nor false");
+  return fail(Code::kUnknown, "the peer's downgrade status is neither true nor false");
 }
 
 net::HttpCall get(std::string url) {
@@ -86,7 +87,8 @@ struct UrlParts {
 
 Result<UrlParts> split(const std::string& url) {
   const std::size_t scheme = url.find("://");
-  if (scheme == std::string::npos) return fail(Code::kInvalidArgument, "no URL: " + url);
+  if (scheme == std::string::npos)
+    return fail(Code::kInvalidArgument, "invalid URL (no scheme): " + url);
   const std::size_t start = scheme + 3;
   std::size_t end = url.find_first_of(":/?#", start);
   if (url.compare(start, 1, "[") == 0) {

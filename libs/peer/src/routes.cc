@@ -46,7 +46,8 @@ void add_route(net::Server& server, const ImplPtr& impl, net::HttpRoute route,
                ServedHandler handler) {
   route.handler = [impl, handler = std::move(handler)](net::HttpRequest request,
                                                        net::HttpReply reply) {
-    if (!impl->serving.load()) return refuse(reply, 503, "the member does not serve peers now");
+    if (!impl->serving.load())
+      return refuse(reply, 503, "the member is not currently serving peer requests");
     handler(impl, std::move(request), std::move(reply));
   };
   server.add_http(std::move(route));

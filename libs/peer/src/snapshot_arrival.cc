@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kPauseAboveBytes = 4u << 20;
 constexpr std::size_t kResumeBelowBytes = 1u << 20;
-/// The buffers of a transfer that has begun.
+/// The buffer memory of a transfer in progress.
 constexpr std::size_t kTransferBytes = 2 * snap::DbReceiver::kBlock;
 
 std::string not_processed(const std::string& why) {
@@ -76,7 +76,7 @@ Result<std::string> SnapshotArrival::save(std::uint64_t size_bytes,
 }
 
 void SnapshotArrival::hand_over(const std::string& path, std::function<void(bool)> outcome) {
-  // First, since raft may answer the sender at once.
+  // Register an unknown sender first, because raft may respond to it immediately.
   impl_->run_or_post(
       [self = shared_from_this()](Transport::Impl& i) { i.meet_stranger(self->request_); });
   context_.local->receive_snapshot(

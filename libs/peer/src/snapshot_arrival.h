@@ -11,32 +11,34 @@
 
 namespace truss::peer {
 
-/// One POST that brings a snapshot, whatever the form of its body: the files executor gets the
-/// bytes piece by piece, the client waits while too much of them is on its way there, and raft
-/// hears of the message once the member can go over to the database.
+/// Handles one POST request that delivers a snapshot, in either body format. It passes the body to
+/// the files executor in chunks, and pauses the sender while too much data is queued. It passes the
+/// message to raft once the member has validated the database.
 ///
-/// Thread: one at a time, where nothing else is said.
+/// Thread: not thread-safe, unless stated otherwise.
 class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
  public:
   SnapshotArrival(ImplPtr impl, net::HttpRequest request, net::HttpReply reply);
 
-  /// The message is there. False: it is refused.
+  /// Starts the transfer once its raft message is decoded. Returns false if it is rejected.
   bool begin(raft::Message message);
   bool begun() const { return message_.has_value(); }
   const raft::Message& message() const { return *message_; }
 
-  /// So many bytes more of the message are held. Thread: any.
+  /// Adds `size` bytes to the memory accounted for the raft message. Thread: any.
   void count_head(std::size_t size);
-  /// Has `take` see the piece on the files executor. Thread: net.
+  /// Queues a call of `take` with a copy of `piece` on the files executor. Thread: net.
   void queue(ByteView piece, std::function<void(ByteView)> take);
-  /// Names the file and makes it durable. Errors: those of `finish`. Thread: files.
+  /// Calls `finish`, which gives the file its final name and syncs it, and returns its result.
+  /// Thread: files.
   Result<std::string> save(std::uint64_t size_bytes,
                            const std::function<Result<std::string>()>& finish);
-  /// The database is whole at `path`: has the member check it, then gives the message to raft and
-  /// answers. `outcome` hears whether raft got it, on the transport's thread. Once.
+  /// Has the member validate the complete database at `path`, passes the message to raft, and sends
+  /// the response. Calls `outcome` on the transport's thread to report whether raft received the
+  /// message. Call this method only once.
   void hand_over(const std::string& path, std::function<void(bool)> outcome);
 
-  /// Only the first counts. Thread: any.
+  /// Rejects the request. Only the first call takes effect. Thread: any.
   void refuse_with(int status, const std::string& text);
   bool refused() const { return refused_.load(); }
 
@@ -53,7 +55,7 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   std::optional<raft::Message> message_;
   std::shared_ptr<LinkCounts> link_;
   std::optional<SnapshotTally> tally_;
-  std::atomic<std::size_t> kept_bytes_{0};  ///< until the transfer ends
+  std::atomic<std::size_t> kept_bytes_{0};  ///< memory held until the transfer ends
   std::atomic<std::size_t> waiting_bytes_{0};
   std::atomic<bool> paused_{false};
   std::atomic<bool> refused_{false};

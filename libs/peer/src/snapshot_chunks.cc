@@ -36,7 +36,8 @@ Result<SnapshotHead> read_snapshot_head(ByteView chunk) {
   if (head.message.type != raft::MessageType::kSnap) {
     return fail(Code::kCorruption, "wrong raft message type");
   }
-  if (head.offset > head.size_bytes) return fail(Code::kCorruption, "offset past the end");
+  if (head.offset > head.size_bytes)
+    return fail(Code::kCorruption, "the offset is past the end of the snapshot");
   return head;
 }
 
@@ -47,13 +48,13 @@ Result<std::optional<ByteView>> SnapshotChunkReader::receive(ByteView& bytes) {
     prefix_ = {load_be32(prefix->data()), load_be32(prefix->data() + 4)};
     if (prefix_->length == 0 || prefix_->length > max_bytes_) {
       return fail(Code::kResourceExhausted,
-                  "a chunk of " + std::to_string(prefix_->length) + " bytes");
+                  "invalid snapshot chunk size of " + std::to_string(prefix_->length) + " bytes");
     }
   }
   const auto chunk = gather_.take(bytes, prefix_->length);
   if (!chunk) return std::nullopt;
   const std::uint32_t want = std::exchange(prefix_, std::nullopt)->crc;
-  if (crc32c(*chunk) != want) return fail(Code::kDataLoss, "a chunk's digest is wrong");
+  if (crc32c(*chunk) != want) return fail(Code::kDataLoss, "checksum mismatch in a snapshot chunk");
   max_bytes_ = kMaxChunkBytes;
   return *chunk;
 }

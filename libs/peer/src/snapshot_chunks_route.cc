@@ -6,16 +6,16 @@
 #include "truss/peer/snapshot_chunks.h"
 #include "truss/peer/text.h"
 
-// /raft/snapshot/chunks: how members of ours send databases, see snapshot_chunks.h.
+// Handles /raft/snapshot/chunks, the resumable snapshot transfer described in snapshot_chunks.h.
 namespace truss::peer {
 namespace {
 
-/// Says that the sender should ask what is there, and go on from it.
-constexpr int kAskAgain = 409;
+/// The HTTP status that tells the sender to query the received size and resume from there.
+constexpr int kResumeStatus = 409;
 
-/// One connection that brings chunks.
+/// Receives snapshot chunks from one connection.
 ///
-/// Thread: files, where nothing else is said.
+/// Thread: files, unless stated otherwise.
 class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapshot> {
  public:
   ChunkedSnapshot(const ImplPtr& impl, net::HttpRequest request, net::HttpReply reply)
@@ -23,7 +23,7 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
         arrival_(std::make_shared<SnapshotArrival>(impl, std::move(request), std::move(reply))),
         reader_(context_.options.max_snapshot_envelope_bytes) {}
 
-  /// The inbox keeps the received part for a resume. Thread: any.
+  /// The inbox keeps the received part so that the transfer can resume. Thread: any.
   ~ChunkedSnapshot() {
     context_.files->post_at(context_.now() + context_.options.snapshot_keep,
                             [&context = context_] { context.inbox.drop_unused(); });
@@ -36,10 +36,10 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
     }
     if (last) context_.files->post([self = shared_from_this()] { self->finish(); });
   }
-  /// The sender fell silent. Thread: net.
+  /// Called when the sender has stopped sending data. Thread: net.
   void stall() {
     context_.files->post(
-        [self = shared_from_this()] { self->arrival_->refuse_with(kAskAgain, "i/o timeout"); });
+        [self = shared_from_this()] { self->arrival_->refuse_with(kResumeStatus, "i/o timeout"); });
   }
 
  private:
@@ -47,7 +47,7 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
     if (!arrival_->begun()) arrival_->count_head(bytes.size());
     while (!bytes.empty() && !arrival_->refused()) {
       const auto chunk = reader_.receive(bytes);
-      if (!chunk) return arrival_->refuse_with(kAskAgain, chunk.error().message);
+      if (!chunk) return arrival_->refuse_with(kResumeStatus, chunk.error().message);
       if (!*chunk) return;
       if (turn_ == SnapshotInbox::Turn{}) {
         begin(**chunk);
@@ -81,7 +81,7 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
   }
 
   void refuse(const Error& why) {
-    if (why.code == Code::kAborted) return arrival_->refuse_with(kAskAgain, why.message);
+    if (why.code == Code::kAborted) return arrival_->refuse_with(kResumeStatus, why.message);
     arrival_->refuse_with(500, "failed to save KV snapshot (" + why.message + ")");
   }
 
@@ -92,11 +92,12 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
   std::uint64_t size_ = 0;
 };
 
-/// How much of an image is here.
+/// Responds with the number of bytes of an image that this member has received.
 void get_kept(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply reply) {
   const auto from = parse_id(request.header("x-server-from"));
   const auto image = parse_id(request.query_value("image"));
-  if (!from || !image) return refuse(std::move(reply), 400, "invalid image");
+  if (!from || !image)
+    return refuse(std::move(reply), 400, "invalid snapshot image ID or sender ID");
   Context& context = *impl->context;
   context.files->post([impl, &context, from = raft::NodeId(*from), image = *image,
                        reply = std::move(reply)]() mutable {

@@ -13,7 +13,8 @@ namespace {
 
 constexpr Duration kLongestPause = std::chrono::seconds(5);
 
-/// What a member of ours says it has; nullopt from everybody else.
+/// Returns the number of bytes that a Truss member reports having, or nullopt for any other
+/// response.
 std::optional<std::uint64_t> kept_by(const Result<net::HttpResponse>& answer) {
   if (!answer || answer->status != 200) return std::nullopt;
   return parse_decimal(answer->body);
@@ -21,10 +22,11 @@ std::optional<std::uint64_t> kept_by(const Result<net::HttpResponse>& answer) {
 
 std::string why(const Result<net::HttpResponse>& answer) {
   if (!answer) return answer.error().message;
-  return "answered " + std::to_string(answer->status) + ": " + answer->body.substr(0, 200);
+  return "the peer returned HTTP status " + std::to_string(answer->status) + ": " +
+         answer->body.substr(0, 200);
 }
 
-/// Whether the transfer was interrupted rather than refused, so that resuming makes sense.
+/// Whether the transfer was interrupted rather than rejected, so that it can be resumed.
 bool is_break(const Result<net::HttpResponse>& answer) {
   if (answer) return answer->status == 409 || answer->status == 503;
   const Code code = answer.error().code;
@@ -85,12 +87,13 @@ void SnapshotDelivery::go_on(std::uint64_t kept) {
     stuck_since_.reset();
     pause_ = {};
   } else if (is_stuck()) {
-    return failed("nothing more of it has arrived");
+    return failed("the transfer made no progress despite repeated retries");
   }
   kept_ = kept;
-  if (kept >= source_->size_bytes()) return end(true);  // only the answer was lost
+  // The peer has everything; only its response was lost.
+  if (kept >= source_->size_bytes()) return end(true);
   if (kept > 0) {
-    context_->logger.info("database snapshot goes on from where it broke off",
+    context_->logger.info("resuming an interrupted database snapshot transfer",
                           {{"remote-peer-id", id_text(to_.id.value())},
                            {"kept-bytes", kept},
                            {"bytes", source_->size_bytes()}});
@@ -147,7 +150,7 @@ void SnapshotDelivery::broke_off(const std::string& why) {
   const MonoTime now = context_->now();
   if (!stuck_since_) stuck_since_ = now;
   to_.urls->failed(url_);
-  context_->logger.warn("database snapshot broke off",
+  context_->logger.warn("database snapshot transfer was interrupted; retrying",
                         {{"remote-peer-id", id_text(to_.id.value())}, {"error", why}});
   if (upload_) std::exchange(upload_, nullptr)->close([] {});
   pause_ = std::clamp(pause_ * 2, context_->options.dial_interval, kLongestPause);
@@ -165,8 +168,8 @@ void SnapshotDelivery::failed(const std::string& why) {
   end(false);
 }
 
-/// Raft may ask for the next snapshot as soon as it hears of this one's end, so the source goes
-/// first: it pins pages of the database.
+/// Releases the source before reporting the result. The source pins database pages, and raft may
+/// request the next snapshot as soon as it learns that this one has ended.
 void SnapshotDelivery::end(bool delivered) {
   over_ = true;
   tally_.end(delivered);

@@ -12,11 +12,12 @@
 
 namespace truss::peer {
 
-/// Sends one snapshot to one peer. A member of ours says how many bytes it has and gets the rest in
-/// chunks, resuming after each break until progress stops. etcd gets one plain POST. The source
-/// pins the image meanwhile.
+/// Sends one snapshot to one peer. A Truss member reports how many bytes it already has and
+/// receives the rest in chunks. The transfer resumes after each interruption, as long as it makes
+/// progress. An etcd member receives a single plain POST. The snapshot source pins the database
+/// image during the transfer.
 ///
-/// Lives on: the transport's thread.
+/// Thread: the transport's.
 class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDelivery> {
  public:
   struct Receiver {
@@ -27,9 +28,9 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   SnapshotDelivery(std::shared_ptr<Context> context, Receiver to, raft::Message message,
                    std::unique_ptr<SnapshotSource> db);
 
-  /// Its end is reported to raft, once, when the source is gone.
+  /// Starts the transfer. The result is reported to raft once, after the source is released.
   void start();
-  /// Ends it as failed, unless it is over.
+  /// Aborts the transfer and reports it as failed. Does nothing if it has already ended.
   void cancel();
   bool over() const { return over_; }
   raft::Term term() const { return message_.term; }
@@ -45,7 +46,7 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   void post(const std::string& path, SnapshotUpload::Form form, const std::string& before,
             std::uint64_t offset);
   void posted(const Answer& answer);
-  /// Whether the receiver has gained no bytes for too long.
+  /// Whether the transfer has made no progress for too long.
   bool is_stuck() const;
   void broke_off(const std::string& why);
   void failed(const std::string& why);
@@ -54,19 +55,20 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   const std::shared_ptr<Context> context_;
   const Receiver to_;
   const raft::Message message_;
-  const std::uint64_t image_;  ///< tells it from others of this member
+  const std::uint64_t image_;  ///< distinguishes this image from this member's other images
   std::shared_ptr<SnapshotSource> source_;
   SnapshotTally tally_;
-  std::string url_;  ///< of the request under way
+  std::string url_;  ///< the peer URL of the current request
   net::HttpExchange exchange_;
   std::shared_ptr<SnapshotUpload> upload_;
   bool over_ = false;
 
-  // Of a receiver that takes chunks.
+  // State of a chunked transfer.
   bool by_chunks_ = false;
-  std::uint64_t kept_ = 0;               ///< what it told last to have
-  std::optional<MonoTime> stuck_since_;  ///< the first break since it had more than before
-  Duration pause_{};                     ///< before it is asked again
+  std::uint64_t kept_ = 0;  ///< bytes that the receiver last reported having
+  /// Time of the first interruption since the transfer last made progress.
+  std::optional<MonoTime> stuck_since_;
+  Duration pause_{};  ///< delay before the next retry
 };
 
 }  // namespace truss::peer

@@ -7,10 +7,10 @@
 namespace truss::peer {
 namespace {
 
-/// A transfer that brings nothing for so long keeps no other out, however new it claims to be.
+/// A transfer that has been idle for this long no longer blocks transfers of older snapshots.
 constexpr Duration kPrecedence = std::chrono::seconds(10);
 
-/// Orders snapshots: by the sender's term, then by age.
+/// Returns the key that orders snapshots: the sender's term, then the snapshot index.
 auto age(const raft::Message& m) { return std::tuple(m.term, m.snapshot.metadata.index); }
 
 }  // namespace
@@ -23,28 +23,28 @@ Result<std::uint64_t> SnapshotInbox::kept(raft::NodeId from, std::uint64_t image
   if (!is(from, image)) return 0;
   if (now_->stage == Stage::kComing) return now_->db->size_bytes();
   if (now_->stage == Stage::kTaken) return now_->head.size_bytes;
-  return fail(Code::kUnavailable, "the database is being checked");
+  return fail(Code::kUnavailable, "the received database is still being validated");
 }
 
 Result<SnapshotInbox::Turn> SnapshotInbox::begin(const SnapshotHead& head) {
   const bool stuck =
       now_ && now_->stage == Stage::kComing && clock_.now() - now_->used > kPrecedence;
   if (now_ && !stuck && age(head.message) < age(now_->head.message)) {
-    return fail(Code::kFailedPrecondition, "a newer snapshot is coming in");
+    return fail(Code::kFailedPrecondition, "a newer snapshot is already being received");
   }
   const bool same = is(head.message.from, head.image) && now_->head.size_bytes == head.size_bytes;
   if (!same) TRUSS_TRY(replace(head));
   if (now_->stage == Stage::kComing) now_->turn = Turn{++turns_};
   if (now_->stage != Stage::kComing || now_->db->size_bytes() != head.offset) {
     return fail(Code::kAborted,
-                "the transfer doesn't go on at offset " + std::to_string(head.offset));
+                "cannot resume the snapshot transfer at offset " + std::to_string(head.offset));
   }
   now_->used = clock_.now();
   return now_->turn;
 }
 
 Result<> SnapshotInbox::replace(const SnapshotHead& head) {
-  now_.reset();  // its file goes first: there may be no room for two
+  now_.reset();  // delete the old file first, because two may not fit on the disk
   TRUSS_ASSIGN(auto db, open_(head.size_bytes));
   now_.emplace(Incoming{head, std::move(db), {}, Stage::kComing, clock_.now()});
   return {};
@@ -52,7 +52,7 @@ Result<> SnapshotInbox::replace(const SnapshotHead& head) {
 
 Result<> SnapshotInbox::check(Turn turn) const {
   if (now_ && now_->turn == turn && now_->stage == Stage::kComing) return {};
-  return fail(Code::kAborted, "another transfer has begun");
+  return fail(Code::kAborted, "another snapshot transfer has replaced this one");
 }
 
 Result<> SnapshotInbox::write(Turn turn, ByteView chunk) {
@@ -66,7 +66,7 @@ Result<> SnapshotInbox::write(Turn turn, ByteView chunk) {
 Result<std::string> SnapshotInbox::finish(Turn turn) {
   TRUSS_TRY(check(turn));
   if (now_->db->size_bytes() < now_->head.size_bytes) {
-    return fail(Code::kAborted, "the transfer ended early");
+    return fail(Code::kAborted, "the snapshot transfer ended before the database was complete");
   }
   auto path = now_->db->finish(now_->head.message.snapshot.metadata.index);
   if (!path) {

@@ -24,7 +24,7 @@ Result<SharedBytes> read_piece(SnapshotSource& source, SnapshotUpload::Form form
     if (prefix > 0) write_chunk_prefix({to + prefix, size}, to);
   });
   if (!got) return Unexpected(got.error());
-  if (*got != size) return fail(Code::kDataLoss, "the database ends early");
+  if (*got != size) return fail(Code::kDataLoss, "the database is shorter than its announced size");
   return piece;
 }
 
@@ -90,7 +90,7 @@ void SnapshotUpload::have(Result<SharedBytes> piece) {
 
 Result<SnapshotUpload::Pull> SnapshotUpload::pull(SharedBytes& piece) {
   if (error_.code != Code::kOk) return Unexpected(error_);
-  if (!source_) return fail(Code::kCanceled, "the transfer is over");
+  if (!source_) return fail(Code::kCanceled, "the snapshot transfer has already ended");
   if (!exchange_) return Pull::kLater;  // start() is on its way
   if (pieces_.empty()) {
     const bool at_end = !reading_ && offset_ == size_;

@@ -178,7 +178,8 @@ void StreamReader::ended(Stream& stream, const Result<void>& how) {
 }
 
 void StreamReader::refused(int status, std::string_view body) {
-  std::string why = "answered " + std::to_string(status) + ": " + std::string(body);
+  std::string why =
+      "the peer returned HTTP status " + std::to_string(status) + ": " + std::string(body);
   if (status == 404) why = "peer failed to find local node";
   if (status == 410) why = "the member has been permanently removed from the cluster";
   activity_->failed(reader_kind(kind_), why);

@@ -86,7 +86,8 @@ std::optional<std::uint64_t> parse_id(std::string_view hex) { return parse_numbe
 std::optional<std::uint64_t> parse_decimal(std::string_view text) { return parse_number(text, 10); }
 
 Result<std::vector<std::string>> parse_peer_urls(std::string_view text) {
-  if (text.size() > kMaxPeerUrlsBytes) return fail(Code::kInvalidArgument, "too long");
+  if (text.size() > kMaxPeerUrlsBytes)
+    return fail(Code::kInvalidArgument, "the list of peer URLs is too long");
   std::vector<std::string> urls;
   while (true) {
     const std::size_t comma = text.find(',');
@@ -94,7 +95,7 @@ Result<std::vector<std::string>> parse_peer_urls(std::string_view text) {
     while (url.starts_with(' ')) url.remove_prefix(1);
     while (url.ends_with(' ')) url.remove_suffix(1);
     if (!is_peer_url(url)) {
-      return fail(Code::kInvalidArgument, "not a peer URL: " + truss::quoted(url.substr(0, 200)));
+      return fail(Code::kInvalidArgument, "invalid peer URL: " + truss::quoted(url.substr(0, 200)));
     }
     urls.emplace_back(url);
     if (urls.size() > kMaxPeerUrls) return fail(Code::kInvalidArgument, "too many peer URLs");

@@ -11,7 +11,8 @@ namespace {
 
 using Ids = std::vector<NodeId>;
 
-constexpr const char* kReservedId = "a member can't have the id of a storage thread";
+constexpr const char* kReservedId =
+    "a member cannot use an ID that is reserved for a storage thread";
 
 bool contains(const Ids& ids, NodeId id) { return std::binary_search(ids.begin(), ids.end(), id); }
 
@@ -117,12 +118,14 @@ void check_sound(const Membership& m) {
     TRUSS_CHECK(m.find(id) != nullptr && m.find(id)->learner, "a learner is tracked as a voter");
   }
   for (NodeId id : m.config.learners_next) {
-    TRUSS_CHECK(contains(m.config.voters_outgoing, id), "a next learner is no outgoing voter");
+    TRUSS_CHECK(contains(m.config.voters_outgoing, id),
+                "a pending learner is not an outgoing voter");
   }
   for (NodeId id : members) TRUSS_CHECK(m.find(id) != nullptr, "a voter is not tracked");
-  TRUSS_CHECK(m.peers.size() == members.size() + m.config.learners.size(), "a stranger is tracked");
+  TRUSS_CHECK(m.peers.size() == members.size() + m.config.learners.size(),
+              "a tracked node is not in the configuration");
   TRUSS_CHECK(m.joint() || (m.config.learners_next.empty() && !m.config.auto_leave),
-              "left-overs of a joint configuration");
+              "a non-joint configuration has pending learners or auto_leave set");
 }
 
 Result<Membership> finish(Draft& draft) {
@@ -222,7 +225,8 @@ Result<Membership> Changer::restore(const ConfState& config) const {
   const bool reserved =
       !draft.now().peers.empty() && is_storage_thread(draft.now().peers.back().id);
   if (loose || reserved || draft.now().config != wanted) {
-    return fail(Code::kCorruption, "raft conf state: its sets of members contradict each other");
+    return fail(Code::kCorruption,
+                "raft conf state: the sets of voters and learners are inconsistent");
   }
   return finish(draft);
 }

@@ -15,7 +15,7 @@ Unexpected bad(std::string what) {
 Result<> validate(const Config& config) {
   if (config.id == kNoNode) return bad("id must not be 0");
   if (is_storage_thread(config.id)) {
-    return bad("id " + std::to_string(config.id.value()) + " belongs to a storage thread");
+    return bad("id " + std::to_string(config.id.value()) + " is reserved for a storage thread");
   }
   if (config.heartbeat_tick == 0) return bad("heartbeat_tick must be greater than 0");
   if (config.election_tick <= config.heartbeat_tick) {

@@ -48,7 +48,7 @@ Result<> Core::start() {
     const Index commit = saved.hard_state.commit;
     if (commit < log_.committed() || commit > log_.last_index()) {
       return fail(Code::kCorruption, "raft hard state: commit " + std::to_string(commit.value()) +
-                                         " lies outside the log [" +
+                                         " is outside the log [" +
                                          std::to_string(log_.committed().value()) + ", " +
                                          std::to_string(log_.last_index().value()) + "]");
     }
@@ -60,7 +60,7 @@ Result<> Core::start() {
     if (config_.applied < log_.applied() || config_.applied > log_.committed()) {
       return fail(Code::kInvalidArgument,
                   "raft config: applied " + std::to_string(config_.applied.value()) +
-                      " lies outside [" + std::to_string(log_.applied().value()) + ", " +
+                      " is outside the range [" + std::to_string(log_.applied().value()) + ", " +
                       std::to_string(log_.committed().value()) + "]");
     }
     log_.applied_to(config_.applied, 0);
@@ -254,7 +254,7 @@ void Core::become_leader() {
 
 Message& Core::emit(MessageType type, NodeId to) {
   const bool waits = waits_for_disk(type);
-  TRUSS_CHECK(waits || to != id(), "a raft message to the node itself would leave at once");
+  TRUSS_CHECK(waits || to != id(), "a raft message to the local node must wait for storage");
   Message& m = (waits ? after_append : outbox).add();
   m.type = type;
   m.to = to;

@@ -105,7 +105,7 @@ bool Core::restore(const Snapshot& snapshot) {
   };
   const ConfState& config = meta.conf_state;
   if (!holds(config.voters) && !holds(config.learners) && !holds(config.voters_outgoing)) {
-    logger_.warn("ignored a snapshot of a configuration without this node",
+    logger_.warn("ignored a snapshot whose configuration does not include this node",
                  {{"raft-id", node_text(id())}, {"index", meta.index.value()}});
     return false;
   }

@@ -183,7 +183,7 @@ void Core::lose_quorum() {
 
 void Core::step_down() {
   if (role() == Role::kFollower) return;
-  logger_.warn("stepped down: asked to", {{"raft-id", node_text(id())}});
+  logger_.warn("stepped down on request", {{"raft-id", node_text(id())}});
   become_follower(term_, kNoNode, StepDownReason::kAsked);
 }
 

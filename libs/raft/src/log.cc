@@ -111,8 +111,7 @@ void Log::commit_to(Index index) {
   if (index <= committed_) return;
   TRUSS_CHECK(
       index <= last_index(),
-      "raft commit index lies past the end of the log: was the log corrupted, truncated, or "
-      "lost?");
+      "raft commit index is past the end of the log: was the log corrupted, truncated, or lost?");
   committed_ = index;
 }
 
@@ -140,7 +139,7 @@ void Log::next_committed(bool allow_unstable, std::vector<Entry>& out) const {
 }
 
 void Log::accept_applying(Index index, std::uint64_t bytes, bool allow_unstable) {
-  TRUSS_CHECK(index <= committed_, "uncommitted raft entries handed out");
+  TRUSS_CHECK(index <= committed_, "uncommitted raft entries were returned for applying");
   applying_ = index;
   applying_bytes_ += bytes;
   // Cut short by the limit means that the next entry would have passed it.

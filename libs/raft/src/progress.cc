@@ -15,7 +15,7 @@ void Inflights::grow() {
 }
 
 void Inflights::add(Index last, std::uint64_t bytes) {
-  TRUSS_CHECK(!full(), "raft window overflow");
+  TRUSS_CHECK(!full(), "too many inflight raft messages");
   if (count_ == ring_.size()) grow();
   ring_[(head_ + count_++) & (ring_.size() - 1)] = {last, bytes};
   bytes_ += bytes;

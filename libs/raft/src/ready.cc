@@ -77,7 +77,7 @@ bool RawNode::Impl::has_ready() const {
 }
 
 Ready& RawNode::Impl::make_ready() {
-  TRUSS_CHECK(!awaiting_advance_, "two raft Readys without advance() between them");
+  TRUSS_CHECK(!awaiting_advance_, "raft ready() was called twice without advance()");
   collect_state();
   collect_messages();
   accept();
@@ -208,8 +208,8 @@ void RawNode::Impl::entries_applied(std::span<const Entry> entries) {
 }
 
 void RawNode::Impl::advance() {
-  TRUSS_CHECK(!async(), "advance() of a raft node in async mode");
-  TRUSS_CHECK(awaiting_advance_, "advance() without a raft Ready");
+  TRUSS_CHECK(!async(), "raft advance() must not be called in async mode");
+  TRUSS_CHECK(awaiting_advance_, "raft advance() was called without a preceding ready()");
   awaiting_advance_ = false;
   for (Message& m : own_messages_) (void)core.step(m);
   own_messages_.clear();

@@ -42,10 +42,10 @@ bool Core::send_snapshot(Progress& peer) {
   }
   TRUSS_CHECK(!snapshot->empty(), "a raft peer needs a snapshot and storage has an empty one");
   const Index index = snapshot->metadata.index;
-  logger_.info("sends snapshot", {{"raft-id", node_text(id())},
-                                  {"to", node_text(peer.id)},
-                                  {"index", index.value()},
-                                  {"first-index", log_.first_index().value()}});
+  logger_.info("sending a snapshot to a follower", {{"raft-id", node_text(id())},
+                                                    {"to", node_text(peer.id)},
+                                                    {"index", index.value()},
+                                                    {"first-index", log_.first_index().value()}});
   peer.on_snapshot_sent(index);
   Message& m = emit(MessageType::kSnap, peer.id);
   m.snapshot = *std::move(snapshot);

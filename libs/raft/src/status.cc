@@ -11,28 +11,28 @@ std::string_view reason(Refusal refusal) {
     case Refusal::kNoLeader:
       return "no leader is known";
     case Refusal::kNotMember:
-      return "this leader is not a member of its configuration any more";
+      return "this leader has been removed from the cluster configuration";
     case Refusal::kTransferring:
       return "leadership is being transferred";
     case Refusal::kUncommittedTooBig:
-      return "too many bytes are proposed and not yet committed";
+      return "the uncommitted proposals exceed the size limit";
     case Refusal::kForwardingOff:
-      return "this node is not the leader and does not forward";
+      return "this node is not the leader, and proposal forwarding is disabled";
     case Refusal::kLocalMessage:
-      return "a message of a local kind came from another node";
+      return "another node sent a message type that is only valid locally";
     case Refusal::kUnknownPeer:
-      return "an answer came from a node outside the configuration";
+      return "a response came from a node that is not in the configuration";
     case Refusal::kWrongRecipient:
-      return "a message for another node";
+      return "the message is addressed to another node";
     case Refusal::kWrongSender:
-      return "a message from nobody, or in the name of this node";
+      return "the message has no sender, or claims to come from this node";
     case Refusal::kMalformed:
-      return "a message that no correct peer sends";
+      return "the message is malformed or violates the raft protocol";
     case Refusal::kLogTooShort:
-      return "the leader counts on entries that this log has lost: replace the member's data, do "
-             "not let it vote";
+      return "this node's log has lost entries that it acknowledged to the leader; replace the "
+             "member's data, and do not let it vote";
     case Refusal::kTooManyReads:
-      return "too many reads wait for a quorum";
+      return "too many reads are waiting for a quorum";
   }
   return "unknown";
 }
@@ -57,23 +57,23 @@ std::string_view reason(NoLeaderReason why) {
     case NoLeaderReason::kHasLeader:
       return "there is a leader";
     case NoLeaderReason::kNotMember:
-      return "this node is not in the configuration and waits to hear from its leader";
+      return "this node is not in the configuration and is waiting to hear from a leader";
     case NoLeaderReason::kLearner:
-      return "this node is a learner and waits to hear from its leader";
+      return "this node is a learner and is waiting to hear from a leader";
     case NoLeaderReason::kStoringSnapshot:
       return "a received snapshot is being stored";
     case NoLeaderReason::kConfChangeUnapplied:
-      return "a committed membership change is not applied yet";
+      return "a committed membership change has not been applied yet";
     case NoLeaderReason::kHeldBack:
-      return "this node was told not to stand for election";
+      return "this node is currently not allowed to start an election";
     case NoLeaderReason::kLogTooShort:
       return "this node's log has lost entries that it had acknowledged";
     case NoLeaderReason::kWaitingForTimeout:
-      return "the election time-out is running";
+      return "this node is waiting for the election timeout to expire";
     case NoLeaderReason::kCollectingPreVotes:
-      return "asked for pre-votes, and no majority has answered yet";
+      return "this node requested pre-votes, and a majority has not responded yet";
     case NoLeaderReason::kCollectingVotes:
-      return "asked for votes, and no majority has answered yet";
+      return "this node requested votes, and a majority has not responded yet";
   }
   return "unknown";
 }
@@ -81,15 +81,15 @@ std::string_view reason(NoLeaderReason why) {
 std::string_view reason(StepDownReason why) {
   switch (why) {
     case StepDownReason::kNever:
-      return "it did not step down";
+      return "this node has not stepped down";
     case StepDownReason::kHigherTerm:
-      return "a message of a later term came";
+      return "this node received a message with a higher term";
     case StepDownReason::kNoQuorum:
-      return "no majority was heard from for an election time-out";
+      return "this node did not hear from a majority within the election timeout";
     case StepDownReason::kRemoved:
-      return "it is not a voter any more";
+      return "this node is no longer a voter";
     case StepDownReason::kAsked:
-      return "it was asked to";
+      return "this node was asked to step down";
   }
   return "unknown";
 }
@@ -97,13 +97,13 @@ std::string_view reason(StepDownReason why) {
 std::string_view reason(ConfChangeObstacle why) {
   switch (why) {
     case ConfChangeObstacle::kNone:
-      return "nothing is in the way";
+      return "nothing blocks a membership change";
     case ConfChangeObstacle::kNotLeader:
       return "this node is not the leader";
     case ConfChangeObstacle::kPending:
-      return "an earlier membership change may not be applied yet";
+      return "an earlier membership change may not have been applied yet";
     case ConfChangeObstacle::kJoint:
-      return "the configuration is joint and must be left first";
+      return "the cluster must leave its joint configuration first";
     case ConfChangeObstacle::kNotJoint:
       return "there is no joint configuration to leave";
   }
@@ -113,17 +113,17 @@ std::string_view reason(ConfChangeObstacle why) {
 std::string_view reason(LagReason why) {
   switch (why) {
     case LagReason::kNone:
-      return "it has the whole log";
+      return "the follower is up to date";
     case LagReason::kInactive:
-      return "nothing was heard from it since the last quorum check";
+      return "the follower has not responded since the last quorum check";
     case LagReason::kProbing:
-      return "the point where the logs meet is not found yet";
+      return "the leader is still searching for the last entry that matches the follower's log";
     case LagReason::kWindowFull:
-      return "as many appends are under way as allowed";
+      return "the limit on inflight append messages to the follower has been reached";
     case LagReason::kWaitingForSnapshot:
-      return "a snapshot is on its way";
+      return "a snapshot is being sent to the follower";
     case LagReason::kCatchingUp:
-      return "appends are under way";
+      return "entries are being sent to the follower";
   }
   return "unknown";
 }

@@ -7,12 +7,12 @@ truss_library(auth
     src/key_ranges.cc
     src/make_tokens.cc
     src/password.cc
+    src/password_cache.cc
     src/password_workers.cc
     src/permission_tree.cc
-    src/picture.cc
-    src/proved_passwords.cc
     src/requests.cc
     src/simple_tokens.cc
+    src/state.cc
     src/store.cc
     src/store_changes.cc
   PUBLIC common cluster schema

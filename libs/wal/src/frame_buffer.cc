@@ -107,7 +107,8 @@ Result<> FrameBuffer::write_to(File& file, std::uint64_t offset) {
 }
 
 Result<> FrameBuffer::write_blocks_to(File& file, std::uint64_t offset, std::size_t zeros) {
-  TRUSS_CHECK(offset % kDirectAlign == written_, "frames go behind those written before");
+  TRUSS_CHECK(offset % kDirectAlign == written_,
+              "frames must directly follow the frames already written");
   auto written = file.pwrite(buffer_.blocks(zeros), offset - written_);
   end_write();
   return written;
@@ -119,7 +120,7 @@ void FrameBuffer::end_write() {
 }
 
 void FrameBuffer::next_file() {
-  TRUSS_CHECK(empty(), "frames of the last file are still to be written");
+  TRUSS_CHECK(empty(), "the previous file still has unwritten frames");
   buffer_.clear();
   written_ = 0;
 }

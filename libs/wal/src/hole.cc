@@ -130,13 +130,13 @@ std::string Hole::message() const {
   std::string out = "wal " + path + ": the records between offsets " + number(begin) + " and " +
                     number(end) + " are unreadable";
   if (first_after > last_before + 1) {
-    out += ", with entries " + number(last_before.value() + 1) + " to " +
+    out += ", including entries " + number(last_before.value() + 1) + " to " +
            number(first_after.value() - 1);
   }
-  if (!synced) return out + "; they may be a write that a crash broke off";
+  if (!synced) return out + "; they may belong to a write that a crash interrupted";
   return out +
-         ", and they had been synced: this is damage, no torn write, and was left as it is; "
-         "`walctl fsck` says whether anything is lost and what to do";
+         "; they had been synced, so this is corruption rather than a torn write; the WAL was not "
+         "modified; run `walctl fsck` to see whether data is lost and what to do";
 }
 
 }  // namespace truss::wal

@@ -16,8 +16,8 @@ namespace {
 
 constexpr std::uint64_t kWindowBytes = 256 << 10;
 constexpr const char* kAdvice =
-    "; the log is damaged and was left as it is: `walctl fsck` says whether anything is "
-    "lost and what to do";
+    "; the WAL is corrupt and was not modified; run `walctl fsck` to see whether data is lost and "
+    "what to do";
 
 std::string hex32(std::uint32_t value) {
   char text[9];
@@ -123,7 +123,7 @@ struct LogReader::Impl {
     const std::uint64_t left = window->file_bytes() - place.offset;
     if (length.frame_bytes() <= left) return {};
     return cut_short("unexpected end of file: a record of " + std::to_string(length.record_bytes) +
-                     " bytes where " + std::to_string(left) + " are left");
+                     " bytes is expected, but only " + std::to_string(left) + " bytes remain");
   }
 
   Result<> check_crc(const Record& record, ByteView padded) {

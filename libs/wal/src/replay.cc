@@ -86,7 +86,7 @@ void Replay::check_name(const LogReader& reader, const raft::Entry& entry) {
   const auto name = parse_segment_name(ByteView(path).substr(path.rfind('/') + 1));
   if (name && name->first_index != raft::Index(0) && entry.index > name->first_index) {
     note(reader, place,
-         "first entry of the segment is " + number(entry.index) + ", its name promises " +
+         "first entry of the segment is " + number(entry.index) + ", but the file name says " +
              number(name->first_index));
   }
 }
@@ -104,7 +104,7 @@ Result<> Replay::add_entry(const LogReader& reader, ByteView data) {
     return Unexpected(reader.damage(reader.place(), "entry " + number(entry->index) +
                                                         " follows entry " +
                                                         number(from_.index + entries.size()) +
-                                                        ": the entries between are lost"));
+                                                        "; the entries in between are missing"));
   }
   entries.resize(position);
   check_entry(reader, *entry);
@@ -140,7 +140,7 @@ Result<> Replay::add_snapshot(const LogReader& reader, ByteView data) {
   if (mark.term != from_.term) {
     return Unexpected(reader.damage(
         reader.place(), "snapshot mismatch: index " + number(mark.index) + " has term " +
-                            number(mark.term) + ", wanted " + number(from_.term)));
+                            number(mark.term) + ", expected " + number(from_.term)));
   }
   result_.report.snapshot_found = true;
   return {};
@@ -149,12 +149,12 @@ Result<> Replay::add_snapshot(const LogReader& reader, ByteView data) {
 ReadResult Replay::finish(const LogReader& reader) {
   const Place end = reader.end();
   for (const Place& place : reader.early_ends()) {
-    note(reader, place, "a zero length ends the segment before the end of its file");
+    note(reader, place, "a zero length field ends the segment before the end of its file");
   }
   const raft::Index last = from_.index + result_.entries.size();
   if (result_.hard_state.commit > last) {
     note(reader, end,
-         "commit index " + number(result_.hard_state.commit) + " lies past the last entry " +
+         "commit index " + number(result_.hard_state.commit) + " is past the last entry " +
              number(last));
   }
   result_.report.tail_path = reader.path_of(end);

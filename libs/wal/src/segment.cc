@@ -43,7 +43,8 @@ Result<std::vector<SegmentName>> list_segments(FileSystem& fs, const std::string
   for (const std::string& file : files) {
     if (const auto name = parse_segment_name(file)) names.push_back(*name);
   }
-  if (names.empty()) return fail(Code::kNotFound, "wal " + dir + ": holds no segment file");
+  if (names.empty())
+    return fail(Code::kNotFound, "wal " + dir + ": the directory contains no WAL segment files");
   std::sort(names.begin(), names.end(), [](const SegmentName& a, const SegmentName& b) {
     return a.sequence != b.sequence ? a.sequence < b.sequence : a.first_index < b.first_index;
   });
@@ -55,7 +56,7 @@ Result<std::vector<SegmentName>> select_segments(const std::string& dir,
   auto first = std::find_if(all.rbegin(), all.rend(),
                             [&](const SegmentName& name) { return name.first_index <= from; });
   if (first == all.rend()) {
-    return fail(Code::kNotFound, "wal " + dir + ": no segment reaches back to index " +
+    return fail(Code::kNotFound, "wal " + dir + ": no segment is old enough to contain index " +
                                      std::to_string(from.value()) + " (the oldest is " +
                                      all.front().file_name() + ")");
   }

@@ -19,7 +19,7 @@ constexpr std::uint64_t kAheadBytes = 128 << 10;
 void Wal::Impl::must(const Result<>& result, const char* step) {
   if (result) return;
   process.fatal("wal " + dir + ": " + step + " failed: " + result.error().message +
-                "; nothing after the last sync is promised");
+                "; data written since the last successful sync may be lost");
 }
 
 void Wal::Impl::sync_file(File& file) {
@@ -117,7 +117,7 @@ Wal::~Wal() = default;
 
 void Wal::append(const raft::HardState& state, std::span<const raft::Entry> entries) {
   Impl& w = *impl_;
-  TRUSS_CHECK(!w.readable && !w.closed, "append outside the writing part of a WAL's life");
+  TRUSS_CHECK(!w.readable && !w.closed, "append requires a WAL that is open for writing");
   for (const raft::Entry& entry : entries) {
     const bool follows = &entry == entries.data() ? entry.index <= w.last_index + 1
                                                   : entry.index == w.last_index + 1;
@@ -134,7 +134,7 @@ void Wal::append(const raft::HardState& state, std::span<const raft::Entry> entr
 
 void Wal::sync() {
   Impl& w = *impl_;
-  TRUSS_CHECK(!w.readable && !w.closed, "sync outside the writing part of a WAL's life");
+  TRUSS_CHECK(!w.readable && !w.closed, "sync requires a WAL that is open for writing");
   w.add_state();
   w.flush();
   if (w.offset >= w.options.segment_bytes) return w.cut();
@@ -153,7 +153,7 @@ bool Wal::save(const raft::HardState& state, std::span<const raft::Entry> entrie
 
 void Wal::save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_state) {
   Impl& w = *impl_;
-  TRUSS_CHECK(!w.readable && !w.closed, "save_snapshot outside the writing part of a WAL's life");
+  TRUSS_CHECK(!w.readable && !w.closed, "save_snapshot requires a WAL that is open for writing");
   SnapshotRecord record{mark, std::nullopt};
   if (conf_state != nullptr) record.conf_state = *conf_state;
   w.frames.add(RecordType::kSnapshot, encode_snapshot_record(record));

@@ -51,7 +51,8 @@ Result<> publish(FileSystem& fs, const std::string& from, const std::string& dir
 Result<std::unique_ptr<Wal>> Wal::create(FileSystem& fs, Process& process, std::string dir,
                                          ByteView metadata, const Options& options) {
   while (dir.size() > 1 && dir.back() == '/') dir.pop_back();
-  const auto taken = fail(Code::kAlreadyExists, "wal " + dir + ": there is a log already");
+  const auto taken =
+      fail(Code::kAlreadyExists, "wal " + dir + ": a WAL already exists in this directory");
   if (has_wal(fs, dir)) return taken;
   const std::string temporary = dir + ".tmp";
   TRUSS_ASSIGN(const Claim claim, claim_new_directory(fs, temporary));

@@ -31,7 +31,7 @@ Result<std::string> begun_block(const HeldSegment& segment, std::uint64_t end) {
 
 Result<ReadResult> Wal::read_all() {
   Impl& w = *impl_;
-  TRUSS_CHECK(w.readable, "read_all is for an opened WAL, once");
+  TRUSS_CHECK(w.readable, "read_all may be called only once, after the WAL is opened");
   LogReader reader(sources(w.held), w.options.limits);
   Replay replay(w.from, w.options.limits.helper);
   TRUSS_TRY(replay_all(reader, replay));

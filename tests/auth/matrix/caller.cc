@@ -23,7 +23,7 @@ using google::protobuf::MethodDescriptor;
 
 constexpr Duration kTimeout = std::chrono::seconds(10);
 
-/// A value that one thread gives and another waits for; later ones are dropped.
+/// A value that one thread sets and another waits for. Only the first value is kept.
 template <class T>
 class Promise {
  public:
@@ -45,7 +45,7 @@ class Promise {
   std::optional<T> value_;
 };
 
-/// `etcdserverpb.KV/Range` of `KV/Range`; names of other packages are whole.
+/// Expands `KV/Range` to `etcdserverpb.KV/Range`. Names in other packages are already qualified.
 std::string full_name(const std::string& method) {
   return (method.find('.') == method.npos ? "etcdserverpb." : "") + method;
 }
@@ -68,8 +68,8 @@ SharedBytes encode(const Message& message) {
   return SharedBytes::copy(bytes);
 }
 
-/// Where the gateway has each method, as the annotations of etcd's .proto files say; empty where it
-/// has not.
+/// Returns a method's gateway path, from the annotations in etcd's .proto files, or an empty string
+/// if the gateway does not serve the method.
 std::string json_path(const std::string& method) {
   static const std::map<std::string, std::string> kPaths = {
       {"KV/Range", "kv/range"},
@@ -167,7 +167,7 @@ void drop_variable(Message& message) {
   }
 }
 
-/// Real etcd lists leases in any order.
+/// etcd lists leases in an unspecified order.
 void sort_leases(Message& message) {
   auto* list = dynamic_cast<etcdserverpb::LeaseLeasesResponse*>(&message);
   if (list == nullptr) return;
@@ -175,7 +175,7 @@ void sort_leases(Message& message) {
             [](const auto& a, const auto& b) { return a.id() < b.id(); });
 }
 
-/// protojson puts blanks between fields, or not, as the program's own bytes have it.
+/// protojson randomly adds spaces between fields, depending on a hash of the binary.
 std::string without_blanks(const std::string& json) {
   static const std::regex kBlank(R"(([,:]) (["{\[0-9]))");
   return std::regex_replace(json, kBlank, "$1$2");
@@ -228,13 +228,13 @@ std::string comparable(const Message& message) {
 Caller::Caller(net::IoThread& thread, Clock& clock, const std::string& endpoint)
     : endpoint_(endpoint), channel_(thread, clock, endpoint), http_(thread, clock) {}
 
-bool Caller::has(Door door, const std::string& method) {
-  return door == Door::kGrpc || !json_path(method).empty();
+bool Caller::has(Protocol protocol, const std::string& method) {
+  return protocol == Protocol::kGrpc || !json_path(method).empty();
 }
 
-Answer Caller::call(Door door, const std::string& method, const Message& request,
+Answer Caller::call(Protocol protocol, const std::string& method, const Message& request,
                     const std::string& token) {
-  return door == Door::kGrpc ? grpc(method, request, token) : json(method, request, token);
+  return protocol == Protocol::kGrpc ? grpc(method, request, token) : json(method, request, token);
 }
 
 Answer Caller::grpc(const std::string& method, const Message& request, const std::string& token) {

@@ -12,28 +12,27 @@
 
 namespace truss::matrix {
 
-/// How a request comes to a member.
-enum class Door { kGrpc, kJson };
+/// The protocol over which a request is sent.
+enum class Protocol { kGrpc, kJson };
 
-/// What a member answered, as text that is the same for every member that answers alike: without
-/// headers, revisions, versions and sizes.
+/// A member's response as normalized text, without headers, revisions, versions and sizes.
 struct Answer {
   bool ok = false;
   std::string text;
-  std::unique_ptr<google::protobuf::Message> message;  ///< of gRPC, if ok
+  std::unique_ptr<google::protobuf::Message> message;  ///< the response of a successful gRPC call
 };
 
-/// One member's client port, through either door; one call at a time.
+/// Calls one member's client port, over gRPC or the JSON gateway, one request at a time.
 class Caller {
  public:
   Caller(net::IoThread& thread, Clock& clock, const std::string& endpoint);
 
-  /// Whether the method can be called that way at all.
-  static bool has(Door door, const std::string& method);
-  /// `method`: `KV/Range`, `v3lockpb.Lock/Lock`. Of a stream one request is sent and the first
-  /// answer taken.
-  Answer call(Door door, const std::string& method, const google::protobuf::Message& request,
-              const std::string& token);
+  /// Whether the method is available over the protocol.
+  static bool has(Protocol protocol, const std::string& method);
+  /// Calls `method`, such as `KV/Range` or `v3lockpb.Lock/Lock`. For a streaming method, sends one
+  /// request and returns the first response.
+  Answer call(Protocol protocol, const std::string& method,
+              const google::protobuf::Message& request, const std::string& token);
 
  private:
   Answer grpc(const std::string& method, const google::protobuf::Message& request,
@@ -46,7 +45,7 @@ class Caller {
   net::HttpClient http_;
 };
 
-/// A message's text without what may differ between two members that answer alike.
+/// Returns a message as text, without the fields that may differ between equivalent responses.
 std::string comparable(const google::protobuf::Message& message);
 
 }  // namespace truss::matrix

@@ -31,7 +31,7 @@ const std::vector<Shape>& shapes() {
   return kShapes;
 }
 
-/// An operation as it stands alone, and as a part of a transaction.
+/// One operation, both as a standalone request and as part of a transaction.
 struct Operation {
   std::string name;
   std::string method;
@@ -101,7 +101,7 @@ pb::TxnRequest in_success(const pb::RequestOp& op) {
 }
 pb::TxnRequest in_failure(const pb::RequestOp& op) {
   pb::TxnRequest txn;
-  *txn.add_failure() = op;  // an empty compare holds: it is looked at, not run
+  *txn.add_failure() = op;  // an empty compare succeeds, so this is authorized but not run
   return txn;
 }
 pb::TxnRequest nested(const pb::RequestOp& op) {

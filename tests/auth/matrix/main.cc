@@ -1,10 +1,10 @@
-// Asks a cluster all that users may and may not do, and prints a line for each answer.
+// Sends a cluster every request that users may or may not make, and prints one line per response.
 //
-//   truss_auth_matrix LEVEL LEADER FOLLOWER [EACH]
+// Usage: truss_auth_matrix LEVEL LEADER FOLLOWER [EACH]
 //
-// LEVEL: 3.4 to 3.7; LEADER and FOLLOWER: client ports (127.0.0.1:2379) of a new cluster without
-// users; the same twice for a cluster of one. EACH: ask only the first of so many questions (1).
-// Two clusters that answer alike print the same.
+// LEVEL is 3.4 to 3.7. LEADER and FOLLOWER are client addresses (127.0.0.1:2379) of a new cluster
+// without users. Pass the same address twice for a single member. With EACH, only one of every EACH
+// requests is sent (default 1). Clusters that behave the same produce the same output.
 #include <cstdio>
 #include <cstdlib>
 #include <functional>
@@ -25,7 +25,7 @@ struct Grant {
   std::string key, end;
 };
 
-/// A user, each of its roles with what is granted.
+/// A user, with its roles and their permissions.
 struct User {
   std::string name;
   std::vector<std::vector<Grant>> roles;
@@ -81,9 +81,9 @@ class Run {
   void ask(const Question& question) {
     for (const auto& [name, token] : who_) {
       if (question.only_if_refused && name == "root") continue;
-      ask_as(question, name, token, "grpc", Door::kGrpc, leader_);
-      ask_as(question, name, token, "json", Door::kJson, leader_);
-      ask_as(question, name, token, "follower", Door::kGrpc, follower_);
+      ask_as(question, name, token, "grpc", Protocol::kGrpc, leader_);
+      ask_as(question, name, token, "json", Protocol::kJson, leader_);
+      ask_as(question, name, token, "follower", Protocol::kGrpc, follower_);
     }
   }
 
@@ -91,9 +91,9 @@ class Run {
 
  private:
   void ask_as(const Question& question, const std::string& name, const std::string& token,
-              const char* way, Door door, Caller& caller) {
-    if (!Caller::has(door, question.method)) return;
-    const Answer answer = caller.call(door, question.method, *question.request, token);
+              const char* way, Protocol protocol, Caller& caller) {
+    if (!Caller::has(protocol, question.method)) return;
+    const Answer answer = caller.call(protocol, question.method, *question.request, token);
     std::printf("%s | %s | %s => %s\n", question.name.c_str(), name.c_str(), way,
                 answer.text.c_str());
     ++cells_;
@@ -149,11 +149,12 @@ class Run {
     pb::LeaseGrantRequest request;
     request.set_id(id);
     request.set_ttl(36'000);
-    leader_.call(Door::kGrpc, "Lease/LeaseGrant", request, root_);  // it may be there
+    leader_.call(Protocol::kGrpc, "Lease/LeaseGrant", request,
+                 root_);  // the lease may already exist
   }
 
   Answer must(const std::string& method, const google::protobuf::Message& request) {
-    Answer answer = leader_.call(Door::kGrpc, method, request, root_);
+    Answer answer = leader_.call(Protocol::kGrpc, method, request, root_);
     if (answer.ok) return answer;
     std::fprintf(stderr, "%s: %s\n", method.c_str(), answer.text.c_str());
     std::exit(1);

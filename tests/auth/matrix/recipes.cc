@@ -11,7 +11,7 @@ void ask(std::vector<Question>& all, const std::string& name, const std::string&
   all.push_back({name, method, std::make_unique<Request>(request), true, false});
 }
 
-/// A key that leads nothing: whoever may look at it is told so.
+/// A leader key that holds no leadership. An authorized caller gets an error that says so.
 v3electionpb::LeaderKey old_leader(const std::string& name) {
   v3electionpb::LeaderKey leader;
   leader.set_name(name);

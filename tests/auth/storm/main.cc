@@ -1,11 +1,12 @@
-// Many clients lose their member at once, and log in again at others.
+// Measures failover when many clients lose their member at the same time and log in at the others.
 //
-//   truss_login_storm --clients N --users N --first HOST:PORT --then HOST:PORT[,HOST:PORT]
+// Usage: truss_login_storm --clients N --users N --first HOST:PORT --then HOST:PORT[,HOST:PORT]
 //
-// Users are user0, user1, …; the password of each is its name, and each may read key "k". All
-// clients log in at `first` and read; "ready" is printed. A line on stdin says that `first` is
-// gone: then all log in at the others, read, and try again every 100 ms until they are served.
-// Prints how long that took, from the line to the last answer, as JSON.
+// The users are user0, user1 and so on. Each user's password is its name, and each may read the key
+// "k". All clients log in at `first` and read, and the program prints "ready". A line on stdin
+// signals that `first` is down. All clients then log in at the other members and read, retrying
+// every 100 ms until they succeed. The program prints the time from that line to the last response,
+// as JSON.
 #include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
@@ -27,7 +28,7 @@ namespace pb = ::etcdserverpb;
 
 constexpr Duration kPause = std::chrono::milliseconds(100);
 constexpr Duration kTimeout = std::chrono::seconds(10);
-constexpr std::size_t kGentle = 64;  // clients that log in at once before the storm
+constexpr std::size_t kGentle = 64;  // concurrent logins during setup
 constexpr std::size_t kThreads = 2;
 
 struct Options {
@@ -37,7 +38,7 @@ struct Options {
   std::vector<std::string> others;
 };
 
-/// Counts down; wait() returns at zero.
+/// A countdown latch. wait() returns when the count reaches zero.
 class Latch {
  public:
   explicit Latch(std::size_t count) : count_(count) {}
@@ -61,7 +62,7 @@ SharedBytes encode(const google::protobuf::Message& message) {
   return SharedBytes::copy(bytes);
 }
 
-/// What clients were told instead of being served, and how often.
+/// Counts the errors that clients received, by message.
 class Refusals {
  public:
   void add(const std::string& why) {
@@ -72,7 +73,7 @@ class Refusals {
     const std::lock_guard lock(mutex_);
     counts_.clear();
   }
-  /// `{"etcdserver: no leader":12}`
+  /// Returns the counts as JSON, such as `{"etcdserver: no leader":12}`.
   std::string json() const {
     const std::lock_guard lock(mutex_);
     std::string out = "{";

@@ -1,5 +1,6 @@
-// The input as an object, a head, a watch's answer, and the records of a base and of a segment
-// behind right digests: each is refused, or gives a db whose pages hang together.
+// Treats the input as a backup object, a header, a watch response, and the records of a base backup
+// and of a segment with valid checksums. Each must either be rejected or produce a database with a
+// consistent page structure.
 #include "format/object.h"
 #include "format/records.h"
 #include "truss/archive/restore.h"

@@ -1,6 +1,5 @@
-// Arbitrary bytes as a database sent in chunks: cutting them differently must not change what is
-// read, no more is held than a chunk may have, and a head that is accepted must be written and read
-// again as the same.
+// Treats the input as a chunked snapshot. The result must not depend on how the input is split, the
+// reader must buffer at most one chunk, and an accepted header must survive a round trip.
 #include <algorithm>
 #include <cstdint>
 #include <string>
@@ -58,7 +57,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   TRUSS_CHECK(whole == read(bytes, 7));
   for (const std::string& chunk : whole.chunks) check_head(chunk);
   check_head(bytes);
-  // With right digests, which arbitrary bytes don't have.
+  // Repeat with valid checksums, which random input almost never has.
   std::string framed(kChunkPrefixBytes, '\0');
   write_chunk_prefix(bytes.substr(0, 1000), framed.data());
   framed.append(bytes.substr(0, 1000));

@@ -46,8 +46,8 @@ template <class Message>
 Result<Message> decode(std::string_view method, ByteView bytes) {
   Message out;
   if (out.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return out;
-  return fail(Code::kInternal, std::string(method) + ": answer of " + std::to_string(bytes.size()) +
-                                   " bytes doesn't decode");
+  return fail(Code::kInternal, std::string(method) + ": cannot decode the response of " +
+                                   std::to_string(bytes.size()) + " bytes");
 }
 
 Header header_of(const pb::ResponseHeader& header) {
@@ -78,8 +78,8 @@ Result<Client::SnapshotPiece> snapshot_piece(ByteView message) {
     if (in.field() == 4) out.version = in.bytes();
   }
   if (in.ok()) return out;
-  return fail(Code::kInternal,
-              "Snapshot: answer of " + std::to_string(message.size()) + " bytes doesn't decode");
+  return fail(Code::kInternal, "Snapshot: cannot decode the response of " +
+                                   std::to_string(message.size()) + " bytes");
 }
 
 /// Hands each piece of a snapshot to the sink.

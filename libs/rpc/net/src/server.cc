@@ -156,8 +156,8 @@ void Server::Impl::accepted(int fd, const Asked& port) {
   if (is_reserved(fd, options.reserved_descriptors)) {
     rejections->add(port->rejection, peer_name(fd),
                     {"too many open files",
-                     "the last descriptors are reserved; close idle connections, or raise the "
-                     "limit (ulimit -n, LimitNOFILE=)"});
+                     "the remaining file descriptors are reserved; close idle connections, or "
+                     "raise the limit (ulimit -n, LimitNOFILE=)"});
     ::close(fd);
     return;
   }

@@ -13,7 +13,8 @@ namespace {
 
 using Json = rapidjson::Value;
 
-constexpr double kMaxNumber = 9007199254740992.0;  // a double holds every whole number below
+// 2^53; a double represents all smaller integers exactly.
+constexpr double kMaxNumber = 9007199254740992.0;
 
 std::string base64_url(std::string_view bytes) {
   std::string out = base64_encode_unpadded(bytes);
@@ -32,7 +33,7 @@ std::optional<std::string> from_base64_url(std::string_view text) {
   return *std::move(bytes);
 }
 
-/// An object from a part of the token; `document` is null if it holds none.
+/// Parses one part of a token as a JSON object. Sets `document` to null if that fails.
 void parse_part(std::string_view part, rapidjson::Document& document) {
   const auto text = from_base64_url(part);
   if (text) document.Parse<rapidjson::kParseIterativeFlag>(text->data(), text->size());
@@ -50,7 +51,8 @@ std::string_view text_of(const Json* value) {
   return {value->GetString(), value->GetStringLength()};
 }
 
-/// A time claim is absent, or a number (0 counts as absent); anything else spoils the token.
+/// A time claim must be absent or a number, and 0 is treated as absent. Any other value makes the
+/// token invalid.
 struct TimeClaim {
   bool good = true;
   std::optional<double> seconds;
@@ -67,7 +69,7 @@ double seconds_of(WallTime now) {
   return std::chrono::duration<double>(now.time_since_epoch()).count();
 }
 
-/// header, claims, signature; nothing if there aren't three parts.
+/// Splits a token into header, claims and signature. Returns nullopt unless it has three parts.
 std::optional<std::array<std::string_view, 3>> split(std::string_view token) {
   const std::size_t first = token.find('.');
   const std::size_t last = token.rfind('.');
@@ -113,7 +115,8 @@ std::optional<JwtClaims> read_jwt(const JwtKey& key, std::string_view token, Wal
   if (expires.seconds && seconds_of(now) >= *expires.seconds) return std::nullopt;
   if (not_before.seconds && seconds_of(now) < *not_before.seconds) return std::nullopt;
   JwtClaims out;
-  // Revision 0 would stand for today's; no member ever gave a token at it.
+  // Clamp the revision to at least 1, because 0 would mean the current revision. No member issues a
+  // token with revision 0.
   out.who = {std::string(text_of(user)),
              static_cast<std::uint64_t>(std::clamp(revision->GetDouble(), 1.0, kMaxNumber))};
   if (expires.seconds) out.expires = static_cast<std::int64_t>(*expires.seconds);

@@ -12,16 +12,18 @@
 /// JSON web tokens with etcd's claims: `exp`, `revision`, `username`. Source: server/auth/jwt.go.
 namespace truss::auth {
 
-/// What a verified token says.
+/// The claims of a verified token.
 struct JwtClaims {
   AuthInfo who;
-  std::optional<std::int64_t> expires;  ///< seconds since 1970; none: never
+  /// Unix time in seconds; nullopt if the token never expires.
+  std::optional<std::int64_t> expires;
 };
 
-/// The token, signed. *Errors:* the key's.
+/// Creates a signed token. Errors: as for JwtKey::sign().
 Result<std::string> make_jwt(const JwtKey& key, const AuthInfo& who, std::int64_t expires);
 
-/// What the token says, if the key signed it by its own method and its time is now; else nothing.
+/// Returns the token's claims. Returns nullopt unless the token was signed by `key` with the key's
+/// signing method and is valid at `now`.
 std::optional<JwtClaims> read_jwt(const JwtKey& key, std::string_view token, WallTime now);
 
 }  // namespace truss::auth

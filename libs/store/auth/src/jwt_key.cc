@@ -88,10 +88,12 @@ int curve_of(const EVP_PKEY* key) {
 Result<> check_kind(const SignMethod& method, const std::shared_ptr<EVP_PKEY>& key,
                     std::string_view which) {
   const std::string name(method.name);
-  if (key == nullptr) return fail(Code::kInvalidArgument, std::string(which) + " is no PEM key");
+  if (key == nullptr)
+    return fail(Code::kInvalidArgument, std::string(which) + " does not contain a PEM-encoded key");
   if (EVP_PKEY_get_base_id(key.get()) != key_type(method) ||
       (method.curve != 0 && curve_of(key.get()) != method.curve)) {
-    return fail(Code::kInvalidArgument, std::string(which) + " is no key for " + name);
+    return fail(Code::kInvalidArgument,
+                std::string(which) + " has the wrong key type for signing method " + name);
   }
   return {};
 }
@@ -107,7 +109,8 @@ const unsigned char* bytes_of(std::string_view text) {
 }
 unsigned char* bytes_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
 
-/// DER to r and s, each `half` bytes; empty if it is no signature.
+/// Converts a DER signature to r followed by s, each `half` bytes long. Returns an empty string if
+/// the signature is malformed.
 std::string ecdsa_halves(const std::string& der, std::size_t half) {
   const unsigned char* at = bytes_of(der);
   const EcSignature signature(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
@@ -120,7 +123,7 @@ std::string ecdsa_halves(const std::string& der, std::size_t half) {
   return out;
 }
 
-/// The way back.
+/// Converts r followed by s to a DER signature. This is the inverse of ecdsa_halves().
 std::string ecdsa_der(std::string_view halves, std::size_t half) {
   if (halves.size() != 2 * half) return {};
   const int width = static_cast<int>(half);
@@ -128,7 +131,7 @@ std::string ecdsa_der(std::string_view halves, std::size_t half) {
   Number s(BN_bin2bn(bytes_of(halves) + half, width, nullptr));
   const EcSignature signature(ECDSA_SIG_new());
   if (!r || !s || !signature || ECDSA_SIG_set0(signature.get(), r.get(), s.get()) != 1) return {};
-  static_cast<void>(r.release());  // the signature's now
+  static_cast<void>(r.release());  // `signature` now owns r and s
   static_cast<void>(s.release());
   unsigned char* der = nullptr;
   const int size = i2d_ECDSA_SIG(signature.get(), &der);
@@ -158,19 +161,19 @@ Result<JwtKey> JwtKey::make(const SignMethod& method, std::string_view public_pe
     key.secret_ = private_pem;
     return key;
   }
-  std::shared_ptr<EVP_PKEY> open;
+  std::shared_ptr<EVP_PKEY> verify_key;
   if (!public_pem.empty()) {
-    open = public_key(public_pem);
-    TRUSS_TRY(check_kind(method, open, "pub-key"));
+    verify_key = public_key(public_pem);
+    TRUSS_TRY(check_kind(method, verify_key, "pub-key"));
   }
   if (!private_pem.empty()) {
     key.key_ = private_key(private_pem);
     TRUSS_TRY(check_kind(method, key.key_, "priv-key"));
-    if (open && EVP_PKEY_eq(open.get(), key.key_.get()) != 1) {
+    if (verify_key && EVP_PKEY_eq(verify_key.get(), key.key_.get()) != 1) {
       return fail(Code::kInvalidArgument, "auth: public and private keys don't match");
     }
   } else {
-    key.key_ = std::move(open);
+    key.key_ = std::move(verify_key);
   }
   return key;
 }
@@ -199,7 +202,8 @@ Result<std::string> JwtKey::sign(std::string_view text) const {
       !set_padding(*method_, options, RSA_PSS_SALTLEN_DIGEST) ||
       EVP_DigestSign(context.get(), bytes_of(out), &size, bytes_of(text), text.size()) != 1) {
     ERR_clear_error();
-    return fail(Code::kInternal, "can't sign a token by " + std::string(method_->name));
+    return fail(Code::kInternal,
+                "failed to sign a token with method " + std::string(method_->name));
   }
   out.resize(size);
   return method_->half_bytes > 0 ? ecdsa_halves(out, method_->half_bytes) : out;

@@ -10,33 +10,34 @@
 
 namespace truss::auth {
 
-/// How a JSON web token may be signed (RFC 7518): `--auth-token=jwt,sign-method=…`.
+/// A JWT signing method (RFC 7518), as selected by `--auth-token=jwt,sign-method=…`.
 struct SignMethod {
   enum class Family : std::uint8_t { kHmac, kRsa, kRsaPss, kEcdsa, kEd25519 };
-  std::string_view name;  ///< `RS256`: the token's `alg`
+  std::string_view name;  ///< the token's `alg` value, such as `RS256`
   Family family;
   const EVP_MD* (*digest)();   ///< null for Ed25519
-  int curve = 0;               ///< OpenSSL's number, ECDSA alone
-  std::size_t half_bytes = 0;  ///< of a signature's r and s, ECDSA alone
+  int curve = 0;               ///< OpenSSL's curve ID (ECDSA only)
+  std::size_t half_bytes = 0;  ///< size of each of the values r and s (ECDSA only)
 
-  /// Null if there is none of that name.
+  /// Returns the method called `name`, or null if there is none.
   static const SignMethod* find(std::string_view name);
 };
 
-/// A key with the one method it signs and verifies by, whatever a token claims. Immutable.
-/// Thread: any.
+/// A key bound to one signing method. The key always uses that method, regardless of the algorithm
+/// that a token claims. Immutable. Thread: any.
 class JwtKey {
  public:
-  /// From the files' texts; `public_pem` (public key or certificate) alone verifies only. For HMAC
-  /// `private_pem` is the secret itself, as it stands in the file.
-  /// *Errors:* etcd's: missing, mismatching keys; keys of another kind than the method's.
+  /// Creates a key from the contents of the key files. With only `public_pem` (a public key or a
+  /// certificate), the key can verify but not sign. For HMAC, `private_pem` is the raw secret.
+  /// Errors: a key is missing or the keys do not match (with etcd's texts), or the key type does
+  /// not suit the method.
   static Result<JwtKey> make(const SignMethod& method, std::string_view public_pem,
                              std::string_view private_pem);
 
   const SignMethod& method() const { return *method_; }
-  /// False: this member has but the public key.
+  /// Returns false if this member has only the public key.
   bool can_sign() const { return can_sign_; }
-  /// The signature's raw bytes as JWT wants them (ECDSA: r and s).
+  /// Returns the raw signature in JWT's format. For ECDSA, that is r followed by s.
   Result<std::string> sign(std::string_view text) const;
   bool verify(std::string_view text, std::string_view signature) const;
 
@@ -46,7 +47,7 @@ class JwtKey {
 
   const SignMethod* method_ = nullptr;
   std::shared_ptr<EVP_PKEY> key_;
-  std::string secret_;  // HMAC
+  std::string secret_;  // used only for HMAC
   bool can_sign_ = false;
 };
 

@@ -5,8 +5,8 @@
 namespace truss::auth {
 namespace {
 
-constexpr Duration kBetweenLooks = std::chrono::seconds(5);
-constexpr std::size_t kMaxRemembered = 16384;
+constexpr Duration kReloadInterval = std::chrono::seconds(5);
+constexpr std::size_t kMaxCacheEntries = 16384;
 constexpr std::uint64_t kMaxKeyBytes = 1 << 20;
 
 std::int64_t unix_seconds(WallTime time) {
@@ -14,8 +14,8 @@ std::int64_t unix_seconds(WallTime time) {
 }
 
 template <class Map>
-void make_room(Map& map) {
-  if (map.size() >= kMaxRemembered) map.clear();
+void clear_if_full(Map& map) {
+  if (map.size() >= kMaxCacheEntries) map.clear();
 }
 
 }  // namespace
@@ -31,8 +31,8 @@ JwtTokens::~JwtTokens() { loop_->stop(); }
 
 Result<> JwtTokens::load() {
   TRUSS_ASSIGN(Files files, read_files());
-  TRUSS_TRY(take(std::move(files)));
-  look_later();
+  TRUSS_TRY(install(std::move(files)));
+  schedule_reload();
   return {};
 }
 
@@ -42,41 +42,41 @@ Result<JwtTokens::Files> JwtTokens::read_files() const {
     return read_file(files_, path, kMaxKeyBytes);
   };
   Files files;
-  TRUSS_ASSIGN(files.open, read(options_.public_key_file));
-  TRUSS_ASSIGN(files.secret, read(options_.private_key_file));
+  TRUSS_ASSIGN(files.public_key, read(options_.public_key_file));
+  TRUSS_ASSIGN(files.private_key, read(options_.private_key_file));
   return files;
 }
 
-Result<> JwtTokens::take(Files files) {
-  TRUSS_ASSIGN(JwtKey fresh, JwtKey::make(*options_.method, files.open, files.secret));
+Result<> JwtTokens::install(Files files) {
+  TRUSS_ASSIGN(JwtKey fresh, JwtKey::make(*options_.method, files.public_key, files.private_key));
   last_ = std::move(files);
   const std::lock_guard lock(mutex_);
   key_ = std::make_shared<const JwtKey>(std::move(fresh));
   verified_.clear();
-  given_.clear();
+  issued_.clear();
   return {};
 }
 
-void JwtTokens::look_later() {
-  loop_->post_at(clock_.now() + kBetweenLooks, [this] { look(); });
+void JwtTokens::schedule_reload() {
+  loop_->post_at(clock_.now() + kReloadInterval, [this] { reload(); });
 }
 
-void JwtTokens::look() {
+void JwtTokens::reload() {
   auto files = read_files();
-  Result<> taken;
+  Result<> status;
   if (!files) {
-    taken = Unexpected(std::move(files).error());
+    status = Unexpected(std::move(files).error());
   } else if (*files != last_) {
-    taken = take(*std::move(files));
-    if (taken) logger_.info("took new keys for tokens");
+    status = install(*std::move(files));
+    if (status) logger_.info("reloaded the JWT keys");
   }
-  std::string trouble = taken ? std::string() : taken.error().message;
-  if (!trouble.empty() && trouble != last_trouble_) {
-    logger_.warn("keys for tokens are no good; going on with those before",
-                 {{"error", std::string_view(trouble)}});
+  std::string error_text = status ? std::string() : status.error().message;
+  if (!error_text.empty() && error_text != last_error_) {
+    logger_.warn("failed to reload the JWT keys; still using the previous keys",
+                 {{"error", std::string_view(error_text)}});
   }
-  last_trouble_ = std::move(trouble);
-  look_later();
+  last_error_ = std::move(error_text);
+  schedule_reload();
 }
 
 std::shared_ptr<const JwtKey> JwtTokens::key() {
@@ -90,8 +90,8 @@ Result<std::string> JwtTokens::assign(std::string_view user, std::uint64_t auth_
   std::shared_ptr<const JwtKey> key;
   {
     const std::lock_guard lock(mutex_);
-    const auto it = given_.find(user);
-    if (it != given_.end() && it->second.revision == auth_revision &&
+    const auto it = issued_.find(user);
+    if (it != issued_.end() && it->second.revision == auth_revision &&
         it->second.expires == expires) {
       return it->second.token;
     }
@@ -100,8 +100,8 @@ Result<std::string> JwtTokens::assign(std::string_view user, std::uint64_t auth_
   TRUSS_ASSIGN(std::string token, make_jwt(*key, {std::string(user), auth_revision}, expires));
   const std::lock_guard lock(mutex_);
   if (key == key_) {
-    make_room(given_);
-    given_[std::string(user)] = {auth_revision, expires, token};
+    clear_if_full(issued_);
+    issued_[std::string(user)] = {auth_revision, expires, token};
   }
   return token;
 }
@@ -124,7 +124,7 @@ std::optional<AuthInfo> JwtTokens::info(std::string_view token) {
   if (!claims) return std::nullopt;
   const std::lock_guard lock(mutex_);
   if (key == key_) {
-    make_room(verified_);
+    clear_if_full(verified_);
     verified_[std::string(token)] = *claims;
   }
   return std::move(claims->who);

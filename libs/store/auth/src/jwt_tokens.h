@@ -14,7 +14,7 @@
 
 namespace truss::auth {
 
-/// Where the keys of signed tokens lie, and how long such tokens live.
+/// The signing method, key files and lifetime of JWT tokens.
 struct JwtOptions {
   const SignMethod* method = nullptr;
   std::string public_key_file;
@@ -22,13 +22,13 @@ struct JwtOptions {
   Duration ttl = std::chrono::minutes(5);
 };
 
-/// Signed tokens: nothing is kept, any member that has the key knows whose they are. Keys are read
-/// again every few seconds; with the new ones tokens of the old ones are worth nothing.
+/// Issues signed, stateless tokens that any member with the key can verify. The key files are
+/// reread every few seconds. When the keys change, tokens signed with the old keys become invalid.
 class JwtTokens final : public TokenProvider {
  public:
   JwtTokens(FileSystem& files, Runtime& runtime, Logger& logger, JwtOptions options);
   ~JwtTokens() override;
-  /// Reads the keys. *Errors:* what is wrong with which.
+  /// Loads the keys. Errors: the message says which key is invalid and why.
   Result<> load();
 
   void enable() override {}
@@ -41,31 +41,31 @@ class JwtTokens final : public TokenProvider {
 
  private:
   struct Files {
-    std::string open, secret;
+    std::string public_key, private_key;
     friend bool operator==(const Files&, const Files&) = default;
   };
-  struct Given {
+  struct Issued {
     std::uint64_t revision = 0;
     std::int64_t expires = 0;
     std::string token;
   };
   Result<Files> read_files() const;
-  Result<> take(Files files);
-  void look();
-  void look_later();
+  Result<> install(Files files);
+  void reload();
+  void schedule_reload();
   std::shared_ptr<const JwtKey> key();
 
   FileSystem& files_;
   Clock& clock_;
   Logger& logger_;
   const JwtOptions options_;
-  Files last_;                ///< on the loop's thread, after load()
-  std::string last_trouble_;  ///< likewise
+  Files last_;              ///< after load(), accessed only on `loop_`
+  std::string last_error_;  ///< accessed only on `loop_`
   std::mutex mutex_;
   std::shared_ptr<const JwtKey> key_;
-  /// To verify or sign costs more than a put: what was done for one is good for the same again.
+  /// Caches verified tokens, because verifying or signing a token costs more than a put.
   TextMap<JwtClaims> verified_;
-  TextMap<Given> given_;  ///< by user
+  TextMap<Issued> issued_;  ///< the last token issued to each user
   std::unique_ptr<Executor> loop_;
 };
 

@@ -9,13 +9,14 @@
 
 namespace truss::auth {
 
-/// The keys that some permissions open, as ranges that neither overlap nor touch: what lies within
-/// several of them together is one. Built with add() and merge(), then constant.
+/// The keys that a set of permissions grants access to, stored as disjoint, non-adjacent ranges.
+/// Build it with add() and merge(), and do not modify it afterwards.
 ///
-/// In permissions and questions alike `range_end` means: empty = the one key; a single zero byte =
-/// all keys >= key; else [key, range_end). A permission upside down opens nothing; a question
-/// upside down or empty is for its first key (permission_tree.h has the rest of it). Nothing opens
-/// the empty key. Source: server/auth/range_perm_cache.go and pkg/adt/interval_tree.go.
+/// In both permissions and queries, an empty `range_end` means a single key, a single zero byte
+/// means all keys >= key, and any other value means [key, range_end). An inverted permission grants
+/// nothing. An inverted or empty query is checked against its first key (see permission_tree.h for
+/// details). No permission grants the empty key.
+/// Source: server/auth/range_perm_cache.go and pkg/adt/interval_tree.go.
 class KeyRanges {
  public:
   explicit KeyRanges(TieOrder ties) : tree_(ties) {}
@@ -26,10 +27,10 @@ class KeyRanges {
  private:
   struct Range {
     std::string first;
-    std::string last;  ///< one past the last key; empty: no end
+    std::string last;  ///< exclusive upper bound; empty if unbounded
   };
   std::vector<Range> ranges_;
-  PermissionTree tree_;  ///< all that were added, in that order
+  PermissionTree tree_;  ///< all permissions, inserted in the order of the add() calls
 };
 
 }  // namespace truss::auth

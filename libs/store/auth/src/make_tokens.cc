@@ -32,7 +32,7 @@ Result<Options> named_options(const std::vector<std::string>& parts) {
   Options options;
   for (std::size_t i = 1; i < parts.size(); ++i) {
     const std::vector<std::string> pair = split(parts[i], '=');
-    if (pair.size() != 2) return invalid("\"" + parts[i] + "\" is not NAME=VALUE");
+    if (pair.size() != 2) return invalid("\"" + parts[i] + "\" must have the form NAME=VALUE");
     if (!options.emplace(pair[0], pair[1]).second) return invalid(pair[0] + " is given twice");
   }
   return options;
@@ -51,14 +51,15 @@ Result<JwtOptions> jwt_options(Options options, Logger& logger) {
   const std::string method = take(options, "sign-method");
   jwt.method = SignMethod::find(method);
   if (jwt.method == nullptr) {
-    return invalid("sign-method \"" + method +
-                   "\" is none of RS, PS, ES or HS with 256, 384 or 512, or EdDSA");
+    return invalid(
+        "sign-method \"" + method +
+        "\" is not supported; use EdDSA, or RS, PS, ES or HS followed by 256, 384 or 512");
   }
   jwt.public_key_file = take(options, "pub-key");
   jwt.private_key_file = take(options, "priv-key");
   if (const std::string ttl = take(options, "ttl"); !ttl.empty()) {
     const auto parsed = parse_go_duration(ttl);
-    if (!parsed) return invalid("ttl \"" + ttl + "\" is no duration like 5m");
+    if (!parsed) return invalid("ttl \"" + ttl + "\" is not a valid duration (example: 5m)");
     jwt.ttl = *parsed;
   }
   if (options.empty()) return jwt;
@@ -80,7 +81,8 @@ Result<std::unique_ptr<TokenProvider>> make_tokens(std::string_view options, Dur
     return std::make_unique<SimpleTokens>(runtime.clock(), simple_ttl);
   }
   if (parts[0].empty()) return std::make_unique<NopTokens>();
-  if (parts[0] != "jwt") return invalid("\"" + parts[0] + "\" is neither simple nor jwt");
+  if (parts[0] != "jwt")
+    return invalid("\"" + parts[0] + "\" is not a token type; use simple or jwt");
   TRUSS_ASSIGN(JwtOptions jwt, jwt_options(std::move(named), logger));
   auto tokens = std::make_unique<JwtTokens>(files, runtime, logger, std::move(jwt));
   TRUSS_TRY(tokens->load());

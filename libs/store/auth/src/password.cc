@@ -12,15 +12,16 @@ namespace {
 
 constexpr std::size_t kHashLength = 60;
 constexpr std::size_t kSettingLength = 29;  // $2b$10$ and 22 characters of salt
-// Go's `$2a$` is what Nettle calls `$2b$`: its own `$2a$` goes another way for some bytes above
-// 127.
+// Go's `$2a$` is the algorithm that Nettle calls `$2b$`. Nettle's own `$2a$` gives different
+// results for some bytes above 127.
 constexpr char kNettleVersion = 'b';
 constexpr char kGoVersion = 'a';
 
-// Cost -1 and no salt: those of the setting. Empty if Nettle takes the setting for wrong.
+// With cost -1 and a null salt, both are taken from `setting`. Returns an empty string if Nettle
+// rejects the setting.
 std::string bcrypt(std::string_view password, std::string_view setting, int cost,
                    const std::uint8_t* salt) {
-  std::array<std::uint8_t, kMaxPasswordBytes + 1> key{};  // the zero at its end is hashed too
+  std::array<std::uint8_t, kMaxPasswordBytes + 1> key{};  // the terminating zero byte is hashed too
   const std::size_t size = password.copy(reinterpret_cast<char*>(key.data()), kMaxPasswordBytes);
   std::array<std::uint8_t, BLOWFISH_BCRYPT_HASH_SIZE> hash{};
   const int done =
@@ -42,10 +43,12 @@ Result<std::string> hash_password(std::string_view password, int cost) {
   if (cost < kMinBcryptCost) cost = kDefaultBcryptCost;
   std::array<std::uint8_t, BLOWFISH_BCRYPT_BINSALT_SIZE> salt{};
   if (RAND_bytes(salt.data(), static_cast<int>(salt.size())) != 1) {
-    return fail(Code::kInternal, "bcrypt: no random numbers for a salt");
+    return fail(Code::kInternal, "bcrypt: failed to generate a random salt");
   }
   std::string hash = bcrypt(password, "2b", cost, salt.data());
-  if (hash.empty()) return fail(Code::kInternal, "bcrypt: no hash at cost " + std::to_string(cost));
+  if (hash.empty())
+    return fail(Code::kInternal,
+                "bcrypt: failed to hash a password with cost " + std::to_string(cost));
   hash[2] = kGoVersion;
   return hash;
 }

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "proved_passwords.h"
+#include "password_cache.h"
 #include "text_map.h"
 
 namespace truss::auth {
@@ -18,8 +18,8 @@ Unexpected too_many() { return fail(Code::kResourceExhausted, "etcdserver: too m
 Unexpected timed_out() { return fail(Code::kUnavailable, "etcdserver: request timed out"); }
 Unexpected stopped() { return fail(Code::kUnavailable, "etcdserver: server stopped"); }
 
-/// A hash that no password has, and that takes as long to compare with as one of this cost.
-std::string nobodys_hash(int cost) {
+/// Returns a hash that matches no password, but takes as long to check as a real hash of this cost.
+std::string dummy_hash(int cost) {
   const std::string digits = std::to_string(cost);
   return "$2a$" + std::string(digits.size() < 2 ? "0" : "") + digits + "$CCCCCCCCCCCCCCCCCCCCC." +
          std::string(31, '.');
@@ -35,8 +35,8 @@ struct PasswordWorkers::Impl {
   using CheckDones = std::vector<CheckDone>;
   struct Job {
     std::string password;
-    std::string hash;  ///< to compare with; empty: to hash
-    std::string mac;   ///< of a check: finds who waits for it
+    std::string hash;  ///< the hash to check against; empty for a hashing job
+    std::string mac;   ///< for a check, the key in `waiters`
     HashDone hashed;
     MonoTime since;
   };
@@ -46,7 +46,7 @@ struct PasswordWorkers::Impl {
   };
 
   Impl(Runtime& runtime, PasswordOptions given)
-      : options(std::move(given)), clock(runtime.clock()), proved(options.remembered) {
+      : options(std::move(given)), clock(runtime.clock()), cache(options.remembered) {
     options.cost = usable(options.cost);
     for (std::size_t i = 0; i < std::max<std::size_t>(options.threads, 1); ++i) {
       workers.push_back({runtime.make_executor("password-" + std::to_string(i))});
@@ -54,7 +54,7 @@ struct PasswordWorkers::Impl {
     }
   }
 
-  /// Under the mutex. False: too many wait.
+  /// Queues a job. Requires the mutex. Returns false if the queue is full or the pool is stopping.
   bool enqueue(Job job) {
     if (stopping || jobs.size() >= options.max_waiting) return false;
     job.since = clock.now();
@@ -95,7 +95,7 @@ struct PasswordWorkers::Impl {
     const bool right = password_matches(job.hash, job.password);
     if (right) {
       const std::lock_guard lock(mutex);
-      proved.add(job.mac, clock.now());
+      cache.add(job.mac, clock.now());
     }
     answer(job.mac, right);
   }
@@ -104,10 +104,10 @@ struct PasswordWorkers::Impl {
     CheckDones dones;
     {
       const std::lock_guard lock(mutex);
-      const auto it = asked.find(mac);
-      if (it == asked.end()) return;
+      const auto it = waiters.find(mac);
+      if (it == waiters.end()) return;
       dones = std::move(it->second);
-      asked.erase(it);
+      waiters.erase(it);
     }
     for (CheckDone& done : dones) done(result);
   }
@@ -116,10 +116,10 @@ struct PasswordWorkers::Impl {
   Clock& clock;
   std::mutex mutex;
   bool stopping = false;
-  ProvedPasswords proved;
+  PasswordCache cache;
   std::deque<Job> jobs;
-  TextMap<CheckDones> asked;    ///< by MAC: who waits for that check
-  std::vector<Worker> workers;  // last: its threads use all the above
+  TextMap<CheckDones> waiters;  ///< the callbacks waiting for each check, by MAC
+  std::vector<Worker> workers;  // declared last, because its threads use the members above
 };
 
 PasswordWorkers::PasswordWorkers(Runtime& runtime, PasswordOptions options)
@@ -140,17 +140,17 @@ void PasswordWorkers::hash(std::string password, HashDone done) {
 
 void PasswordWorkers::check(std::string_view user, std::string_view hash, std::string password,
                             CheckDone done) {
-  const std::string stored = hash.empty() ? nobodys_hash(impl_->options.cost) : std::string(hash);
-  const std::string mac = impl_->proved.mac(user, stored, password);
+  const std::string stored = hash.empty() ? dummy_hash(impl_->options.cost) : std::string(hash);
+  const std::string mac = impl_->cache.mac(user, stored, password);
   Result<bool> known = true;
   {
     const std::lock_guard lock(impl_->mutex);
-    if (!impl_->proved.holds(mac, impl_->clock.now())) {
-      const auto it = impl_->asked.find(mac);
-      if (it != impl_->asked.end()) return it->second.push_back(std::move(done));
+    if (!impl_->cache.holds(mac, impl_->clock.now())) {
+      const auto it = impl_->waiters.find(mac);
+      if (it != impl_->waiters.end()) return it->second.push_back(std::move(done));
       if (impl_->enqueue({password, stored, mac, {}, {}})) {
         OPENSSL_cleanse(password.data(), password.size());
-        return impl_->asked[mac].push_back(std::move(done));
+        return impl_->waiters[mac].push_back(std::move(done));
       }
       known = too_many();
     }

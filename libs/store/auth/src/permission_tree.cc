@@ -24,7 +24,7 @@ std::size_t PermissionTree::side_of(const Node& added, const Node& present) cons
   return tie && ends_before(added.last, present.last) ? kLeft : kRight;
 }
 
-/// Returns what stands at the top of this part afterwards.
+/// Inserts `added` into the subtree at `top`, and returns the subtree's new root.
 int PermissionTree::insert(int top, int added) {
   if (top == kNone) return added;
   const std::size_t side = side_of(node(added), node(top));
@@ -33,7 +33,8 @@ int PermissionTree::insert(int top, int added) {
   return is_red(top) || !is_red(child) ? top : settle(top, side);
 }
 
-/// Under the black `top` stands a red child, which may have got a red one itself.
+/// Restores the red-black invariant below the black node `top`, whose red child on `side` may have
+/// gained a red child.
 int PermissionTree::settle(int top, std::size_t side) {
   const std::size_t other = 1 - side;
   const int child = node(top).below[side];
@@ -51,7 +52,7 @@ int PermissionTree::settle(int top, std::size_t side) {
   return lifted;
 }
 
-/// The child on that side takes the place of its parent.
+/// Rotates the subtree so that the child on `side` replaces `parent`.
 int PermissionTree::lift(int parent, std::size_t side) {
   const int child = node(parent).below[side];
   node(parent).below[side] = node(child).below[1 - side];

@@ -9,25 +9,25 @@
 
 namespace truss::auth {
 
-/// Since 3.7 etcd keeps permissions of the same first key in the order of their ends.
+/// How permissions with the same first key are ordered. Since 3.7, etcd orders them by range end.
 enum class TieOrder : std::uint8_t { kAsGiven, kByEnd };
 
-/// Permissions by their first key, in the shape that a red-black tree takes when they come one
-/// after the other.
+/// A red-black tree of permissions, ordered by first key, with the same shape as etcd's tree.
 ///
-/// It is here for questions alone whose range ends at or before its first key. No key is in them,
-/// so any answer would do; but each member judges the operations of a transaction for itself, and
-/// all have to answer alike. etcd says yes if its search for permissions that open the first key
-/// meets one, and it doesn't look below a permission that begins at or after the range's end and
-/// ends at or before the first key: the answer depends on how the tree has grown.
-/// Source: pkg/adt/interval_tree.go.
+/// The tree is used only for queries whose range ends at or before its first key. Such a range
+/// contains no keys, so any result would be safe. However, each member authorizes a transaction's
+/// operations independently, so all members must get the same result. etcd allows the query if its
+/// tree search finds a permission that covers the first key. That search does not descend below a
+/// permission that starts at or after the range's end and ends at or before the first key, so the
+/// result depends on the shape of the tree. Source: pkg/adt/interval_tree.go.
 class PermissionTree {
  public:
   explicit PermissionTree(TieOrder ties) : ties_(ties) {}
 
-  /// Half-open; `last` empty: no end.
+  /// Adds the range [first, last). An empty `last` means that the range is unbounded.
   void add(std::string first, std::string last);
-  /// Whether the search for [key, range_end), range_end <= key, meets a permission for `key`.
+  /// Whether etcd's search for [key, range_end), where range_end <= key, finds a permission that
+  /// covers `key`.
   bool meets(ByteView key, ByteView range_end) const { return meets(root_, key, range_end); }
 
  private:

@@ -5,13 +5,14 @@
 namespace truss::auth {
 namespace {
 
-/// One field of a message, onto the request; requests without fields have none.
+/// Merges the current field of `in` into the request. This overload handles requests without
+/// fields.
 template <class T>
 void take(T& /*request*/, FieldReader& /*in*/) {}
 
 void take(AuthenticateRequest& out, FieldReader& in) {
   if (in.field() == 1) out.name = in.bytes();
-  if (in.field() == 2) (void)in.bytes();  // a password that no release fills in
+  if (in.field() == 2) (void)in.bytes();  // the password field, which no etcd release sets
   if (in.field() == 3) out.simple_token = in.bytes();
 }
 
@@ -99,9 +100,10 @@ std::uint32_t field_of(const Request& request) {
 Result<> check_name(std::string_view name) {
   constexpr std::size_t kMaxNameBytes = 32768;
   if (name.size() <= kMaxNameBytes) return {};
-  return fail(Code::kInvalidArgument, "etcdserver: name of " + std::to_string(name.size()) +
-                                          " bytes is too long: a user or role may have " +
-                                          std::to_string(kMaxNameBytes));
+  return fail(Code::kInvalidArgument,
+              "etcdserver: name of " + std::to_string(name.size()) +
+                  " bytes is too long: the maximum length of a user or role name is " +
+                  std::to_string(kMaxNameBytes));
 }
 
 }  // namespace truss::auth

@@ -30,13 +30,13 @@ void SimpleTokens::disable() {
 }
 
 Result<std::string> SimpleTokens::prefix() {
-  // Bytes above the last multiple of 52 are thrown away, so that each letter is equally likely.
+  // Discard bytes at or above the largest multiple of 52, so that all letters are equally likely.
   constexpr unsigned kFair = 256 / kLetters.size() * kLetters.size();
   std::string out;
   while (out.size() < kPrefixLetters) {
     std::array<unsigned char, 2 * kPrefixLetters> bytes{};
     if (RAND_bytes(bytes.data(), static_cast<int>(bytes.size())) != 1) {
-      return fail(Code::kInternal, "no random numbers for a token");
+      return fail(Code::kInternal, "failed to generate random bytes for a token");
     }
     for (const unsigned char byte : bytes) {
       if (byte < kFair && out.size() < kPrefixLetters) out += kLetters[byte % kLetters.size()];

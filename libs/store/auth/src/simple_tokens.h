@@ -9,11 +9,12 @@
 
 namespace truss::auth {
 
-/// Tokens that each member keeps: 16 letters, a dot, and the index of the log entry that gave it.
-/// Each use renews a token's life. Source: server/auth/simple_token.go.
+/// Tokens that each member stores in memory. A token consists of 16 letters, a dot, and the index
+/// of the raft entry that issued it. Each use resets the token's TTL.
+/// Source: server/auth/simple_token.go.
 class SimpleTokens final : public TokenProvider {
  public:
-  /// `ttl`: 0 means etcd's 300 s.
+  /// A `ttl` of 0 selects etcd's default of 300 seconds.
   SimpleTokens(Clock& clock, Duration ttl);
 
   void enable() override;
@@ -36,7 +37,7 @@ class SimpleTokens final : public TokenProvider {
   std::mutex mutex_;
   bool enabled_ = false;
   TextMap<Owner> tokens_;
-  std::size_t look_at_ = 1024;  ///< how many tokens make it worth to look for expired ones
+  std::size_t look_at_ = 1024;  ///< token count at which expired tokens are next removed
 };
 
 }  // namespace truss::auth

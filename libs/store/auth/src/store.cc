@@ -1,6 +1,6 @@
 #include "truss/auth/store.h"
 
-#include "picture.h"
+#include "state.h"
 #include "truss/auth/errors.h"
 #include "truss/schema/records.h"
 
@@ -19,13 +19,13 @@ AuthStore::AuthStore(AuthBackend& backend, TokenProvider& tokens, Logger& logger
       tokens_(tokens),
       logger_(logger),
       options_(options),
-      picture_(std::make_shared<const Picture>(
-          Picture{options.level < CompatLevel::k37 ? TieOrder::kAsGiven : TieOrder::kByEnd})) {}
+      state_(std::make_shared<const State>(
+          State{options.level < CompatLevel::k37 ? TieOrder::kAsGiven : TieOrder::kByEnd})) {}
 
 AuthStore::~AuthStore() = default;
 
 Result<> AuthStore::recover() {
-  Picture next{picture_->ties};
+  State next{state_->ties};
   TRUSS_TRY(backend_.for_each(BucketId::kAuth, [&](ByteView key, ByteView value) -> Result<> {
     if (key == schema::kAuthEnabledKey) next.enabled = value == kOn;
     if (key == schema::kAuthRevisionKey) {
@@ -45,13 +45,14 @@ Result<> AuthStore::recover() {
   }));
   next.enabled ? tokens_.enable() : tokens_.disable();
   forget_tokens(next);
-  next.revision == 0 ? commit(std::move(next)) : show(std::move(next));
+  next.revision == 0 ? commit(std::move(next)) : publish(std::move(next));
   return {};
 }
 
-/// A snapshot may bring a new password, or take a user away, without an entry that says so.
-void AuthStore::forget_tokens(const Picture& next) {
-  for (const auto& [name, account] : picture_->users) {
+/// Invalidates the tokens of users who were deleted or got a new password in `next`. A snapshot can
+/// make such changes without this member applying the corresponding entries.
+void AuthStore::forget_tokens(const State& next) {
+  for (const auto& [name, account] : state_->users) {
     const Account* now = next.user(name);
     if (now == nullptr || now->user.password != account->user.password) {
       tokens_.invalidate_user(name);
@@ -59,32 +60,33 @@ void AuthStore::forget_tokens(const Picture& next) {
   }
 }
 
-std::shared_ptr<const AuthStore::Picture> AuthStore::picture() const {
+std::shared_ptr<const AuthStore::State> AuthStore::state() const {
   const std::lock_guard lock(mutex_);
-  return picture_;
+  return state_;
 }
 
-void AuthStore::show(Picture next) {
+void AuthStore::publish(State next) {
   const bool enabled = next.enabled;
   const std::uint64_t revision = next.revision;
-  auto shared = std::make_shared<const Picture>(std::move(next));
+  auto shared = std::make_shared<const State>(std::move(next));
   {
     const std::lock_guard lock(mutex_);
-    picture_.swap(shared);
+    state_.swap(shared);
   }
   revision_.store(revision, std::memory_order_release);
   enabled_.store(enabled, std::memory_order_release);
 }
 
-void AuthStore::commit(Picture next) {
+void AuthStore::commit(State next) {
   ++next.revision;
   backend_.put(BucketId::kAuth, schema::kAuthRevisionKey, schema::encode_u64(next.revision));
-  show(std::move(next));
+  publish(std::move(next));
 }
 
-// --- Who asks --------------------------------------------------------------------------------
+// --- Identifying the user --------------------------------------------------------------------
 
-/// The revision is read first: a user changed meanwhile is then one of before the change.
+/// Reads the revision before the token, so that a concurrent change to the user leaves the result
+/// with an outdated revision.
 std::optional<AuthInfo> AuthStore::info_from_token(std::string_view token) const {
   const std::uint64_t now = revision();
   std::optional<AuthInfo> info = tokens_.info(token);
@@ -97,7 +99,7 @@ AuthInfo AuthStore::info_from_common_name(std::string_view name) const {
 }
 
 Result<PasswordCheck> AuthStore::password_check(std::string_view user) const {
-  const auto all = picture();
+  const auto all = state();
   if (!all->enabled) return Unexpected(errors::auth_not_enabled());
   const Account* account = all->user(user);
   if (account == nullptr) return PasswordCheck{{}, all->revision, errors::auth_failed()};
@@ -107,12 +109,12 @@ Result<PasswordCheck> AuthStore::password_check(std::string_view user) const {
   return PasswordCheck{account->user.password, all->revision, errors::auth_failed()};
 }
 
-// --- Who may do what -------------------------------------------------------------------------
+// --- Authorization ---------------------------------------------------------------------------
 
 Result<> AuthStore::is_permitted(const AuthInfo& info, ByteView key, ByteView range_end,
                                  schema::PermissionType type) const {
   if (!enabled()) return {};
-  const auto all = picture();
+  const auto all = state();
   if (!all->enabled) return {};
   if (info.revision == 0) return Unexpected(errors::user_empty());
   if (info.revision < all->revision) return Unexpected(errors::old_revision());
@@ -141,7 +143,7 @@ Result<> AuthStore::is_delete_range_permitted(const AuthInfo& info, ByteView key
 
 Result<> AuthStore::is_admin_permitted(const AuthInfo& info) const {
   if (!enabled()) return {};
-  const auto all = picture();
+  const auto all = state();
   if (!all->enabled) return {};
   if (info.user.empty()) return Unexpected(errors::user_empty());
   const Account* account = all->user(info.user);
@@ -151,29 +153,29 @@ Result<> AuthStore::is_admin_permitted(const AuthInfo& info) const {
 }
 
 bool AuthStore::has_role(std::string_view user, std::string_view role) const {
-  const auto all = picture();
+  const auto all = state();
   const Account* account = all->user(user);
   return account != nullptr && has(account->user.roles, role);
 }
 
-// --- What there is ---------------------------------------------------------------------------
+// --- Queries ---------------------------------------------------------------------------------
 
 Result<std::vector<std::string>> AuthStore::user_get(std::string_view name) const {
-  const auto all = picture();
+  const auto all = state();
   const Account* account = all->user(name);
   if (account == nullptr) return Unexpected(errors::user_not_found());
   return account->user.roles;
 }
 
 std::vector<std::string> AuthStore::user_list() const {
-  const auto all = picture();
+  const auto all = state();
   std::vector<std::string> names;
   for (const auto& [name, account] : all->users) names.push_back(name);
   return names;
 }
 
 Result<std::vector<schema::Permission>> AuthStore::role_get(std::string_view name) const {
-  const auto all = picture();
+  const auto all = state();
   const schema::AuthRole* role = all->role(name);
   if (role == nullptr) return Unexpected(errors::role_not_found());
   if (name != kRoot || options_.level < CompatLevel::k36) return role->permissions;
@@ -182,7 +184,7 @@ Result<std::vector<schema::Permission>> AuthStore::role_get(std::string_view nam
 }
 
 std::vector<std::string> AuthStore::role_list() const {
-  const auto all = picture();
+  const auto all = state();
   std::vector<std::string> names;
   for (const auto& [name, role] : all->roles) names.push_back(name);
   return names;

@@ -1,52 +1,52 @@
 #include <algorithm>
 #include <utility>
 
-#include "picture.h"
+#include "state.h"
 #include "truss/auth/errors.h"
 #include "truss/auth/password.h"
 #include "truss/common/base64.h"
 #include "truss/common/go_sort.h"
 
-/// Every member applies these in log order, and must come to the same records and answers as etcd
-/// does. Source: server/auth/store.go.
+/// The changes to users and roles. Every member applies them in log order, and must produce the
+/// same records and responses as etcd. Source: server/auth/store.go.
 namespace truss::auth {
 namespace {
 
 using schema::BucketId;
 
-Unexpected refuse(Error error) { return Unexpected(std::move(error)); }
+Unexpected reject(Error error) { return Unexpected(std::move(error)); }
 
 }  // namespace
 
-void AuthStore::put_user(Picture& next, schema::AuthUser user) {
+void AuthStore::put_user(State& next, schema::AuthUser user) {
   backend_.put(BucketId::kAuthUsers, user.name, schema::encode_auth_user(user));
   next.set_user(std::move(user));
 }
 
-void AuthStore::put_role(Picture& next, schema::AuthRole role) {
+void AuthStore::put_role(State& next, schema::AuthRole role) {
   backend_.put(BucketId::kAuthRoles, role.name, schema::encode_auth_role(role));
   next.set_role(std::move(role));
 }
 
-// --- On, off, log in -------------------------------------------------------------------------
+// --- Enabling, disabling and logging in ------------------------------------------------------
 
 Result<> AuthStore::enable() {
   if (enabled()) return {};
-  Picture next = *picture();
+  State next = *state();
   const Account* root = next.user(kRoot);
-  if (root == nullptr) return refuse(errors::root_user_not_exist());
-  if (!root->is_root) return refuse(errors::root_role_not_exist());
+  if (root == nullptr) return reject(errors::root_user_not_exist());
+  if (!root->is_root) return reject(errors::root_role_not_exist());
   backend_.put(BucketId::kAuth, schema::kAuthEnabledKey, ByteView("\1", 1));
   next.enabled = true;
   tokens_.enable();
-  show(std::move(next));
+  publish(std::move(next));
   logger_.info("enabled authentication");
   return {};
 }
 
 void AuthStore::disable() {
   if (!enabled()) return;
-  Picture next = *picture();
+  State next = *state();
   backend_.put(BucketId::kAuth, schema::kAuthEnabledKey, ByteView("\0", 1));
   next.enabled = false;
   commit(std::move(next));
@@ -54,22 +54,22 @@ void AuthStore::disable() {
   logger_.info("disabled authentication");
 }
 
-/// The password was compared before the entry was written.
+/// The password was verified before the entry was proposed.
 Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
                                             std::uint64_t raft_index) {
-  if (!enabled()) return refuse(errors::auth_not_enabled());
-  const auto all = picture();
+  if (!enabled()) return reject(errors::auth_not_enabled());
+  const auto all = state();
   const Account* account = all->user(request.name);
   if (account == nullptr || account->user.no_password.value_or(false)) {
-    return refuse(errors::auth_failed());
+    return reject(errors::auth_failed());
   }
   return tokens_.assign(request.name, all->revision, request.simple_token, raft_index);
 }
 
 // --- Users -----------------------------------------------------------------------------------
 
-/// What becomes of a password by its entry: 3.4 writes it in plain, and each member hashes as much
-/// of it as bcrypt looks at; later releases write the hash.
+/// Returns the hash to store for an entry's password. etcd 3.4 puts the plaintext in the entry, and
+/// each member hashes its first 72 bytes. Later releases put the hash in the entry.
 Result<std::string> AuthStore::choose_password(const std::string& plain,
                                                const std::string& hashed) const {
   const bool old = options_.level == CompatLevel::k34;
@@ -78,16 +78,18 @@ Result<std::string> AuthStore::choose_password(const std::string& plain,
                       : hash_password(plain.substr(0, old ? kMaxPasswordBytes : plain.npos),
                                       options_.bcrypt_cost);
   if (chosen) return chosen;
-  if (!old) return refuse(errors::no_password_user());
-  logger_.warn("a password can't be used on this member", {{"error", chosen.error().message}});
+  if (!old) return reject(errors::no_password_user());
+  logger_.warn(
+      "failed to hash or decode a password; the user cannot log in with a password on this member",
+      {{"error", chosen.error().message}});
   return std::string();
 }
 
 Result<> AuthStore::user_add(const UserAddRequest& request) {
-  if (request.name.empty()) return refuse(errors::user_empty());
+  if (request.name.empty()) return reject(errors::user_empty());
   TRUSS_TRY(check_name(request.name));
-  Picture next = *picture();
-  if (next.user(request.name) != nullptr) return refuse(errors::user_already_exist());
+  State next = *state();
+  if (next.user(request.name) != nullptr) return reject(errors::user_already_exist());
   schema::AuthUser user{.name = request.name, .no_password = request.no_password};
   if (!request.no_password) {
     TRUSS_ASSIGN(user.password, choose_password(request.password, request.hashed_password));
@@ -99,9 +101,9 @@ Result<> AuthStore::user_add(const UserAddRequest& request) {
 }
 
 Result<> AuthStore::user_delete(const UserDeleteRequest& request) {
-  if (enabled() && request.name == kRoot) return refuse(errors::invalid_auth_management());
-  Picture next = *picture();
-  if (next.users.erase(request.name) == 0) return refuse(errors::user_not_found());
+  if (enabled() && request.name == kRoot) return reject(errors::invalid_auth_management());
+  State next = *state();
+  if (next.users.erase(request.name) == 0) return reject(errors::user_not_found());
   backend_.remove(BucketId::kAuthUsers, request.name);
   commit(std::move(next));
   tokens_.invalidate_user(request.name);
@@ -110,9 +112,9 @@ Result<> AuthStore::user_delete(const UserDeleteRequest& request) {
 }
 
 Result<> AuthStore::user_change_password(const UserChangePasswordRequest& request) {
-  Picture next = *picture();
+  State next = *state();
   const Account* account = next.user(request.name);
-  if (account == nullptr) return refuse(errors::user_not_found());
+  if (account == nullptr) return reject(errors::user_not_found());
   schema::AuthUser user = account->user;
   user.password.clear();
   if (!user.no_password.value_or(false) || options_.level == CompatLevel::k34) {
@@ -126,11 +128,11 @@ Result<> AuthStore::user_change_password(const UserChangePasswordRequest& reques
 }
 
 Result<> AuthStore::user_grant_role(const UserGrantRoleRequest& request) {
-  Picture next = *picture();
+  State next = *state();
   const Account* account = next.user(request.user);
-  if (account == nullptr) return refuse(errors::user_not_found());
+  if (account == nullptr) return reject(errors::user_not_found());
   if (request.role != kRoot && next.role(request.role) == nullptr) {
-    return refuse(errors::role_not_found());
+    return reject(errors::role_not_found());
   }
   schema::AuthUser user = account->user;
   if (has(user.roles, request.role)) return {};
@@ -145,13 +147,13 @@ Result<> AuthStore::user_grant_role(const UserGrantRoleRequest& request) {
 
 Result<> AuthStore::user_revoke_role(const UserRevokeRoleRequest& request) {
   if (enabled() && request.user == kRoot && request.role == kRoot) {
-    return refuse(errors::invalid_auth_management());
+    return reject(errors::invalid_auth_management());
   }
-  Picture next = *picture();
+  State next = *state();
   const Account* account = next.user(request.user);
-  if (account == nullptr) return refuse(errors::user_not_found());
+  if (account == nullptr) return reject(errors::user_not_found());
   schema::AuthUser user = account->user;
-  if (std::erase(user.roles, request.role) == 0) return refuse(errors::role_not_granted());
+  if (std::erase(user.roles, request.role) == 0) return reject(errors::role_not_granted());
   put_user(next, std::move(user));
   commit(std::move(next));
   logger_.info("revoked a role from a user",
@@ -162,10 +164,10 @@ Result<> AuthStore::user_revoke_role(const UserRevokeRoleRequest& request) {
 // --- Roles -----------------------------------------------------------------------------------
 
 Result<> AuthStore::role_add(const RoleAddRequest& request) {
-  if (request.name.empty()) return refuse(errors::role_empty());
+  if (request.name.empty()) return reject(errors::role_empty());
   TRUSS_TRY(check_name(request.name));
-  Picture next = *picture();
-  if (next.role(request.name) != nullptr) return refuse(errors::role_already_exist());
+  State next = *state();
+  if (next.role(request.name) != nullptr) return reject(errors::role_already_exist());
   put_role(next, {request.name, {}});
   commit(std::move(next));
   logger_.info("created a role", {{"role-name", request.name}});
@@ -173,9 +175,9 @@ Result<> AuthStore::role_add(const RoleAddRequest& request) {
 }
 
 Result<> AuthStore::role_delete(const RoleDeleteRequest& request) {
-  if (enabled() && request.name == kRoot) return refuse(errors::invalid_auth_management());
-  Picture next = *picture();
-  if (next.roles.erase(request.name) == 0) return refuse(errors::role_not_found());
+  if (enabled() && request.name == kRoot) return reject(errors::invalid_auth_management());
+  State next = *state();
+  if (next.roles.erase(request.name) == 0) return reject(errors::role_not_found());
   backend_.remove(BucketId::kAuthRoles, request.name);
   const auto before = next.users;
   for (const auto& [name, account] : before) {
@@ -187,17 +189,17 @@ Result<> AuthStore::role_delete(const RoleDeleteRequest& request) {
   return {};
 }
 
-/// Of several permissions for one key, only the first is looked at for one to replace. So their
-/// order decides what the role may do, and has to be that of the other members.
+/// If a role has several permissions with the same key, only the first one can be replaced. Their
+/// order therefore affects the role's access, and must be the same on all members.
 Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& request) {
-  if (!request.permission) return refuse(errors::permission_not_given());
+  if (!request.permission) return reject(errors::permission_not_given());
   const schema::Permission& given = *request.permission;
   if (options_.level > CompatLevel::k34 && !is_valid_range(given)) {
-    return refuse(errors::invalid_auth_management());
+    return reject(errors::invalid_auth_management());
   }
-  Picture next = *picture();
+  State next = *state();
   const schema::AuthRole* found = next.role(request.role);
-  if (found == nullptr) return refuse(errors::role_not_found());
+  if (found == nullptr) return reject(errors::role_not_found());
   schema::AuthRole role = *found;
   auto& all = role.permissions;
   const auto by_key = [](const auto& a, const auto& b) { return a.key < b.key; };
@@ -216,14 +218,14 @@ Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& requ
 }
 
 Result<> AuthStore::role_revoke_permission(const RoleRevokePermissionRequest& request) {
-  Picture next = *picture();
+  State next = *state();
   const schema::AuthRole* found = next.role(request.role);
-  if (found == nullptr) return refuse(errors::role_not_found());
+  if (found == nullptr) return reject(errors::role_not_found());
   schema::AuthRole role = *found;
   const auto revoked = std::erase_if(role.permissions, [&](const schema::Permission& p) {
     return p.key == request.key && p.range_end == request.range_end;
   });
-  if (revoked == 0) return refuse(errors::permission_not_granted());
+  if (revoked == 0) return reject(errors::permission_not_granted());
   put_role(next, std::move(role));
   commit(std::move(next));
   logger_.info("revoked a permission on range", {{"role-name", request.role}});

@@ -14,7 +14,7 @@ struct TextHash {
   }
 };
 
-/// A hash map by text, asked by any kind of text without a copy.
+/// A hash map with string keys that can be searched with a string_view without copying it.
 template <class T>
 using TextMap = std::unordered_map<std::string, T, TextHash, std::equal_to<>>;
 

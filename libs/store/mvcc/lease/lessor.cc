@@ -182,7 +182,7 @@ Result<Renewal> Lessor::renew(LeaseId id) {
   Lease* lease = impl_->find(id);
   if (!lease) return Unexpected(mvcc::errors::lease_not_found());
   if (impl_->expired(*lease))
-    return fail(Code::kAborted, "lease has expired and waits for its revoke");
+    return fail(Code::kAborted, "the lease has expired and is about to be revoked");
   Renewal renewal{lease->ttl, lease->remaining_ttl > 0};
   lease->remaining_ttl = 0;
   impl_->start(id, *lease, impl_->clock.now());

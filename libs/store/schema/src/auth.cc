@@ -3,7 +3,7 @@
 namespace truss::schema {
 namespace {
 
-/// The record is not shown: it may hold a password's hash.
+/// The error omits the record's bytes, because they may contain a password hash.
 Result<> check(const FieldReader& in, const char* what) {
   if (in.ok()) return {};
   return fail(Code::kCorruption, std::string("malformed ") + what + " record");

@@ -11,11 +11,11 @@
 namespace truss::schema {
 namespace {
 
-/// The newest record of a key met so far.
+/// The newest record seen so far for a key.
 struct Newest {
   std::int64_t create_revision = 0;
   std::int64_t version = 0;
-  bool lacks_one = false;
+  bool has_gap = false;
 };
 
 class HistoryCheck {
@@ -33,7 +33,7 @@ class HistoryCheck {
 
   MissingHistory finish() {
     for (const auto& [key, newest] : keys_) {
-      if (!newest.lacks_one) continue;
+      if (!newest.has_gap) continue;
       ++out_.key_count;
       if (out_.keys.size() < MissingHistory::kMaxKeys) out_.keys.push_back(key);
     }
@@ -42,21 +42,21 @@ class HistoryCheck {
   }
 
  private:
-  /// A put follows the put before it; the first that compaction left may have any version.
+  /// Checks that a put's version follows the key's previous version. The first record left by a
+  /// compaction may have any version.
   void note(const KeyValueView& kv, bool tombstone) {
     const auto [it, fresh] = keys_.try_emplace(std::string(kv.key));
     Newest& newest = it->second;
     const bool follows =
         tombstone || kv.version == 1 || (fresh && kv.mod_revision < base_) ||
         (newest.create_revision == kv.create_revision && newest.version + 1 == kv.version);
-    newest.lacks_one |= !follows;
+    newest.has_gap |= !follows;
     newest.create_revision = tombstone ? 0 : kv.create_revision;
     newest.version = tombstone ? 0 : kv.version;
   }
 
-  std::int64_t next_;  ///< lowest revision not met
-  /// The first revision behind the last compaction, up to which one record of a key is left at
-  /// most.
+  std::int64_t next_;  ///< the lowest revision not yet seen
+  /// The first revision after the last compaction. Before it, each key has at most one record.
   const std::int64_t base_ = next_;
   std::map<std::string, Newest> keys_;
   MissingHistory out_;

@@ -34,7 +34,7 @@ Result<JsonObject> JsonObject::parse(ByteView json, std::string what) {
   // Iterative: hostile nesting must not eat the stack.
   impl->document.Parse<rapidjson::kParseIterativeFlag>(json.data(), json.size());
   if (impl->document.HasParseError() || !impl->document.IsObject())
-    return fail(Code::kCorruption, what + ": not a JSON object, bad at byte " +
+    return fail(Code::kCorruption, what + ": not a JSON object; parsing failed at byte " +
                                        std::to_string(impl->document.GetErrorOffset()) + " of " +
                                        truss::quoted(json.substr(0, 80)));
   return JsonObject(std::move(impl), std::move(what));

@@ -46,8 +46,8 @@ Result<Membership> read_membership(bolt::Tx& tx) {
     TRUSS_ASSIGN(const std::uint64_t id, parse_member_key(key));
     TRUSS_ASSIGN(auto read, cluster::parse_member_json(value));
     if (read.member.id.value() != id) {
-      return fail(Code::kCorruption,
-                  "member " + member_key(read.member.id) + " under another's key");
+      return fail(Code::kCorruption, "member " + member_key(read.member.id) +
+                                         " is stored under the key of another member");
     }
     out.members.push_back(std::move(read.member));
     return {};

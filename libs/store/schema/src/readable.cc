@@ -8,7 +8,7 @@
 namespace truss::schema {
 namespace {
 
-/// The character that `\n` and its like stand for.
+/// Returns the character for an escape sequence such as `\n`, given the letter after the backslash.
 char plain_escape(char c) {
   constexpr std::string_view kNames = "abfnrtv";
   constexpr std::string_view kMeant = "\a\b\f\n\r\t\v";
@@ -16,7 +16,7 @@ char plain_escape(char c) {
   return at == std::string_view::npos ? c : kMeant[at];
 }
 
-/// The bytes that quoted() made this text of, up to its closing quote; moves `at` behind that.
+/// Reverses quoted() for the string that starts at `at`, and moves `at` past the closing quote.
 std::optional<std::string> unquote(const std::string& text, std::size_t& at) {
   std::string out;
   while (++at < text.size() && text[at] != '"') {

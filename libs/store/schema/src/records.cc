@@ -13,7 +13,8 @@ std::string encode_u64(std::uint64_t value) {
 
 Result<std::uint64_t> decode_u64(ByteView bytes) {
   if (bytes.size() != 8)
-    return fail(Code::kCorruption, "number of " + std::to_string(bytes.size()) + " bytes, want 8");
+    return fail(Code::kCorruption,
+                "stored integer has " + std::to_string(bytes.size()) + " bytes, expected 8");
   return load_be64(bytes.data());
 }
 

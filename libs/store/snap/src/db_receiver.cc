@@ -60,7 +60,7 @@ Result<> DbReceiver::write(ByteView piece) {
   if (expected_bytes_ && piece.size() > *expected_bytes_ - size_bytes()) {
     return fail(Code::kCorruption, path_ + ": the sender announced " +
                                        std::to_string(*expected_bytes_) +
-                                       " bytes and sends more; the transfer is refused");
+                                       " bytes but sent more; the transfer was rejected");
   }
   while (!piece.empty()) {
     const std::size_t part = std::min(piece.size(), block_bytes_ - filled_);
@@ -157,7 +157,7 @@ Result<> DbReceiver::cut(std::uint64_t size) {
 }
 
 Result<std::string> DbReceiver::finish(raft::Index index) {
-  TRUSS_CHECK(!path_.empty(), "a database received is finished twice");
+  TRUSS_CHECK(!path_.empty(), "finish() was called twice for a received database");
   const std::uint64_t size = size_bytes();
   if (size == 0 || (expected_bytes_ && size != *expected_bytes_)) {
     return fail(Code::kCorruption,

@@ -63,7 +63,7 @@ Result<ImageInfo> verify_image(FileSystem& fs, const std::string& path,
   return fail(Code::kCorruption, path + ": expected sha256 " +
                                      to_hex({info.hash.data(), info.hash.size()}) + ", got " +
                                      to_hex({own.data(), own.size()}) +
-                                     "; the snapshot is damaged: take it from another copy");
+                                     "; the snapshot is corrupt, so use another copy");
 }
 
 ImageWriter::ImageWriter(FileSystem& fs, std::string path, std::unique_ptr<File> file)

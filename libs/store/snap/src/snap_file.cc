@@ -83,7 +83,7 @@ Result<raft::Snapshot> decode_snap_file(ByteView bytes) {
     if (in.field() == 2) data = in.bytes();
   }
   if (!in.ok()) return bad("malformed envelope");
-  if (data.empty() || crc == 0) return bad("no data or no crc");
+  if (data.empty() || crc == 0) return bad("the data or its crc is missing");
   if (const std::uint32_t own = crc32c(data); own != crc) {
     return bad("crc mismatch (stored " + hex(crc) + ", computed " + hex(own) + ")");
   }

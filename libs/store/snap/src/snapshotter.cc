@@ -103,7 +103,8 @@ Result<> Snapshotter::remove_orphans() {
   TRUSS_ASSIGN(const auto names, fs_.list(dir_));
   for (const std::string& name : names) {
     if (!name.starts_with("tmp") && !name.starts_with("db.tmp")) continue;
-    log_.info("removed an orphan of a broken-off run", {{"path", join_path(dir_, name)}});
+    log_.info("removed a temporary file left by an interrupted operation",
+              {{"path", join_path(dir_, name)}});
     TRUSS_TRY(fs_.remove(join_path(dir_, name)));
   }
   return {};

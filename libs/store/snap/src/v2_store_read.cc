@@ -48,7 +48,8 @@ const Json* child_of(const Json* node, const char* name) {
 /// The `Value` of a file node.
 Result<ByteView> value_of(const Json& node, const std::string& path) {
   const Json* value = member_of(node, "Value");
-  if (value == nullptr || !value->IsString()) return bad(path, "no value");
+  if (value == nullptr || !value->IsString())
+    return bad(path, "the value is missing or is not a string");
   return text_of(*value);
 }
 
@@ -60,7 +61,8 @@ Result<std::vector<std::string>> strings_of(const Json& object, const char* name
   if (list == nullptr || list->IsNull()) return out;
   if (!list->IsArray()) return bad(path, std::string(name) + " is not a list");
   for (const Json& item : list->GetArray()) {
-    if (!item.IsString()) return bad(path, std::string(name) + " holds something else than text");
+    if (!item.IsString())
+      return bad(path, std::string(name) + " contains a value that is not a string");
     out.emplace_back(text_of(item));
   }
   return out;
@@ -109,7 +111,7 @@ Result<cluster::Member> read_member(ByteView name, const Json& node) {
       }
     }
   }
-  if (!has_raft_attributes) return bad(path, "no raftAttributes");
+  if (!has_raft_attributes) return bad(path, "raftAttributes is missing");
   return member;
 }
 
@@ -126,7 +128,7 @@ Result<> read_members(const Json* children, V2Membership& membership) {
       members.begin(), members.end(),
       [](const cluster::Member& a, const cluster::Member& b) { return a.id == b.id; });
   if (twice == members.end()) return {};
-  return bad("/0/members", "id " + hex(twice->id.value()) + " is there twice");
+  return bad("/0/members", "id " + hex(twice->id.value()) + " appears twice");
 }
 
 Result<> read_removed(const Json* children, V2Membership& membership) {
@@ -186,7 +188,7 @@ Result<V2Membership> parse_v2_store(ByteView json) {
   rapidjson::Document document;
   TRUSS_TRY(parse(document, json, "document"));
   const Json* root = member_of(document, "Root");
-  if (root == nullptr) return bad("document", "no Root");
+  if (root == nullptr) return bad("document", "the Root field is missing");
   TRUSS_TRY(refuse_foreign_keys(*root));
 
   V2Membership membership;

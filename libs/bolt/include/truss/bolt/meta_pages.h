@@ -6,39 +6,45 @@
 #include "truss/bolt/meta.h"
 #include "truss/common/file_system.h"
 
-/// The two meta pages of a file that any program may have written, or may be writing.
+/// Reads the two meta pages of a bolt file that any program may have written or may still be
+/// writing.
 namespace truss::bolt {
 
-/// Files are read with pages up to this size, the largest that bbolt looks for.
+/// The largest page size that can be read. It is the largest size that bbolt probes for.
 inline constexpr std::uint32_t kMaxReadPageSize = 16 << 20;
-/// Up to here the 16 bits of a page's element count suffice, however small the pairs.
+/// The largest page size that can be written. Up to this size, a page's 16-bit element count cannot
+/// overflow, even with the smallest key-value pairs.
 inline constexpr std::uint32_t kMaxWrittenPageSize = 1 << 20;
 
 constexpr bool readable_page_size(std::uint64_t n) {
   return n >= kMinPageSize && n <= kMaxReadPageSize && (n & (n - 1)) == 0;
 }
 
-/// As decode_meta(), but takes any freelist page: the tree is whole without it.
+/// Like decode_meta(), but does not validate the freelist page, which is not needed to read the
+/// tree.
 Result<Meta> decode_tree_meta(ByteView page);
 
-/// True if the meta names a freelist page that the file can't have.
+/// Whether `meta` refers to a freelist page outside the file's data pages.
 bool freelist_out_of_range(const Meta& meta);
 
-/// Reads as much of the beginning of a file as choose_meta() needs. Errors: I/O.
+/// Reads the start of `file`, as many bytes as choose_meta() needs. Errors: I/O.
 Result<std::string> read_head(File& file);
 
-/// True for the error of File::try_lock where the file system has no locks, as some NFS mounts.
+/// Whether `error`, returned by File::try_lock, means that the file system does not support locks.
+/// Some NFS mounts do not.
 bool has_no_locks(const Error& error);
 
-/// Tells whether a file has moved on. A commit changes a meta page, and no page of a state is
-/// written over before the next one is committed: so what was read of the newest state while both
-/// stayed as they were is whole. That holds without any lock. *Thread:* any.
+/// Detects commits by another process, without taking a lock. Every commit changes a meta page, and
+/// no page of a committed state is overwritten until the next state is committed. Therefore, data
+/// read from the newest state is consistent if neither meta page changed during the read.
+/// Thread: any.
 class CommitWatch {
  public:
-  /// Call it before anything else is read, the size too. `file` is borrowed. Errors: I/O.
+  /// Starts watching `file`, which must outlive the watch. Call this function before reading
+  /// anything from the file, including its size. Errors: I/O.
   static Result<CommitWatch> begin(File& file);
 
-  /// True if a meta page or the size has changed since, or can no longer be read.
+  /// Whether a meta page or the file size has changed since begin(), or can no longer be read.
   bool moved_on() const;
 
  private:

@@ -6,33 +6,39 @@
 #include "truss/bolt/meta.h"
 #include "truss/bolt/walk.h"
 
-/// After a power failure on a disk that doesn't keep its promises, the newest root of a file may
-/// refer to pages that were never written. The older one is whole, since no commit writes to its
-/// pages; whoever keeps a log goes back to it and loses nothing.
+/// The newest usable root of a bolt file.
+///
+/// After a power failure on a disk that does not honor fsync, the newest root may refer to pages
+/// that were never written. The older root is intact, because a commit never overwrites its pages.
+/// A caller that keeps a write-ahead log can roll back to the older root without losing data.
 namespace truss::bolt {
 
 struct SoundRoot {
   Meta meta;
-  int slot = 0;                          ///< meta page that it lies in
-  bool older = false;                    ///< the newest root is damaged, and this isn't it
-  std::string damage;                    ///< of the newest root; empty: none
-  std::shared_ptr<const PageSet> pages;  ///< of its tree, for Options::reachable
+  int slot = 0;                          ///< the meta page (0 or 1) that holds this root
+  bool older = false;                    ///< this is the older root; the newest is corrupt
+  std::string damage;                    ///< what is wrong with the newest root, or empty
+  std::shared_ptr<const PageSet> pages;  ///< all pages of the tree, for Options::reachable
 };
 
-/// Walks all of the newest root's tree, and looks whether each page that only it has is what its
-/// commit wrote (if that was one with Options::page_checksums). If something is wrong, checks the
-/// older root; where that is damaged, too, the newest is given if it can be used at all.
-/// Takes the shared lock meanwhile. \param threads  for the walk over a large file \param populate
-/// see Options::map_populate.
-/// Errors: kCorruption, the first fault of the newest root, if none can be used; kUnavailable if
-/// the file is locked; I/O.
+/// Returns the newest usable root of the file at `path`. Walks the whole tree of the newest root.
+/// If its commit used Options::page_checksums, also verifies the checksums of the pages that the
+/// commit wrote. If either check fails, returns the older root. If the older root is corrupt too,
+/// returns the newest root, provided that its tree can be walked. Holds a shared lock on the file
+/// during the call.
+/// \param threads  number of threads that walk a large file
+/// \param populate see Options::map_populate
+/// Errors: kCorruption with the first problem in the newest root, if neither root is usable;
+/// kUnavailable if the file is locked; I/O.
 Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsigned threads = 1,
                                   bool populate = false);
 
-/// Makes the older root that find_sound_root() gave the newest one of the file. Before that copies
-/// what only the damaged one has, and both meta pages, to the sparse file `aside`, each to its
-/// place. Errors: kUnavailable if the file is locked; I/O. Durability: all of it is on disk when it
-/// returns; a crash before that changes nothing.
+/// Rolls the file back to the older `root` returned by find_sound_root(). First copies both meta
+/// pages, and the pages that only the corrupt root uses, to the sparse file `aside` at their
+/// original offsets.
+/// Errors: kUnavailable if the file is locked; I/O.
+/// Durability: both files are synced on return. A crash before the rollback is written leaves the
+/// database unchanged.
 Result<> go_back_to(const SoundRoot& root, FileSystem& fs, const std::string& path,
                     const std::string& aside);
 

@@ -11,8 +11,8 @@ namespace truss::cluster {
 /// Peer URLs of each member of a new cluster, by name, as given in `--initial-cluster`.
 using InitialCluster = std::map<std::string, std::vector<std::string>>;
 
-/// `a=http://h1:2380,b=http://h2:2380,a=…` to names and URLs. The text is not checked further.
-/// Returns nullopt where a part has no `=` or an empty name or URL.
+/// Parses `a=http://h1:2380,b=http://h2:2380,a=…` into names and URLs. The URLs are not validated.
+/// Returns nullopt if an item has no `=`, an empty name or an empty URL.
 std::optional<InitialCluster> parse_initial_cluster(std::string_view text);
 
 }  // namespace truss::cluster

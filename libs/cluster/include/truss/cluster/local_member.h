@@ -18,9 +18,10 @@ class DbWatcher;
 
 namespace truss::cluster {
 
-/// What the handlers on the peer port ask of the member behind them.
+/// The operations that handlers on the peer port need from the local member.
 ///
-/// Thread: any. Nothing here blocks; a `done` runs once, on any thread, maybe inside the call.
+/// Thread: any. No method blocks unless stated otherwise. Each `done` callback runs once, on any
+/// thread, possibly before the method returns.
 class LocalMember {
  public:
   template <class T>
@@ -29,46 +30,52 @@ class LocalMember {
   virtual ~LocalMember() = default;
 
   virtual PeerVersions versions() const = 0;
-  /// Ascending by id.
+  /// Returns the cluster's members, sorted by ID.
   virtual std::vector<Member> members() const = 0;
-  /// True of a member that was removed from the cluster for good. It is told so (410) and exits,
-  /// so never answer true of a member that is merely unknown.
+  /// Whether the member `id` was permanently removed from the cluster. Such a member receives HTTP
+  /// 410 and exits, so never return true for a member that is merely unknown.
   virtual bool is_removed(raft::NodeId id) const = 0;
 
-  /// Renews a lease: answers its TTL in seconds.
-  /// Errors: kNotFound (404), kDeadlineExceeded (408: applied too little yet), others 400.
+  /// Renews a lease and returns its TTL in seconds.
+  /// Errors (with their HTTP status): kNotFound (404); kDeadlineExceeded (408) if this member has
+  /// not yet applied enough entries; others (400).
   virtual void renew_lease(std::int64_t id, Done<std::int64_t> done) = 0;
-  /// Errors: as renew_lease.
+  /// Returns a lease's remaining TTL and, if `keys` is set, its keys. Errors: as for renew_lease().
   virtual void lease_time_to_live(std::int64_t id, bool keys, Done<PeerLease> done) = 0;
-  /// Makes a learner a voter, on the leader or by asking it; answers members() afterwards.
-  /// Errors: kNotFound (404), kFailedPrecondition (412) with etcd's texts; others 500.
+  /// Promotes a learner to a voter, forwarding the request to the leader if necessary. Returns the
+  /// resulting member list.
+  /// Errors: kNotFound (404) and kFailedPrecondition (412), with etcd's texts; others (500).
   virtual void promote(raft::NodeId id, Done<std::vector<Member>> done) = 0;
-  /// Errors: kOutOfRange (400) with mvcc's texts; others 500.
+  /// Returns the hash of the key-value store at `revision`.
+  /// Errors: kOutOfRange (400), with mvcc's texts; others (500).
   virtual void hash_kv(std::int64_t revision, Done<PeerHashKv> done) = 0;
-  /// What is stored at a revision, slot by slot, and the keys of some of them. Errors: as hash_kv.
+  /// Returns the per-slot hashes of the data at `revision` (see slots.h). Errors: as for hash_kv().
   virtual void slot_hashes(std::int64_t revision, Done<SlotHashes> done) {
     static_cast<void>(revision);
-    done(fail(Code::kUnavailable, "there is no data here"));
+    done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
   virtual void slot_keys(SlotKeysRequest request, Done<SlotKeys> done) {
     static_cast<void>(request);
-    done(fail(Code::kUnavailable, "there is no data here"));
+    done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
   virtual void stored_records(StoredRecords request, Done<StoredRecords> done) {
     static_cast<void>(request);
-    done(fail(Code::kUnavailable, "there is no data here"));
+    done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
-  /// Whether a downgrade is on, after a linearizable read.
+  /// Returns whether a downgrade is enabled, after a linearizable read.
   virtual void downgrade_enabled(Done<bool> done) = 0;
 
-  /// Where the database of a snapshot goes that a leader sends, which told its size or didn't.
-  /// Thread: one that may block.
+  /// Creates the receiver for the database of an incoming snapshot. `size_bytes` is set if the
+  /// leader announced the size. Thread: any thread that may block.
   virtual Result<std::unique_ptr<snap::DbReceiver>> receive_db(
       std::optional<std::uint64_t> size_bytes) = 0;
-  /// What receive_db() shows a database to as it comes in; one for each. May be null.
+  /// Creates the observer that receive_db() passes a database to while it arrives. Each database
+  /// gets a new observer. May return null.
   virtual std::shared_ptr<snap::DbWatcher> watch_database() { return nullptr; }
-  /// Checks the database of a MsgSnap, whole at `path` by now, and gives the message to raft.
-  /// Errors: why it is unfit. Then the file is removed, raft hears nothing, the leader gets a 500.
+  /// Validates the database of a MsgSnap, which is complete at `path`, and passes the message to
+  /// raft.
+  /// Errors: the reason why the database is invalid. In that case the file is deleted, raft does
+  /// not receive the message, and the leader receives HTTP 500.
   virtual void receive_snapshot(raft::Message message, std::string path, Done<void> done) = 0;
 };
 

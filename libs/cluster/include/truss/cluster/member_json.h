@@ -7,31 +7,32 @@
 #include "truss/cluster/member.h"
 #include "truss/common/error.h"
 
-/// Members as JSON, byte for byte as Go writes it: in the db's bucket `members`, in the contexts of
-/// membership entries, in the v2 store, in what peers tell each other.
+/// Encodes members as JSON, byte for byte as etcd does. This encoding is used in the `members`
+/// bucket, in the context of membership entries, in the v2 store and in responses to peers.
 ///
-/// Readers: unknown fields are skipped; invalid UTF-8 becomes U+FFFD, as in Go. Errors: kCorruption
-/// if the text is no such object.
+/// The parsers ignore unknown fields and replace invalid UTF-8 with U+FFFD, as Go does. They return
+/// kCorruption if the text does not have the expected structure.
 namespace truss::cluster {
 
-/// `{"id":N,"peerURLs":[…],"isLearner":true,"name":"…","clientURLs":[…]}`: the last three are left
-/// out when empty, no peer URLs are `null`.
+/// Returns `{"id":N,"peerURLs":[…],"isLearner":true,"name":"…","clientURLs":[…]}`. The last three
+/// fields are omitted when false or empty. An empty list of peer URLs is written as `null`.
 std::string member_json(const Member& member);
-/// Context of a promotion: `{"id":N,"peerURLs":null,"isPromote":true}`.
+/// Returns the context of an entry that promotes a learner:
+/// `{"id":N,"peerURLs":null,"isPromote":true}`.
 std::string promote_json(raft::NodeId id);
 
-/// Context of a membership entry: a member and the flag that makes an AddNode a promotion.
+/// The context of a membership entry. `is_promote` turns an AddNode change into a promotion.
 struct MemberContext {
   Member member;
   bool is_promote = false;
 };
 Result<MemberContext> parse_member_json(std::string_view json);
 
-/// A list of them: the answer of `GET /members`.
+/// Encodes a list of members, as in the response to `GET /members`.
 std::string members_json(const std::vector<Member>& members);
 Result<std::vector<Member>> parse_members_json(std::string_view json);
 
-/// `{"name":"…","clientURLs":[…]}`: the half of a member that it publishes itself.
+/// The attributes that a member publishes about itself: `{"name":"…","clientURLs":[…]}`.
 struct PublishedAttributes {
   std::string name;
   std::vector<std::string> client_urls;
@@ -39,7 +40,7 @@ struct PublishedAttributes {
 std::string attributes_json(std::string_view name, const std::vector<std::string>& client_urls);
 Result<PublishedAttributes> parse_attributes_json(std::string_view json);
 
-/// `{"peerURLs":[…],"isLearner":true}`: the half that the cluster agrees on.
+/// Encodes the attributes that are set by membership changes: `{"peerURLs":[…],"isLearner":true}`.
 std::string raft_attributes_json(const Member& member);
 
 }  // namespace truss::cluster

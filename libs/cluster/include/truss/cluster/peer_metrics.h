@@ -7,29 +7,32 @@
 
 namespace truss::cluster {
 
-/// Snapshots sent to a peer, or received from it, since start.
+/// Counts the snapshots sent to or received from one peer since the process started.
 struct SnapshotTraffic {
   std::uint64_t successes = 0;
   std::uint64_t failures = 0;
   std::uint64_t in_flight = 0;
-  DurationCounts::Sample durations;  ///< whole transfers; first bound 100 ms, 10 bounds
+  /// Duration of complete transfers; 10 histogram buckets starting at 100 ms.
+  DurationCounts::Sample durations;
 };
 
-/// What /metrics shows of one peer under etcd's names (`etcd_network_peer_*`,
-/// `etcd_network_snapshot_*`); all counts since start. Who owns the peers fills it in from plain
-/// counters: nothing of it is on a message's way.
+/// The metrics of one peer, which /metrics exports under etcd's names (`etcd_network_peer_*`,
+/// `etcd_network_snapshot_*`). Counters start at zero when the process starts. The transport fills
+/// this struct from plain counters on request, so it adds no cost to sending a message.
 struct PeerMetrics {
   raft::NodeId peer;
-  bool active = false;            ///< a connection to it is up
-  std::uint64_t disconnects = 0;  ///< times it was lost
+  bool active = false;            ///< the peer is connected
+  std::uint64_t disconnects = 0;  ///< number of times the connection was lost
   std::uint64_t sent_bytes = 0;
   std::uint64_t sent_failures = 0;  ///< messages dropped or not delivered
   std::uint64_t received_bytes = 0;
   std::uint64_t received_failures = 0;
-  DurationCounts::Sample round_trips;  ///< of probes; first bound 100 us, 16 bounds
+  /// round-trip time of probes; 16 histogram buckets starting at 100 us.
+  DurationCounts::Sample round_trips;
   SnapshotTraffic snapshots_sent;
   SnapshotTraffic snapshots_received;
-  DurationCounts::Sample snapshot_syncs;  ///< of those received; first bound 1 ms, 14 bounds
+  /// Time to sync received snapshots; 14 histogram buckets starting at 1 ms.
+  DurationCounts::Sample snapshot_syncs;
 };
 
 }  // namespace truss::cluster

@@ -5,38 +5,39 @@
 #include <string>
 #include <vector>
 
-/// Where the data of two members differ they find by hashes of parts of them. Each key falls into
-/// one of kSlots slots by the CRC-32C of its bytes: the same one on every member, without
-/// agreement.
+/// Members locate differences in their data by comparing the hashes of key partitions, called
+/// slots. The CRC-32C of a key selects one of kSlots slots, so all members assign a key to the same
+/// slot without coordination.
 namespace truss::cluster {
 
 inline constexpr std::size_t kSlots = 4096;
 
-/// What a member has stored at one revision, slot by slot.
+/// The hash of each slot of a member's data at one revision.
 struct SlotHashes {
   std::int64_t revision = 0;
-  /// CRC-32C of the records, key and value, of a slot's live keys in order of revision; 0: none.
-  /// Without any slots: the member is still reading its data, ask again.
+  /// For each slot, the CRC-32C of the records (key and value) of its live keys in revision order,
+  /// or 0 if it has no keys. An empty vector means that the member is still scanning its data, and
+  /// the caller should retry.
   std::vector<std::uint32_t> slots = std::vector<std::uint32_t>(kSlots);
-  std::uint64_t started = 0;  ///< another number each time that the member is started
+  std::uint64_t started = 0;  ///< changes each time the member starts
 
   friend bool operator==(const SlotHashes&, const SlotHashes&) = default;
 };
 
-/// A live key as it is stored.
+/// Describes the stored record of a live key.
 struct StoredKey {
   static constexpr std::size_t kShownBytes = 128;
 
-  std::string key;                ///< its first kShownBytes
+  std::string key;                ///< the first kShownBytes bytes of the key
   std::uint32_t key_hash = 0;     ///< CRC-32C of the whole key
-  std::int64_t revision = 0;      ///< when it was changed last
-  std::uint32_t record_hash = 0;  ///< as of SlotHashes; 0: the record is gone
-  std::int64_t sub = 0;           ///< which change of its revision it was
+  std::int64_t revision = 0;      ///< the revision of the key's last change
+  std::uint32_t record_hash = 0;  ///< computed as in SlotHashes; 0 if the record is missing
+  std::int64_t sub = 0;           ///< the sub-revision of the key's last change
 
   friend bool operator==(const StoredKey&, const StoredKey&) = default;
 };
 
-/// Asks for the keys of some slots at a revision.
+/// A request for the keys in the given slots at one revision.
 struct SlotKeysRequest {
   std::int64_t revision = 0;
   std::vector<std::uint32_t> slots;
@@ -44,29 +45,32 @@ struct SlotKeysRequest {
   friend bool operator==(const SlotKeysRequest&, const SlotKeysRequest&) = default;
 };
 
-/// The keys of some slots, in their order.
+/// The keys in the requested slots, in key order.
 struct SlotKeys {
-  static constexpr std::size_t kMost = 8192;  ///< at once: a MiB or so
+  static constexpr std::size_t kMost = 8192;  ///< maximum keys per response (about 1 MiB)
 
   std::vector<StoredKey> keys;
-  bool more = false;  ///< there are others, beyond the last
+  bool more = false;  ///< more keys follow the last one in `keys`
 
   friend bool operator==(const SlotKeys&, const SlotKeys&) = default;
 };
 
-/// A record of a live key as it lies in the database.
+/// The record of a live key, as stored in the database.
 struct StoredRecord {
-  std::string key;    ///< the revision, as its bytes are there
-  std::string value;  ///< a KeyValue
+  std::string key;    ///< the encoded revision
+  std::string value;  ///< an encoded KeyValue
 
   friend bool operator==(const StoredRecord&, const StoredRecord&) = default;
 };
 
-/// Asks a member for those without a value, and to compare the others with what most members have.
-/// It answers with what was asked for, and names those that it replaced, without their values.
+/// The request and response for repairing records. In a request, a record without a value asks the
+/// member for its copy, and a record with a value asks the member to compare its copy with the
+/// majority's. The response contains the requested records, and the keys (without values) of the
+/// records that the member replaced.
 struct StoredRecords {
   static constexpr std::size_t kMost = 256;
-  static constexpr std::size_t kMostBytes = 2u << 20;  ///< of an answer, unless it is one record
+  /// Maximum response size, unless the response has only one record.
+  static constexpr std::size_t kMostBytes = 2u << 20;
 
   std::vector<StoredRecord> records;
 

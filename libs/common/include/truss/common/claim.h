@@ -5,16 +5,19 @@
 
 #include "truss/common/file_system.h"
 
-/// What is being made under a fixed name is kept from a second process, which would take it for
-/// the remains of a crash. A claim ends with its process, and is void where the file system has no
-/// locks. Errors: kFailedPrecondition if another has it; all others are left to who writes there.
+/// A lock on a file or directory that is being created under a fixed name. The lock stops a second
+/// process from mistaking the unfinished output for the remains of a crash. It is released when the
+/// process exits, and has no effect on a file system without locks.
+/// Errors: the functions below return kFailedPrecondition if another process holds the lock. They
+/// leave other errors to be reported when the caller writes to the path.
 namespace truss {
 
 using Claim = std::unique_ptr<File>;
 
-/// Creates the file if need be, and leaves its bytes alone.
+/// Locks the file at `path`, creating it if necessary. Existing contents are not changed.
 Result<Claim> claim_file(FileSystem& fs, const std::string& path);
-/// Makes it, empty: what is there and unclaimed is removed. Also fails if that can't be done.
+/// Creates an empty directory at `path` and locks it. Anything already there is removed first,
+/// unless another process has locked it. Also fails if the removal or the creation fails.
 Result<Claim> claim_new_directory(FileSystem& fs, const std::string& path);
 
 }  // namespace truss

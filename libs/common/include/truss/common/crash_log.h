@@ -4,8 +4,9 @@
 
 namespace truss {
 
-/// From now on what ends the process (a failed sync, a broken invariant, an uncaught exception, a
-/// deadly signal) leaves a line in the log before, and then ends it as it would have.
+/// Installs handlers that write one log line before the process dies from a failed sync, a broken
+/// invariant, an uncaught exception or a fatal signal. The process then exits as it would have
+/// without the handlers.
 void log_crashes(const LogOptions& log);
 
 }  // namespace truss

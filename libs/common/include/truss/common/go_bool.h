@@ -5,8 +5,9 @@
 
 namespace truss {
 
-/// `1`, `t`, `T`, `TRUE`, `true`, `True` and their opposites: as Go's strconv.ParseBool, which
-/// reads them in etcd's flags and variables. Nothing for all else.
+/// Parses a boolean like Go's strconv.ParseBool, which etcd uses for flags and environment
+/// variables. Accepts `1`, `t`, `T`, `TRUE`, `true`, `True` and the corresponding false values.
+/// Returns nullopt for any other text.
 inline std::optional<bool> parse_go_bool(std::string_view text) {
   for (const char* yes : {"1", "t", "T", "TRUE", "true", "True"}) {
     if (text == yes) return true;

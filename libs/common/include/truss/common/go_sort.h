@@ -6,20 +6,21 @@
 #include <utility>
 #include <vector>
 
-/// A sort that leaves equal items where Go's `sort.Sort` leaves them. That order is no stable one,
-/// yet etcd stores it (a role's permissions) and answers by it (a sorted range with a limit).
+/// A sort that orders equal items exactly as Go's `sort.Sort` does. Go's sort is not stable, but
+/// its order is visible: etcd stores a role's permissions in that order, and the order decides
+/// which keys a sorted range request with a limit returns.
 namespace truss {
 
-/// Releases of Go shuffle differently after a lopsided partition.
+/// The Go release to imitate. Releases shuffle differently after an unbalanced partition.
 enum class GoRelease : std::uint8_t {
-  k119,  ///< which built Debian's etcd 3.4
+  k119,  ///< Go 1.19, which Debian's etcd 3.4 was built with
   kCurrent,
 };
 
-/// Whether the item at one position of the unsorted input sorts before that at another.
+/// Compares two items, identified by their positions in the unsorted input.
 using LessByPosition = std::function<bool(std::size_t, std::size_t)>;
 
-/// The positions [0, count) in sorted order.
+/// Returns the positions [0, count) in sorted order.
 std::vector<std::size_t> go_sort_order(std::size_t count, const LessByPosition& less, GoRelease go);
 
 template <class Item, class Less>

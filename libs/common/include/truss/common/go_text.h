@@ -6,8 +6,8 @@
 
 namespace truss {
 
-/// A JSON string's text as Go decodes it: each byte that is no valid UTF-8 becomes U+FFFD (also a
-/// lone surrogate, which RapidJSON lets through as three bytes).
+/// Returns the text of a JSON string as Go decodes it: each byte that is not valid UTF-8 becomes
+/// U+FFFD. This includes the three bytes of a lone surrogate, which RapidJSON accepts.
 std::string go_text(ByteView text);
 
 }  // namespace truss

@@ -4,14 +4,16 @@
 
 namespace truss {
 
-/// Keeps why the process is about to abort, cut to a few hundred bytes, for whoever handles the
-/// signal. Thread: any; the first one stays.
+/// Records the reason why the process is about to abort, so that a signal handler can report it.
+/// The reason is truncated to a few hundred bytes. Only the first call takes effect.
+/// Thread: any.
 void keep_last_words(std::string_view why) noexcept;
-/// Empty if nobody said any. Reads memory only, so a signal handler may ask.
+/// Returns the reason recorded by keep_last_words(), or an empty string if there is none. This
+/// function only reads memory, so a signal handler may call it.
 std::string_view last_words() noexcept;
 
-/// Whom SystemProcess::fatal tells the reason before it ends the process; one for the process, set
-/// before its threads start.
+/// Sets the listener that SystemProcess::fatal calls with the reason before it ends the process.
+/// There is one listener per process. Set it before any thread starts.
 void tell_before_end(void (*listener)(std::string_view why)) noexcept;
 void tell_listener(std::string_view why);
 

@@ -8,53 +8,58 @@
 
 namespace truss {
 
-/// Whose turn it is at a loop that lends itself: its own thread's, a guest's while that one sleeps,
-/// or nobody's. Whoever has the turn runs what is queued; so one thread at a time does.
+/// Tracks which thread is running an event loop that supports inline execution. While the loop's
+/// own thread sleeps, a calling thread may borrow the loop and run the queued tasks itself. Only
+/// the thread that holds the turn runs tasks, so tasks never run concurrently.
 ///
-/// A loop asks it under the mutex of its queue, where nothing else is said.
+/// Thread: call every method with the mutex of the loop's queue held, unless stated otherwise.
 class LentTurn {
  public:
   using Lock = std::unique_lock<std::mutex>;
 
-  /// Whether the calling thread has the turn. Thread: any, without the lock.
+  /// Whether the calling thread holds the turn. Thread: any, without the lock.
   bool is_mine() const {
     return holder_.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }
-  /// Nobody has the turn, and the own thread isn't on its way: what is queued now may be a guest's.
+  /// Whether a calling thread may run queued tasks inline: no thread holds the turn, and the loop's
+  /// own thread has not been woken.
   bool free() const { return !taken_ && !called_; }
 
-  /// Something is queued for the own thread. True: the caller must wake it, after the lock. Who has
-  /// the turn sees to the queue before it ends, so nobody need be woken then.
+  /// Notes that a task is queued for the loop's own thread. Returns true if the caller must wake
+  /// that thread after releasing the lock. No wakeup is needed while a thread holds the turn,
+  /// because that thread checks the queue before it releases the turn.
   bool call() { return !taken_ && call_anyway(); }
-  /// The same for what only the own thread looks at: a timer.
+  /// Like call(), but requests the wakeup even if the turn is held. Use it for work that only the
+  /// loop's own thread handles, such as a timer.
   bool call_anyway() { return !std::exchange(called_, true); }
-  /// What the own thread sleeps for.
+  /// Whether a wakeup has been requested. The loop's own thread sleeps until this is true.
   bool called() const { return called_; }
 
-  /// The own thread begins, when a guest has ended.
+  /// Takes the turn for the loop's own thread, after waiting for any borrower to return it.
   void take(Lock& lock) {
     await_guest(lock);
     hold();
   }
-  /// It goes to sleep.
+  /// Releases the turn when the loop's own thread goes to sleep.
   void end() {
     let_go();
     called_ = false;
   }
 
-  /// A guest begins. False: there is no turn to lend.
+  /// Borrows the turn for the calling thread. Returns false if the turn is not available.
   bool borrow() {
     if (!free() || awaiting_ > 0) return false;
     hold();
     return true;
   }
-  /// It ends; `more`: something is queued still. True: it must wake the own thread, after the lock.
+  /// Returns a borrowed turn. `more` says whether tasks are still queued. Returns true if the
+  /// caller must wake the loop's own thread after releasing the lock.
   bool give_back(bool more) {
     let_go();
     if (awaiting_ > 0) over_.notify_all();
     return more && call_anyway();
   }
-  /// Waits for the end of a guest, if there is one.
+  /// Blocks until no thread holds the turn.
   void await_guest(Lock& lock) {
     ++awaiting_;
     over_.wait(lock, [this] { return !taken_; });
@@ -73,8 +78,8 @@ class LentTurn {
 
   std::atomic<std::thread::id> holder_{};
   bool taken_ = false;
-  bool called_ = false;  // the own thread is on its way, or has come
-  int awaiting_ = 0;     // threads that wait for the end of a guest's turn
+  bool called_ = false;  // the loop's own thread has been woken, or is running
+  int awaiting_ = 0;     // number of threads waiting for a borrower to return the turn
   std::condition_variable over_;
 };
 

@@ -5,12 +5,12 @@
 
 #include "truss/common/clock.h"
 
-/// How etcd's log lines write numbers for people; scripts that read them know these forms.
+/// Formats durations and sizes as etcd's log does, so that existing scripts can parse them.
 namespace truss {
 
-/// `7.868336ms`, `1m0s`, `0s`: as Go prints a time.Duration.
+/// Formats a duration as Go prints a time.Duration: `7.868336ms`, `1m0s`, `0s`.
 std::string duration_text(Duration time);
-/// `20 kB`, `2.1 GB`: of a thousand each.
+/// Formats a size with decimal units (1 kB is 1000 bytes): `20 kB`, `2.1 GB`.
 std::string size_text(std::uint64_t bytes);
 
 }  // namespace truss

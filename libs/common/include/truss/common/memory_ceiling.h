@@ -9,30 +9,32 @@
 
 namespace truss {
 
-/// Bytes in SharedBytes of 4 KiB and more: messages on their way, entries of the log.
+/// Returns the total size of all SharedBytes buffers of 4 KiB or more. These buffers hold messages
+/// in flight and raft log entries.
 std::uint64_t shared_bytes_in_use();
 
-/// How much memory a process may take, files that it maps aside.
-/// *Thread:* any.
+/// A limit on the memory of the process, not counting memory-mapped files. Thread: any.
 class MemoryCeiling {
  public:
-  /// What the process holds now, in bytes.
+  /// Returns the current memory use of the process, in bytes.
   using Held = std::function<std::uint64_t()>;
 
-  /// \param limit  bytes; 0: none  \param held  asked ten times a second at most
+  /// \param limit  the limit in bytes, or 0 for no limit
+  /// \param held   called at most ten times per second
   MemoryCeiling(std::uint64_t limit, Clock& clock, Held held)
       : limit_(limit), clock_(clock), held_(std::move(held)) {}
 
   bool is_set() const { return limit_ != 0; }
-  /// Whether `bytes` more fit below it, and leave a sixteenth to what nobody asks about.
+  /// Whether `bytes` more can be allocated while a sixteenth of the limit stays free. That reserve
+  /// is for allocations that do not check the limit.
   bool has_room(std::uint64_t bytes) {
     if (!is_set()) return true;
     const std::uint64_t left = room();
     return bytes <= left && limit_ / 16 <= left - bytes;
   }
-  /// Bytes that may still be taken.
+  /// Returns the number of bytes left below the limit.
   std::uint64_t room();
-  /// Whether no more than an eighth of it is left: queues are kept short then.
+  /// Whether at most an eighth of the limit is left. Callers then keep their queues short.
   bool is_short() { return is_set() && room() <= limit_ / 8; }
 
  private:
@@ -43,10 +45,11 @@ class MemoryCeiling {
   const Held held_;
   std::mutex mutex_;
   MonoTime next_look_{};                ///< guarded by `mutex_`
-  std::atomic<std::uint64_t> rest_{0};  ///< held beside SharedBytes when it was last asked
+  std::atomic<std::uint64_t> rest_{0};  ///< memory use other than SharedBytes, at the last sample
 };
 
-/// Anonymous memory of this process, as the kernel counts it. 0 where it can't be read.
+/// Returns the anonymous memory of this process in bytes, as reported by the kernel, or 0 if the
+/// value cannot be read.
 std::uint64_t anonymous_memory();
 
 }  // namespace truss

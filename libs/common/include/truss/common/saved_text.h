@@ -4,8 +4,9 @@
 
 namespace truss {
 
-/// The text of a file as editors and shells save it: without a byte-order mark, and UTF-16 that has
-/// one as UTF-8. *Errors:* none, lone surrogates become U+FFFD.
+/// Converts the contents of a text file to plain UTF-8. Removes a byte-order mark, and converts
+/// UTF-16 if the file starts with a UTF-16 byte-order mark. Never fails: lone surrogates become
+/// U+FFFD.
 std::string decode_saved_text(std::string bytes);
 
 }  // namespace truss

@@ -4,17 +4,17 @@
 #include <string>
 #include <string_view>
 
-/// Text as people and templates write it, brought to the form that counts.
+/// Functions that normalize text written by users or generated from templates.
 namespace truss {
 
-/// Without blanks, tabs and line ends at either end.
+/// Returns `text` without leading and trailing whitespace.
 inline std::string_view trim_space(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n\v\f";
   text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
   return text.substr(0, text.find_last_not_of(kSpace) + 1);
 }
 
-/// ASCII letters in lower case.
+/// Returns `text` with ASCII letters converted to lower case.
 inline std::string ascii_lower(std::string_view text) {
   std::string out(text);
   for (char& c : out) {
@@ -23,8 +23,8 @@ inline std::string ascii_lower(std::string_view text) {
   return out;
 }
 
-/// A URL as etcd keeps it and hashes it into ids: no space around it, the scheme in lower case, and
-/// the host as it was written.
+/// Normalizes a URL as etcd does before it stores the URL or hashes it into an ID: trims whitespace
+/// and converts the scheme to lower case. The host is not changed.
 inline std::string tidy_url(std::string_view url) {
   url = trim_space(url);
   const std::size_t end = url.find("://");

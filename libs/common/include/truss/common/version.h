@@ -4,9 +4,10 @@
 
 namespace truss {
 
-/// Of this release: `0.2.0`.
+/// Returns the Truss version, for example `0.4.0`.
 std::string_view release_version();
-/// Of the source it was built from: `1a2b3c4d5e6f`; `unknown` outside a repository.
+/// Returns the commit that this build was made from, for example `1a2b3c4d5e6f`, or `unknown` if
+/// the build was made outside a Git repository.
 std::string_view release_commit();
 
 }  // namespace truss

@@ -13,31 +13,33 @@
 
 namespace truss::peer {
 
-/// Names and addresses, as the system's resolver knows them. Thread: one that may block.
+/// Forward and reverse DNS lookups. Thread: any thread that may block.
 struct NameLookups {
-  /// Every name of an address, without a last dot.
+  /// Returns all names of an address, without trailing dots.
   std::function<std::vector<std::string>(const std::string& address)> names_of;
   std::function<std::vector<std::string>(const std::string& name)> addresses_of;
   static NameLookups of_system();
 };
 
-/// Whether a peer's connection comes from where its certificate says: from one of its addresses, or
-/// from a host that one of its names stands for. Certificates without either are good anywhere.
-/// *Source:* etcd checkCertSAN.
+/// Checks that a peer connects from a host that its certificate names: either one of the
+/// certificate's IP addresses, or an address that matches one of its DNS names. A certificate with
+/// neither is accepted from any address. Source: etcd checkCertSAN.
 ///
 /// Thread: any.
 class AddressCheck {
  public:
-  /// Looks all names up side by side: the first that fits lets the peer in.
+  /// Uses the system's DNS configuration. All names are resolved concurrently, and the first match
+  /// accepts the peer.
   explicit AddressCheck(Runtime& runtime);
-  /// With look-ups of the caller's, which run one after the other.
+  /// Uses the caller's lookup functions, which are called sequentially.
   AddressCheck(Runtime& runtime, NameLookups lookups);
   ~AddressCheck();
   AddressCheck(const AddressCheck&) = delete;
   AddressCheck& operator=(const AddressCheck&) = delete;
 
-  /// Calls `done` once with nothing or, in etcd's words, why not: at once where no name must be
-  /// looked up, else from a thread of its own.
+  /// Calls `done` once, with an empty string if the address is accepted, or otherwise with etcd's
+  /// error text. `done` runs immediately if no lookup is needed, and otherwise on an internal
+  /// thread.
   void check(const net::CertificateNames& names, const std::string& address,
              std::function<void(std::string trouble)> done);
 
@@ -49,9 +51,10 @@ class AddressCheck {
   void take(Inquiry& inquiry, net::LookupKind kind, const std::vector<std::string>& found);
 
   Clock& clock_;
-  const NameLookups lookups_;  ///< empty: `resolver_`
+  const NameLookups lookups_;  ///< if empty, `resolver_` is used
   net::Resolver resolver_;
-  /// Peers connect often: until when an answer counts. Lives on `loop_`.
+  /// Caches successful checks until the stored time, because peers connect often. Accessed only on
+  /// `loop_`.
   std::map<std::pair<std::string, std::vector<std::string>>, MonoTime> good_until_;
   std::unique_ptr<Executor> loop_;
 };

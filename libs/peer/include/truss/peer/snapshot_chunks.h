@@ -10,15 +10,16 @@
 #include "truss/peer/gather.h"
 #include "truss/raft/codec.h"
 
-/// What members of ours send each other instead of POST /raft/snapshot, so that a transfer may go
-/// on after it broke off.
+/// A resumable snapshot transfer that Truss members use with each other instead of POST
+/// /raft/snapshot.
 ///
-/// Format: the body of POST /raft/snapshot/chunks is a row of chunks, each `uint32 big-endian
-/// length | uint32 big-endian CRC-32C of the bytes | bytes`. The first is the head: `uint64
-/// big-endian image | uint64 big-endian size | uint64 big-endian offset | raftpb.Message
-/// (MsgSnap)`. The others are the database, from `offset` to its end.
-/// `GET /raft/snapshot/chunks?image=HEX` answers how many bytes of that image the member has, in
-/// decimal; whoever answers anything else gets a plain POST.
+/// Format: the body of POST /raft/snapshot/chunks is a sequence of chunks. Each chunk is a
+/// big-endian uint32 length, a big-endian uint32 CRC-32C of the payload, and the payload. The first
+/// payload is the header: image ID, size and offset as big-endian uint64 values, followed by a
+/// raftpb.Message (MsgSnap). The remaining payloads hold the database from `offset` to its end.
+///
+/// `GET /raft/snapshot/chunks?image=HEX` returns, in decimal, how many bytes of that image the
+/// member already has. If a peer returns anything else, the sender uses POST /raft/snapshot.
 namespace truss::peer {
 
 inline constexpr char kSnapshotChunksPath[] = "/raft/snapshot/chunks";
@@ -26,30 +27,35 @@ inline constexpr std::size_t kChunkPrefixBytes = 8;
 inline constexpr std::size_t kMaxChunkBytes = 1u << 20;
 
 struct SnapshotHead {
-  /// Names the image among those of its sender: only bytes of one image fit together.
+  /// Identifies the database image among the sender's images. A transfer can resume only with bytes
+  /// from the same image.
   std::uint64_t image = 0;
-  std::uint64_t size_bytes = 0;  ///< of the whole database
-  std::uint64_t offset = 0;      ///< of the first chunk
+  std::uint64_t size_bytes = 0;  ///< size of the whole database
+  std::uint64_t offset = 0;      ///< position of the first data chunk in the database
   raft::Message message;
 };
 
-/// Writes what goes before `bytes` to `to`, kChunkPrefixBytes long.
+/// Writes the length and checksum of the payload `bytes` to `to`, which must hold kChunkPrefixBytes
+/// bytes.
 void write_chunk_prefix(ByteView bytes, char* to);
-/// Appends the first chunk.
+/// Appends the header chunk to `out`.
 void write_snapshot_head(const SnapshotHead& head, raft::MessageForm form, std::string& out);
-/// Errors: kCorruption for what doesn't decode, is no MsgSnap, or has its offset past its end.
+/// Decodes the payload of the header chunk.
+/// Errors: kCorruption if it is malformed, is not a MsgSnap, or has an offset greater than its
+/// size.
 Result<SnapshotHead> read_snapshot_head(ByteView chunk);
 
-/// Thread: one.
+/// Splits a request body into chunks and verifies their checksums. Not thread-safe.
 class SnapshotChunkReader {
  public:
-  /// The head may be longer than other chunks.
+  /// `max_head_bytes` limits the header chunk, which may be larger than the data chunks.
   explicit SnapshotChunkReader(std::uint64_t max_head_bytes) : max_bytes_(max_head_bytes) {}
 
-  /// Takes bytes off the front of `bytes` until a chunk is whole; nullopt if more must come. The
-  /// chunk's bytes stay until the next call, or until those of `bytes` go.
-  /// Errors: kResourceExhausted for one that is too long, kDataLoss if its digest is wrong; then
-  /// nothing may follow.
+  /// Consumes input from the front of `bytes` and returns the payload of the next chunk, or nullopt
+  /// if more input is needed. The payload is valid until the next call, or until the buffer behind
+  /// `bytes` is released.
+  /// Errors: kResourceExhausted if the chunk is too large; kDataLoss if its checksum is wrong. The
+  /// reader cannot be used after an error.
   Result<std::optional<ByteView>> receive(ByteView& bytes);
 
  private:

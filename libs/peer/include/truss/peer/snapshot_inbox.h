@@ -15,42 +15,48 @@
 
 namespace truss::peer {
 
-/// The database that comes in by chunks. What came of it stays when its connection breaks, so that
-/// the next one may go on from there. There is one at a time: a newer one takes its place, and one
-/// that nobody goes on with is dropped.
+/// Holds the database of a snapshot that arrives in chunks. The received part is kept when the
+/// connection breaks, so that the next connection can resume the transfer. The inbox holds one
+/// snapshot at a time: a newer snapshot replaces it, and a transfer that is not resumed is
+/// eventually discarded.
 ///
-/// Thread: one at a time, one that may block on the disk.
+/// Thread: not thread-safe. Methods may block on disk I/O.
 class SnapshotInbox {
  public:
-  /// Makes the file.
+  /// Creates the file for an incoming database.
   using Open = std::function<Result<std::unique_ptr<snap::DbReceiver>>(std::uint64_t size_bytes)>;
-  /// One connection's right to write, until the next one begins. 0 is nobody's.
+  /// A token that lets one connection write until the next connection begins. 0 is never valid.
   enum class Turn : std::uint64_t {};
 
-  /// \param keep  how long it stays without a connection that goes on with it
+  /// \param keep  how long a partial transfer is kept if no connection resumes it
   SnapshotInbox(const Clock& clock, Duration keep, Open open)
       : clock_(clock), keep_(keep), open_(std::move(open)) {}
 
-  /// Bytes of the sender's `image` that needn't come again: all of them once raft has heard of it.
-  /// Errors: kUnavailable while it is being checked.
+  /// Returns how many bytes of the sender's `image` need not be sent again. This is the full size
+  /// once raft has received the snapshot.
+  /// Errors: kUnavailable while the database is being validated.
   Result<std::uint64_t> kept(raft::NodeId from, std::uint64_t image) const;
-  /// A connection that goes on with an image, or begins another. Whoever wrote before has lost his
-  /// turn.
-  /// Errors: kAborted if its offset isn't where this member stands: ask, and begin again;
-  /// kFailedPrecondition if a newer snapshot is coming in; those of Open.
+  /// Starts or resumes a transfer for a new connection, and invalidates the previous connection's
+  /// token.
+  /// Errors: kAborted if the offset differs from the number of bytes received, in which case the
+  /// sender must query the offset and retry; kFailedPrecondition if a newer snapshot is being
+  /// received; any error from the Open function.
   Result<Turn> begin(const SnapshotHead& head);
-  /// The next bytes. Errors: kAborted for who has lost his turn; those of DbReceiver, after which
-  /// nothing is kept.
+  /// Appends `chunk` to the database.
+  /// Errors: kAborted if `turn` is no longer valid; any DbReceiver error, after which the partial
+  /// database is discarded.
   Result<> write(Turn turn, ByteView chunk);
-  /// All of it is there: on disk under its name, which is returned. Errors: as write(); kAborted if
-  /// something is missing.
+  /// Syncs the complete database to disk under its final name, and returns its path.
+  /// Errors: as for write(); kAborted if the database is incomplete.
   Result<std::string> finish(Turn turn);
-  /// What became of the one that finish() gave a name: whether raft has heard of it.
+  /// Records the result of validating the database from finish(). `taken` says whether raft
+  /// received the snapshot.
   void checked(Turn turn, bool taken);
 
-  /// One that came whole by another way makes those not newer than it useless.
+  /// Discards the stored transfer unless it is newer than `message`, a snapshot that arrived
+  /// complete through another route.
   void outdate(const raft::Message& message);
-  /// Drops what nobody has gone on with for `keep`.
+  /// Discards the stored transfer if it has been idle for the `keep` duration.
   void drop_unused();
   void clear() { now_.reset(); }
 
@@ -58,8 +64,8 @@ class SnapshotInbox {
   enum class Stage : std::uint8_t { kComing, kChecking, kTaken };
   struct Incoming {
     SnapshotHead head;
-    std::unique_ptr<snap::DbReceiver> db;  ///< while it is kComing
-    Turn turn{};                           ///< the last that began
+    std::unique_ptr<snap::DbReceiver> db;  ///< set only in stage kComing
+    Turn turn{};                           ///< the token of the latest connection
     Stage stage = Stage::kComing;
     MonoTime used;
   };

@@ -67,7 +67,7 @@ UnaryReply& UnaryReply::operator=(UnaryReply&& other) noexcept {
 
 UnaryReply::~UnaryReply() {
   if (state_ != nullptr && !state_->finished.load())
-    finish(fail(Code::kUnknown, "handler dropped the call"));
+    finish(fail(Code::kUnknown, "the handler ended the call without a response"));
 }
 
 void UnaryReply::finish(Result<SharedBytes> response) { finish(std::move(response), {}); }

@@ -90,7 +90,8 @@ void GrpcClientSession::start(const std::shared_ptr<ClientCall>& call, bool half
   call->self = call;
   call->session = this;
   if (http2_.stream_count() == 0) note_alive();
-  if (!http2_.request(*call, fields)) return end(*call, {Code::kUnavailable, "no more streams"});
+  if (!http2_.request(*call, fields))
+    return end(*call, {Code::kUnavailable, "cannot open another HTTP/2 stream on this connection"});
   if (call->options.timeout) {
     call->deadline = clock_.now() + *call->options.timeout;
     deadlines_.emplace(std::pair(*call->deadline, call->stream_id()), call.get());
@@ -264,12 +265,12 @@ void GrpcClientSession::check_alive(MonoTime now) {
 
 std::string GrpcClientSession::reason_of(const Error& why) const {
   if (why.message.starts_with("dial ")) return why.message;  // names the address itself
-  if (gave_up_) return authority_ + ": no answer in time";
+  if (gave_up_) return authority_ + ": timed out waiting for a response";
   const bool reset = why.sys_errno == ECONNRESET || why.sys_errno == EPIPE;
   const bool left = why.sys_errno == 0 && why.code == Code::kCanceled;
   if (handshake_deadline_ && (not_http2_ || reset || left)) {
-    return authority_ + ": ended the connection without a word of HTTP/2" +
-           (options_.tls != nullptr ? "" : "; does it want TLS (https://)?");
+    return authority_ + ": the server closed the connection without sending any HTTP/2 data" +
+           (options_.tls != nullptr ? "" : "; if it requires TLS, use https://");
   }
   return why.sys_errno == 0 ? "transport is closing" : authority_ + ": " + why.message;
 }

@@ -75,8 +75,8 @@ void GrpcServerSession::weigh(CallState& call) {
 
 Error GrpcServerSession::no_reply_room() const {
   return {Code::kResourceExhausted,
-          "grpc: answers that this connection's client does not take "
-          "exceed " +
+          "grpc: the client is not reading its responses, and the queued responses on this "
+          "connection exceed " +
               std::to_string(options_.max_queued_reply_bytes) + " bytes"};
 }
 

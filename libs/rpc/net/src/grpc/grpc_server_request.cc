@@ -42,12 +42,13 @@ void GrpcServerSession::hold_messages(CallState& call) {
   if (!call.answered) {
     const std::size_t bytes = call.deframer.buffered_bytes() + call.held.size();
     if (hold(call, bytes)) return;
-    fail_call(call,
-              {Code::kResourceExhausted,
-               account_.exceeds_connection(call.request_share, head_weight(call) + bytes)
-                   ? "grpc: unfinished request messages of this connection exceed " +
-                         std::to_string(options_.max_buffered_request_bytes) + " bytes"
-                   : "grpc: unfinished requests hold all the memory there is for them; try again"});
+    fail_call(
+        call,
+        {Code::kResourceExhausted,
+         account_.exceeds_connection(call.request_share, head_weight(call) + bytes)
+             ? "grpc: unfinished request messages of this connection exceed " +
+                   std::to_string(options_.max_buffered_request_bytes) + " bytes"
+             : "grpc: the server's memory budget for unfinished requests is exhausted; try again"});
   }
   drop_messages(call);
   (void)hold(call, 0);

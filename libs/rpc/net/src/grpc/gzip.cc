@@ -9,26 +9,27 @@
 namespace truss::net {
 namespace {
 
-constexpr std::size_t kPieceBytes = 64u << 10;
+constexpr std::size_t kChunkBytes = 64u << 10;
 
-/// ISA-L reads from here and never writes.
+/// ISA-L takes a non-const pointer to its input, but never writes through it.
 std::uint8_t* input(ByteView bytes) {
   return reinterpret_cast<std::uint8_t*>(const_cast<char*>(bytes.data()));  // NOLINT: C interface
 }
 
-/// Room for `size` more bytes at the end of `out`; the place where they go.
+/// Extends `out` by `size` bytes and returns a pointer to the new bytes.
 std::uint8_t* grow(std::string& out, std::size_t size) {
   out.resize(out.size() + size);
   return reinterpret_cast<std::uint8_t*>(out.data() + out.size() - size);
 }
 
-/// One member of `state`'s input.
+/// Decompresses one gzip member from the input of `state`.
 Result<> inflate_member(inflate_state& state, std::string& out, std::size_t limit_bytes) {
   while (state.block_state != ISAL_BLOCK_FINISH) {
-    const std::size_t piece = std::min(kPieceBytes, limit_bytes + 1 - out.size());
-    if (piece == 0) return fail(Code::kResourceExhausted, "too large when unpacked");
-    state.next_out = grow(out, piece);
-    state.avail_out = static_cast<std::uint32_t>(piece);
+    const std::size_t chunk = std::min(kChunkBytes, limit_bytes + 1 - out.size());
+    if (chunk == 0)
+      return fail(Code::kResourceExhausted, "the decompressed data exceeds the size limit");
+    state.next_out = grow(out, chunk);
+    state.avail_out = static_cast<std::uint32_t>(chunk);
     if (isal_inflate(&state) < 0) return fail(Code::kInvalidArgument, "gzip: invalid data");
     out.resize(out.size() - state.avail_out);
     const bool starved = state.avail_in == 0 && state.avail_out > 0;
@@ -54,8 +55,8 @@ std::string gzip(ByteView bytes) {
   stream->avail_in = static_cast<std::uint32_t>(bytes.size());
   std::string out;
   do {
-    stream->next_out = grow(out, kPieceBytes);
-    stream->avail_out = kPieceBytes;
+    stream->next_out = grow(out, kChunkBytes);
+    stream->avail_out = kChunkBytes;
     isal_deflate(stream.get());
     out.resize(out.size() - stream->avail_out);
   } while (stream->internal_state.state != ZSTATE_END);
@@ -71,11 +72,12 @@ Result<std::string> gunzip(ByteView bytes, std::size_t limit_bytes) {
     state->next_in = input(bytes);
     state->avail_in = static_cast<std::uint32_t>(bytes.size());
     TRUSS_TRY(inflate_member(*state, out, limit_bytes));
-    // It reads a few bytes ahead, which belong to the next member.
+    // ISA-L reads a few bytes ahead, and those bytes belong to the next gzip member.
     const std::size_t ahead = static_cast<std::size_t>(std::max(state->read_in_length, 0)) / 8;
     bytes = bytes.substr(bytes.size() - state->avail_in - ahead);
   } while (!bytes.empty());
-  if (out.size() > limit_bytes) return fail(Code::kResourceExhausted, "too large when unpacked");
+  if (out.size() > limit_bytes)
+    return fail(Code::kResourceExhausted, "the decompressed data exceeds the size limit");
   return out;
 }
 

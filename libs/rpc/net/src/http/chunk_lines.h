@@ -7,15 +7,16 @@
 
 namespace truss::net {
 
-/// Checks the lines around the data of a chunked body, where http_parser takes too much. Each must
-/// end in CR LF, or a proxy in front could see other requests in the same bytes than we do; and
-/// they may not outweigh the data by far. The limits are Go's.
+/// Validates the framing lines of a chunked body, for which http_parser is too lenient. Each line
+/// must end in CR LF. Otherwise, a proxy in front of the server could split the same bytes into
+/// different requests (request smuggling). The framing also must not be much larger than the data.
+/// The limits are the same as Go's.
 ///
-/// Its first byte is the LF that ends the message's header. Thread: one.
+/// The input starts with the LF that ends the message header. Thread: not thread-safe.
 class ChunkLines {
  public:
-  /// Returns how many of the next `bytes` are right and belong to the body. Once that is not all of
-  /// them, no more are taken.
+  /// Returns how many leading bytes of `bytes` are valid and belong to the body. After a call
+  /// returns less than the size of its input, all later calls return 0.
   std::size_t take(ByteView bytes);
 
  private:
@@ -28,9 +29,10 @@ class ChunkLines {
 
   At at_ = At::kLineFeed;
   At after_line_ = At::kSize;
-  std::uint64_t data_bytes_ = 0;  ///< of this chunk, still to come
+  std::uint64_t data_bytes_ = 0;  ///< bytes remaining in the current chunk
   std::uint64_t line_bytes_ = 0;
-  std::uint64_t excess_bytes_ = 0;  ///< of size lines, beyond what their data justify
+  /// Bytes of chunk-size lines beyond the allowance for their data.
+  std::uint64_t excess_bytes_ = 0;
 };
 
 }  // namespace truss::net

@@ -117,11 +117,13 @@ Result<void> Http1ClientSession::check_head(const Http1Head& head) const {
   const auto bad = [](const std::string& why) {
     return fail(Code::kInternal, "malformed response: " + why);
   };
-  if (head.status < 100 || head.status > 999) return bad("status " + std::to_string(head.status));
-  if (head.status == 101) return bad("switches protocols unasked");
-  if (head.status < 200 && informational_ >= kMaxInformational) return bad("too many 1xx answers");
+  if (head.status < 100 || head.status > 999)
+    return bad("invalid status " + std::to_string(head.status));
+  if (head.status == 101) return bad("the server switched protocols without being asked to");
+  if (head.status < 200 && informational_ >= kMaxInformational)
+    return bad("too many 1xx responses");
   for (const auto& [name, value] : head.fields) {
-    if (!is_http_token(name)) return bad("field name " + truss::quoted(name));
+    if (!is_http_token(name)) return bad("invalid header name " + truss::quoted(name));
     if (name == "transfer-encoding" && !same_but_for_case(value, "chunked")) {
       return bad("unsupported transfer encoding " + truss::quoted(value));
     }

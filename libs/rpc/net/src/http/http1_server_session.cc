@@ -51,7 +51,7 @@ void Http1ServerSession::hold_request() {
   std::size_t bytes = parser_.head_bytes() + request_.body.size() + waiting_.size();
   if (current_ != nullptr) bytes += current_->held_by_handler.load();
   if (!closing_ && account_.hold(request_share_, bytes)) return;
-  refuse({Code::kUnavailable, "unfinished requests hold all the memory there is for them"});
+  refuse({Code::kUnavailable, "the server's memory budget for unfinished requests is exhausted"});
   // The connection lingers for a while, and nothing is counted for it any more.
   parser_.abandon();
   (void)std::exchange(request_, HttpRequest());
@@ -226,7 +226,7 @@ void Http1ServerSession::write_end(HttpState& state, const Metadata& trailers) {
 
 void Http1ServerSession::abort() {
   current_->gone = nullptr;
-  lost({Code::kCanceled, "answer cut"});
+  lost({Code::kCanceled, "the response was aborted"});
   closing_ = true;
 }
 

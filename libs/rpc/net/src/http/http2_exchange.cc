@@ -9,7 +9,8 @@
 namespace truss::net {
 namespace {
 
-/// Field names are lower case in HTTP/2; a CR or LF in a value would make the answer malformed.
+/// Converts header names to lower case, as HTTP/2 requires, and replaces CR and LF in values, which
+/// would make the response malformed.
 Metadata for_http2(const Metadata& fields) {
   Metadata out;
   for (const auto& [name, value] : fields) {
@@ -63,7 +64,7 @@ void Http2Exchange::data(ByteView bytes) {
 void Http2Exchange::hold_body() {
   const std::size_t own = dispatched_ ? 0 : request_.body.size();
   if (answered_ || home_.hold(stream_, own + state_->held_by_handler.load())) return;
-  dispatched_ = true;  // to nobody
+  dispatched_ = true;  // prevents the request from reaching a handler
   std::string().swap(request_.body);
   reset(Http2Code::kEnhanceYourCalm);
 }

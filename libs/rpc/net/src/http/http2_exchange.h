@@ -13,23 +13,25 @@
 
 namespace truss::net {
 
-/// What an exchange needs of the session that its stream belongs to.
+/// The operations that an Http2Exchange needs from the session that owns its stream.
 class Http2Home {
  public:
   virtual ~Http2Home() = default;
   virtual Http2Session& http2() = 0;
-  /// False while too much waits for a client that takes nothing.
+  /// Returns false while too much response data is queued for a client that is not reading.
   virtual bool reply_room() const = 0;
-  /// What waits on `stream` has changed.
+  /// Updates the memory accounting after the amount of data queued on `stream` has changed.
   virtual void weigh(Http2Stream& stream) = 0;
-  /// The request on `stream` holds so much beside its header now. False: there is no room for it.
+  /// Records that the request on `stream` now holds `body_bytes` in addition to its header. Returns
+  /// false if that exceeds the memory budget.
   virtual bool hold(Http2Stream& stream, std::size_t body_bytes) = 0;
   virtual void changed() = 0;
 };
 
-/// One plain HTTP request on a stream of HTTP/2: what Http1ServerSession is for its connection.
+/// Handles one non-gRPC HTTP request on an HTTP/2 stream. It is the HTTP/2 counterpart of
+/// Http1ServerSession.
 ///
-/// Lives on: one net thread, for as long as its stream.
+/// Thread: one net thread. The object lives as long as its stream.
 class Http2Exchange final : public HttpCarrier {
  public:
   struct Place {
@@ -38,14 +40,14 @@ class Http2Exchange final : public HttpCarrier {
     Clock& clock;
     std::shared_ptr<Mailbox> mailbox;
   };
-  /// The request's header is in; `request` has it.
+  /// Created once the request's headers have been received and parsed into `request`.
   Http2Exchange(Place place, Http2Home& home, Http2Stream& stream, HttpRequest request);
   ~Http2Exchange() override;
 
   void data(ByteView bytes);
-  /// The client has said all.
+  /// Called when the client has sent the whole request.
   void remote_end();
-  /// `bytes` of the answer moved into the output.
+  /// Called when `bytes` of the response have moved to the connection's output.
   void sent(std::size_t bytes);
   void trailers_due();
 
@@ -73,10 +75,11 @@ class Http2Exchange final : public HttpCarrier {
   const HttpTarget target_;
   const std::shared_ptr<HttpState> state_;
   Metadata trailers_;
-  std::size_t counted_ = 0;   ///< bytes on their way that state_->queued counts
-  std::size_t withheld_ = 0;  ///< of the stream's window, while the handler takes no more
+  std::size_t counted_ = 0;  ///< unsent bytes that are included in state_->queued
+  /// flow-control credit withheld while the handler has paused the body.
+  std::size_t withheld_ = 0;
   bool dispatched_ = false;
-  bool answered_ = false;  ///< all of the answer is given
+  bool answered_ = false;  ///< the handler has produced the whole response
 };
 
 }  // namespace truss::net

@@ -321,7 +321,7 @@ Http2Session::Http2Session(const Http2Options& options, Http2Handler& handler)
   const int made = make(&native_->session, callbacks, this, native_options, &memory);
   nghttp2_option_del(native_options);
   nghttp2_session_callbacks_del(callbacks);
-  TRUSS_CHECK(made == 0, "nghttp2 session");
+  TRUSS_CHECK(made == 0, "failed to create an nghttp2 session");
 
   std::array<nghttp2_settings_entry, 4> settings;
   std::size_t count = 0;

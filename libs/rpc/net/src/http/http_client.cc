@@ -89,7 +89,9 @@ void HttpClient::Impl::start(const Exchange& exchange) {
   auto url = parse_http_url(exchange->call.url);
   if (!url) return exchange->finish(Unexpected(std::move(url).error()));
   if (url->tls && options.tls == nullptr) {
-    return exchange->finish(fail(Code::kUnimplemented, "this client has no TLS for https"));
+    return exchange->finish(
+        fail(Code::kUnimplemented,
+             "cannot use an https URL because this client has no TLS configuration"));
   }
   exchange->url = *std::move(url);
   if (!options.proxy.empty()) {

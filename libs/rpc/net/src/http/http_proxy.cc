@@ -12,9 +12,10 @@ Result<HttpProxy> parse_http_proxy(std::string_view text) {
   auto url = parse_http_url(std::string(rest.find("://") == std::string_view::npos ? kScheme : "") +
                             std::string(has_user ? rest.substr(at + 1) : rest));
   if (!url || url->tls) {
-    return fail(
-        Code::kInvalidArgument,
-        "invalid proxy address: " + (url ? "TLS to a proxy isn't there" : url.error().message));
+    return fail(Code::kInvalidArgument,
+                "invalid proxy address: " +
+                    (url ? "HTTPS proxies are not supported; use an http:// proxy URL"
+                         : url.error().message));
   }
   HttpProxy proxy{std::move(url->host), std::move(url->port), {}};
   if (has_user) proxy.authorization = "Basic " + base64_encode(rest.substr(0, at));

@@ -8,18 +8,17 @@
 
 namespace truss::net {
 
-/// An HTTP proxy on a request's way.
+/// The HTTP proxy that a request is sent through.
 struct HttpProxy {
   std::string host;
   std::string port;
-  std::string authorization;  ///< for its field; empty: none
+  std::string authorization;  ///< value of the Proxy-Authorization header, or empty
 };
 
-/// `http://[user:password@]host[:port]`, also without the scheme.
-/// Errors: kInvalidArgument.
+/// Parses `http://[user:password@]host[:port]`. The scheme is optional. Errors: kInvalidArgument.
 Result<HttpProxy> parse_http_proxy(std::string_view text);
 
-/// What asks the proxy for a connection to `url`, for TLS to go through.
+/// Returns the CONNECT request that asks the proxy for a tunnel to `url`, for use with TLS.
 std::string connect_request(const HttpProxy& proxy, const HttpUrl& url);
 
 }  // namespace truss::net

@@ -8,10 +8,10 @@
 
 namespace truss::net {
 
-/// Where a request goes, whatever version of HTTP it came by.
+/// The result of routing a request, for any HTTP version.
 struct HttpTarget {
-  const HttpRoute* route = nullptr;  ///< null: 404, unless it has moved
-  std::string moved_to;              ///< the path that the client should have asked for
+  const HttpRoute* route = nullptr;  ///< null for a redirect or a 404
+  std::string moved_to;              ///< the path to redirect to, or empty
 
   std::size_t max_body_bytes() const { return route != nullptr ? route->max_body_bytes : 0; }
   bool streams_body() const { return route != nullptr && route->stream_body; }
@@ -19,14 +19,15 @@ struct HttpTarget {
 
 HttpTarget find_target(const ServiceTable& table, const HttpRequest& request);
 
-/// Lets the filter, the route or nobody answer. `extra_headers` are the filter's, for any answer.
+/// Passes the request to the filter and then to its route, or responds with a redirect or a 404.
+/// The filter may fill `extra_headers` with headers to add to any response.
 void dispatch(const ServiceTable& table, const HttpTarget& target, HttpRequest request,
               HttpReply reply, Metadata& extra_headers);
 
-/// For the field Date.
+/// Formats `now` for the Date header.
 std::string http_date(WallTime now);
 bool has_no_body(int status);
-/// `name` in any case.
+/// Whether `fields` contains the header `name`, ignoring case.
 bool has_field(const Metadata& fields, std::string_view name);
 
 }  // namespace truss::net

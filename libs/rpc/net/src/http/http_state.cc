@@ -58,7 +58,7 @@ void HttpState::wrote(std::size_t bytes, std::size_t low_water) {
 
 void HttpState::close(bool client_left) {
   const std::shared_ptr<HttpState> self =
-      shared_from_this();  // the callbacks may hold the last one
+      shared_from_this();  // the callbacks may hold the last reference
   carrier = nullptr;
   closed.store(true);
   body = nullptr;

@@ -53,9 +53,11 @@ Result<HttpUrl> parse_http_url(std::string_view text) {
   const std::size_t path = std::min(rest.find_first_of("/?"), rest.size());
   url.authority = rest.substr(0, path);
   url.port = url.tls ? "443" : "80";
-  if (url.authority.find('@') != std::string::npos) return bad("has a user part");
+  if (url.authority.find('@') != std::string::npos)
+    return bad("must not contain a user name or password");
   if (scheme == "unix") {
-    if (url.authority.empty()) return bad("has no socket before its path, as in unix://name:1");
+    if (url.authority.empty())
+      return bad("must name a socket before the path, as in unix://name:1");
     url.host = "unix:" + url.authority;
     url.port.clear();
   } else if (!split_authority(url.authority, url.host, url.port)) {

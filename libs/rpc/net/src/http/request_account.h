@@ -7,19 +7,19 @@
 
 namespace truss::net {
 
-/// The memory that one connection's unfinished requests hold. Beyond a first part, which every
-/// connection has for itself, it is borrowed from what the server allows all of them together.
-/// Everything must be released before the server goes.
+/// Accounts for the memory held by one connection's unfinished requests. Each connection has a
+/// small allowance of its own, and borrows anything beyond that from a budget shared by the whole
+/// server. All memory must be released before the server is destroyed.
 ///
-/// Lives on: one net thread.
+/// Thread: one net thread.
 class RequestAccount {
  public:
-  /// \param lent  bytes that all connections of the server have borrowed
+  /// \param lent  the total bytes borrowed by all connections of the server
   RequestAccount(const ServerOptions& options, std::atomic<std::size_t>& lent)
       : options_(options), lent_(lent) {}
 
-  /// Makes `share`, the part of one request, `bytes`. False, and nothing changes, if they don't
-  /// fit.
+  /// Sets `share`, the memory accounted to one request, to `bytes`. Returns false and changes
+  /// nothing if that would exceed a limit.
   [[nodiscard]] bool hold(std::size_t& share, std::size_t bytes) {
     if (exceeds_connection(share, bytes)) return false;
     const std::size_t held = held_ - share + bytes;
@@ -32,15 +32,16 @@ class RequestAccount {
     return true;
   }
   void release(std::size_t& share) { (void)hold(share, 0); }
-  /// Whether hold() fails for the bound of this connection, whatever the others hold.
+  /// Whether hold() would exceed this connection's own limit, regardless of other connections.
   bool exceeds_connection(std::size_t share, std::size_t bytes) const {
     return held_ - share + bytes > options_.max_buffered_request_bytes;
   }
 
  private:
-  /// Borrowing goes in steps, so usual calls never touch what threads share.
+  /// Memory is borrowed in steps of this size, so typical requests never touch the shared counter.
   static constexpr std::size_t kStepBytes = 64u << 10;
-  /// A process that is short of memory must still hear the requests that free some.
+  /// This much can be borrowed even when memory is low, so that the server can still receive
+  /// requests that free memory.
   static constexpr std::size_t kAlwaysLentBytes = 16u << 20;
 
   bool borrow(std::size_t bytes) {

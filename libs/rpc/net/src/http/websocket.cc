@@ -16,9 +16,9 @@ namespace {
 
 constexpr std::string_view kGuid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";  // RFC 6455 §4.2.2
 constexpr std::size_t kKeyBytes = 16;
-constexpr std::size_t kFragmentOverhead = 64;  // wslay keeps each in a list
+constexpr std::size_t kFragmentOverhead = 64;  // wslay keeps each fragment in a list node
 
-/// Whether `token` stands in a list as `keep-alive, Upgrade`.
+/// Whether `token` appears in a comma-separated list such as `keep-alive, Upgrade`.
 bool lists(std::string_view fields, std::string_view token) {
   while (!fields.empty()) {
     std::string_view one = fields.substr(0, fields.find(','));
@@ -63,7 +63,7 @@ Result<Metadata> accept_websocket(const HttpRequest& request) {
                   {"Sec-WebSocket-Accept", accept_key(key)}};
 }
 
-/// wslay's callbacks, each a thin turn to the strings.
+/// The wslay context and its callbacks, which read from `in` and write to `out`.
 struct WebSocket::Native {
   static Native& self(void* user) { return *static_cast<Native*>(user); }
 
@@ -93,8 +93,8 @@ struct WebSocket::Native {
     if (me.in_fragment) me.held_bytes += kFragmentOverhead;
   }
 
-  static void frame_goes_on(wslay_event_context_ptr /*context*/,
-                            const wslay_event_on_frame_recv_chunk_arg* arg, void* user) {
+  static void frame_continues(wslay_event_context_ptr /*context*/,
+                              const wslay_event_on_frame_recv_chunk_arg* arg, void* user) {
     Native& me = self(user);
     if (me.in_fragment) me.held_bytes += arg->data_length;
   }
@@ -110,7 +110,7 @@ struct WebSocket::Native {
   ByteView in;
   std::string out;
   std::size_t held_bytes = 0;
-  bool in_fragment = false;  ///< the frame that comes in is part of a message
+  bool in_fragment = false;  ///< the current frame is a data frame, not a control frame
   wslay_event_context_ptr context = nullptr;
   ~Native() { wslay_event_context_free(context); }
 };
@@ -122,7 +122,7 @@ WebSocket::WebSocket(std::size_t max_message_bytes, std::function<void(ByteView)
   callbacks.recv_callback = Native::read;
   callbacks.send_callback = Native::write;
   callbacks.on_frame_recv_start_callback = Native::frame_begins;
-  callbacks.on_frame_recv_chunk_callback = Native::frame_goes_on;
+  callbacks.on_frame_recv_chunk_callback = Native::frame_continues;
   callbacks.on_msg_recv_callback = Native::message;
   TRUSS_CHECK(wslay_event_context_server_init(&native_->context, &callbacks, native_.get()) == 0);
   wslay_event_config_set_max_recv_msg_length(native_->context, max_message_bytes);
@@ -132,7 +132,7 @@ WebSocket::~WebSocket() = default;
 
 void WebSocket::receive(ByteView bytes) {
   native_->in = bytes;
-  // What it can't take it answers itself, with a close frame that says why.
+  // wslay handles invalid input itself, by queuing a close frame with the reason.
   while (!native_->in.empty() && wslay_event_want_read(native_->context) != 0) {
     if (wslay_event_recv(native_->context) != 0) break;
   }
@@ -144,7 +144,8 @@ std::size_t WebSocket::held_bytes() const { return native_->held_bytes; }
 void WebSocket::send(ByteView text) {
   const wslay_event_msg message{WSLAY_TEXT_FRAME,
                                 reinterpret_cast<const std::uint8_t*>(text.data()), text.size()};
-  (void)wslay_event_queue_msg(native_->context, &message);  // fails after the end alone
+  // Fails only after the WebSocket has been closed.
+  (void)wslay_event_queue_msg(native_->context, &message);
 }
 
 void WebSocket::close() {

@@ -9,7 +9,7 @@
 namespace truss::net {
 namespace {
 
-/// Of an address over the next one.
+/// The delay before the next address is tried in parallel.
 constexpr Duration kHeadStart = std::chrono::milliseconds(250);
 
 bool is_unix_host(const std::string& host) { return host.starts_with("unix:"); }
@@ -18,15 +18,15 @@ std::string bracketed(const std::string& host) {
   return host.find(':') == std::string::npos ? host : "[" + host + "]";
 }
 
-/// Go's lower-case text of a system error.
+/// Returns the text of a system error with a lower-case first letter, as in Go.
 std::string text_of(const std::error_code& error) {
   std::string text = error.message();
   if (!text.empty() && text[0] >= 'A' && text[0] <= 'Z') text[0] = static_cast<char>(text[0] + 32);
   return text;
 }
 
-/// Dialling a free port of the ephemeral range on the own host, the kernel may pick that very port
-/// as ours and answer itself.
+/// Detects a TCP self-connection. When dialing an unused local port in the ephemeral range, the
+/// kernel may choose the same port as the source port and connect the socket to itself.
 bool connected_to_itself(const asio::ip::tcp::socket& socket) {
   std::error_code failed;
   return socket.local_endpoint(failed) == socket.remote_endpoint(failed) && !failed;
@@ -117,7 +117,8 @@ void Dialer::connected(Socket& socket, const std::error_code& error) {
   finish(fd);
 }
 
-/// A refusal says more than the other addresses' failures: the host is there.
+/// Records a failed attempt. "Connection refused" takes precedence over other errors, because it
+/// shows that the host is up.
 void Dialer::attempt_failed(Socket& socket, const std::string& step, const std::error_code& error) {
   std::error_code ignored;
   socket.close(ignored);

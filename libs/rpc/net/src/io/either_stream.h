@@ -9,13 +9,13 @@
 
 namespace truss::net {
 
-/// TLS for a client that begins with it, plain bytes for one that doesn't: a port of both. What a
-/// TLS record of a handshake begins with is no letter of any request.
+/// A stream for a port that serves both TLS and plaintext. The client's first byte selects the
+/// mode: a TLS handshake record starts with a byte that no HTTP request starts with.
 ///
-/// Lives on: one net thread.
+/// Thread: one net thread.
 class EitherStream final : public ByteStream {
  public:
-  /// `fd`: a non-blocking socket that somebody else owns.
+  /// `fd` is a non-blocking socket. The caller keeps ownership of it.
   EitherStream(std::shared_ptr<const TlsContext> context, int fd);
 
   IoOutcome open() override;
@@ -35,7 +35,7 @@ class EitherStream final : public ByteStream {
  private:
   std::shared_ptr<const TlsContext> context_;
   const int fd_;
-  std::unique_ptr<ByteStream> chosen_;  ///< from the first byte on
+  std::unique_ptr<ByteStream> chosen_;  ///< null until the first byte arrives
 };
 
 }  // namespace truss::net

@@ -8,7 +8,8 @@
 
 namespace truss::net {
 
-/// `::1` and `2379` of `[::1]:2379`. The port is empty if there is none.
+/// Splits an address such as `[::1]:2379` into the host `::1` and the port `2379`. The port is
+/// empty if the address has none.
 inline std::pair<std::string, std::string> split_address(const std::string& address) {
   const std::size_t colon = address.rfind(':');
   std::string host = address.substr(0, colon);
@@ -16,7 +17,8 @@ inline std::pair<std::string, std::string> split_address(const std::string& addr
   return {std::move(host), colon == std::string::npos ? "" : address.substr(colon + 1)};
 }
 
-/// nullopt unless it is a number up to 65535. Empty is 0, as in Go.
+/// Parses a port number. Returns nullopt unless `text` is a number from 0 to 65535. As in Go, an
+/// empty string means 0.
 inline std::optional<std::uint16_t> port_number(const std::string& text) {
   std::uint16_t port = 0;
   const char* end = text.data() + text.size();

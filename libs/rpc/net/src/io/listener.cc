@@ -42,8 +42,9 @@ Result<SocketAddress> unix_address(const std::string& path) {
   SocketAddress out;
   sockaddr_un address{};
   if (path.empty() || path.size() >= sizeof(address.sun_path)) {
-    return fail(Code::kInvalidArgument, "unix socket path of " + std::to_string(path.size()) +
-                                            " bytes, must be 1 to 107: " + path);
+    return fail(Code::kInvalidArgument, "invalid unix socket path of " +
+                                            std::to_string(path.size()) +
+                                            " bytes (the length must be 1 to 107): " + path);
   }
   address.sun_family = AF_UNIX;
   std::memcpy(address.sun_path, path.data(), path.size());
@@ -258,7 +259,8 @@ void Listener::accept_some() {
     if (errno == EINTR || errno == ECONNABORTED) continue;
     if (errno == EAGAIN || errno == EWOULDBLOCK) break;
     const std::string why = go_error(errno);
-    logger_.warn("accept failed; waiting before the next try", {{"error", std::string_view(why)}});
+    logger_.warn("failed to accept a connection; retrying after a delay",
+                 {{"error", std::string_view(why)}});
     thread_.post_at(thread_.clock().now() + kPauseWithoutDescriptors,
                     [self = shared_from_this()] { self->wait(); });
     return;

@@ -9,8 +9,8 @@
 namespace truss::net {
 namespace {
 
-/// Short enough for a second name server to be asked within one dial. It doubles each round, and a
-/// late answer to an earlier round still counts.
+/// The first timeout is short enough to try a second name server within one dial timeout. It
+/// doubles in each round, and a late response to an earlier round is still accepted.
 constexpr int kFirstRoundMs = 1000;
 constexpr int kLookupRounds = 3;
 constexpr int kClassInternet = 1;
@@ -52,7 +52,7 @@ std::vector<NameRecord> records_of(const ares_srv_reply* found) {
   return out;
 }
 
-/// Why there are no records, in Go's words where it has some.
+/// Converts a c-ares status to an error, using Go's text where there is one.
 Error lookup_error(int status) {
   switch (status) {
     case ARES_SUCCESS:
@@ -63,7 +63,7 @@ Error lookup_error(int status) {
     case ARES_ETIMEOUT:
       return {Code::kDeadlineExceeded, "i/o timeout"};
     case ARES_EBADSTR:
-      return {Code::kInvalidArgument, "the name server is not an address"};
+      return {Code::kInvalidArgument, "the name server must be given as an IP address"};
     default:
       return {Code::kUnavailable, ::ares_strerror(status)};
   }
@@ -105,7 +105,7 @@ void Lookup::ask_addresses() {
   const auto answered = [](void* self, int status, int /*timeouts*/, ares_addrinfo* found) {
     auto& lookup = *static_cast<Lookup*>(self);
     std::vector<NameRecord> records = records_of(found);
-    // The default URLs work in a root without /etc/hosts too (RFC 6761).
+    // Resolve localhost even without /etc/hosts, so that the default URLs work (RFC 6761).
     if (records.empty() && lookup.name_ == "localhost") records.push_back({"127.0.0.1"});
     lookup.finish(status, std::move(records));
     if (found != nullptr) ::ares_freeaddrinfo(found);
@@ -145,7 +145,7 @@ void Lookup::finish(int status, std::vector<NameRecord> records) {
 
 std::vector<pollfd> Lookup::sockets() const {
   std::array<ares_socket_t, ARES_GETSOCK_MAXNUM> fds{};
-  // Format: a bit for each socket that is to be read, then one for each that is to be written.
+  // The low bits mark the sockets to read, and the high bits mark the sockets to write.
   const auto bits =
       static_cast<unsigned>(::ares_getsock(channel_, fds.data(), ARES_GETSOCK_MAXNUM));
   std::vector<pollfd> out;
@@ -158,7 +158,7 @@ std::vector<pollfd> Lookup::sockets() const {
   return out;
 }
 
-Duration Lookup::patience() const {
+Duration Lookup::time_until_retry() const {
   timeval left{};
   if (::ares_timeout(channel_, nullptr, &left) == nullptr) return kLookupLimit;
   return std::chrono::seconds(left.tv_sec) + std::chrono::microseconds(left.tv_usec);

@@ -11,25 +11,26 @@
 
 namespace truss::net {
 
-/// One question, on a c-ares channel of its own: that way it goes by the present /etc/resolv.conf,
-/// has a port of its own, and can be dropped alone. Never blocks.
+/// One non-blocking DNS query. Each query has its own c-ares channel, so it uses the current
+/// /etc/resolv.conf, has its own source port, and can be canceled independently.
 ///
-/// Lives on: the resolver's thread.
+/// Thread: the resolver's.
 class Lookup {
  public:
-  /// Asks. What the files know is answered when this returns.
+  /// Starts the query. A name found in /etc/hosts is resolved before the constructor returns.
   Lookup(LookupKind kind, std::string name, const std::string& name_servers);
   ~Lookup();
   Lookup(const Lookup&) = delete;
   Lookup& operator=(const Lookup&) = delete;
 
-  /// nullopt while it is open; the other methods are for that time.
+  /// Returns the result, or nullopt while the query is pending. Call the other methods only while
+  /// it is pending.
   const std::optional<NameRecords>& answer() const { return answer_; }
-  /// The sockets that it waits for.
+  /// Returns the sockets that the query is waiting on.
   std::vector<pollfd> sockets() const;
-  /// Until it wants to ask again.
-  Duration patience() const;
-  /// Reads what has come, and asks again where it is time.
+  /// Returns the time until the query must be retransmitted.
+  Duration time_until_retry() const;
+  /// Reads any responses, and retransmits the query if it has timed out.
   void advance();
 
  private:

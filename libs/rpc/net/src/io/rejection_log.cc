@@ -8,7 +8,8 @@ namespace {
 constexpr Duration kInterval = std::chrono::seconds(10);
 constexpr std::size_t kKinds = 16;
 
-/// Who connects and leaves again is a probe of a load balancer: no news, as for etcd.
+/// A client that connects and closes immediately is usually a load balancer's health check. Like
+/// etcd, Truss logs it only at debug level.
 LogLevel level_of(const std::string& error) {
   return error == "EOF" ? LogLevel::kDebug : LogLevel::kWarn;
 }
@@ -55,13 +56,13 @@ void RejectionLog::add(const std::string& message, const std::string& remote,
 void RejectionLog::sum_up() {
   for (const auto& [kind, times] : std::exchange(repeated_, {})) {
     if (times == 0) continue;
-    logger_.log(level_of(kind.error), kind.message + ", again and again",
+    logger_.log(level_of(kind.error), kind.message + " (repeated)",
                 {{"remote-host", std::string_view(kind.host)},
                  {"times", times},
                  {"error", std::string_view(kind.error)}});
   }
   if (const std::uint64_t others = std::exchange(others_, 0); others > 0) {
-    logger_.warn("rejected more connections, for too many reasons to log each",
+    logger_.warn("rejected more connections; details were omitted to limit log volume",
                  {{"times", others}});
   }
 }

@@ -13,20 +13,21 @@
 
 namespace truss::net {
 
-/// Logs who is turned away and why: the first of a kind (one host, one error) at once, how many of
-/// it followed every ten seconds, and a few kinds in that time. So no flood of clients floods the
-/// log.
+/// Logs rejected connections with rate limiting, so that a flood of clients cannot flood the log.
+/// The first rejection of each kind (same host and error) is logged immediately. Repeats are
+/// summarized every ten seconds, and only a limited number of kinds is logged in each interval.
 ///
 /// Thread: any.
 class RejectionLog final : public std::enable_shared_from_this<RejectionLog> {
  public:
-  /// `thread` has the timer.
+  /// `thread` runs the timer for the summaries.
   RejectionLog(IoThread::Impl& thread, Logger& logger) : thread_(thread), logger_(logger) {}
 
-  /// \param message  `rejected connection on client endpoint`
-  /// \param remote   `127.0.0.1:40112`
+  /// Logs or counts one rejected connection.
+  /// \param message  the log message, such as `rejected connection on client endpoint`
+  /// \param remote   the client's address, such as `127.0.0.1:40112`
   void add(const std::string& message, const std::string& remote, const Rejection& why);
-  /// Says what is still to be said: the logger is on its way out.
+  /// Logs the pending summaries and stops logging. Call it before the logger is destroyed.
   void stop();
 
  private:
@@ -37,13 +38,13 @@ class RejectionLog final : public std::enable_shared_from_this<RejectionLog> {
     auto operator<=>(const Kind&) const = default;
   };
 
-  void sum_up();  ///< under `mutex_`
+  void sum_up();  ///< requires `mutex_`
 
   IoThread::Impl& thread_;
   Logger& logger_;
-  std::mutex mutex_;  ///< guards those below
+  std::mutex mutex_;  ///< guards the members below
   absl::btree_map<Kind, std::uint64_t> repeated_;
-  std::uint64_t others_ = 0;  ///< of kinds beyond the first few
+  std::uint64_t others_ = 0;  ///< rejections whose kinds did not fit in `repeated_`
   bool stopped_ = false;
 };
 

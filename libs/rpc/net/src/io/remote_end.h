@@ -5,12 +5,12 @@
 
 namespace truss::net {
 
-/// Who is at the other end of a server's connection.
+/// Identifies the client of a server connection.
 struct RemoteEnd {
-  std::string address;  ///< `127.0.0.1:40112`, `[::1]:40112`, `@` for a unix peer
-  /// Of its certificate, which was verified; nullopt: it showed none.
+  std::string address;  ///< `127.0.0.1:40112`, `[::1]:40112`, or `@` for a Unix socket
+  /// The common name of the client's verified certificate, or nullopt if it presented none.
   std::optional<std::string> common_name = std::nullopt;
-  bool secure = false;  ///< it speaks TLS
+  bool secure = false;  ///< the connection uses TLS
 };
 
 }  // namespace truss::net

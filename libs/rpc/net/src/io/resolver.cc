@@ -18,7 +18,8 @@
 namespace truss::net {
 namespace {
 
-/// `host` in its usual spelling if it is an address, also one of the short forms `0` and `127.1`.
+/// Returns the canonical form of `host` if it is an IP address, including short forms such as `0`
+/// and `127.1`.
 std::optional<std::string> numeric_address(const std::string& host) {
   char text[INET6_ADDRSTRLEN];
   in_addr v4{};
@@ -30,7 +31,7 @@ std::optional<std::string> numeric_address(const std::string& host) {
 }
 
 Unexpected lookup_canceled(const std::string& name) {
-  return fail(Code::kCanceled, "lookup " + name + ": stopped");
+  return fail(Code::kCanceled, "lookup " + name + ": the resolver was stopped");
 }
 
 }  // namespace
@@ -43,29 +44,30 @@ class Resolver::Impl {
   void stop();
 
  private:
-  using Question = std::pair<LookupKind, std::string>;
-  /// A look-up outlives callers who give up: their next try gets what a slow server says at last.
+  using Query = std::pair<LookupKind, std::string>;
+  /// A pending lookup. It continues after its callers time out, so that their next attempt can use
+  /// a slow server's response.
   struct Open {
     std::unique_ptr<Lookup> lookup;
-    std::multimap<MonoTime, Done> callers;  ///< by their deadlines
+    std::multimap<MonoTime, Done> callers;  ///< ordered by deadline
   };
   struct Asked {
-    Question question;
+    Query query;
     MonoTime deadline;
     Done done;
   };
 
   Result<> start_thread(const std::string& name);
   void run();
-  bool take_questions();
-  bool advance(const Question& question, Open& open);
+  bool take_queries();
+  bool advance(const Query& query, Open& open);
   void sleep();
 
   const std::string name_servers_;
-  SystemClock clock_;              ///< c-ares goes by no other
-  std::map<Question, Open> open_;  ///< the thread's own
+  SystemClock clock_;           ///< c-ares always uses the system clock
+  std::map<Query, Open> open_;  ///< accessed only by the resolver's thread
 
-  std::mutex mutex_;  ///< guards those below
+  std::mutex mutex_;  ///< guards the members below
   std::vector<Asked> asked_;
   bool stopped_ = false;
   int wake_ = -1;  ///< constant while the thread runs
@@ -102,30 +104,30 @@ void Resolver::Impl::stop() {
 }
 
 void Resolver::Impl::run() {
-  while (take_questions()) {
+  while (take_queries()) {
     for (auto it = open_.begin(); it != open_.end();) {
       it = advance(it->first, it->second) ? open_.erase(it) : std::next(it);
     }
     sleep();
   }
-  for (auto& [question, open] : open_) {
-    for (auto& [deadline, done] : open.callers) done(lookup_canceled(question.second));
+  for (auto& [query, open] : open_) {
+    for (auto& [deadline, done] : open.callers) done(lookup_canceled(query.second));
   }
   open_.clear();
 }
 
-/// False once it is stopped.
-bool Resolver::Impl::take_questions() {
+/// Moves new queries to `open_`. Returns false once the resolver has been stopped.
+bool Resolver::Impl::take_queries() {
   const std::lock_guard lock(mutex_);
-  for (Asked& one : asked_) open_[one.question].callers.emplace(one.deadline, std::move(one.done));
+  for (Asked& one : asked_) open_[one.query].callers.emplace(one.deadline, std::move(one.done));
   asked_.clear();
   return !stopped_;
 }
 
-/// True when the look-up is over and all its callers know.
-bool Resolver::Impl::advance(const Question& question, Open& open) {
+/// Returns true when the lookup has finished and all its callers have been notified.
+bool Resolver::Impl::advance(const Query& query, Open& open) {
   if (open.lookup == nullptr) {
-    open.lookup = std::make_unique<Lookup>(question.first, question.second, name_servers_);
+    open.lookup = std::make_unique<Lookup>(query.first, query.second, name_servers_);
   } else {
     open.lookup->advance();
   }
@@ -133,9 +135,9 @@ bool Resolver::Impl::advance(const Question& question, Open& open) {
     for (auto& [deadline, done] : open.callers) done(*answer);
     return true;
   }
-  const auto patient = open.callers.upper_bound(clock_.now());
-  for (auto it = open.callers.begin(); it != patient; it = open.callers.erase(it)) {
-    it->second(fail(Code::kDeadlineExceeded, "lookup " + question.second + ": i/o timeout"));
+  const auto first_unexpired = open.callers.upper_bound(clock_.now());
+  for (auto it = open.callers.begin(); it != first_unexpired; it = open.callers.erase(it)) {
+    it->second(fail(Code::kDeadlineExceeded, "lookup " + query.second + ": i/o timeout"));
   }
   return false;
 }
@@ -143,9 +145,9 @@ bool Resolver::Impl::advance(const Question& question, Open& open) {
 void Resolver::Impl::sleep() {
   std::vector<pollfd> sockets = {{wake_, POLLIN, 0}};
   Duration time = std::chrono::hours(1);
-  for (const auto& [question, open] : open_) {
+  for (const auto& [query, open] : open_) {
     for (const pollfd& one : open.lookup->sockets()) sockets.push_back(one);
-    time = std::min(time, open.lookup->patience());
+    time = std::min(time, open.lookup->time_until_retry());
     if (!open.callers.empty()) time = std::min(time, open.callers.begin()->first - clock_.now());
   }
   const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::max(time, Duration::zero()));

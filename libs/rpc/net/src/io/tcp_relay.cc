@@ -16,17 +16,17 @@
 namespace truss::net {
 namespace {
 
-/// A busy connection's share of a turn.
-constexpr int kPiecesPerTurn = 8;
+/// The maximum number of reads for one connection before other connections get a turn.
+constexpr int kReadsPerTurn = 8;
 
-/// Two sockets, each of which gets what the other says.
+/// Forwards data between two sockets in both directions.
 ///
-/// Lives on: the relay's thread. Handlers in the loop keep it alive until both ways are through.
-class Joint final : public std::enable_shared_from_this<Joint> {
+/// Thread: the relay's. Pending handlers keep the object alive until both directions have closed.
+class SocketPair final : public std::enable_shared_from_this<SocketPair> {
  public:
   using Descriptor = asio::posix::stream_descriptor;
 
-  Joint(IoThread::Impl& thread, int one, int other, std::function<void()> closed)
+  SocketPair(IoThread::Impl& thread, int one, int other, std::function<void()> closed)
       : thread_(thread),
         ends_{Descriptor(thread.context(), one), Descriptor(thread.context(), other)},
         closed_(std::move(closed)) {}
@@ -43,23 +43,23 @@ class Joint final : public std::enable_shared_from_this<Joint> {
   }
 
  private:
-  struct Way {
-    std::string rest;  ///< what the reader hasn't taken yet
-    bool through = false;
+  struct Direction {
+    std::string rest;  ///< bytes that the destination has not accepted yet
+    bool finished = false;
   };
 
-  /// Moves bytes from end `from` to the other until one of them has to be waited for.
+  /// Copies bytes from socket `from` to the other socket until either would block.
   void pass(std::size_t from) {
-    for (int i = 0; i < kPiecesPerTurn; ++i) {
-      if (closed_ == nullptr || ways_[from].through) return;
-      if (!write_rest(from) || !read_piece(from)) return;
+    for (int i = 0; i < kReadsPerTurn; ++i) {
+      if (closed_ == nullptr || directions_[from].finished) return;
+      if (!write_rest(from) || !read_chunk(from)) return;
     }
     wait(ends_[from], Descriptor::wait_read, from);
   }
 
-  /// False if some of it is still there.
+  /// Writes the buffered bytes. Returns false if some remain.
   bool write_rest(std::size_t from) {
-    std::string& rest = ways_[from].rest;
+    std::string& rest = directions_[from].rest;
     if (rest.empty()) return true;
     const std::size_t taken = write(from, rest);
     if (taken < rest.size()) {
@@ -70,7 +70,8 @@ class Joint final : public std::enable_shared_from_this<Joint> {
     return true;
   }
 
-  /// What the kernel takes; what it doesn't take is waited for.
+  /// Returns how many bytes the kernel accepted. If that is not all of them, waits for the
+  /// destination to become writable.
   std::size_t write(std::size_t from, ByteView bytes) {
     Descriptor& reader = ends_[1 - from];
     const ssize_t sent =
@@ -84,11 +85,11 @@ class Joint final : public std::enable_shared_from_this<Joint> {
     return taken;
   }
 
-  /// False if there is nothing now, or it wasn't taken whole.
-  bool read_piece(std::size_t from) {
+  /// Reads and forwards one chunk. Returns false if nothing was read or the write was partial.
+  bool read_chunk(std::size_t from) {
     const std::span<char> buffer = thread_.read_buffer();
     const ssize_t got = ::recv(ends_[from].native_handle(), buffer.data(), buffer.size(), 0);
-    if (got == 0) return end_way(from);
+    if (got == 0) return finish_direction(from);
     if (got < 0) {
       if (errno == EAGAIN || errno == EINTR) {
         wait(ends_[from], Descriptor::wait_read, from);
@@ -97,17 +98,17 @@ class Joint final : public std::enable_shared_from_this<Joint> {
       }
       return false;
     }
-    const ByteView piece(buffer.data(), static_cast<std::size_t>(got));
-    const std::size_t taken = write(from, piece);
-    if (taken == piece.size()) return true;
-    if (closed_ != nullptr) ways_[from].rest = piece.substr(taken);
+    const ByteView chunk(buffer.data(), static_cast<std::size_t>(got));
+    const std::size_t taken = write(from, chunk);
+    if (taken == chunk.size()) return true;
+    if (closed_ != nullptr) directions_[from].rest = chunk.substr(taken);
     return false;
   }
 
-  bool end_way(std::size_t from) {
-    ways_[from].through = true;
+  bool finish_direction(std::size_t from) {
+    directions_[from].finished = true;
     ::shutdown(ends_[1 - from].native_handle(), SHUT_WR);
-    if (ways_[1 - from].through) close();
+    if (directions_[1 - from].finished) close();
     return false;
   }
 
@@ -121,19 +122,19 @@ class Joint final : public std::enable_shared_from_this<Joint> {
 
   IoThread::Impl& thread_;
   std::array<Descriptor, 2> ends_;
-  std::array<Way, 2> ways_;
-  std::function<void()> closed_;  ///< null: closed
+  std::array<Direction, 2> directions_;
+  std::function<void()> closed_;  ///< null once the sockets are closed
 };
 
 }  // namespace
 
-/// Lives on: the relay's thread, but for its construction.
+/// Thread: the relay's, except for the constructor.
 struct TcpRelay::Impl : std::enable_shared_from_this<TcpRelay::Impl> {
-  Impl(IoThread::Impl& loop, Logger& log, TcpRoute& where, Duration patience)
-      : thread(loop), logger(log), route(where), dial_timeout(patience) {}
+  Impl(IoThread::Impl& loop, Logger& log, TcpRoute& where, Duration timeout)
+      : thread(loop), logger(log), route(where), dial_timeout(timeout) {}
 
   void take(int client);
-  void lead(int client, std::vector<std::string> tried);
+  void connect_backend(int client, std::vector<std::string> tried);
   void join(int client, int server);
   void dial(const std::string& address, Dialer::Done done);
   void stop();
@@ -144,17 +145,17 @@ struct TcpRelay::Impl : std::enable_shared_from_this<TcpRelay::Impl> {
   const Duration dial_timeout;
   std::vector<std::shared_ptr<Listener>> listeners;
   absl::flat_hash_set<std::shared_ptr<Dialer>> dialers;
-  absl::flat_hash_set<int> waiting;  ///< clients that nobody has answered yet
-  absl::flat_hash_set<std::shared_ptr<Joint>> joints;
+  absl::flat_hash_set<int> waiting;  ///< clients that are not yet connected to a backend
+  absl::flat_hash_set<std::shared_ptr<SocketPair>> pairs;
   bool stopped = false;
 };
 
 void TcpRelay::Impl::take(int client) {
   waiting.insert(client);
-  lead(client, {});
+  connect_backend(client, {});
 }
 
-void TcpRelay::Impl::lead(int client, std::vector<std::string> tried) {
+void TcpRelay::Impl::connect_backend(int client, std::vector<std::string> tried) {
   const std::optional<std::string> address = route.next(tried);
   if (!address) {
     waiting.erase(client);
@@ -168,13 +169,13 @@ void TcpRelay::Impl::lead(int client, std::vector<std::string> tried) {
       return join(client, *server);
     }
     route.failed(tried.back(), server.error());
-    lead(client, tried);
+    connect_backend(client, tried);
   });
 }
 
 void TcpRelay::Impl::dial(const std::string& address, Dialer::Done done) {
   auto [host, port] = split_address(address);
-  // The dialer's own handlers keep it alive for a moment after it is done.
+  // The dialer's pending handlers keep it alive briefly after it is erased here.
   const auto slot = std::make_shared<std::weak_ptr<Dialer>>();
   const auto dialer =
       std::make_shared<Dialer>(thread, host, port, [this, slot, done](Result<int> fd) {
@@ -189,12 +190,12 @@ void TcpRelay::Impl::dial(const std::string& address, Dialer::Done done) {
 void TcpRelay::Impl::join(int client, int server) {
   waiting.erase(client);
   tune_socket(server);
-  const auto slot = std::make_shared<std::weak_ptr<Joint>>();
-  const auto joint =
-      std::make_shared<Joint>(thread, client, server, [this, slot] { joints.erase(slot->lock()); });
-  *slot = joint;
-  joints.insert(joint);
-  joint->start();
+  const auto slot = std::make_shared<std::weak_ptr<SocketPair>>();
+  const auto pair = std::make_shared<SocketPair>(thread, client, server,
+                                                 [this, slot] { pairs.erase(slot->lock()); });
+  *slot = pair;
+  pairs.insert(pair);
+  pair->start();
 }
 
 void TcpRelay::Impl::stop() {
@@ -202,7 +203,7 @@ void TcpRelay::Impl::stop() {
   for (const auto& listener : listeners) listener->close();
   for (const auto& dialer : std::exchange(dialers, {})) dialer->cancel();
   for (const int client : std::exchange(waiting, {})) ::close(client);
-  for (const auto& joint : std::exchange(joints, {})) joint->close();
+  for (const auto& pair : std::exchange(pairs, {})) pair->close();
 }
 
 TcpRelay::TcpRelay(IoThread& thread, Logger& logger, TcpRoute& route, Duration dial_timeout)

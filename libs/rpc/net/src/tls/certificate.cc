@@ -107,9 +107,11 @@ std::string host_trouble(const CertificateNames& names, const std::string& host)
                 names.addresses.end();
   if (found) return {};
   const std::string valid_for = listed(names);
-  return "its certificate is for " +
-         (valid_for.empty() ? "no host (subject alternative names count alone)" : valid_for) +
-         ", not for " + host;
+  if (valid_for.empty()) {
+    return "its certificate lists no hosts as subject alternative names, so it is not valid for " +
+           host;
+  }
+  return "its certificate is for " + valid_for + ", not for " + host;
 }
 
 std::string certificate_refusal(const X509& certificate,
@@ -153,19 +155,19 @@ std::string chain_trouble(X509_STORE_CTX& chain) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return whose + "expired at " + utc_text(X509_get0_notAfter(certificate));
     case X509_V_ERR_CERT_NOT_YET_VALID:
-      return whose + "is valid from " + utc_text(X509_get0_notBefore(certificate)) + " on";
+      return whose + "is not valid until " + utc_text(X509_get0_notBefore(certificate));
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return whose + "is signed by an authority unknown here: " +
-             name_text(X509_get_issuer_name(certificate));
+      return whose +
+             "is signed by an untrusted CA: " + name_text(X509_get_issuer_name(certificate));
     case X509_V_ERR_INVALID_PURPOSE:
-      return whose + "is for other uses (extended key usage)";
+      return whose + "has an extended key usage that does not allow this use";
     default:
-      return whose + "is refused: " + X509_verify_cert_error_string(error);
+      return whose + "was rejected: " + X509_verify_cert_error_string(error);
   }
 }
 

@@ -11,11 +11,13 @@
 namespace truss::net {
 namespace {
 
-/// Each certificate that a stranger shows may be tried as the issuer of every other. Go stops after
-/// 100 tries; OpenSSL makes a few of them twice.
-constexpr int kMostSignatureChecks = 128;
+/// Limits the work that an untrusted peer can cause, because each certificate that it presents may
+/// be tried as the issuer of every other. Go stops after 100 checks. This limit is higher because
+/// OpenSSL repeats some checks.
+constexpr int kMaxSignatureChecks = 128;
 
-/// Uses up one of the checks that check_chain() has left for `context`.
+/// Consumes one signature check from the budget that check_chain() set for `context`. Returns false
+/// if the budget is exhausted.
 bool may_check_signature(X509_STORE_CTX* context) {
   int* const left = static_cast<int*>(X509_STORE_CTX_get_app_data(context));
   return left == nullptr || --*left >= 0;
@@ -42,13 +44,14 @@ bool allows(X509* certificate, std::uint32_t usage) {
   return (X509_get_extended_key_usage(certificate) & (usage | XKU_ANYEKU)) != 0;
 }
 
-/// Go takes an issuer of version 3 for an authority only if it says that it is one.
+/// Go accepts a version 3 certificate as an issuer only if it is marked as a CA.
 bool may_sign(X509* issuer) {
   return X509_get_version(issuer) != X509_VERSION_3 ||
          (X509_get_extension_flags(issuer) & EXFLAG_CA) != 0;
 }
 
-/// What OpenSSL leaves open: 0 or an error, which is set.
+/// Checks the CA flags and extended key usages, which OpenSSL is not configured to check. Returns
+/// 0, or an error that is also set in `context`.
 int check_uses(X509_STORE_CTX& context, std::uint32_t usage) {
   STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(&context);
   for (int i = 0; i < sk_X509_num(chain); ++i) {
@@ -64,7 +67,8 @@ int check_uses(X509_STORE_CTX& context, std::uint32_t usage) {
   return X509_V_OK;
 }
 
-/// 0, or the error of the chain from `first` to `anchor`, which `context` gets as well.
+/// Verifies the chain from `first` to `anchor`. Returns 0, or an error that is also set in
+/// `context`.
 int check_up_to(X509* anchor, X509* first, X509_STORE_CTX& context) {
   const OpensslPtr<X509_STORE, X509_STORE_free> store(X509_STORE_new());
   find_issuers_by_signature(store.get());
@@ -81,12 +85,13 @@ int check_up_to(X509* anchor, X509* first, X509_STORE_CTX& context) {
   return error;
 }
 
-/// What `issuer` asks of all whom it stands above: 0 or an error.
+/// Checks the constraints that `issuer` imposes on the certificates below it. Returns 0 or an
+/// error.
 int check_bounds(X509* issuer, STACK_OF(X509) & below) {
   if (!may_sign(issuer)) return X509_V_ERR_INVALID_CA;
   if ((X509_get_key_usage(issuer) & KU_KEY_CERT_SIGN) == 0) return X509_V_ERR_KEYUSAGE_NO_CERTSIGN;
-  const long most = X509_get_pathlen(issuer);
-  if (most >= 0 && sk_X509_num(&below) - 1 > most) return X509_V_ERR_PATH_LENGTH_EXCEEDED;
+  const long max_depth = X509_get_pathlen(issuer);
+  if (max_depth >= 0 && sk_X509_num(&below) - 1 > max_depth) return X509_V_ERR_PATH_LENGTH_EXCEEDED;
   const OpensslPtr<NAME_CONSTRAINTS, NAME_CONSTRAINTS_free> names(static_cast<NAME_CONSTRAINTS*>(
       X509_get_ext_d2i(issuer, NID_name_constraints, nullptr, nullptr)));
   for (int i = 0; names != nullptr && i < sk_X509_num(&below); ++i) {
@@ -96,9 +101,10 @@ int check_bounds(X509* issuer, STACK_OF(X509) & below) {
   return X509_V_OK;
 }
 
-/// OpenSSL takes who has its issuer's name, and doesn't say which key signed it, for signed by
-/// itself, and stops there. Here the chain goes on to the authority of that name whose key did it.
-bool ends_at_namesake(X509_STORE_CTX& context, std::uint32_t usage) {
+/// OpenSSL treats a certificate as self-signed if it has the same name as its issuer and no
+/// authority key identifier, and ends the chain there. This function continues the chain to the CA
+/// of that name whose key signed the certificate.
+bool ends_at_same_name_ca(X509_STORE_CTX& context, std::uint32_t usage) {
   const int found = X509_STORE_CTX_get_error(&context);
   if (found != X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT &&
       found != X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN) {
@@ -106,10 +112,10 @@ bool ends_at_namesake(X509_STORE_CTX& context, std::uint32_t usage) {
   }
   STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(&context);
   X509* const last = sk_X509_value(chain, sk_X509_num(chain) - 1);
-  const OpensslPtr<STACK_OF(X509), free_certificates> namesakes(
+  const OpensslPtr<STACK_OF(X509), free_certificates> candidates(
       X509_STORE_CTX_get1_certs(&context, X509_get_subject_name(last)));
-  for (int i = 0; namesakes != nullptr && i < sk_X509_num(namesakes.get()); ++i) {
-    X509* const issuer = sk_X509_value(namesakes.get(), i);
+  for (int i = 0; candidates != nullptr && i < sk_X509_num(candidates.get()); ++i) {
+    X509* const issuer = sk_X509_value(candidates.get(), i);
     if (has_signed(&context, last, issuer) == 0) continue;
     if (check_up_to(last, X509_STORE_CTX_get0_cert(&context), context) != X509_V_OK) return false;
     if (check_up_to(issuer, issuer, context) != X509_V_OK) return false;
@@ -148,7 +154,7 @@ std::string go_trouble(X509_STORE_CTX& context) {
   }
 }
 
-/// An error whose alert is the one that Go sends.
+/// Maps `error` to an OpenSSL error that causes the same TLS alert as Go sends.
 int error_of_alert(int error) {
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
@@ -175,11 +181,11 @@ ChainTrouble check_chain(X509_STORE_CTX& context, std::uint32_t usage) {
   X509_VERIFY_PARAM* const rules = X509_STORE_CTX_get0_param(&context);
   X509_VERIFY_PARAM_set_purpose(rules, X509_PURPOSE_ANY);
   X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
-  int checks_left = kMostSignatureChecks;
+  int checks_left = kMaxSignatureChecks;
   X509_STORE_CTX_set_app_data(&context, &checks_left);
-  const bool is_whole = X509_verify_cert(&context) == 1 || ends_at_namesake(context, usage);
+  const bool is_complete = X509_verify_cert(&context) == 1 || ends_at_same_name_ca(context, usage);
   X509_STORE_CTX_set_app_data(&context, nullptr);
-  if (is_whole && check_uses(context, usage) == X509_V_OK) return {};
+  if (is_complete && check_uses(context, usage) == X509_V_OK) return {};
   ChainTrouble trouble{chain_trouble(context), go_trouble(context)};
   X509_STORE_CTX_set_error(&context, error_of_alert(X509_STORE_CTX_get_error(&context)));
   return trouble;

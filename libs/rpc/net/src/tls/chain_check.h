@@ -7,22 +7,23 @@
 
 namespace truss::net {
 
-/// Why a chain of certificates is refused.
+/// The reason why a certificate chain was rejected.
 struct ChainTrouble {
-  std::string text;  ///< whose certificate, and what is wrong with it; empty: nothing
-  std::string go;    ///< as Go's crypto/x509 says it, for those who search logs by that
+  std::string text;  ///< which certificate failed and how; empty if the chain is valid
+  std::string go;    ///< the error text of Go's crypto/x509, which etcd users search logs for
 };
 
-/// Lets `store` find issuers as Go's x509 does: by name and signature alone. OpenSSL also compares
-/// the identifiers that certificates have of each other, and takes the first of several authorities
-/// of one name; both fail while an authority is being renewed.
+/// Makes `store` find issuers by name and signature only, as Go's x509 does. By default, OpenSSL
+/// also compares key identifiers, and picks the first of several CAs with the same name. Both
+/// behaviors break verification while a CA is being rotated.
 void find_issuers_by_signature(X509_STORE* store);
 
-/// Accepts and refuses what Go's x509 does: the extended key usages of the whole chain count, the
-/// plain key usage only for who signs others.
+/// Verifies a chain by the rules of Go's x509: extended key usage is checked on the whole chain,
+/// and key usage only on issuers.
 ///
 /// \param usage  XKU_SSL_CLIENT or XKU_SSL_SERVER
-/// \return the trouble; the context's error is then one whose alert is Go's
+/// \return the reason for rejection, if any. On rejection, the error in `chain` is set so that
+/// OpenSSL sends the same TLS alert as Go.
 ChainTrouble check_chain(X509_STORE_CTX& chain, std::uint32_t usage);
 
 }  // namespace truss::net

@@ -10,7 +10,7 @@
 namespace truss::net {
 namespace {
 
-/// What Go's crypto/tls has, and the two that etcd took before Go renamed them.
+/// The cipher suite names in Go's crypto/tls, plus two older names that etcd still accepts.
 constexpr std::string_view kGoNames[] = {
     "TLS_AES_128_GCM_SHA256",
     "TLS_AES_256_GCM_SHA384",
@@ -41,7 +41,7 @@ constexpr std::string_view kGoNames[] = {
     "TLS_RSA_WITH_RC4_128_SHA",
 };
 
-/// OpenSSL's name; empty for one that it doesn't have, or that TLS 1.3 has on its own.
+/// Returns OpenSSL's name for a suite, or an empty string for an unknown suite or a TLS 1.3 suite.
 std::string openssl_name(std::string name) {
   if (name.ends_with("CHACHA20_POLY1305")) name += "_SHA256";
   const std::string_view found = OPENSSL_cipher_name(name.c_str());
@@ -57,10 +57,10 @@ Result<> check_cipher_suite(const std::string& name) {
 
 Result<> set_cipher_suites(SSL_CTX* ssl, const std::vector<std::string>& names) {
   if (names.empty()) {
-    // Go leaves those out that OpenSSL has with CBC and SHA-2, and key exchange by RSA, which lets
-    // whoever gets the key read what was recorded before. By name both can be had.
+    // Like Go, exclude the suites that combine CBC with SHA-2, and those with RSA key exchange,
+    // which lacks forward secrecy. Both kinds can still be enabled by name.
     const bool chosen = SSL_CTX_set_cipher_list(ssl, "DEFAULT:!SHA256:!SHA384:!kRSA") == 1;
-    TRUSS_CHECK(chosen, "OpenSSL has none of its default cipher suites");
+    TRUSS_CHECK(chosen, "OpenSSL supports none of the default cipher suites");
     return {};
   }
   std::string list;
@@ -69,13 +69,14 @@ Result<> set_cipher_suites(SSL_CTX* ssl, const std::vector<std::string>& names) 
     const std::string known = openssl_name(name);
     if (!known.empty()) list += (list.empty() ? "" : ":") + known;
   }
-  // With suites of TLS 1.3 alone, or of the past, that version is what is left.
+  // If only TLS 1.3 suites or obsolete suites were listed, only TLS 1.3 remains usable.
   if (list.empty()) {
     SSL_CTX_set_min_proto_version(ssl, TLS1_3_VERSION);
     return {};
   }
   if (SSL_CTX_set_cipher_list(ssl, list.c_str()) == 1) return {};
-  return fail(Code::kInvalidArgument, "OpenSSL has none of the TLS cipher suites: " + list);
+  return fail(Code::kInvalidArgument,
+              "OpenSSL supports none of the requested TLS cipher suites: " + list);
 }
 
 }  // namespace truss::net

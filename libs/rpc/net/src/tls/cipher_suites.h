@@ -9,10 +9,10 @@
 
 namespace truss::net {
 
-/// Allows these alone for TLS 1.2, in this order; none: what OpenSSL thinks good. Those of TLS 1.3
-/// stay as they are, as in Go.
-/// Errors: kInvalidArgument, in etcd's words, for a name that Go doesn't know; for none that
-/// OpenSSL has.
+/// Restricts TLS 1.2 to the cipher suites in `names`, in that order. An empty list selects the
+/// defaults. As in Go, the TLS 1.3 suites are not configurable.
+/// Errors: kInvalidArgument if Go does not know one of the names (with etcd's text), or if OpenSSL
+/// supports none of the suites.
 Result<> set_cipher_suites(SSL_CTX* ssl, const std::vector<std::string>& names);
 
 }  // namespace truss::net

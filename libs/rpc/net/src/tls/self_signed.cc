@@ -64,7 +64,7 @@ Certificate make_certificate(EVP_PKEY* key, const std::vector<std::string>& host
   add_extension(it, NID_ext_key_usage, "serverAuth");
   add_extension(it, NID_basic_constraints, "critical,CA:TRUE");
   add_names(it, hosts);
-  TRUSS_CHECK(X509_sign(it, key, EVP_sha512()) > 0, "OpenSSL signs no certificate");
+  TRUSS_CHECK(X509_sign(it, key, EVP_sha512()) > 0, "OpenSSL failed to sign the certificate");
   return made;
 }
 
@@ -84,11 +84,11 @@ Result<> write_text(FileSystem& files, const std::string& path, const std::strin
   return file->pwrite(text, 0);
 }
 
-bool still_good(FileSystem& files, const CertificateFiles& there) {
-  if (!exists(files, there.certificate) || !exists(files, there.key)) return false;
-  const auto text = read_file(files, there.certificate);
-  if (!text) return true;  // who loads it says what is wrong
-  const auto certificate = parse_certificates(*text, there.certificate);
+bool is_reusable(FileSystem& files, const CertificateFiles& paths) {
+  if (!exists(files, paths.certificate) || !exists(files, paths.key)) return false;
+  const auto text = read_file(files, paths.certificate);
+  if (!text) return true;  // the error is reported when the file is loaded
+  const auto certificate = parse_certificates(*text, paths.certificate);
   return !certificate || X509_cmp_current_time(X509_get0_notAfter(certificate->front().get())) > 0;
 }
 
@@ -96,7 +96,7 @@ bool still_good(FileSystem& files, const CertificateFiles& there) {
 
 TlsFiles self_signed(const std::vector<std::string>& hosts, std::uint64_t years) {
   const PrivateKey key(EVP_EC_gen("P-521"));
-  TRUSS_CHECK(key != nullptr, "OpenSSL makes no key");
+  TRUSS_CHECK(key != nullptr, "OpenSSL failed to generate a private key");
   const Certificate certificate = make_certificate(key.get(), hosts, years);
   TlsFiles out;
   out.certificate = pem([&](BIO* to) { PEM_write_bio_X509(to, certificate.get()); });
@@ -106,12 +106,12 @@ TlsFiles self_signed(const std::vector<std::string>& hosts, std::uint64_t years)
   return out;
 }
 
-Result<CertificateFiles> self_signed_certificate(FileSystem& files, const std::string& folder,
+Result<CertificateFiles> self_signed_certificate(FileSystem& files, const std::string& directory,
                                                  const std::vector<std::string>& hosts,
                                                  std::uint64_t years) {
-  CertificateFiles out{join_path(folder, "cert.pem"), join_path(folder, "key.pem")};
-  if (still_good(files, out)) return out;
-  TRUSS_TRY(make_dirs(files, folder));
+  CertificateFiles out{join_path(directory, "cert.pem"), join_path(directory, "key.pem")};
+  if (is_reusable(files, out)) return out;
+  TRUSS_TRY(make_dirs(files, directory));
   const TlsFiles made = self_signed(hosts, years);
   TRUSS_TRY(write_text(files, out.certificate, made.certificate, 0644));
   TRUSS_TRY(write_text(files, out.key, made.key, 0600));

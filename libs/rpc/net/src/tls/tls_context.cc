@@ -14,7 +14,7 @@
 namespace truss::net {
 namespace {
 
-Result<> set_authorities(SSL_CTX* ssl, const TlsFiles& files, const std::string& path) {
+Result<> set_trusted_cas(SSL_CTX* ssl, const TlsFiles& files, const std::string& path) {
   if (path.empty()) {
     SSL_CTX_set_default_verify_paths(ssl);
     return {};
@@ -22,7 +22,8 @@ Result<> set_authorities(SSL_CTX* ssl, const TlsFiles& files, const std::string&
   TRUSS_ASSIGN(const auto authorities, parse_certificates(files.authorities, path));
   for (const Certificate& one : authorities) {
     X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), one.get());
-    SSL_CTX_add_client_CA(ssl, one.get());  // told to clients, which may have several certificates
+    // Advertised so that clients can choose among their certificates.
+    SSL_CTX_add_client_CA(ssl, one.get());
   }
   return {};
 }
@@ -33,7 +34,8 @@ Result<> set_certificate(SSL_CTX* ssl, const TlsFiles& files, const TlsOptions& 
                                   "tls: failed to find any PEM data in certificate input: "));
   const auto refused = [&](const std::string& path) {
     const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
-    return fail(Code::kInvalidArgument, path + ": " + (reason != nullptr ? reason : "unusable"));
+    return fail(Code::kInvalidArgument,
+                path + ": " + (reason != nullptr ? reason : "OpenSSL cannot use this file"));
   };
   if (SSL_CTX_use_certificate(ssl, chain.front().get()) != 1) return refused(options.cert_file);
   for (std::size_t i = 1; i < chain.size(); ++i) SSL_CTX_add1_chain_cert(ssl, chain[i].get());
@@ -41,7 +43,7 @@ Result<> set_certificate(SSL_CTX* ssl, const TlsFiles& files, const TlsOptions& 
   if (X509_check_private_key(chain.front().get(), key.get()) != 1) {
     return fail(Code::kInvalidArgument,
                 options.key_file +
-                    ": tls: private key does not match public key: it is not the key of " +
+                    ": tls: private key does not match public key: this is not the key for " +
                     options.cert_file);
   }
   if (SSL_CTX_use_PrivateKey(ssl, key.get()) != 1) return refused(options.key_file);
@@ -51,16 +53,16 @@ Result<> set_certificate(SSL_CTX* ssl, const TlsFiles& files, const TlsOptions& 
 constexpr std::string_view kBothVersions = "\x02h2\x08http/1.1";
 constexpr std::string_view kHttp1 = "\x08http/1.1";
 
-/// A server's choice among what a client offers, as Go's: HTTP/2 if it can be, since gRPC needs it
-/// and all the rest is served by it, too.
+/// Selects the ALPN protocol as Go's server does. HTTP/2 is preferred, because gRPC requires it and
+/// all other requests work over it too.
 int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* size,
                     const unsigned char* offered, unsigned offered_size, void* context) {
   const bool http1_only = static_cast<const TlsContext::Impl*>(context)->http1_only;
-  const std::string_view ours = http1_only ? kHttp1 : kBothVersions;
+  const std::string_view supported = http1_only ? kHttp1 : kBothVersions;
   unsigned char* found = nullptr;
   const int how =
-      SSL_select_next_proto(&found, size, reinterpret_cast<const unsigned char*>(ours.data()),
-                            static_cast<unsigned>(ours.size()), offered, offered_size);
+      SSL_select_next_proto(&found, size, reinterpret_cast<const unsigned char*>(supported.data()),
+                            static_cast<unsigned>(supported.size()), offered, offered_size);
   if (how != OPENSSL_NPN_NEGOTIATED) return SSL_TLSEXT_ERR_ALERT_FATAL;
   *chosen = found;
   return SSL_TLSEXT_ERR_OK;
@@ -72,7 +74,7 @@ int number_of(TlsVersion version, int otherwise) {
 }
 
 Result<> set_rules(SSL_CTX* ssl, const TlsOptions& options) {
-  // Go takes keys of 1024 bits, Debian's OpenSSL by default none below 2048.
+  // Go accepts 1024-bit keys, while Debian's OpenSSL requires 2048 bits by default.
   SSL_CTX_set_security_level(ssl, 1);
   SSL_CTX_set_min_proto_version(ssl, number_of(options.least, TLS1_2_VERSION));
   SSL_CTX_set_max_proto_version(ssl, number_of(options.greatest, 0));
@@ -81,34 +83,35 @@ Result<> set_rules(SSL_CTX* ssl, const TlsOptions& options) {
   SSL_CTX_set_num_tickets(ssl, 0);
   SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                             SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_read_ahead(ssl, 1);  // a record's header and body in one call
+  SSL_CTX_set_read_ahead(ssl, 1);  // reads a record's header and body in one system call
   SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
-  // As Go: whoever stands in the file is trusted, also one below a root.
+  // As in Go, every certificate in the CA file is trusted, including intermediate CAs.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
   find_issuers_by_signature(SSL_CTX_get_cert_store(ssl));
   SSL_CTX_set_cert_verify_callback(ssl, judge_peer_certificate, nullptr);
   return {};
 }
 
-/// As Go, shows its own certificate however that was signed: the other end judges it. What the
-/// other end shows comes with SSL_SECOP_PEER, and is judged as before.
+/// Like Go, presents the local certificate even if its signature is weak, and lets the peer decide.
+/// The peer's certificates are checked with SSL_SECOP_PEER, which is not affected.
 void allow_own_weak_signature(TlsContext::Impl& context) {
-  const auto judge = [](const SSL* ssl, const SSL_CTX* rules, int what, int bits, int nid,
-                        void* subject, void* data) {
+  const auto security_callback = [](const SSL* ssl, const SSL_CTX* rules, int what, int bits,
+                                    int nid, void* subject, void* data) {
     if (what == SSL_SECOP_CA_MD) return 1;
     return static_cast<TlsContext::Impl*>(data)->usual_security(ssl, rules, what, bits, nid,
                                                                 subject, nullptr);
   };
   context.usual_security = SSL_CTX_get_security_callback(context.ssl.get());
   SSL_CTX_set0_security_ex_data(context.ssl.get(), &context);
-  SSL_CTX_set_security_callback(context.ssl.get(), judge);
+  SSL_CTX_set_security_callback(context.ssl.get(), security_callback);
 }
 
 Result<> check_pair(const TlsOptions& options) {
   if (options.cert_file.empty() == options.key_file.empty()) return {};
-  return fail(Code::kInvalidArgument, options.cert_file.empty()
-                                          ? "key " + options.key_file + " without a certificate"
-                                          : "certificate " + options.cert_file + " without a key");
+  return fail(Code::kInvalidArgument,
+              options.cert_file.empty()
+                  ? "key " + options.key_file + " was given without a certificate"
+                  : "certificate " + options.cert_file + " was given without a private key");
 }
 
 }  // namespace
@@ -118,7 +121,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files
   TRUSS_TRY(check_pair(options));
   auto impl = std::make_unique<Impl>();
   impl->ssl.reset(SSL_CTX_new(TLS_method()));
-  TRUSS_CHECK(impl->ssl != nullptr, "OpenSSL gives no TLS context");
+  TRUSS_CHECK(impl->ssl != nullptr, "OpenSSL failed to create a TLS context");
   impl->server_name = options.server_name;
   impl->skip_verify = options.skip_verify;
   impl->demand_certificate = options.demand_certificate;
@@ -129,7 +132,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files
   allow_own_weak_signature(*impl);
   impl->http1_only = options.http1_only;
   SSL_CTX_set_alpn_select_cb(impl->ssl.get(), choose_protocol, impl.get());
-  TRUSS_TRY(set_authorities(impl->ssl.get(), files, options.ca_file));
+  TRUSS_TRY(set_trusted_cas(impl->ssl.get(), files, options.ca_file));
   if (impl->has_certificate) TRUSS_TRY(set_certificate(impl->ssl.get(), files, options));
   if (!options.crl_file.empty()) {
     TRUSS_ASSIGN(impl->revoked, parse_revoked(files.revoked, options.crl_file));
@@ -139,7 +142,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::load(FileSystem& files,
                                                            const TlsOptions& options) {
-  TRUSS_TRY(check_pair(options));  // before a missing file is what seems to be wrong
+  TRUSS_TRY(check_pair(options));  // report an incomplete pair before reporting a missing file
   TRUSS_ASSIGN(const TlsFiles texts, TlsFiles::read(files, options));
   return make(texts, options);
 }

@@ -21,7 +21,7 @@ struct TlsContext::Impl {
   std::vector<std::string> allowed_common_names;
   std::vector<std::string> allowed_hosts;
   bool http1_only = false;
-  /// OpenSSL's own judge of what is strong enough.
+  /// OpenSSL's default security callback, which decides whether keys and digests are strong enough.
   int (*usual_security)(const SSL*, const SSL_CTX*, int, int, int, void*, void*) = nullptr;
 };
 

@@ -31,21 +31,23 @@ Unexpected bad(const std::string& path, const std::string& why) {
   return fail(Code::kInvalidArgument, path + ": " + why);
 }
 
-/// What may stand in a PEM file instead of what is looked for there.
-std::string why_nothing(const std::string& text, const char* wanted) {
+/// Explains why `text` contains no PEM block of the `expected` type.
+std::string explain_missing_pem(const std::string& text, const char* expected) {
   if (text.find_first_not_of(" \t\r\n") == text.npos) return "the file is empty";
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    return "the file is UTF-16; save it as plain text";
+    return "the file is encoded as UTF-16; save it as ASCII or UTF-8";
   }
   const std::size_t label = text.find("-----BEGIN ");
-  if (label == text.npos) return std::string("no ") + wanted + " in it (want PEM)";
-  if (label > 0 && text[label - 1] != '\n') return "its lines are indented; PEM's begin at once";
+  if (label == text.npos) return std::string("the file contains no ") + expected + " in PEM format";
+  if (label > 0 && text[label - 1] != '\n')
+    return "the PEM lines are indented; remove the leading whitespace";
   const std::size_t from = label + std::strlen("-----BEGIN ");
   const std::string kind = text.substr(from, std::min(text.find("-----", from), from + 64) - from);
-  return "it has a " + kind + ", no " + wanted;
+  return "the file contains a " + kind + " block instead of a " + expected;
 }
 
-/// As Go's os.ReadFile words it: `open ca.pem: no such file or directory`.
+/// Reads a file. Errors are worded as by Go's os.ReadFile: `open ca.pem: no such file or
+/// directory`.
 Result<std::string> read_text(FileSystem& files, const std::string& path) {
   if (path.empty()) return std::string();
   auto text = read_file(files, path, kMaxPemBytes);
@@ -70,13 +72,13 @@ Result<TlsFiles> TlsFiles::read(FileSystem& files, const TlsOptions& options) {
 
 std::size_t TlsFiles::keep_authorities(const TlsFiles& former) {
   if (authorities.empty() || former.authorities.empty()) return 0;
-  const auto ours = parse_certificates(authorities, "");
-  const auto theirs = parse_certificates(former.authorities, "");
-  if (!ours || !theirs) return 0;  // who uses them says what is wrong
+  const auto current = parse_certificates(authorities, "");
+  const auto previous = parse_certificates(former.authorities, "");
+  if (!current || !previous) return 0;  // the error is reported when the certificates are loaded
   std::size_t kept = 0;
   const OpensslPtr<BIO, BIO_free_all> out(BIO_new(BIO_s_mem()));
-  for (const Certificate& one : *theirs) {
-    const bool known = std::any_of(ours->begin(), ours->end(), [&](const Certificate& other) {
+  for (const Certificate& one : *previous) {
+    const bool known = std::any_of(current->begin(), current->end(), [&](const Certificate& other) {
       return X509_cmp(one.get(), other.get()) == 0;
     });
     if (known || X509_cmp_current_time(X509_get0_notAfter(one.get())) < 0) continue;
@@ -100,10 +102,11 @@ Result<std::vector<Certificate>> parse_certificates(const std::string& text,
   }
   if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
     return bad(path, (out.empty() ? go_words : "") + "certificate " +
-                         std::to_string(out.size() + 1) + " doesn't decode: " + openssl_reason());
+                         std::to_string(out.size() + 1) +
+                         " cannot be decoded: " + openssl_reason());
   }
   if (!out.empty()) return out;
-  return bad(path, go_words + why_nothing(text, "certificate"));
+  return bad(path, go_words + explain_missing_pem(text, "certificate"));
 }
 
 Result<PrivateKey> parse_private_key(const std::string& text, const std::string& path) {
@@ -113,16 +116,17 @@ Result<PrivateKey> parse_private_key(const std::string& text, const std::string&
   PrivateKey key(PEM_read_bio_PrivateKey(pem.get(), nullptr, no_password, nullptr));
   if (key != nullptr) return key;
   if (text.find("ENCRYPTED") != text.npos) {
-    return bad(path, "tls: failed to parse private key: it wants a password; save it without");
+    return bad(
+        path, "tls: failed to parse private key: the key is encrypted; save it without a password");
   }
   if (text.find("-----BEGIN ") != text.npos && text.find("-----END ") == text.npos) {
-    return bad(path, "tls: failed to find any PEM data in key input: the file is cut off");
+    return bad(path, "tls: failed to find any PEM data in key input: the file is truncated");
   }
   if (text.find("PRIVATE KEY-----") != text.npos) {
     return bad(path, "tls: failed to parse private key: " + openssl_reason());
   }
-  return bad(path,
-             "tls: failed to find any PEM data in key input: " + why_nothing(text, "private key"));
+  return bad(path, "tls: failed to find any PEM data in key input: " +
+                       explain_missing_pem(text, "private key"));
 }
 
 std::string serial_of(const ASN1_INTEGER* serial) {
@@ -143,7 +147,7 @@ Result<std::set<std::string>> parse_revoked(const std::string& text, const std::
       is_pem ? PEM_read_bio_X509_CRL(reader.get(), nullptr, nullptr, nullptr)
              : d2i_X509_CRL_bio(reader.get(), nullptr));
   if (list == nullptr) {
-    return bad(path, "no certificate revocation list in it (want DER or PEM)");
+    return bad(path, "the file contains no certificate revocation list in DER or PEM format");
   }
   std::set<std::string> out;
   STACK_OF(X509_REVOKED)* const all = X509_CRL_get_REVOKED(list.get());

@@ -10,22 +10,23 @@
 #include "tls/openssl_ptr.h"
 #include "truss/common/error.h"
 
-/// What PEM files hold. `path` is for messages, which begin with it and go on in Go's words.
+/// Parsers for PEM files. Error messages start with `path`, followed by Go's error text.
 namespace truss::net {
 
 using Certificate = OpensslPtr<X509, X509_free>;
 using PrivateKey = OpensslPtr<EVP_PKEY, EVP_PKEY_free>;
 
-/// At least one. Errors: kInvalidArgument; `go_words` say first that there is none.
+/// Parses one or more certificates.
+/// Errors: kInvalidArgument. If there is no certificate, `go_words` is put before the explanation.
 Result<std::vector<Certificate>> parse_certificates(const std::string& text,
                                                     const std::string& path,
                                                     const std::string& go_words = {});
-/// Errors: kInvalidArgument, also for a key that wants a password.
+/// Parses a private key. Errors: kInvalidArgument, including for a password-protected key.
 Result<PrivateKey> parse_private_key(const std::string& text, const std::string& path);
-/// Serial numbers of a revocation list, PEM or DER, as serial_of() has them.
+/// Returns the serial numbers in a PEM or DER revocation list, formatted by serial_of().
 /// Errors: kInvalidArgument.
 Result<std::set<std::string>> parse_revoked(const std::string& text, const std::string& path);
-/// In hex, without leading zeros.
+/// Formats a serial number in hex, without leading zeros.
 std::string serial_of(const ASN1_INTEGER* serial);
 
 }  // namespace truss::net

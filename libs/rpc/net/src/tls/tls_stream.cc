@@ -123,7 +123,7 @@ TlsStream::TlsStream(std::shared_ptr<const TlsContext> context, std::unique_ptr<
 
 void TlsStream::attach() {
   BIO* const bio = BIO_new(below_method());
-  TRUSS_CHECK(ssl_ != nullptr && bio != nullptr, "OpenSSL gives no TLS connection");
+  TRUSS_CHECK(ssl_ != nullptr && bio != nullptr, "OpenSSL failed to create a TLS connection");
   BIO_set_data(bio, &below_);
   SSL_set_bio(ssl_.get(), bio, bio);
   SSL_set_ex_data(ssl_.get(), 0, this);
@@ -327,15 +327,16 @@ std::string TlsStream::explain(int ssl_error) const {
   if (ssl_error == SSL_ERROR_SYSCALL) {
     const bool broken = below_.last.kind == IoOutcome::Kind::kBroken;
     if (broken && (open_ || below_.last.sys_errno != ECONNRESET)) return {};  // the errno says it
-    return open_ ? "cut off: the connection ended without TLS's end"
-                 : "closed the connection during the TLS handshake: does it speak TLS?";
+    return open_ ? "the connection was closed without a TLS close_notify alert"
+                 : "the remote side closed the connection during the TLS handshake; check that it "
+                   "uses TLS";
   }
   const unsigned long error = ERR_peek_error();
   const char* text = ERR_reason_error_string(error);
   switch (ERR_GET_REASON(error)) {
     case SSL_R_HTTP_REQUEST:
     case SSL_R_WRONG_VERSION_NUMBER:
-      return "answers, but not in TLS";
+      return "the remote side responded without TLS";
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
@@ -350,9 +351,10 @@ std::string TlsStream::explain(int ssl_error) const {
 
 /// The other end's alert alone can't tell a missing certificate from a bad one; we can.
 std::string TlsStream::explain_refusal(const char* reason) const {
-  if (!asked_for_certificate_) return std::string("refuses the TLS handshake: ") + reason;
-  if (!context_->impl().has_certificate) return "wants a certificate from its clients";
-  return std::string("refuses our certificate: ") + reason;
+  if (!asked_for_certificate_)
+    return std::string("the remote side rejected the TLS handshake: ") + reason;
+  if (!context_->impl().has_certificate) return "the server requires a client certificate";
+  return std::string("the server rejected the client certificate: ") + reason;
 }
 
 }  // namespace truss::net

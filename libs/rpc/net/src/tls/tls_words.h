@@ -4,8 +4,8 @@
 
 namespace truss::net {
 
-/// What Go's crypto/tls says of a handshake that a server ended, or saw ended: who runs etcd
-/// searches the log by it. `openssl_error`: of ERR_peek_error().
+/// Returns the text that Go's crypto/tls uses for a failed server-side handshake, because etcd
+/// operators search logs for these texts. `openssl_error` is the result of ERR_peek_error().
 std::string go_handshake_error(unsigned long openssl_error);
 
 }  // namespace truss::net

@@ -6,9 +6,9 @@
 namespace truss::net {
 namespace {
 
-constexpr std::size_t kLongestAnswer = 16 << 10;
+constexpr std::size_t kMaxResponseBytes = 16 << 10;
 
-bool says_yes(std::string_view answer) {
+bool is_success(std::string_view answer) {
   return answer.starts_with("HTTP/1.") && answer.substr(8, 2) == " 2";
 }
 
@@ -18,8 +18,9 @@ IoOutcome TunnelStream::open() {
   if (is_open_) return inner_->open();
   if (const IoOutcome asked = ask(); asked.kind != IoOutcome::Kind::kDone) return asked;
   if (const IoOutcome heard = hear(); heard.kind != IoOutcome::Kind::kDone) return heard;
-  if (!says_yes(answer_)) {
-    refusal_ = "the proxy answers " + truss::quoted(answer_.substr(0, answer_.find('\r')));
+  if (!is_success(answer_)) {
+    refusal_ = "the proxy rejected the CONNECT request with " +
+               truss::quoted(answer_.substr(0, answer_.find('\r')));
     return {.kind = IoOutcome::Kind::kBroken, .sys_errno = EPROTO};
   }
   is_open_ = true;
@@ -36,11 +37,11 @@ IoOutcome TunnelStream::ask() {
   return {};
 }
 
-/// Byte by byte: what follows the answer is the other end's.
+/// Reads the proxy's response one byte at a time, because the bytes after it belong to the tunnel.
 IoOutcome TunnelStream::hear() {
   while (!answer_.ends_with("\r\n\r\n")) {
-    if (answer_.size() == kLongestAnswer) {
-      refusal_ = "the proxy's answer has no end";
+    if (answer_.size() == kMaxResponseBytes) {
+      refusal_ = "the headers of the proxy's response exceed 16 KiB";
       return {.kind = IoOutcome::Kind::kBroken, .sys_errno = EPROTO};
     }
     char next = 0;

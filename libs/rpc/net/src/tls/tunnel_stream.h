@@ -7,13 +7,15 @@
 
 namespace truss::net {
 
-/// A connection that an HTTP proxy makes: asks for it first, then is `inner`.
+/// A connection tunneled through an HTTP proxy. It sends a CONNECT request, and delegates to
+/// `inner` once the proxy accepts.
 ///
-/// Lives on: one net thread.
+/// Thread: one net thread.
 class TunnelStream final : public ByteStream {
  public:
-  /// \param socket  to the proxy  \param request  for the way to the other end  \param inner speaks
-  /// on the same socket
+  /// \param socket   the connection to the proxy
+  /// \param request  the CONNECT request
+  /// \param inner    the stream that uses the same socket once the tunnel is open
   TunnelStream(int socket, std::string request, std::unique_ptr<ByteStream> inner)
       : proxy_(socket), request_(std::move(request)), inner_(std::move(inner)) {}
 
@@ -33,8 +35,8 @@ class TunnelStream final : public ByteStream {
   IoOutcome hear();
 
   SocketStream proxy_;
-  std::string request_;  ///< what of it is still to be sent
-  std::string answer_;   ///< up to its empty line
+  std::string request_;  ///< the unsent part of the CONNECT request
+  std::string answer_;   ///< the proxy's response, up to the end of its headers
   bool is_open_ = false;
   std::string refusal_;
   const std::unique_ptr<ByteStream> inner_;

@@ -1,17 +1,18 @@
 #include "backend/backend_impl.h"
 #include "truss/common/log_text.h"
 
-/// How the file grows smaller: a little with each batch's commit, in commits of its own while
-/// nobody writes, and step after step when somebody asks for it.
+/// Online defragmentation. The file shrinks a little with each batch commit, in separate commits
+/// while the store is idle, and in consecutive steps when a client requests defragmentation.
 namespace truss::mvcc {
 namespace {
 
-constexpr std::uint64_t kStepPages = 1024;  // a few MB: a batch's commit may wait for one step
-/// The first pass joins half-empty leaves, and later ones cut off what that frees.
-constexpr int kMostPasses = 5;
-/// What readers still see can't be cut off: worth waiting for, but not for long ones.
+// A few MB, because a batch commit may have to wait for one step.
+constexpr std::uint64_t kStepPages = 1024;
+/// The first pass merges half-empty leaves, and later passes truncate the space that this frees.
+constexpr int kMaxPasses = 5;
+/// Pages that readers still use cannot be truncated. Defragmentation waits briefly for them.
 constexpr Duration kReaderPause = std::chrono::milliseconds(20);
-constexpr int kMostPauses = 100;
+constexpr int kMaxPauses = 100;
 
 }  // namespace
 
@@ -35,23 +36,24 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done) {
 }
 
 void Backend::Impl::defragment_step(bool from_start) {
-  drop_file_view();  // it would hold pages back
+  drop_file_view();  // the view would prevent pages from being freed
   const Result<bool> more = db->defragment(kStepPages, from_start);
   drop_file_view();
   if (!more) return end_defragmentation(Unexpected(more.error()));
-  const auto go_on = [this](bool anew) {
-    post([impl = shared_from_this(), anew] { impl->defragment_step(anew); });
+  const auto schedule_step = [this](bool new_pass) {
+    post([impl = shared_from_this(), new_pass] { impl->defragment_step(new_pass); });
   };
-  if (*more) return go_on(false);
+  if (*more) return schedule_step(false);
   const bolt::Stats now = db->stats();
   const std::uint64_t size = now.size_bytes;
-  if (now.pending_pages * db->page_size() > size / 16 && ++defragmentation->pauses <= kMostPauses) {
+  if (now.pending_pages * db->page_size() > size / 16 && ++defragmentation->pauses <= kMaxPauses) {
     executor.post_at(clock.now() + kReaderPause,
                      [impl = shared_from_this()] { impl->defragment_step(false); });
     return;
   }
   const std::uint64_t last = std::exchange(defragmentation->last_size, size);
-  if (++defragmentation->passes <= kMostPasses && size < last - last / 16) return go_on(true);
+  if (++defragmentation->passes <= kMaxPasses && size < last - last / 16)
+    return schedule_step(true);
   end_defragmentation({});
 }
 
@@ -98,12 +100,13 @@ void Backend::Impl::defragment_idly() {
   {
     std::shared_lock lock(mutex);
     if (shut) return;
-    idle = idle && !committing && !open->dirty();  // else a batch's commit takes the step
+    // otherwise, the next batch commit performs the step.
+    idle = idle && !committing && !open->dirty();
   }
   if (idle) {
     drop_file_view();
     if (const auto step = db->defragment(options.bolt.defragment_pages, false); !step) {
-      return logger.warn("failed to make the database smaller",
+      return logger.warn("failed to shrink the database file",
                          {{"path", std::string_view(options.path)},
                           {"error", std::string_view(step.error().message)}});
     }

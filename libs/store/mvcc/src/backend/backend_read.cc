@@ -22,7 +22,7 @@ Result<ReadView> Backend::view(Revision oldest) {
 Result<std::shared_ptr<const FileView>> FileView::open(std::shared_ptr<bolt::DB> db) {
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
-  if (!keys) return fail(Code::kCorruption, db->path() + ": bucket key is missing");
+  if (!keys) return fail(Code::kCorruption, db->path() + ": the bucket \"key\" is missing");
   return std::shared_ptr<const FileView>(new FileView{std::move(db), std::move(tx), *keys});
 }
 
@@ -145,7 +145,7 @@ Result<std::uint32_t> Backend::hash(cluster::CompatLevel level) {
     crc = crc32c(top->key, crc);
     TRUSS_ASSIGN(const auto bucket, view.tx().bucket(top->key));
     if (!bucket)
-      return fail(Code::kCorruption, "top-level key is no bucket: " + truss::quoted(top->key));
+      return fail(Code::kCorruption, "top-level key is not a bucket: " + truss::quoted(top->key));
     auto cursor = bucket->cursor();
     TRUSS_ASSIGN(auto pair, cursor.first());
     while (pair) {

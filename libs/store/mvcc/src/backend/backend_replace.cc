@@ -29,7 +29,7 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
     return prepare(ReadView(std::move(records)), meta, [&] { adopt(fresh, meta); });
   };
   if (const Result<> done = attempt(); !done) {
-    process.fatal("can't go over to the database received from the leader (" + received +
+    process.fatal("failed to switch to the database received from the leader (" + received +
                   "): " + done.error().message);
   }
 }

@@ -5,8 +5,8 @@
 
 namespace truss::mvcc {
 
-/// Lets others have the processor every thousand records. By itself Linux takes it from a thread
-/// that reads on and on only at the next tick, up to 4 ms after somebody else was woken.
+/// Yields the CPU after about every thousand records of a long read. Otherwise, Linux preempts the
+/// reading thread only at the next scheduler tick, up to 4 ms after another thread was woken.
 class LongRead {
  public:
   void read_one() {
@@ -14,7 +14,8 @@ class LongRead {
   }
 
  private:
-  static constexpr std::size_t kAtOnce = 1024;  // more than anybody reads under a lock of writers
+  // More records than any caller reads while it blocks writers.
+  static constexpr std::size_t kAtOnce = 1024;
   std::size_t read_ = 0;
 };
 

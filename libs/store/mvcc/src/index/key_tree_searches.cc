@@ -3,11 +3,11 @@
 
 namespace truss::mvcc {
 
-/// Binary searches for a few keys, in step: each asks for the memory of its next probe, and has it
-/// by the time that the others have asked for theirs.
+/// Runs binary searches for several keys in lockstep. Each search prefetches its next probe, so the
+/// memory has arrived by the time the other searches have issued their prefetches.
 class KeyTree::Searches {
  public:
-  static constexpr std::size_t kMost = 16;
+  static constexpr std::size_t kMaxKeys = 16;
 
   Searches(const Node* root, std::span<const ByteView> keys) : keys_(keys) { nodes_.fill(root); }
 
@@ -36,11 +36,11 @@ class KeyTree::Searches {
   }
 
  private:
-  /// Leaves in counts_ how many entries of each search's node are not above its key.
+  /// For each search, sets counts_ to the number of entries in its node that are <= its key.
   template <class SizeOf, class EntryAt>
   void count_not_above(SizeOf size_of, EntryAt entry_at) {
     counts_.fill(0);
-    std::array<const KeyEntry*, kMost> probes;
+    std::array<const KeyEntry*, kMaxKeys> probes;
     for (std::uint32_t step = 32; step > 0; step /= 2) {
       for (std::size_t i = 0; i < keys_.size(); ++i) {
         const std::uint32_t count = counts_[i] + step;
@@ -54,14 +54,14 @@ class KeyTree::Searches {
   }
 
   const std::span<const ByteView> keys_;
-  std::array<const Node*, kMost> nodes_;
-  std::array<std::uint32_t, kMost> counts_{};
+  std::array<const Node*, kMaxKeys> nodes_;
+  std::array<std::uint32_t, kMaxKeys> counts_{};
 };
 
 void KeyTree::find_all(std::span<const ByteView> keys, std::span<KeyEntry*> found) const {
   TRUSS_CHECK(keys.size() == found.size());
-  for (std::size_t at = 0; at < keys.size(); at += Searches::kMost) {
-    Searches searches(root_, keys.subspan(at, std::min(Searches::kMost, keys.size() - at)));
+  for (std::size_t at = 0; at < keys.size(); at += Searches::kMaxKeys) {
+    Searches searches(root_, keys.subspan(at, std::min(Searches::kMaxKeys, keys.size() - at)));
     for (std::size_t level = 0; level < height_; ++level) searches.descend();
     searches.finish(found.subspan(at));
   }

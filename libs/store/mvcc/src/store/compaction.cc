@@ -3,15 +3,18 @@
 #include "store/store_impl.h"
 #include "truss/common/log_text.h"
 
-/// Compaction: noted and committed at once, then the index and the records in slices. Records
-/// are read beside the writer, which only deletes: those that stay cost no commit.
+/// Compaction. The request is recorded and committed immediately. The index and then the records
+/// are compacted in slices. Records are scanned outside the write transaction, which only performs
+/// the deletes, so the records that are kept add nothing to a commit.
 namespace truss::mvcc {
 namespace {
 
-constexpr std::size_t kIndexSlice = 2'000;  // keys compacted under one hold of the lock
-constexpr std::size_t kSliceBytes = std::size_t{1} << 20;  // read between two rests
-constexpr std::size_t kBytesOfLookup = 512;                // what a look into the index counts as
-constexpr std::uint64_t kMostGrowth = 32;  // of a slice, beyond `compaction_batch_limit`
+constexpr std::size_t kIndexSlice = 2'000;  // keys compacted per acquisition of the lock
+constexpr std::size_t kSliceBytes = std::size_t{1} << 20;  // bytes read between two pauses
+// The cost of an index lookup, in bytes read.
+constexpr std::size_t kBytesOfLookup = 512;
+// Maximum slice size, as a multiple of `compaction_batch_limit`.
+constexpr std::uint64_t kMaxSliceGrowth = 32;
 
 std::string compaction_mark(std::int64_t revision) {
   return std::string(RevisionKey({revision, 0}).view());
@@ -48,8 +51,8 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
   return {};
 }
 
-/// As in etcd, the refusal of a revision that is compacted already waits for the running
-/// compactions.
+/// Rejects a compaction request. As in etcd, the error for an already compacted revision is
+/// delivered only after the running compactions finish.
 void Store::Impl::refuse_compaction(bool past, const Result<>& why, CompactionCallback done) {
   if (!done) return;
   past ? enqueue_compaction({-1, -1, false, why, std::move(done)}) : done(why);
@@ -82,7 +85,7 @@ std::int64_t Store::Impl::previous_compaction() {
   return jobs.front().previous;
 }
 
-/// The next one has been asked for already: at this pace they would pile up.
+/// Whether another compaction is already queued, which means that compactions are falling behind.
 bool Store::Impl::compaction_overdue() {
   std::lock_guard lock(jobs_mutex);
   return std::any_of(jobs.begin() + 1, jobs.end(),
@@ -104,7 +107,7 @@ void Store::Impl::run_compaction() {
   compaction_slice.limit = std::max<std::uint64_t>(options.compaction_batch_limit, 1);
   compaction_slice.puts_before = counters.puts;
   compaction_slice.with_slots = hash_slots;
-  // A reader pinned before the compaction was asked for still needs the index as it is.
+  // A reader that started before the compaction request still needs the uncompacted index.
   if (reader_before(revision)) return retry_compaction(options.compaction_pause);
   compact_index();
 }
@@ -122,14 +125,15 @@ void Store::Impl::compact_index() {
     background.post([impl = shared_from_this()] { impl->compact_index(); });
     return;
   }
-  // The schedule, and every record the slices will look at, must be in bolt first.
+  // Commit first, so that bolt contains the scheduled revision and all records that the slices
+  // scan.
   backend->commit(
       [impl = shared_from_this()] { impl->background.post([impl] { impl->compact_records(); }); });
 }
 
 void Store::Impl::compact_records() {
   const std::int64_t at = running_compaction();
-  if (at < 0) return compaction_finished();  // the store went over to another database
+  if (at < 0) return compaction_finished();  // a snapshot has replaced the database
   const MonoTime start = clock.now();
   if (compaction_slice.next == Revision{}) compaction_started = start;
   if (Result<> read = find_doomed(at); !read) return compaction_failed(std::move(read).error());
@@ -150,7 +154,7 @@ void Store::Impl::continue_compaction(Duration after) {
 Result<std::optional<ByteView>> Store::Impl::survivor(std::int64_t at,
                                                       const schema::DecodedRevision& record,
                                                       ByteView value) const {
-  // Of deletions the index keeps one at `at` itself at most, so the others needn't be looked up.
+  // The index keeps a tombstone only at revision `at`, so other tombstones need no lookup.
   if (record.tombstone && record.revision.main != at) return std::nullopt;
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
   // Locked per record, not per slice: reading the next page may wait for the disk.
@@ -208,28 +212,29 @@ void Store::Impl::doomed_removed(MonoTime slice_started) {
   compaction_finished();
 }
 
-/// While clients write, it rests at least as long as the last slice took, which leaves them the
-/// disk half of the time. The next slice grows by twice what they wrote, so they can't outrun it.
-/// One that is overdue spares them no longer.
+/// Schedules the next slice. While clients are writing, compaction pauses at least as long as the
+/// last slice took, which leaves them the disk half of the time. The next slice grows by twice the
+/// number of their puts, so that compaction keeps up. An overdue compaction uses the largest slices
+/// and the shortest pause.
 void Store::Impl::pace_compaction(Duration slice_took) {
   const std::uint64_t puts = counters.puts.load(std::memory_order_relaxed);
   const std::uint64_t written = puts - std::exchange(compaction_slice.puts_before, puts);
   const std::uint64_t usual = std::max<std::uint64_t>(options.compaction_batch_limit, 1);
-  const std::uint64_t most = kMostGrowth * usual;
+  const std::uint64_t max_limit = kMaxSliceGrowth * usual;
   const bool overdue = compaction_overdue();
-  compaction_slice.limit = overdue ? most : std::min(usual + 2 * written, most);
+  compaction_slice.limit = overdue ? max_limit : std::min(usual + 2 * written, max_limit);
   continue_compaction(written > 0 && !overdue ? std::max(options.compaction_pause, slice_took)
                                               : options.compaction_pause);
 }
 
 void Store::Impl::compaction_failed(Error error) {
-  logger.error("compaction stopped; it is resumed at the next start",
+  logger.error("compaction failed; it will resume when the member restarts",
                {{"error", ByteView(error.message)}});
   compaction_finished(Unexpected(std::move(error)));
 }
 
-/// A resumed compaction has not seen the records removed before the restart, so its HashKV is not
-/// kept.
+/// Caches the hashes that a finished compaction computed. The HashKV of a resumed compaction is not
+/// cached, because it misses the records that were removed before the restart.
 void Store::Impl::keep_hashes(CompactionSlice slice) {
   std::lock_guard lock(jobs_mutex);
   const CompactionJob& job = jobs.front();

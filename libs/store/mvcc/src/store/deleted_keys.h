@@ -8,10 +8,12 @@
 
 namespace truss::mvcc {
 
-/// What a txn has deleted so far by ranges without an end. etcd's check for duplicate keys
-/// overlooks these, so a later put may ask for the value or lease of a key that is gone by then.
+/// Tracks the keys that a transaction has deleted through unbounded ranges. etcd's duplicate-key
+/// check misses these deletes, so a later put may try to keep the value or lease of a key that no
+/// longer exists.
 struct DeletedKeys {
-  /// Takes the next op. Errors: key_not_found for such a put.
+  /// Processes the next operation. Errors: key_not_found for a put that keeps the value or lease of
+  /// a deleted key.
   Result<> follow(const RequestOp& op) {
     const auto* del = std::get_if<DeleteRangeRequest>(&op.op);
     if (del && KeyRange{del->key, del->range_end}.endless()) add({del->key});
@@ -25,7 +27,7 @@ struct DeletedKeys {
     if (other.from && (!from || *other.from < *from)) from = other.from;
   }
 
-  std::optional<ByteView> from{};  ///< all keys from this one on
+  std::optional<ByteView> from{};  ///< all keys >= this key have been deleted
 };
 
 }  // namespace truss::mvcc

@@ -12,22 +12,23 @@
 
 namespace truss::mvcc {
 
-/// The sum that HashKV makes of the records of bucket `key` up to a revision. Those of before the
-/// last compaction count only if they outlive it, unless nothing does.
-/// Source: mvcc/hash.go kvHasher.
+/// Computes the HashKV checksum over the records in the `key` bucket up to a revision. A record at
+/// or before the last compaction is included only if it is still live. If no record is live, all
+/// records are included. Source: mvcc/hash.go kvHasher.
 class KeysHash {
  public:
   KeysHash() = default;
-  /// `compacted`: the revision of the last compaction, -1 if there was none.
+  /// `compacted` is the revision of the last compaction, or -1 if there was none.
   explicit KeysHash(std::int64_t compacted) : compacted_(compacted) {}
 
-  /// Some record is live at the revision hashed.
+  /// Records that at least one record is live at the hashed revision.
   void note_live() { any_live_ = true; }
-  /// The next record in order; `live`: at the revision hashed.
+  /// Adds the next record in revision order. `live` says whether it is live at the hashed revision.
   void add(const schema::DecodedRevision& at, ByteView key, ByteView value, bool live) {
     if (live) note_live();
     const bool old = at.revision.main <= compacted_;
-    // Releases since 3.4.34 and 3.5.16 keep a tombstone there that the older ones delete.
+    // etcd 3.4.34, 3.5.16 and later keep a tombstone at the compaction revision, while older
+    // releases delete it. Skipping it gives the same hash in both cases.
     if (at.tombstone && at.revision.main == compacted_) return;
     if (!any_live_) all_ = crc32c(value, crc32c(key, all_));
     if (!old || live) sum_ = crc32c(value, crc32c(key, sum_));
@@ -40,11 +41,11 @@ class KeysHash {
   std::int64_t compacted_ = -1;
   bool any_live_ = false;
   std::uint32_t sum_ = crc32c("key");
-  std::uint32_t all_ = crc32c("key");  // as if nothing was live
+  std::uint32_t all_ = crc32c("key");  // the hash to use if no record is live
 };
 
-/// What the last compactions found at their revisions: members compare these, as each has compacted
-/// there, however far it is now. Thread: any.
+/// The hashes computed by the most recent compactions. Members can compare these hashes regardless
+/// of their current revisions, because all members compact at the same revisions. Thread: any.
 class KeptHashes {
  public:
   static constexpr std::size_t kMost = 10;
@@ -59,7 +60,7 @@ class KeptHashes {
     const auto it = by_revision_.find(revision);
     return it == by_revision_.end() ? std::nullopt : std::optional(it->second);
   }
-  /// Those above `revision`, in order.
+  /// Returns the hashes for revisions greater than `revision`, in ascending order.
   std::vector<HashKv> above(std::int64_t revision) const {
     std::lock_guard lock(mutex_);
     std::vector<HashKv> out;

@@ -4,11 +4,12 @@
 #include "store/store_impl.h"
 #include "truss/schema/key_value.h"
 
-/// A record never changes once it is written. Where a disk or a hand changed one all the same, most
-/// other members still have it as it was.
+/// Repairs individual records. A record never changes after it is written. If a disk error or a
+/// manual edit changes one anyway, the majority of members still have the original.
 namespace truss::mvcc {
 
-Result<cluster::StoredRecords> Store::stored_records(const cluster::StoredRecords& wanted) const {
+Result<cluster::StoredRecords> Store::stored_records(
+    const cluster::StoredRecords& requested) const {
   TRUSS_ASSIGN(ReadView view, impl_->backend->view());
   cluster::StoredRecords out;
   std::size_t bytes = 0;
@@ -18,7 +19,7 @@ Result<cluster::StoredRecords> Store::stored_records(const cluster::StoredRecord
     out.records.push_back({std::string(record.key), std::string(record.value)});
     return false;
   };
-  for (const cluster::StoredRecord& record : wanted.records) {
+  for (const cluster::StoredRecord& record : requested.records) {
     TRUSS_ASSIGN(const auto at, schema::decode_revision(record.key));
     const Revision next = {at.revision.main, at.revision.sub + 1};
     if (!at.tombstone) TRUSS_TRY(view.scan(at.revision, next, add));
@@ -26,20 +27,21 @@ Result<cluster::StoredRecords> Store::stored_records(const cluster::StoredRecord
   return out;
 }
 
-/// Index and lessor know what the record says beside the value, so that has to be right already.
+/// Replaces a record only if it differs in nothing but its value, because the index and the lessor
+/// already depend on the other fields. Returns whether the record was replaced.
 Result<bool> Store::Impl::replace_record(bolt::Bucket& keys,
                                          const cluster::StoredRecord& record) const {
   TRUSS_ASSIGN(const auto at, schema::decode_revision(record.key));
-  TRUSS_ASSIGN(const auto right, schema::decode_key_value(record.value));
+  TRUSS_ASSIGN(const auto correct, schema::decode_key_value(record.value));
   TRUSS_ASSIGN(const auto present, keys.get(record.key));
   if (at.tombstone || !present || *present == record.value) return false;
-  auto wrong = schema::decode_key_value(*present);
-  if (!wrong) return false;
-  wrong->value = right.value;
-  if (*wrong != right) return false;
+  auto stored = schema::decode_key_value(*present);
+  if (!stored) return false;
+  stored->value = correct.value;
+  if (*stored != correct) return false;
   {
     const std::shared_lock lock(mutex);
-    const KeyEntry* entry = index.find(right.key);
+    const KeyEntry* entry = index.find(correct.key);
     if (entry == nullptr || !entry->has(at.revision)) return false;
   }
   TRUSS_TRY(keys.put(record.key, record.value));
@@ -70,7 +72,8 @@ void Store::replace_records(cluster::StoredRecords records, ReplaceCallback done
     }
     work->done(std::move(work->taken));
   };
-  // What is wrong may be in memory still, and would be written after it.
+  // Commit first. The corrupt record may still be in the open batch, and would otherwise overwrite
+  // the repair.
   impl_->backend->commit([impl = impl_, change, finish] { impl->backend->update(change, finish); });
 }
 

@@ -16,8 +16,8 @@ namespace truss::mvcc {
 namespace {
 
 Unexpected out_of_order(Revision revision, bool tombstone) {
-  return fail(Code::kCorruption,
-              "bucket key: out of order at " + to_hex(RevisionKey(revision, tombstone).view()));
+  return fail(Code::kCorruption, "bucket key: revisions are out of order at " +
+                                     to_hex(RevisionKey(revision, tombstone).view()));
 }
 
 /// Builds the index from the pages themselves; several, each of a part, do so side by side, so none
@@ -188,7 +188,7 @@ void Store::Impl::attach_restored_leases() {
     if (links->contains(lease))
       links->attach(lease, key);
     else
-      logger.warn("key hangs on an unknown lease",
+      logger.warn("key is attached to a lease that does not exist",
                   {{"lease", static_cast<std::int64_t>(lease)}, {"key", ByteView(key)}});
   }
 }

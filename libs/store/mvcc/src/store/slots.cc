@@ -5,8 +5,8 @@
 #include "store/store_impl.h"
 #include "truss/schema/key_value.h"
 
-/// The hashes by which members find the keys that they hold differently: as a compaction finds them
-/// on its way (compaction.cc), or by a read of all records in slices.
+/// Slot hashes, which members compare to find the keys on which they differ. The hashes are
+/// computed either during a compaction (compaction.cc) or by scanning all records in slices.
 namespace truss::mvcc {
 namespace {
 
@@ -29,7 +29,7 @@ bool Store::Impl::is_live(ByteView key, Revision revision, std::int64_t at) cons
   return item != nullptr && item->revision() == revision;
 }
 
-/// Starts over if the store went over to another database since.
+/// Returns a view for the next slice. Restarts the scan if the database has been replaced.
 Result<ReadView> Store::Impl::view_for(SlotScan& scan) const {
   const std::shared_lock lock(mutex);
   TRUSS_TRY(check_readable(scan.found.revision));
@@ -53,7 +53,8 @@ Result<bool> Store::Impl::scan_slots(SlotScan& scan) {
     ++records;
     bytes += r.value.size();
     if (r.tombstone) return true;
-    // What can't be read is missing here, and so stands out against the other members.
+    // Skip a record that cannot be decoded, so that its slot differs from those of the other
+    // members.
     const auto kv = schema::decode_key_value(r.value);
     if (kv && is_live(kv->key, r.revision, at)) add_record(scan.found, kv->key, r.key, r.value);
     return true;
@@ -68,10 +69,10 @@ Result<bool> Store::Impl::scan_slots(SlotScan& scan) {
 
 Result<std::vector<Revision>> Store::Impl::find_slot_keys(std::int64_t at,
                                                           std::span<const std::uint32_t> slots,
-                                                          std::size_t most,
+                                                          std::size_t max_keys,
                                                           cluster::SlotKeys& out) const {
-  std::vector<bool> wanted(cluster::kSlots);
-  for (const std::uint32_t slot : slots) wanted[slot % cluster::kSlots] = true;
+  std::vector<bool> selected(cluster::kSlots);
+  for (const std::uint32_t slot : slots) selected[slot % cluster::kSlots] = true;
   std::vector<Revision> revisions;
   std::optional<std::string> from = std::string();
   while (from && !out.more) {
@@ -81,8 +82,8 @@ Result<std::vector<Revision>> Store::Impl::find_slot_keys(std::int64_t at,
       const KeyEntry::Item* item = entry.live_at(at);
       if (item == nullptr || out.more || entry.key().empty()) return;
       const std::uint32_t hash = crc32c(entry.key());
-      if (!wanted[hash % cluster::kSlots]) return;
-      out.more = out.keys.size() == most;
+      if (!selected[hash % cluster::kSlots]) return;
+      out.more = out.keys.size() == max_keys;
       if (out.more) return;
       const ByteView shown = entry.key().substr(0, cluster::StoredKey::kShownBytes);
       out.keys.push_back({std::string(shown), hash, item->main, 0, item->revision().sub});
@@ -94,9 +95,9 @@ Result<std::vector<Revision>> Store::Impl::find_slot_keys(std::int64_t at,
 
 Result<cluster::SlotKeys> Store::slot_keys(std::int64_t revision,
                                            std::span<const std::uint32_t> slots,
-                                           std::size_t most) const {
+                                           std::size_t max_keys) const {
   cluster::SlotKeys out;
-  TRUSS_ASSIGN(const auto revisions, impl_->find_slot_keys(revision, slots, most, out));
+  TRUSS_ASSIGN(const auto revisions, impl_->find_slot_keys(revision, slots, max_keys, out));
   TRUSS_ASSIGN(ReadView view, impl_->backend->view());
   for (std::size_t i = 0; i < revisions.size(); ++i) {
     const Revision at = revisions[i];

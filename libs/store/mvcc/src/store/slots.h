@@ -11,15 +11,15 @@
 
 namespace truss::mvcc {
 
-/// Adds the record of a live key; they come in order of revision.
+/// Adds the record of a live key to its slot's hash. Records must be added in revision order.
 inline void add_record(cluster::SlotHashes& hashes, ByteView key, ByteView record_key,
                        ByteView value) {
-  if (key.empty()) return;  // of a bumped revision, which members of 0.2.0 leave out too
+  if (key.empty()) return;  // an empty key marks a revision bump; Truss 0.2.0 members skip it too
   std::uint32_t& slot = hashes.slots[crc32c(key) % cluster::kSlots];
   slot = crc32c(value, crc32c(record_key, slot));
 }
 
-/// The hashes found last. Thread: any.
+/// A cache of the most recently computed slot hashes. Thread: any.
 class KeptSlots {
  public:
   static constexpr std::size_t kMost = 4;
@@ -29,7 +29,7 @@ class KeptSlots {
     kept_.push_front(std::make_shared<const cluster::SlotHashes>(std::move(hashes)));
     if (kept_.size() > kMost) kept_.pop_back();
   }
-  /// Null if they aren't known.
+  /// Returns the hashes at `revision`, or null if they are not cached.
   std::shared_ptr<const cluster::SlotHashes> find(std::int64_t revision) const {
     const std::lock_guard lock(mutex_);
     const auto found = std::find_if(kept_.begin(), kept_.end(),

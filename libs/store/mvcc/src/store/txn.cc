@@ -238,7 +238,9 @@ Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
   result.succeeded = path.front();
   for (const RequestOp& op : branch_of(request, result.succeeded)) {
     const auto* range = std::get_if<RangeRequest>(&op.op);
-    if (!range) return fail(Code::kInvalidArgument, "read_txn: the txn has an op that is no range");
+    if (!range)
+      return fail(Code::kInvalidArgument,
+                  "read_txn: the transaction contains an operation other than a range request");
     TRUSS_TRY(check_revision(*range, txn.revision(), txn.compact_revision()));
     TRUSS_ASSIGN(RangeResult found, txn.range(*range));
     result.responses.emplace_back().op = std::move(found);

@@ -4,15 +4,15 @@
 #include "truss/mvcc/request_codec.h"
 #include "truss/mvcc/txn.h"
 
-/// Txns of any depth, without recursion. All compares see the store as it was before the txn, so
-/// the ops that will run are known beforehand.
+/// Flattens nested transactions of any depth without recursion. All compares see the store as it
+/// was before the transaction, so the operations that will run are known in advance.
 namespace truss::mvcc {
 namespace {
 
-/// An op that is still to be looked at.
+/// An operation that has not been processed yet.
 struct PendingOp {
   RequestOp op;
-  ByteView nested;  ///< its encoding, if it is a txn
+  ByteView nested;  ///< the encoded operation, if it is a transaction
   bool runs = false;
 };
 
@@ -21,7 +21,7 @@ Result<TxnLevel> decode_level(ByteView encoded) {
   return fail(Code::kCorruption, "malformed TxnRequest");
 }
 
-/// The first op comes to lie on top.
+/// Pushes a branch's operations in reverse order, so that the first one is on top of the stack.
 void push_branch(std::vector<PendingOp>& stack, const std::vector<RequestOp>& ops,
                  const std::vector<ByteView>& nested, bool runs) {
   auto next = nested.rbegin();
@@ -31,8 +31,8 @@ void push_branch(std::vector<PendingOp>& stack, const std::vector<RequestOp>& op
   }
 }
 
-/// A txn without compares: `success` has the ops that run, `failure` all others, and a range for
-/// each compare.
+/// Returns a transaction without compares. Its `success` list has the operations that will run. Its
+/// `failure` list has all other operations, and one range request for each compare.
 Result<TxnRequest> flatten_nested(Store& store, ByteView encoded) {
   TxnRequest flat;
   std::vector<PendingOp> stack;

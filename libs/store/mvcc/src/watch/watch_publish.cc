@@ -4,16 +4,18 @@
 #include "truss/common/check.h"
 #include "watch/watch_hub.h"
 
-/// From a write to the synced watchers. An event is made once, with its old value; the events of
-/// entries that are applied together reach a watcher as one response.
+/// Delivers writes to the synced watchers. Each event is built once, including its previous value.
+/// The events of entries that are applied together reach a watcher in one response.
 namespace truss::mvcc {
 namespace {
 
-/// Once so much is gathered it goes out. Far below the 4 MiB that gRPC clients take by default.
-constexpr std::size_t kMostGatheredBytes = 128 << 10;
-/// Old values are read at once, as the next entry may be a compaction. Writers wait meanwhile, so
-/// beyond this much of one revision they are read when the response is sent.
-constexpr std::size_t kMostReadBytes = 4 << 20;
+/// Gathered events are sent once they reach this size, which is far below the default 4 MiB message
+/// limit of gRPC clients.
+constexpr std::size_t kMaxGatheredBytes = 128 << 10;
+/// Previous values are read immediately, because the next entry may be a compaction. That blocks
+/// writers, so once a revision's events exceed this size, the remaining values are read when the
+/// response is sent.
+constexpr std::size_t kMaxReadBytes = 4 << 20;
 
 }  // namespace
 
@@ -22,8 +24,8 @@ void WatchHub::publish(const std::function<void()>& make_visible, std::span<cons
   std::lock_guard lock(mutex_);
   make_visible();
   if (synced_.empty() || down_) return;
-  for (const Change& change : changes) gather(change, revision, gathered_.bytes < kMostReadBytes);
-  if (!gathering_ || gathered_.bytes >= kMostGatheredBytes) offer_gathered();
+  for (const Change& change : changes) gather(change, revision, gathered_.bytes < kMaxReadBytes);
+  if (!gathering_ || gathered_.bytes >= kMaxGatheredBytes) offer_gathered();
 }
 
 void WatchHub::set_gathering(bool on) {
@@ -45,7 +47,8 @@ void WatchHub::gather(const Change& change, std::int64_t revision, bool may_read
   });
   if (gathered_.hits.size() == hits_before) return;
   if (with_previous && may_read && change.previous) {
-    // What the same revision has put is no old value; only a nested txn gets here.
+    // A value written in the same revision is not a previous value. Only a nested transaction can
+    // cause this case.
     if (change.previous->main < revision) event->prev_kv = source_->record_at(*change.previous);
   }
   gathered_.bytes += event->size_bytes();
@@ -60,7 +63,7 @@ void WatchHub::offer_gathered() {
   };
   if (!std::ranges::is_sorted(all.hits, by_broadcast))
     std::ranges::stable_sort(all.hits, by_broadcast);
-  // Neighbours most often want the same, and then share one list.
+  // Consecutive broadcasts usually match the same events, in which case they share one list.
   EventList list;
   std::span<const Hit> listed;
   bool with_previous = false;
@@ -68,14 +71,14 @@ void WatchHub::offer_gathered() {
     WatchBroadcast& broadcast = *first->broadcast;
     const auto last = std::find_if(first, all.hits.end(),
                                    [&](const Hit& hit) { return hit.broadcast != &broadcast; });
-    const std::span<const Hit> wanted(std::exchange(first, last), last);
+    const std::span<const Hit> hits(std::exchange(first, last), last);
     if (broadcast.front().prev_kv != with_previous ||
-        !std::ranges::equal(wanted, listed, {}, &Hit::event, &Hit::event)) {
-      listed = wanted;
+        !std::ranges::equal(hits, listed, {}, &Hit::event, &Hit::event)) {
+      listed = hits;
       with_previous = broadcast.front().prev_kv;
       std::vector<Event> events;
-      events.reserve(wanted.size());
-      for (const Hit& hit : wanted) {
+      events.reserve(hits.size());
+      for (const Hit& hit : hits) {
         const Event& event = all.events[hit.event];
         events.push_back({event.type, event.kv, with_previous ? event.prev_kv : std::nullopt});
       }
@@ -92,7 +95,8 @@ void WatchHub::offer(WatchBroadcast& broadcast, const EventList& events) {
     events_total_ += events.size() * broadcast.watchers().size();
     return;
   }
-  const std::vector<Watcher*> slow = broadcast.watchers();  // it ends with the last one's removal
+  // copied, because removing the last watcher destroys the broadcast.
+  const std::vector<Watcher*> slow = broadcast.watchers();
   for (Watcher* watcher : slow) {
     synced_.remove(*watcher);
     watcher->next_revision = source_->current_revision() + 1;

@@ -4,14 +4,15 @@
 #include <string>
 #include <string_view>
 
-/// End points in the forms that etcd's client takes.
+/// Parses endpoints in the forms that etcd's client accepts.
 namespace truss::client {
 
-/// What net::Channel dials: `host:port` of `http://host:port/`, and `unix:PATH` of `unix:PATH`,
-/// `unix://PATH` and the same with `unixs`.
+/// Returns the address for net::Channel to dial. `http://host:port/` becomes `host:port`.
+/// `unix:PATH`, `unix://PATH` and their `unixs` forms become `unix:PATH`.
 std::string dial_address(std::string_view endpoint);
 
-/// True for `https` and `unixs`, false for `http`; nullopt where the options decide.
+/// Returns true for `https` and `unixs`, false for `http`, and nullopt for any other endpoint, for
+/// which the client's options decide whether to use TLS.
 std::optional<bool> scheme_wants_tls(std::string_view endpoint);
 
 }  // namespace truss::client

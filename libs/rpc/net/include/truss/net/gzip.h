@@ -8,12 +8,13 @@
 
 namespace truss::net {
 
-/// `bytes` in gzip's format (RFC 1952), made fast rather than small.
+/// Compresses `bytes` in the gzip format (RFC 1952), favoring speed over size.
 std::string gzip(ByteView bytes);
 
-/// What is in gzip's format in `bytes`, one member or several.
-/// Errors: kResourceExhausted: it is larger than `limit_bytes`, of which no more than a few are
-/// kept; kInvalidArgument: not gzip, damaged, or cut.
+/// Decompresses `bytes`, which holds one or more gzip members.
+/// Errors: kResourceExhausted if the output exceeds `limit_bytes`, in which case decompression
+/// stops just past the limit; kInvalidArgument if the input is not gzip, is corrupt or is
+/// truncated.
 Result<std::string> gunzip(ByteView bytes, std::size_t limit_bytes);
 
 }  // namespace truss::net

@@ -13,49 +13,52 @@
 namespace truss::net {
 
 enum class LookupKind : std::uint8_t {
-  kAddresses,  ///< of a host, IPv4 and IPv6; a numeric host is its own answer
-  kNames,      ///< of a numeric address
+  kAddresses,  ///< the IPv4 and IPv6 addresses of a host; an IP address resolves to itself
+  kNames,      ///< the names of an IP address (reverse lookup)
   kServices,   ///< SRV records of `_service._tcp.domain`
 };
 
-/// One answer of a look-up. The numbers are those of an SRV record.
+/// One record of a lookup result. Port, priority and weight are set only for SRV records.
 struct NameRecord {
-  std::string host;  ///< `127.0.0.1`, `::1`, or a name without its last dot
+  std::string host;  ///< `127.0.0.1`, `::1`, or a name without its trailing dot
   std::uint16_t port = 0;
   std::uint16_t priority = 0;
   std::uint16_t weight = 0;
 };
 
-/// At least one record. Errors, as `lookup NAME: …`: kNotFound (there is no such name),
-/// kDeadlineExceeded (no answer), kUnavailable (a name server fails), kCanceled (stopped).
+/// The result of a lookup. A successful result has at least one record.
+/// Errors, with the prefix `lookup NAME: `: kNotFound if the name does not exist; kDeadlineExceeded
+/// on a timeout; kUnavailable if a name server fails; kCanceled if the resolver was stopped.
 using NameRecords = Result<std::vector<NameRecord>>;
 
-/// For callers without a limit of their own.
+/// The default lookup timeout.
 inline constexpr Duration kLookupLimit = std::chrono::seconds(30);
 
-/// Looks names up in /etc/hosts and by the name servers of /etc/resolv.conf, which are read anew
-/// each time. Look-ups run side by side on a thread that starts with the first of them, so a name
-/// without an answer delays only those who ask for it. Callers with the same question share one
-/// look-up; nothing is cached.
+/// Resolves names using /etc/hosts and the name servers in /etc/resolv.conf. Both files are reread
+/// for each lookup. Lookups run concurrently on one thread, which starts on first use, so a slow
+/// name delays only its own callers. Concurrent identical queries share one lookup. Results are not
+/// cached.
 ///
 /// Thread: any.
 class Resolver {
  public:
   using Done = absl::AnyInvocable<void(NameRecords)>;
 
-  /// \param name_servers  `127.0.0.1:5300,…`; empty: the machine's
+  /// \param name_servers  a list such as `127.0.0.1:5300,…`, or empty for the system's servers
   explicit Resolver(std::string name_servers = {});
-  ~Resolver();  ///< stop()
+  ~Resolver();  ///< calls stop()
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;
 
-  /// Calls `done` once, within `limit` of real time: on the resolver's thread, which it must not
-  /// block, or inside this call.
+  /// Starts a lookup and calls `done` once, within `limit` of real time. `done` runs either inside
+  /// this call or on the resolver's thread, and must not block.
   void look_up(LookupKind kind, const std::string& name, Duration limit, Done done);
-  /// Looks all up at once and waits. Returns: their answers, in order. Not on a thread that serves.
+  /// Resolves all `names` concurrently, blocks until they finish, and returns the results in the
+  /// same order. Do not call it on a thread that serves requests.
   std::vector<NameRecords> await(LookupKind kind, const std::vector<std::string>& names,
                                  Duration limit = kLookupLimit);
-  /// Cancels open and later look-ups without waiting for a name server. Not from a callback.
+  /// Cancels all pending and future lookups without waiting for a name server. Do not call it from
+  /// a callback.
   void stop();
 
  private:
@@ -63,9 +66,10 @@ class Resolver {
   std::unique_ptr<Impl> impl_;
 };
 
-/// Whether `host` is an address already: `127.0.0.1`, `::1`, `fe80::1%eth0`.
+/// Whether `host` is an IP address, such as `127.0.0.1`, `::1` or `fe80::1%eth0`.
 bool is_numeric_host(const std::string& host);
-/// The one that Go takes where one must do: the first of IPv4, if any. `addresses`: not empty.
+/// Selects one address as Go does: the first IPv4 address, or else the first address. `addresses`
+/// must not be empty.
 std::string preferred_address(const std::vector<NameRecord>& addresses);
 
 }  // namespace truss::net

@@ -10,20 +10,21 @@
 
 namespace truss::net {
 
-/// A certificate that signs itself, for `hosts` (names and addresses without brackets), and its
-/// key. *Source:* etcd transport.SelfCert (P-521, organisation etcd).
+/// Generates a private key and a self-signed certificate for `hosts`, which are DNS names or IP
+/// addresses without brackets. Source: etcd transport.SelfCert (P-521, organization "etcd").
 TlsFiles self_signed(const std::vector<std::string>& hosts, std::uint64_t years);
 
-/// A certificate and its key, as files.
+/// The paths of a certificate and its private key.
 struct CertificateFiles {
   std::string certificate;
   std::string key;
-  bool made = false;  ///< just now
+  bool made = false;  ///< this call generated the files
 };
 
-/// Likewise in `folder`/cert.pem and key.pem, which is made if need be. What is there stays, unless
-/// it has expired. Durability: none; it can always be made anew.
-Result<CertificateFiles> self_signed_certificate(FileSystem& files, const std::string& folder,
+/// Writes a self-signed certificate and its key to cert.pem and key.pem in `directory`, creating
+/// the directory if necessary. Existing files are kept unless the certificate has expired.
+/// Durability: the files are not synced, because they can be generated again.
+Result<CertificateFiles> self_signed_certificate(FileSystem& files, const std::string& directory,
                                                  const std::vector<std::string>& hosts,
                                                  std::uint64_t years);
 

@@ -13,34 +13,37 @@
 
 namespace truss::net {
 
-/// Says where connections go.
+/// Selects the backend for each connection of a TcpRelay.
 ///
-/// Thread: called on the relay's; must not block.
+/// Thread: methods are called on the relay's thread and must not block.
 class TcpRoute {
  public:
   virtual ~TcpRoute() = default;
-  /// `host:port` for a client that was led in vain to those `tried`; nullopt: there is no other.
+  /// Returns the next `host:port` to try for a client, given the addresses that have already failed
+  /// for it. Returns nullopt if no address is left.
   virtual std::optional<std::string> next(const std::vector<std::string>& tried) = 0;
   virtual void reached(const std::string& address) = 0;
   virtual void failed(const std::string& address, const Error& why) = 0;
 };
 
-/// Takes TCP connections and passes their bytes on as they are, both ways, each end's end apart:
-/// who has sent all may still read. Holds no more of a connection than one piece that its other
-/// end hasn't taken.
+/// Accepts TCP connections and forwards their bytes unchanged in both directions. Each direction
+/// closes independently, so a client that half-closes its connection can still read. The relay
+/// buffers at most one read per direction.
 ///
-/// Thread: the owner's; the work is done on `thread`.
+/// Thread: call the methods from the owner's thread. The I/O runs on `thread`.
 class TcpRelay {
  public:
-  /// All are borrowed. \param dial_timeout  for one address
+  /// All references must outlive the relay.
+  /// \param dial_timeout  the timeout for connecting to one address
   TcpRelay(IoThread& thread, Logger& logger, TcpRoute& route, Duration dial_timeout);
-  ~TcpRelay();  ///< stop()
+  ~TcpRelay();  ///< calls stop()
   TcpRelay(const TcpRelay&) = delete;
   TcpRelay& operator=(const TcpRelay&) = delete;
 
-  /// Binds, and takes clients from then on. Returns and errors: as Server::listen.
+  /// Binds `address` and starts accepting clients. Result and errors: as for Server::listen.
   Result<std::string> listen(const std::string& address);
-  /// Connects to an address and hangs up. `done` comes once, on `thread`, unless stopped before.
+  /// Tests whether `address` accepts a connection. Calls `done` once on `thread`, unless the relay
+  /// is stopped first.
   void probe(const std::string& address, std::function<void(Result<> reached)> done);
   /// Closes every connection. Idempotent.
   void stop();

@@ -11,36 +11,37 @@
 
 namespace truss::net {
 
-/// True if the client wants to go on as a WebSocket.
+/// Whether `request` asks for an upgrade to the WebSocket protocol.
 bool asks_for_websocket(const HttpRequest& request);
-/// Header fields of the answer 101 that agrees.
-/// Errors: kInvalidArgument, saying what is wrong with the request.
+/// Returns the headers of the 101 response that accepts the upgrade.
+/// Errors: kInvalidArgument, with a message that says what is wrong with the request.
 Result<Metadata> accept_websocket(const HttpRequest& request);
 
-/// The server's end of a WebSocket (RFC 6455) as bytes in and bytes out: knows no socket. Frames,
-/// pings and the closing handshake are wslay's.
+/// The server side of a WebSocket (RFC 6455). It consumes and produces bytes and does no I/O. The
+/// wslay library handles frames, pings and the closing handshake.
 ///
-/// Thread: one at a time.
+/// Thread: not thread-safe.
 class WebSocket {
  public:
-  /// `on_message` gets each whole message, text or not, inside receive().
+  /// `on_message` is called from receive() for each complete text or binary message.
   WebSocket(std::size_t max_message_bytes, std::function<void(ByteView)> on_message);
   ~WebSocket();
   WebSocket(const WebSocket&) = delete;
   WebSocket& operator=(const WebSocket&) = delete;
 
-  /// Bytes of the client. What is no WebSocket ends it, with a reason for the client.
+  /// Processes bytes from the client. A protocol error closes the WebSocket with a close frame that
+  /// gives the reason.
   void receive(ByteView bytes);
-  /// Memory that the unfinished message takes.
+  /// Returns the memory used by the partially received message, in bytes.
   std::size_t held_bytes() const;
-  /// Queues a text message; none after close().
+  /// Queues a text message. Does nothing after close().
   void send(ByteView text);
-  /// Tells the client that this is the end.
+  /// Queues a close frame.
   void close();
-  /// Takes what is to be sent.
+  /// Removes and returns the bytes that are queued for the client.
   std::string pull();
-  /// The client said the end, or what it said was none of our language: send what pull() gives,
-  /// then close the connection.
+  /// Whether the client has sent a close frame or violated the protocol. If so, send the output of
+  /// pull() and then close the connection.
   bool finished() const;
 
  private:

@@ -5,11 +5,11 @@
 
 namespace truss::auth {
 
-/// On whose behalf a request comes. etcd's `auth.AuthInfo`.
+/// The user that a request is made for. Corresponds to etcd's `auth.AuthInfo`.
 struct AuthInfo {
   std::string user;
-  /// The auth revision that the token was given at; 0 if the token names none (simple tokens): it
-  /// stands for the revision of the moment when the request is looked at.
+  /// The auth revision at which the token was issued. Simple tokens carry no revision and use 0,
+  /// which means the revision that is current when the request is checked.
   std::uint64_t revision = 0;
 
   friend bool operator==(const AuthInfo&, const AuthInfo&) = default;

@@ -2,8 +2,8 @@
 
 #include "truss/common/error.h"
 
-/// The errors of users and roles that a client of etcd may see, with the exact texts that clients
-/// match on and the codes that go on the wire. Source: api/v3rpc/rpctypes/error.go.
+/// The auth errors that clients can receive. The texts and gRPC codes are exactly etcd's, because
+/// clients match on them. Source: api/v3rpc/rpctypes/error.go.
 namespace truss::auth::errors {
 
 Error root_user_not_exist();      ///< FailedPrecondition
@@ -15,7 +15,7 @@ Error role_already_exist();       ///< FailedPrecondition
 Error role_not_found();           ///< FailedPrecondition
 Error role_empty();               ///< InvalidArgument
 Error auth_failed();              ///< InvalidArgument
-Error no_password_user();         ///< Unknown on the wire, as etcd's own mapping has it
+Error no_password_user();         ///< Unknown, as in etcd
 Error permission_not_given();     ///< InvalidArgument
 Error permission_denied();        ///< PermissionDenied
 Error role_not_granted();         ///< FailedPrecondition

@@ -10,12 +10,12 @@
 
 namespace truss::auth {
 
-/// The tokens that `--auth-token` asks for: `simple`, or `jwt,sign-method=RS256,priv-key=FILE` with
-/// optional `pub-key=FILE` and `ttl=5m`.
-/// `simple_ttl`: of `--auth-token-ttl`, for simple tokens.
-/// The references outlive the result.
-/// *Errors:* etcd's, and what is wrong: an unknown kind, method or malformed option; keys that
-/// can't be read or don't belong together.
+/// Creates the token provider that `--auth-token` selects: `simple`, or
+/// `jwt,sign-method=RS256,priv-key=FILE` with optional `pub-key=FILE` and `ttl=5m`. `simple_ttl` is
+/// the value of `--auth-token-ttl`, and applies to simple tokens. The references must outlive the
+/// provider.
+/// Errors: etcd's text followed by the cause, which is an unknown token type or signing method, a
+/// malformed option, or keys that are unreadable or do not match.
 Result<std::unique_ptr<TokenProvider>> make_tokens(std::string_view options, Duration simple_ttl,
                                                    FileSystem& files, Runtime& runtime,
                                                    Logger& logger);

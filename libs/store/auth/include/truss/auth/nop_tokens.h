@@ -5,8 +5,8 @@
 
 namespace truss::auth {
 
-/// Gives no tokens and knows none: users are those of certificates alone. What etcd does for an
-/// empty `--auth-token`.
+/// A provider that neither issues nor accepts tokens, so users can authenticate only with client
+/// certificates. etcd behaves this way when `--auth-token` is empty.
 class NopTokens final : public TokenProvider {
  public:
   static NopTokens& instance() {

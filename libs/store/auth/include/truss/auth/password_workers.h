@@ -14,45 +14,46 @@
 namespace truss::auth {
 
 struct PasswordOptions {
-  int cost = kDefaultBcryptCost;  ///< of new hashes, and of the work for users that don't exist
+  int cost = kDefaultBcryptCost;  ///< bcrypt cost for new hashes and for checks of unknown users
   std::size_t threads = 2;
-  std::size_t max_waiting = 4096;  ///< passwords that wait for a thread; what comes then is refused
-  Duration patience = std::chrono::seconds(5);  ///< whoever waited longer is gone
-  /// For how long after its last use a password that was proved need not be hashed again.
+  std::size_t max_waiting = 4096;  ///< maximum queued passwords; further requests are rejected
+  Duration patience = std::chrono::seconds(5);  ///< requests queued for longer than this time out
+  /// How long a successful password check stays cached after its last use.
   Duration remembered = std::chrono::minutes(1);
-  /// Runs first on each thread but one: the owner gives way to others there. That one keeps the
-  /// share of a processor that everybody has: without it nobody would log in on a busy machine, and
-  /// those who try again would keep it busy.
+  /// Runs at startup on every worker thread except the first, so that the owner can lower their
+  /// priority. The first thread keeps its normal CPU share. Otherwise, no login would succeed on a
+  /// busy machine, and the clients' retries would keep the machine busy.
   std::function<void()> on_spare_thread = [] {};
 };
 
-/// Hashes and checks passwords on threads of its own: one takes some 60 ms, and a thousand clients
-/// that log in at once must not keep a heartbeat or a read waiting.
+/// Hashes and checks passwords on dedicated threads. One hash takes about 60 ms, and a thousand
+/// concurrent logins must not delay heartbeats or reads.
 ///
-/// Clients that come again within a minute, as after the loss of a member, are let in without
-/// hashing. What is remembered is a MAC of user, stored hash and password under a random key of
-/// this process, so it ends with the password and tells nothing outside. A wrong password and an
-/// unknown user always cost a whole hash; the same one asked by several at once costs one.
+/// A successful check is cached for one minute, so clients that reconnect after a member fails skip
+/// bcrypt. The cache stores a MAC of the user, the stored hash and the password, under a random
+/// per-process key. An entry therefore stops matching when the password changes, and is useless
+/// outside this process. A wrong password or an unknown user always costs a full hash. Concurrent
+/// identical checks share one hash.
 ///
-/// Thread: any. A callback runs once, on a thread of these or inside the call; it must not block.
-/// *Errors* of all: `etcdserver: too many requests`, `etcdserver: request timed out`,
-/// `etcdserver: server stopped`.
+/// Thread: any. Each callback runs once, on a worker thread or inside the call, and must not block.
+/// Errors: `etcdserver: too many requests`, `etcdserver: request timed out`, `etcdserver: server
+/// stopped`.
 class PasswordWorkers {
  public:
   using HashDone = absl::AnyInvocable<void(Result<std::string>)>;
   using CheckDone = absl::AnyInvocable<void(Result<bool>)>;
 
   PasswordWorkers(Runtime& runtime, PasswordOptions options);
-  ~PasswordWorkers();  ///< stop()
+  ~PasswordWorkers();  ///< calls stop()
   PasswordWorkers(const PasswordWorkers&) = delete;
   PasswordWorkers& operator=(const PasswordWorkers&) = delete;
 
-  /// As hash_password().
+  /// Runs hash_password() on a worker thread.
   void hash(std::string password, HashDone done);
-  /// Whether it is the password that `hash`, as the store has it, was made from. `hash` empty:
-  /// there is no such user, or none with a password; takes as long, and answers false.
+  /// Checks `password` against the stored `hash`. Pass an empty `hash` if the user does not exist
+  /// or has no password. The check then takes the usual time and returns false.
   void check(std::string_view user, std::string_view hash, std::string password, CheckDone done);
-  /// Ends the threads; what waits is answered with an error. Idempotent. Not from a callback.
+  /// Stops the threads and fails all queued requests. Idempotent. Do not call it from a callback.
   void stop();
 
  private:

@@ -9,8 +9,8 @@
 #include "truss/common/field_reader.h"
 #include "truss/schema/auth.h"
 
-/// What a log entry may ask of users and roles: the fields 1000 to 1204 of etcd's
-/// InternalRaftRequest, each by its number there.
+/// The auth requests that a raft entry can contain: fields 1000 to 1204 of etcd's
+/// InternalRaftRequest. Each type's kField is its field number.
 namespace truss::auth {
 
 struct EnableRequest {
@@ -19,11 +19,11 @@ struct EnableRequest {
 struct DisableRequest {
   static constexpr std::uint32_t kField = 1011;
 };
-/// A user whose password the member that was asked has found right.
+/// A login whose password was already verified by the member that received it.
 struct AuthenticateRequest {
   static constexpr std::uint32_t kField = 1012;
   std::string name{};
-  std::string simple_token{};  ///< TokenProvider::prefix() of that member
+  std::string simple_token{};  ///< from TokenProvider::prefix() on that member
 };
 struct StatusRequest {
   static constexpr std::uint32_t kField = 1013;
@@ -31,8 +31,8 @@ struct StatusRequest {
 struct UserAddRequest {
   static constexpr std::uint32_t kField = 1100;
   std::string name{};
-  std::string password{};         ///< as written by releases before 3.5
-  std::string hashed_password{};  ///< since 3.5: base64 of bcrypt's text
+  std::string password{};         ///< plaintext, written by etcd before 3.5
+  std::string hashed_password{};  ///< base64 of the bcrypt hash, written since 3.5
   bool no_password = false;
 };
 struct UserDeleteRequest {
@@ -46,8 +46,8 @@ struct UserGetRequest {
 struct UserChangePasswordRequest {
   static constexpr std::uint32_t kField = 1103;
   std::string name{};
-  std::string password{};         ///< see UserAddRequest
-  std::string hashed_password{};  ///< likewise
+  std::string password{};         ///< plaintext, written by etcd before 3.5
+  std::string hashed_password{};  ///< base64 of the bcrypt hash, written since 3.5
 };
 struct UserGrantRoleRequest {
   static constexpr std::uint32_t kField = 1104;
@@ -82,8 +82,8 @@ struct RoleGrantPermissionRequest {
   std::string role{};
   std::optional<schema::Permission> permission{};
 };
-/// Whether it names keys: neither an empty first key nor a range upside down. The first patches of
-/// 3.4 take any permission, which then opens nothing.
+/// Whether the permission covers any key: its key is not empty and its range is not inverted. Early
+/// 3.4 releases of etcd accept invalid ranges, which then grant no access.
 bool is_valid_range(const schema::Permission& permission);
 
 struct RoleRevokePermissionRequest {
@@ -100,16 +100,17 @@ using Request =
                  RoleDeleteRequest, RoleGetRequest, RoleGrantPermissionRequest,
                  RoleRevokePermissionRequest>;
 
-/// The request that `field` of InternalRaftRequest holds, empty; nullopt if it is none of these.
+/// Returns an empty request of the type stored in `field` of InternalRaftRequest, or nullopt if the
+/// field is not an auth request.
 std::optional<Request> request_of(std::uint32_t field);
-/// Reads the message `bytes` onto what `out` holds already, as protobuf merges; marks `outer` bad
-/// if it is malformed.
+/// Decodes the message `bytes` and merges it into `out`, following protobuf's merge rules. Marks
+/// `outer` as failed if the message is malformed.
 void read(Request& out, ByteView bytes, FieldReader& outer);
-/// Its field of InternalRaftRequest.
+/// Returns the request's field number in InternalRaftRequest.
 std::uint32_t field_of(const Request& request);
 
-/// Whether a user or role of this name can be stored. *Errors:* kInvalidArgument above 32 768
-/// bytes, the longest key of a bolt file.
+/// Checks that a user or role name can be stored.
+/// Errors: kInvalidArgument if it exceeds 32,768 bytes, the maximum key size in a bolt file.
 Result<> check_name(std::string_view name);
 
 }  // namespace truss::auth

@@ -10,33 +10,34 @@
 
 namespace truss::auth {
 
-/// Makes tokens for users who have proved their password, and tells whose a token is.
+/// Issues tokens to authenticated users, and maps tokens back to users.
 /// Thread: any. Source: server/auth/store.go, `TokenProvider`.
 class TokenProvider {
  public:
   virtual ~TokenProvider() = default;
 
-  /// Authentication was switched on; tokens can be assigned from now on. Idempotent.
+  /// Called when authentication is enabled. Tokens can be assigned afterwards. Idempotent.
   virtual void enable() = 0;
-  /// Authentication was switched off: forgets every token that is kept here. Idempotent.
+  /// Called when authentication is disabled. Discards all stored tokens. Idempotent.
   virtual void disable() = 0;
 
-  /// What the member that a client logs in at puts into the log entry (`simple_token` of
-  /// InternalAuthenticateRequest), so that all members assign the same token; empty if tokens need
-  /// no such agreement (JWT).
+  /// Generates the value that the member handling a login puts in the raft entry (`simple_token` of
+  /// InternalAuthenticateRequest), so that all members assign the same token. Returns an empty
+  /// string for JWT, which needs no such agreement.
   virtual Result<std::string> prefix() = 0;
 
-  /// The token of a user, made when the entry of an Authenticate is applied, on each member.
-  /// `simple_token`: the entry's, from prefix(); `raft_index`: the entry's.
-  /// *Errors:* etcd's own, if this member can't sign.
+  /// Issues a user's token. Each member calls this method when it applies an Authenticate entry.
+  /// `simple_token` is the entry's value from prefix(), and `raft_index` is the entry's index.
+  /// Errors: etcd's error if this member cannot sign tokens.
   virtual Result<std::string> assign(std::string_view user, std::uint64_t auth_revision,
                                      std::string_view simple_token, std::uint64_t raft_index) = 0;
 
-  /// Whose token this is; nothing if it is unknown, expired or wrongly signed. Waits for nothing:
-  /// a simple token whose entry has not been applied here yet is unknown (see `token_index`).
+  /// Returns the token's user, or nullopt if the token is unknown, expired or incorrectly signed.
+  /// Never waits: a simple token is unknown until this member has applied its entry (see
+  /// `token_index`).
   virtual std::optional<AuthInfo> info(std::string_view token) = 0;
 
-  /// The user is gone or has a new password: forgets the tokens that are kept for it.
+  /// Discards a user's stored tokens, after the user was deleted or the password was changed.
   virtual void invalidate_user(std::string_view user) = 0;
 };
 

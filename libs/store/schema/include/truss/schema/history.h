@@ -12,7 +12,7 @@ class Tx;
 
 namespace truss::schema {
 
-/// Revisions [first, last], both included.
+/// An inclusive range of revisions.
 struct RevisionRange {
   std::int64_t first = 0;
   std::int64_t last = 0;
@@ -20,26 +20,28 @@ struct RevisionRange {
   friend bool operator==(const RevisionRange&, const RevisionRange&) = default;
 };
 
-/// What a db lacks of its own history, as what is left of it shows.
+/// The gaps in a database's history that can be inferred from its remaining records.
 struct MissingHistory {
   static constexpr std::size_t kMaxKeys = 1000;
-  /// Above the last compaction each revision changed a key, so each must have a record.
+  /// Revisions that have no record. Every revision after the last compaction changed a key, so it
+  /// should have one.
   std::vector<RevisionRange> revisions;
-  /// Keys with a version whose predecessor is gone: the first of them, in order of the keys.
+  /// The first kMaxKeys keys, in key order, that have a version whose predecessor is missing.
   std::vector<std::string> keys;
   std::uint64_t key_count = 0;
-  std::int64_t last = 0;  ///< the newest revision that is left; what came after it leaves no trace
+  /// The newest remaining revision; the loss of later revisions cannot be detected.
+  std::int64_t last = 0;
 
   bool whole() const { return revisions.empty() && key_count == 0; }
 };
 
-/// Reads bucket `key` once; keeps each key in memory. *Errors:* kCorruption.
-/// *Thread:* the transaction's.
+/// Finds the gaps by scanning the `key` bucket once. Holds every key in memory.
+/// Errors: kCorruption. Thread: the transaction's.
 Result<MissingHistory> missing_history(bolt::Tx& tx);
 
-/// Has everything up to the last missing revision count as compacted: who asks for a revision in
-/// between, or watches from there, is told so instead of getting less than there was. Records stay.
-/// Nothing if none is missing. *Errors:* I/O.
+/// Marks the database as compacted up to the last missing revision. A client that reads or watches
+/// from an earlier revision then gets a compaction error instead of incomplete data. No records are
+/// deleted. Does nothing if no revision is missing. Errors: I/O.
 Result<> mark_missing_compacted(bolt::Tx& tx, const MissingHistory& missing);
 
 }  // namespace truss::schema

@@ -4,8 +4,8 @@
 
 namespace truss::schema {
 
-/// A message of the bolt engine with keys of bucket `key` named as revisions: `12_3` in place of
-/// `"\x00\x00…"`. Other quoted keys stay as they are.
+/// Rewrites a bolt error message so that keys of the `key` bucket appear as revisions, such as
+/// `12_3` instead of `"\x00\x00…"`. Other quoted keys are not changed.
 std::string with_revisions(const std::string& message);
 
 }  // namespace truss::schema

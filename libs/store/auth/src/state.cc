@@ -1,4 +1,4 @@
-#include "picture.h"
+#include "state.h"
 
 #include <algorithm>
 
@@ -18,7 +18,7 @@ bool has(const std::vector<std::string>& roles, std::string_view role) {
   return std::binary_search(roles.begin(), roles.end(), role, std::less<>());
 }
 
-void AuthStore::Picture::set_user(schema::AuthUser user) {
+void AuthStore::State::set_user(schema::AuthUser user) {
   Account account{std::move(user), false, KeyRanges(ties), KeyRanges(ties)};
   account.is_root = has(account.user.roles, kRoot);
   for (const std::string& name : account.user.roles) {
@@ -34,7 +34,7 @@ void AuthStore::Picture::set_user(schema::AuthUser user) {
   users[std::move(name)] = std::make_shared<const Account>(std::move(account));
 }
 
-void AuthStore::Picture::set_role(schema::AuthRole role) {
+void AuthStore::State::set_role(schema::AuthRole role) {
   const std::string name = role.name;
   roles[name] = std::make_shared<const schema::AuthRole>(std::move(role));
   for (auto& [user, account] : users) {

@@ -8,7 +8,7 @@
 
 namespace truss::auth {
 
-/// A user with all that its roles together allow.
+/// A user and the combined permissions of the user's roles.
 struct AuthStore::Account {
   schema::AuthUser user{};
   bool is_root = false;
@@ -16,8 +16,8 @@ struct AuthStore::Account {
   KeyRanges writable;
 };
 
-/// Everything at one revision. Copies share accounts and roles.
-struct AuthStore::Picture {
+/// All users and roles at one auth revision. Copies share the account and role objects.
+struct AuthStore::State {
   template <class T>
   using ByName = std::map<std::string, std::shared_ptr<const T>, std::less<>>;
 
@@ -27,12 +27,12 @@ struct AuthStore::Picture {
   ByName<Account> users{};
   ByName<schema::AuthRole> roles{};
 
-  /// Null if there is none.
+  /// Returns null if the user does not exist.
   const Account* user(std::string_view name) const { return find(users, name); }
   const schema::AuthRole* role(std::string_view name) const { return find(roles, name); }
-  /// Finds out what the user may do, by the roles as they are now.
+  /// Adds or replaces a user, and computes the user's permissions from the current roles.
   void set_user(schema::AuthUser user);
-  /// Users who have the role may do what it says from now on.
+  /// Adds or replaces a role, and recomputes the permissions of all users who have it.
   void set_role(schema::AuthRole role);
 
  private:
@@ -43,7 +43,7 @@ struct AuthStore::Picture {
   }
 };
 
-/// Whether a user's roles, which ascend, have this one.
+/// Whether the sorted list `roles` contains `role`.
 bool has(const std::vector<std::string>& roles, std::string_view role);
 
 }  // namespace truss::auth

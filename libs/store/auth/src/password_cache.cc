@@ -1,4 +1,4 @@
-#include "proved_passwords.h"
+#include "password_cache.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -20,11 +20,12 @@ void append_part(std::string& out, std::string_view part) {
 
 }  // namespace
 
-ProvedPasswords::~ProvedPasswords() { OPENSSL_cleanse(key_.data(), key_.size()); }
+PasswordCache::~PasswordCache() { OPENSSL_cleanse(key_.data(), key_.size()); }
 
-std::string ProvedPasswords::mac(std::string_view user, std::string_view hash,
-                                 std::string_view password) const {
-  // Not before: OpenSSL's random generator takes 250 KiB, and many members have no users.
+std::string PasswordCache::mac(std::string_view user, std::string_view hash,
+                               std::string_view password) const {
+  // Generate the key on first use, because OpenSSL's random generator allocates 250 KiB and many
+  // clusters have no users.
   std::call_once(key_made_, [this] {
     TRUSS_CHECK(RAND_bytes(key_.data(), static_cast<int>(key_.size())) == 1);
   });
@@ -43,14 +44,14 @@ std::string ProvedPasswords::mac(std::string_view user, std::string_view hash,
   return out;
 }
 
-void ProvedPasswords::add(const std::string& mac, MonoTime now) {
+void PasswordCache::add(const std::string& mac, MonoTime now) {
   if (until_.size() >= kMaxKept) {
     std::erase_if(until_, [now](const auto& entry) { return entry.second < now; });
   }
   if (until_.size() < kMaxKept) until_[mac] = now + remembered_;
 }
 
-bool ProvedPasswords::holds(const std::string& mac, MonoTime now) {
+bool PasswordCache::holds(const std::string& mac, MonoTime now) {
   const auto it = until_.find(mac);
   if (it == until_.end()) return false;
   if (now < it->second) {
