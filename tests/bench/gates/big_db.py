@@ -45,8 +45,8 @@ def start(settings):
     results = in_turns(part, settings, once)
     part.gates["start-time"] = column(results, 0, "s")
     part.gates["start-memory"] = column(results, 2, "B/key")
-    part.tables.append(table(f"Starts with {keys} keys of {VALUE_BYTES} B, in the page cache",
-                             ["seconds until healthy", "processor s", "anonymous B/key"], results))
+    part.tables.append(table(f"Startup with {keys} keys of {VALUE_BYTES} B, with the database in the page cache",
+                             ["Time until healthy (s)", "CPU time (s)", "Anonymous memory per key (B)"], results))
     for path in data.values():
         shutil.rmtree(path)
     return part
@@ -75,7 +75,7 @@ def snapshot(settings):
             server.stop()
             shutil.rmtree(data[kind])
     part.gates["snapshot-rate"] = column(results, 0, "MB/s")
-    part.tables.append(table("Streams to one client that throws them away", ["MB/s", "server s/GB", "client s/GB"], results))
+    part.tables.append(table("Throughput and CPU cost", ["MB/s", "Server CPU seconds per GB", "Client CPU seconds per GB"], results))
     return part
 
 
@@ -115,7 +115,7 @@ def compaction(settings):
     for path in made.values():
         shutil.rmtree(path)
     part.gates["compaction-cpu"] = column(results, 0, "s")
-    part.tables.append(table(f"Compaction of {keys // 2} deleted keys of {keys}", ["processor s", "seconds"], results))
+    part.tables.append(table(f"Compaction of {keys // 2} deleted keys out of {keys}", ["CPU time (s)", "Elapsed time (s)"], results))
     return part
 
 
@@ -138,5 +138,5 @@ def fill(settings):
 
     results = in_turns(part, settings, once)
     part.gates["fill-memory"] = column(results, 0, "MiB")
-    part.tables.append(table(f"{keys} keys of 1 KiB in transactions of 128 puts, 16 clients", ["RssAnon MiB", "seconds", "processor s"], results))
+    part.tables.append(table(f"{keys} keys of 1 KiB in transactions of 128 puts, 16 clients", ["Anonymous memory (MiB)", "Elapsed time (s)", "CPU time (s)"], results))
     return part

@@ -60,6 +60,6 @@ def measure(settings):
     if machine.have("strace"):
         names = {kind: by_name(settings, kind) for kind in ("ours", "etcd")}
         every = sorted(set(names["ours"]) | set(names["etcd"]), key=lambda n: -max(k.get(n, 0) for k in names.values()))
-        part.tables.append(Table("Calls per put under strace (which slows both, so that fewer share a batch)", ["call", "ours", "etcd"],
+        part.tables.append(Table("System calls per put under strace, which slows both servers and reduces batching", ["System call", "ours", "etcd"],
                                  [[n, names["ours"].get(n, 0), names["etcd"].get(n, 0)] for n in every[:12]]))
     return part

@@ -5,8 +5,8 @@ import os
 from . import machine
 from .parts import Pairs, Part, Table
 
-COLUMNS = [("ops_per_second", "operations/s"), ("p50_ms", "p50 ms"), ("p99_ms", "p99 ms"), ("server_cpu_us", "server us/op"),
-           ("generator_cpu_us", "generator us/op"), ("wal_fsyncs", "syncs/op"), ("rss_anon_mib", "RssAnon MiB")]
+COLUMNS = [("ops_per_second", "Operations/s"), ("p50_ms", "p50 (ms)"), ("p99_ms", "p99 (ms)"), ("server_cpu_us", "Server CPU µs/op"),
+           ("generator_cpu_us", "generator us/op"), ("wal_fsyncs", "WAL syncs/op"), ("rss_anon_mib", "Anonymous memory (MiB)")]
 
 
 def bench(part, settings, ops, clients, *more):
@@ -51,7 +51,7 @@ def median(values):
 
 def loads(name, settings, runs):
     """A part of several loads: (ops, clients, {gate: (op, column, unit)})."""
-    part, table = Part(name), Table("Medians", ["load, clients", "", *(title for _, title in COLUMNS)], [])
+    part, table = Part(name), Table("Results", ["Operation, clients", "", *(title for _, title in COLUMNS)], [])
     for ops, clients, gates in runs:
         groups = bench(part, settings, ops, clients)
         table.rows += rows(groups, clients)
@@ -91,8 +91,8 @@ def rate(settings):
     part = Part("rate")
     closed = bench(part, settings, "put", 64)
     capacity = median([s["ops_per_second"] for s in closed["put", "etcd"]])
-    table = Table(f"Open loop; etcd can do {capacity:.0f} puts/s with 64 clients in a closed loop",
-                  ["rate, clients", "", *(title for _, title in COLUMNS)], [])
+    table = Table(f"The rates are shares of etcd's maximum, which was {capacity:.0f} puts per second with 64 clients",
+                  ["Rate, share of etcd's maximum", "", *(title for _, title in COLUMNS)], [])
     for share in (0.3, 0.5, 0.7, 0.85):
         offered = round(capacity * share, -2)
         groups = bench(part, settings, "put", 64, "--rate", f"{offered:.0f}")

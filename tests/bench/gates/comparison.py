@@ -1,52 +1,72 @@
-"""The picture of the README: six figures that a user feels, ours beside etcd's, from docs/bench/report/*.json."""
-import statistics
+"""Presents docs/bench/production.json as the README's chart and as the first table of the performance page.
+
+For each load, the file holds the lowest and highest measured ratio of Truss to etcd. The disk ratio is null if Truss wrote nothing.
+"""
+import json
 from xml.sax.saxutils import escape
 
-from . import parts
-
-# part, gate, what it says, unit
-ROWS = [("puts", "put-rate", "Writes a second, 64 clients", "/s"), ("rate", "put-p99", "Slowest 1 % of writes, at the same load", "ms"),
-        ("puts", "put-cpu", "Processor for a write", "µs"), ("reads", "get-cpu", "Processor for a read", "µs"),
-        ("fill", "fill-memory", "Memory after 400,000 writes of 1 KiB", "MiB"), ("start", "start-time", "Restart with 3 million keys", "s")]
-LEFT, BARS, STEP, TOP, WIDTH = 20, 440, 62, 66, 720
-# Okabe and Ito's blue for ours, grey for what it is compared with; the words follow the reader's light or dark
-STYLE = """<style>text{font:14px system-ui,sans-serif;fill:#20242a}.title{font-size:18px;font-weight:600}.soft{fill:#5d6570}
-.ours{fill:#0072b2}.etcd{fill:#a9b0b8}.factor{font-size:22px;font-weight:600;fill:#0072b2}
-@media(prefers-color-scheme:dark){text{fill:#e7e9ec}.soft{fill:#a2abb6}.ours,.factor{fill:#4da3dc}.etcd{fill:#5d6570}}</style>"""
+MARGIN, ROW_HEIGHT, TOP, WIDTH = 20, 48, 122, 820
+PANELS = [("cpu", "CPU time", 250), ("disk", "Bytes written to disk", 530)]  # JSON key, title, x of the axis
+UNIT = 110  # length of a bar whose ratio is 1
+# The colors are from Okabe and Ito's color-blind-safe palette.
+STYLE = """<style>text{font:14px system-ui,sans-serif;fill:#20242a}.title{font-size:18px;font-weight:600}.strong{font-weight:600}
+.soft{fill:#5d6570;font-size:12px}.page{fill:#fff}.less{fill:#0072b2}.more{fill:#d55e00}.similar{fill:#8a929c}.spread{opacity:.45}
+line{stroke:#20242a;stroke-dasharray:4 3}
+@media(prefers-color-scheme:dark){text{fill:#e7e9ec}.soft{fill:#a2abb6}.page{fill:#0d1117}.less{fill:#4da3dc}line{stroke:#e7e9ec}}</style>"""
 
 
-def number(value):
-    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+def read(path):
+    with open(path, encoding="utf-8") as file:
+        return json.load(file)
 
 
-def text(x, y, words, kind="", anchor="start"):
-    return f'<text x="{x}" y="{y}" class="{kind}" text-anchor="{anchor}">{escape(words)}</text>'
+def ratio_text(ratios):
+    if ratios is None:
+        return "no writes"
+    low, high = ratios
+    return f"{low:g}" if low == high else f"{low:g}–{high:g}"
 
 
-def row(y, words, unit, ours, theirs):
-    most, factor = max(ours, theirs), ours / theirs if unit == "/s" else theirs / ours
-    out = [text(LEFT, y, words), text(WIDTH - LEFT, y + 24, f"{factor:.2g} ×", "factor", "end")]
-    for i, (kind, value) in enumerate((("ours", ours), ("etcd", theirs))):
-        top, length = y + 8 + 16 * i, BARS * value / most
-        out += [f'<rect x="{LEFT}" y="{top}" width="{length:.1f}" height="13" rx="2" class="{kind}"/>',
-                text(round(LEFT + length + 8), top + 12, f"{number(value)} {unit}", "soft" if i else "")]
-    return out
+def table(results):
+    """Returns the column titles and the rows of the table."""
+    rows = [[load["name"], f"{load['writes']:,}", f"{load['reads']:,}", f"{load['value_kb']} KB", ratio_text(load["cpu"]), ratio_text(load["disk"])]
+            for load in results["loads"]]
+    return ["Load", "Writes per second", "Reads per second", "Value size", "CPU time, Truss ÷ etcd", "Disk bytes written, Truss ÷ etcd"], rows
 
 
-def draw(folder, path):
-    """Writes the picture; without a figure its row is left out."""
-    out, y = [], TOP + 18
-    for part_name, gate, words, unit in ROWS:
-        part = parts.load(part_name, folder)
-        if part is None or gate not in part.gates:
-            continue
-        pairs = part.gates[gate]
-        out += row(y, words, unit, statistics.median(pairs.ours), statistics.median(pairs.theirs))
-        y += STEP
-    head = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {y}" width="{WIDTH}" height="{y}" role="img">',
-            "<title>Truss and etcd 3.4.23 measured on one machine</title>", STYLE, text(LEFT, 28, "Truss beside etcd 3.4.23, on one machine", "title"),
-            f'<rect x="{LEFT}" y="42" width="12" height="12" rx="2" class="ours"/>', text(LEFT + 18, 53, "Truss"),
-            f'<rect x="{LEFT + 74}" y="42" width="12" height="12" rx="2" class="etcd"/>', text(LEFT + 92, 53, "etcd"),
-            text(WIDTH - LEFT, 53, "better by", "soft", "end")]
+def text(x, y, words, kind="", align="start"):
+    return f'<text x="{x:.0f}" y="{y}" class="{kind}" text-anchor="{align}">{escape(words)}</text>'
+
+
+def bar(x, y, ratios):
+    """Draws a solid bar up to the lowest ratio and a lighter one up to the highest."""
+    if ratios is None:
+        return [text(x, y + 14, ratio_text(ratios), "soft")]
+    low, high = ratios
+    kind = "less" if high < 1 else "more" if low > 1 else "similar"
+    return [f'<rect x="{x}" y="{y}" width="{UNIT * low:.1f}" height="18" class="{kind}"/>',
+            f'<rect x="{x + UNIT * low:.1f}" y="{y}" width="{UNIT * (high - low):.1f}" height="18" class="{kind} spread"/>',
+            text(x + UNIT * max(high, 1) + 8, y + 14, f"{ratio_text(ratios)}×")]
+
+
+def row(y, load):
+    rates = f"{load['writes']:,} writes/s, {load['reads']:,} reads/s, {load['value_kb']} KB" if load["writes"] else "no requests"
+    out = [text(MARGIN, y + 7, load["name"]), text(MARGIN, y + 23, rates, "soft")]
+    return out + [shape for key, _, x in PANELS for shape in bar(x, y, load[key])]
+
+
+def draw(results, path):
+    """Writes the chart to `path` as SVG."""
+    bottom = TOP + ROW_HEIGHT * len(results["loads"]) - 16
+    height, title = bottom + 40, f"Resource use of Truss relative to {results['baseline']}"
+    out = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" role="img">',
+           f"<title>{title}</title>", STYLE, f'<rect width="{WIDTH}" height="{height}" class="page"/>', text(MARGIN, 30, title, "title"),
+           text(MARGIN, 52, "Three members, mutual TLS, equal request rates. Shorter bars are better.")]
+    for i, load in enumerate(results["loads"]):
+        out += row(TOP + ROW_HEIGHT * i, load)
+    for _, name, x in PANELS:
+        out += [text(x, TOP - 34, name, "strong"), text(x + UNIT, TOP - 14, "etcd = 1", "soft", "middle"),
+                f'<line x1="{x + UNIT}" y1="{TOP - 8}" x2="{x + UNIT}" y2="{bottom}"/>']
+    out.append(text(MARGIN, bottom + 24, "Blue: Truss uses less. Orange: Truss uses more. Gray: about equal. A lighter bar end shows the range between runs.", "soft"))
     with open(path, "w", encoding="utf-8") as file:
-        file.write("\n".join([*head, *out, "</svg>", ""]))
+        file.write("\n".join([*out, "</svg>", ""]))

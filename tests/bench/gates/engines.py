@@ -19,7 +19,7 @@ def wal(settings):
 
 def appends(part, settings, theirs):
     ours = f"{machine.BIN}/truss_wal_bench"
-    out = Table("Appends, each save synced: us per entry, median", ["entry, batch", "", "processor", "clock"], [])
+    out = Table("Microseconds per appended entry", ["Entry size, entries per sync", "", "CPU time", "Elapsed time"], [])
     for size, batch in ((100, 1), (100, 1000), (300, 100), (1000, 1000)):
         count = 500 if batch == 1 else 300 * batch
         numbers = [str(size), str(batch), str(count)]
@@ -52,7 +52,7 @@ def replay(part, settings, theirs):
                for f in (lambda x: entries / x["seconds"] / 1e6, lambda x: x["cpu_seconds"] / entries * 1e6, lambda x: x["peak_mb"])]
     part.gates["wal-replay"] = Pairs("M entries/s", columns[0].ours, columns[0].theirs)
     part.commands.append(f"wal-go make LOG {entries} 220; truss_wal_bench read LOG; wal-go read LOG")
-    part.tables.append(Table(f"Replay of {entries} puts of 220 B, from the page cache", ["", "", "M entries/s", "processor us/entry", "peak MB"],
+    part.tables.append(Table(f"Replay of {entries} puts of 220 B, from the page cache", ["", "", "Million entries/s", "CPU µs per entry", "Peak memory (MB)"],
                              compared("", *columns)))
     shutil.rmtree(log)
 
@@ -78,7 +78,7 @@ def bolt(settings):
         runs = [machine.quiet(part, lambda: bolt_rows(command + [bbolt, "256"])) for _ in range(settings.pairs)]
     lmdb = f"{machine.BIN}/truss_lmdb_bench"
     beside = [machine.quiet(part, lambda: bolt_rows(command + [lmdb, "256"])) for _ in range(settings.pairs)] if os.path.exists(lmdb) else []
-    out = Table(f"{operations} pairs of 17 + 256 B, 1000 puts to a transaction, nothing synced: processor ns per operation, medians",
+    out = Table(f"{operations} keys of 17 B with values of 256 B, 1000 puts per transaction, no syncs. CPU nanoseconds per operation",
                 ["", "ours", "bbolt 1.3.6", "ratio", "LMDB", "ratio to LMDB"], [])
     for mode, key in BOLT_MODES.items():
         pairs = Pairs("ns", [r[mode][0] for r in runs], [r[mode][1] for r in runs])
@@ -105,5 +105,5 @@ def floor(settings):
                      best["server_cpu_us"], best["generator_cpu_us"], best["syncs"]])
     part.commands.append("truss_floor FOLDER CONNECTIONS DEPTH SECONDS [nosync]")
     part.tables.append(Table("epoll, 300 B framed requests, one append and one fdatasync a poll, 30 B answers",
-                             ["connections x depth", "operations/s", "p50 ms", "p99 ms", "server us/op", "generator us/op", "syncs/op"], rows))
+                             ["connections x depth", "Operations/s", "p50 (ms)", "p99 (ms)", "Server CPU µs/op", "generator us/op", "WAL syncs/op"], rows))
     return part

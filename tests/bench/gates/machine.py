@@ -31,7 +31,7 @@ def text():
         model = next((line.split(":")[1].strip() for line in file if line.startswith("model name")), "?")
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") >> 30
     system = os.uname()
-    return f"{os.cpu_count()} processors ({model}), {memory} GiB, {system.sysname} {system.release}"
+    return f"{os.cpu_count()} cores ({model}), {memory} GiB, {system.sysname} {system.release}"
 
 
 def say(line):
@@ -89,7 +89,7 @@ def alternate(part, pairs, ours, theirs):
     """Values of ours and theirs, in turns: two lists of `pairs`."""
     out = ([], [])
     for i in range(pairs):
-        for values, name, measure in ((out[1], "anchor", theirs), (out[0], "ours", ours)):
+        for values, name, measure in ((out[1], "baseline", theirs), (out[0], "ours", ours)):
             values.append(quiet(part, measure))
             say(f"{part.name}: pair {i}, {name}: {values[-1]}")
     return out
