@@ -98,14 +98,14 @@ TEST_CASE("command: a slip is named, with what was probably meant") {
     CHECK(sample.run(words) == kUsage);
     return sample.err.str().substr(0, sample.err.str().find('\n'));
   };
-  CHECK(said({}) == "sample: a command is missing: look, time");
+  CHECK(said({}) == "sample: missing command; expected one of: look, time");
   CHECK(said({"loko", "/x"}) == "sample: no such command: loko, did you mean look?");
   CHECK(said({"sing"}) == "sample: no such command: sing");
   CHECK(said({"look", "/x", "--dryrun"}) ==
         "sample: no such option: --dryrun, did you mean --dry-run?");
   CHECK(said({"look", "/x", "--ouptut=json"}) ==
         "sample: no such option: --ouptut, did you mean --output?");
-  CHECK(said({"time", "/x"}) == "sample: one word too many: /x");
+  CHECK(said({"time", "/x"}) == "sample: unexpected argument: /x");
 }
 
 TEST_CASE("command: help keeps to the width of a terminal") {

@@ -25,10 +25,10 @@ TEST_CASE("a member's files are found from any path that belongs to it") {
     CHECK(found.db == member + "/snap/db");
   }
   CHECK(tool::db_of(fs, dir / "data") == member + "/snap/db");
-  CHECK(tool::db_of(fs, member + "/wal/0.wal") == member + "/wal/0.wal");  // a file is itself
+  CHECK(tool::db_of(fs, member + "/wal/0.wal") == member + "/wal/0.wal");  // returned as is
 }
 
-TEST_CASE("what is no member's has no files, and a folder without a db says what is missing") {
+TEST_CASE("other paths have no member files, and a directory without a database is an error") {
   PosixFileSystem fs;
   const test_support::TempDir dir;
   std::ofstream(dir / "backup.db") << "x";

@@ -11,7 +11,7 @@ using namespace truss;
 
 namespace {
 
-/// What a command says that ends with this error.
+/// Returns the output of a command that fails with the given error.
 std::string said(const Error& error, const std::vector<std::string>& words) {
   std::ostringstream out;
   tool::Console console{out, out};
@@ -28,7 +28,7 @@ std::string said(const Error& error, const std::vector<std::string>& words) {
 
 }  // namespace
 
-TEST_CASE("the next command is what was typed, with the flag that the refusal names") {
+TEST_CASE("the suggestion is the typed command plus the flag that the error mentions") {
   const Error there{Code::kFailedPrecondition, "x is there already: --force replaces it"};
   CHECK(said(there, {"plot", "my db"}) ==
         "boltctl: x is there already: --force replaces it\nnext: boltctl plot 'my db' --force\n");
@@ -37,7 +37,7 @@ TEST_CASE("the next command is what was typed, with the flag that the refusal na
         std::string::npos);
 }
 
-TEST_CASE("the next command is the one that the error brings, and a stop only if it asks for one") {
+TEST_CASE("an error's own suggestion is used, and a stop is suggested only on request") {
   const Error brought{Code::kCorruption,
                       "db is damaged" + tool::next_line({"walctl", "fsck", "it's here"})};
   CHECK(said(brought, {"plot", "db"}) ==

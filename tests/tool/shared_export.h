@@ -11,14 +11,14 @@
 
 namespace truss::tool_test {
 
-/// A file system as NFS without locks, on which another machine gets its turn between any two steps
-/// of a command: before each call on a file, and whenever a progress bar looks at this clock.
+/// Simulates an NFS export without locks. Another machine may act between any two steps of a
+/// command: before each file operation, and whenever a progress bar reads this clock.
 class SharedExport final : public FileSystem, public Clock {
  public:
   explicit SharedExport(FileSystem& fs) : fs_(fs) {}
 
   std::function<void()> meanwhile = [] {};
-  std::string closed;  ///< a folder that may not be looked into, or a file that may not be read
+  std::string closed;  ///< a directory or file to which access is denied
 
   MonoTime now() const override {
     meanwhile();

@@ -15,11 +15,12 @@ using namespace truss;
 
 namespace {
 
-/// The exit code of `body` in a process of its own, which sends itself a signal in the middle.
+/// Runs `body` in a child process and returns its exit code. `body` sends itself a signal.
 int code_of(const std::function<void()>& body) {
   const pid_t child = ::fork();
   if (child == 0) {
-    for (const int number : {SIGINT, SIGTERM}) std::signal(number, SIG_DFL);  // not doctest's
+    for (const int number : {SIGINT, SIGTERM})
+      std::signal(number, SIG_DFL);  // removes doctest's handlers
     body();
     ::_exit(0);
   }
@@ -30,7 +31,7 @@ int code_of(const std::function<void()>& body) {
 
 }  // namespace
 
-TEST_CASE("an interruption removes what is unfinished, folders too, and nothing else") {
+TEST_CASE("an interruption removes unfinished files and directories, and nothing else") {
   const test_support::TempDir dir;
   const int code = code_of([&] {
     std::filesystem::create_directories(dir / "made.part/inner");
@@ -46,7 +47,7 @@ TEST_CASE("an interruption removes what is unfinished, folders too, and nothing 
   CHECK(std::filesystem::exists(dir / "done"));
 }
 
-TEST_CASE("steps that must not be broken off are done to the last, and a closed pipe stops none") {
+TEST_CASE("guarded steps run to completion despite a signal or a closed pipe") {
   const test_support::TempDir dir;
   const int code = code_of([&] {
     const tool::Unfinished file(dir / "a");

@@ -14,17 +14,19 @@ namespace {
 
 const char* name_of_program = "";
 
-void say(std::string_view text) {
+void write_stderr(std::string_view text) {
   [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, text.data(), text.size());
 }
 
 void on_bus_error(int) {
-  say({name_of_program, std::strlen(name_of_program)});
-  say(": the file could not be read (I/O error, or it was cut short meanwhile: try again)");
-  // The signal comes from a read of the mapping, never from inside the allocator or under the lock
-  // that this takes.
+  write_stderr({name_of_program, std::strlen(name_of_program)});
+  write_stderr(
+      ": cannot read the file: the disk reported an I/O error, or another process truncated the "
+      "file; try again");
+  // Calling give_up() is safe: the signal comes from a read of the mapping, never from inside the
+  // allocator or while the lock that give_up() takes is held.
   give_up("", kIo);
-  say("\n");
+  write_stderr("\n");
   ::_exit(kIo);
 }
 

@@ -129,7 +129,7 @@ bool ChildProcess::alive() {
 Result<std::string> find_program(const std::string& name) {
   if (name.find('/') != std::string::npos) {
     if (::access(name.c_str(), X_OK) == 0) return name;
-    return fail(Code::kNotFound, name + ": no such program");
+    return fail(Code::kNotFound, name + ": no such program, or the file is not executable");
   }
   const char* path = std::getenv("PATH");
   std::string left = path == nullptr ? "" : path;

@@ -77,7 +77,7 @@ std::string bash_completion(const Command& root) {
   const auto all = all_commands(root);
   const std::string& name = root.name();
   std::string out =
-      "# bash completion of " + name + "(1); made from the description of the commands.\n_" + name +
+      "# bash completion of " + name + "(1); generated from the command definitions.\n_" + name +
       "() {\n  local word=${COMP_WORDS[COMP_CWORD]} last=${COMP_WORDS[COMP_CWORD-1]}\n"
       "  local path=" +
       name +
@@ -121,7 +121,7 @@ std::string bash_completion(const Command& root) {
 std::string zsh_completion(const Command& root) {
   const auto all = all_commands(root);
   std::string out = "#compdef " + root.name() + "\n# zsh completion of " + root.name() +
-                    "(1); made from the description of the commands.\n"
+                    "(1); generated from the command definitions.\n"
                     "local path=" +
                     root.name() +
                     " i\n"
@@ -154,8 +154,7 @@ std::string zsh_completion(const Command& root) {
 std::string fish_completion(const Command& root) {
   const std::string& name = root.name();
   std::string out = "# fish completion of " + name +
-                    "(1); made from the description of the commands.\ncomplete -c " + name +
-                    " -f\n";
+                    "(1); generated from the command definitions.\ncomplete -c " + name + " -f\n";
   for (const Located& located : all_commands(root)) {
     const bool top = located.path.empty();
     std::string condition;

@@ -119,7 +119,7 @@ std::string help_text(const Command& command, const std::string& path,
   for (const Command* outer : around) append_options(out, *outer);
   if (std::ranges::any_of(command.options(), [](const Option& o) { return !o.heading.empty(); }))
     out += "\n";
-  append_entry(out, "-h, --help", "show this text");
+  append_entry(out, "-h, --help", "show this help");
   if (path.empty() && !command.has_option("version"))
     append_entry(out, "--version", "show the version");
   if (!command.exit_codes().empty()) out += "\nEXIT CODES\n";

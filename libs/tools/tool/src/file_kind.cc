@@ -20,8 +20,8 @@ struct Signature {
   std::size_t offset;
   ByteView bytes;
   const char* what;
-  const char* command = nullptr;  ///< takes the file as its last word
-  bool unpacks = false;           ///< to standard output
+  const char* command = nullptr;  ///< the command to suggest; the file name is appended
+  bool unpacks = false;           ///< `command` decompresses the file to standard output
 };
 
 constexpr Signature kSignatures[] = {
@@ -36,24 +36,25 @@ constexpr Signature kSignatures[] = {
     {257, "ustar"sv, "is a tar archive: unpack it first", "tar -tvf"},
     {0, "Salted__"sv, "is encrypted with openssl: decrypt it first"},
     {0, "age-encryption.org/"sv, "is encrypted with age: decrypt it first"},
-    {0, "TRUSSARC"sv, "is one object of an archive: give snapctl the folder above its timeline"},
-    {0, "SQLite format 3\0"sv, "is a database of SQLite, not a bolt file"},
-    {16, "\xde\xc0\xef\xbe"sv, "is a database of LMDB, not a bolt file"},
+    {0, "TRUSSARC"sv,
+     "is a single object from a backup archive: give snapctl the archive's top directory, which "
+     "contains the timeline directories"},
+    {0, "SQLite format 3\0"sv, "is an SQLite database, not a bolt file"},
+    {16, "\xde\xc0\xef\xbe"sv, "is an LMDB database, not a bolt file"},
     {0, "\177ELF"sv, "is a program or a core dump, not a bolt file"},
     {16, "\xed\x0c\xda\xed"sv,
-     "is a bolt file of a machine with the other byte order (big-endian, as s390x): read it on "
-     "such a machine",
+     "is a bolt file from a big-endian machine, such as s390x: read it on a big-endian machine",
      "bbolt check"},
 };
 
 constexpr std::uint64_t kSmallestPage = 1024;
-constexpr std::uint64_t kLookBytes = 1 << 20;
+constexpr std::uint64_t kChunkBytes = 1 << 20;
 
 bool has_at(ByteView bytes, std::size_t offset, ByteView part) {
   return bytes.size() >= offset && bytes.substr(offset).starts_with(part);
 }
 
-/// Format: a page begins with its own number and its type; a meta page has the magic behind them.
+/// Format: a page starts with its ID and its type. In a meta page, the magic number follows.
 bool is_bolt_page(ByteView page, std::uint64_t offset) {
   if (offset == 0) return has_at(page, 16, "\xed\xda\x0c\xed");
   if (page.size() < 16) return false;
@@ -63,9 +64,9 @@ bool is_bolt_page(ByteView page, std::uint64_t offset) {
   return std::has_single_bit(offset / id) && (id == 1 ? type == 4 : type == 1 || type == 2);
 }
 
-bool has_bolt_page(ByteView piece, std::uint64_t offset) {
-  for (std::size_t at = 0; at < piece.size(); at += kSmallestPage)
-    if (is_bolt_page(piece.substr(at), offset + at)) return true;
+bool has_bolt_page(ByteView chunk, std::uint64_t offset) {
+  for (std::size_t at = 0; at < chunk.size(); at += kSmallestPage)
+    if (is_bolt_page(chunk.substr(at), offset + at)) return true;
   return false;
 }
 
@@ -80,7 +81,7 @@ std::string list_neighbours(const std::string& path) {
   return command_line({"ls", "-l", parent_path(path)});
 }
 
-OtherFile signed_file(const Signature& kind, const std::string& path) {
+OtherFile describe_signature(const Signature& kind, const std::string& path) {
   if (kind.command == nullptr) return {kind.what, list_neighbours(path)};
   const std::string command = std::string(kind.command) + " " + command_line({path});
   if (!kind.unpacks) return {kind.what, command};
@@ -90,17 +91,21 @@ OtherFile signed_file(const Signature& kind, const std::string& path) {
 
 std::optional<OtherFile> by_signature(ByteView head, const std::string& path) {
   for (const Signature& kind : kSignatures)
-    if (has_at(head, kind.offset, kind.bytes)) return signed_file(kind, path);
+    if (has_at(head, kind.offset, kind.bytes)) return describe_signature(kind, path);
   const std::string info = command_line({"walctl", "info", parent_path(path)});
-  // Format: a frame's length, then a record of type CRC.
+  // Format: a WAL segment starts with a frame length, followed by a CRC record.
   if (has_at(head, 1, "\0\0\0\0\0\0"sv) && has_at(head, 8, "\x08\x04\x10"))
     return OtherFile{"is a segment of a write-ahead log, not a bolt file", info};
   if (path.ends_with(".snap") && head.starts_with('\x08'))
-    return OtherFile{"is a .snap file, which holds members and no keys: those are in the db", info};
+    return OtherFile{
+        "is a .snap file, which holds the cluster membership but no keys: the keys are in "
+        "member/snap/db",
+        info};
   return std::nullopt;
 }
 
-/// bbolt takes any page size. The second meta page, found at that distance, shows that it is meant.
+/// Recognizes a bolt file whose page size bbolt accepts but Truss does not. A second meta page at
+/// that offset proves that the page size field is not just corrupt.
 std::optional<OtherFile> by_page_size(File& file, ByteView head, const std::string& path) {
   constexpr std::size_t kMagicAt = 16, kSizeAt = 24, kThroughSize = 12;
   constexpr std::uint64_t kLargestPage = 16 << 20;
@@ -110,27 +115,30 @@ std::optional<OtherFile> by_page_size(File& file, ByteView head, const std::stri
     return std::nullopt;
   std::string second(kThroughSize, '\0');
   if (!file.pread(second, size + kMagicAt) || !has_at(head, kMagicAt, second)) return std::nullopt;
-  return OtherFile{"is a bolt file with pages of " + std::to_string(size) +
-                       " bytes: only powers of two from 1 KiB to 16 MiB are read here",
-                   command_line({"bbolt", "compact", "-o", beside(path, ".new"), path})};
+  return OtherFile{
+      "is a bolt file with pages of " + std::to_string(size) +
+          " bytes: Truss supports only page sizes that are powers of two from 1 KiB to 16 MiB",
+      command_line({"bbolt", "compact", "-o", beside(path, ".new"), path})};
 }
 
-/// Damage may have put anything over the beginning of a bolt file, so all the rest is searched.
+/// Searches the rest of the file for bolt pages, because corruption may have overwritten its start.
 std::optional<OtherFile> by_contents(File& file, ByteView head, const std::string& path) {
   bool zeros = all_zero(head);
-  std::string room(head.size() < kLookBytes ? 0 : kLookBytes, '\0');
-  for (std::uint64_t at = kLookBytes; !room.empty(); at += kLookBytes) {
-    const auto read = file.pread(room, at);
-    room.resize(read.value_or(0));
-    if (!read || has_bolt_page(room, at)) return std::nullopt;
-    zeros = zeros && all_zero(room);
+  std::string buffer(head.size() < kChunkBytes ? 0 : kChunkBytes, '\0');
+  for (std::uint64_t at = kChunkBytes; !buffer.empty(); at += kChunkBytes) {
+    const auto read = file.pread(buffer, at);
+    buffer.resize(read.value_or(0));
+    if (!read || has_bolt_page(buffer, at)) return std::nullopt;
+    zeros = zeros && all_zero(buffer);
   }
   if (head.empty()) return OtherFile{"is empty: look for another copy", list_neighbours(path)};
-  if (zeros) return OtherFile{"holds only zeros: look for another copy", list_neighbours(path)};
+  if (zeros) return OtherFile{"contains only zeros: look for another copy", list_neighbours(path)};
   if (looks_like_text(head))
     return OtherFile{"is text, not a bolt file", command_line({"head", "-c", "500", path})};
-  return OtherFile{"is not a bolt file, none of its pages is: another program's, or encrypted",
-                   list_neighbours(path)};
+  return OtherFile{
+      "is not a bolt file (it contains no bolt pages): it may be encrypted or belong to another "
+      "program",
+      list_neighbours(path)};
 }
 
 }  // namespace
@@ -138,12 +146,12 @@ std::optional<OtherFile> by_contents(File& file, ByteView head, const std::strin
 std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
   const auto file = fs.open(path, {});
   if (!file) return std::nullopt;
-  std::string head(std::min((*file)->size().value_or(kLookBytes), kLookBytes), '\0');
+  std::string head(std::min((*file)->size().value_or(kChunkBytes), kChunkBytes), '\0');
   if (!(*file)->pread(head, 0)) return std::nullopt;
   if (has_bolt_page(head, 0)) return by_page_size(**file, head, path);
   if (auto known = by_signature(head, path)) return known;
   auto other = by_contents(**file, head, path);
-  // Whatever stands in the place of a member's db, its log may still have the keys.
+  // If the file is a member's database, the member's WAL may still contain the keys.
   const MemberFiles member = member_files(fs, path);
   if (other && member.db == path && !member.wal.empty())
     other->next = command_line({"walctl", "fsck", parent_path(member.wal)});

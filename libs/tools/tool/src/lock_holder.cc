@@ -83,7 +83,7 @@ void search_processes(const std::string& file, std::vector<LockHolder>& out) {
 }  // namespace
 
 std::string LockHolder::text() const {
-  if (pid == 0) return "a process that can't be seen from here";
+  if (pid == 0) return "a process that is not visible from this host or container";
   return "process " + std::to_string(pid) + (name.empty() ? "" : " (" + name + ")");
 }
 

@@ -42,13 +42,15 @@ void append_command(std::string& out, const Located& located) {
 }
 
 void append_shared_exit_status(std::string& out) {
-  append_item(out, "0", "All is well.");
-  append_item(out, "1", "A check found something wrong.");
-  append_item(out, "2", "The command line is wrong.");
-  append_item(out, "3", "Reading or writing failed.");
+  append_item(out, "0", "The command succeeded.");
+  append_item(out, "1", "A check found a problem.");
+  append_item(out, "2", "The command line is invalid.");
+  append_item(out, "3", "A read or write failed.");
   append_item(out, "4", "The input is corrupt.");
-  append_item(out, "5", "Refused: a flag is needed, or somebody else holds a lock.");
-  append_item(out, "130", "Interrupted.");
+  append_item(out, "5",
+              "The operation was rejected: it requires an additional flag, or another process "
+              "holds a lock.");
+  append_item(out, "130", "The command was interrupted.");
 }
 
 void append_exit_status(std::string& out, const Command& root) {
@@ -88,9 +90,10 @@ void append_see_also(std::string& out, const std::string& name) {
 
 std::string man_page(const Command& root) {
   const auto all = all_commands(root);
-  std::string out = ".\\\" Made from the description of the commands; see docs/testing.md.\n.TH " +
-                    upper(root.name()) + " 1 \"\" \"Truss\" \"User Commands\"\n.SH NAME\n" +
-                    root.name() + " \\- " + roff(root.summary()) + "\n.SH SYNOPSIS\n";
+  std::string out =
+      ".\\\" Generated from the command definitions; see docs/internals/testing.md.\n.TH " +
+      upper(root.name()) + " 1 \"\" \"Truss\" \"User Commands\"\n.SH NAME\n" + root.name() +
+      " \\- " + roff(root.summary()) + "\n.SH SYNOPSIS\n";
   for (const Located& located : all) {
     if (!located.command->runs()) continue;
     out += ".B " + roff(synopsis(located)) + "\n.br\n";

@@ -25,8 +25,10 @@ Result<> give_one(const struct stat& like, const std::string& path) {
 Result<> PosixNames::exchange(const std::string& a, const std::string& b) {
   if (::renameat2(AT_FDCWD, a.c_str(), AT_FDCWD, b.c_str(), RENAME_EXCHANGE) == 0) return {};
   if (errno == EINVAL || errno == ENOSYS)
-    return fail(Code::kUnimplemented, "this file system can't exchange " + a + " and " + b +
-                                          " atomically; copy the directory to one that can");
+    return fail(
+        Code::kUnimplemented,
+        "this file system cannot swap " + a + " and " + b +
+            " atomically: copy the data directory to a file system that can, such as ext4 or XFS");
   return fail_errno("exchange " + a + " and " + b, errno);
 }
 

@@ -29,7 +29,7 @@ std::string shell_word(const std::string& word) {
   return out + "'";
 }
 
-/// The first flag of the command that the message names and that wasn't typed.
+/// Returns the first flag in `message` that the command accepts and the user did not pass.
 std::string named_flag(const std::string& message) {
   const Typed& now = typed();
   for (std::size_t at = message.find("--"); at != std::string::npos;
@@ -42,7 +42,8 @@ std::string named_flag(const std::string& message) {
   return {};
 }
 
-/// `etcd.service` of `0::/system.slice/etcd.service`; empty for a process that is no service.
+/// Returns the systemd service of a process: `etcd.service` for the cgroup
+/// `0::/system.slice/etcd.service`. The result is empty if the process is not a system service.
 std::string service_of(const std::string& pid) {
   std::ifstream in("/proc/" + pid + "/cgroup");
   for (std::string line; std::getline(in, line);) {
@@ -52,8 +53,8 @@ std::string service_of(const std::string& pid) {
   return {};
 }
 
-/// How to end the process that `held by process 1234 (etcd)` names.
-std::string end_of_holder(const std::string& message) {
+/// Returns a command that stops the process named by `held by process 1234 (etcd)` in `message`.
+std::string stop_command(const std::string& message) {
   constexpr std::string_view kHolder = "held by process ";
   const std::size_t at = message.find(kHolder);
   if (at == std::string::npos) return {};
@@ -72,8 +73,8 @@ bool is_top_of_volume(const std::string& path) {
          ::access(join_path(path, "lost+found").c_str(), F_OK) == 0;
 }
 
-bool is_read_only(const std::string& folder) {
-  return ::access(folder.c_str(), W_OK) != 0 && errno == EROFS;
+bool is_read_only(const std::string& directory) {
+  return ::access(directory.c_str(), W_OK) != 0 && errno == EROFS;
 }
 
 }  // namespace
@@ -96,7 +97,7 @@ std::string next_line(const std::vector<std::string>& words) {
 std::vector<std::string> typed_with(const std::vector<std::string>& more) {
   std::vector<std::string> out = typed().words;
   if (out.empty()) return out;
-  // An option with its value takes the place of the one that was typed.
+  // If `more` is an option and its value, it replaces the same option on the typed command line.
   const auto same = more.size() == 2 ? std::ranges::find(out, more.front()) : out.end();
   if (same != out.end()) out.erase(same, std::min(same + 2, out.end()));
   if (more.size() == 2)
@@ -106,8 +107,8 @@ std::vector<std::string> typed_with(const std::vector<std::string>& more) {
 }
 
 std::string next_after(const Error& error) {
-  const std::size_t said = error.message.find(kNext);
-  if (said != std::string::npos) return error.message.substr(said + kNext.size());
+  const std::size_t position = error.message.find(kNext);
+  if (position != std::string::npos) return error.message.substr(position + kNext.size());
   if (error.sys_errno == EACCES && ::geteuid() != 0 && !typed().words.empty())
     return "sudo " + command_line(typed().words);
   const ExitCode code = exit_code_of(error);
@@ -117,7 +118,7 @@ std::string next_after(const Error& error) {
 }
 
 std::string next_line_to_stop(const std::string& message) {
-  const std::string stop = end_of_holder(message);
+  const std::string stop = stop_command(message);
   return stop.empty() ? "" : std::string(kNext) + stop;
 }
 

@@ -8,9 +8,9 @@ Format OutputOptions::format() const {
 }
 
 void add_output_options(Command& root, OutputOptions& options) {
-  root.choice("-o,--output", "FORMAT", "form of the output", &options.format_name,
+  root.choice("-o,--output", "FORMAT", "output format", &options.format_name,
               {"text", "json", "table"});
-  root.flag("--no-progress", "show no progress on a terminal", &options.no_progress);
+  root.flag("--no-progress", "do not show progress on the terminal", &options.no_progress);
 }
 
 }  // namespace truss::tool

@@ -28,7 +28,7 @@ Result<> parse_number(const std::string& text, T& to) {
   T value{};
   const auto [stop, error] = std::from_chars(text.data(), end, value);
   if (error != std::errc() || stop != end || text.empty())
-    return fail(Code::kInvalidArgument, "not a number, or out of range: " + truss::quoted(text));
+    return fail(Code::kInvalidArgument, "invalid or out-of-range number " + truss::quoted(text));
   to = value;
   return {};
 }
@@ -99,7 +99,8 @@ class Parser {
     }
     find_chosen();
     if (!chosen().command->body()) {
-      return usage_error(console, "a command is missing: " + joined(names_below(*chosen_.command)));
+      return usage_error(
+          console, "missing command; expected one of: " + joined(names_below(*chosen_.command)));
     }
     return -1;
   }
@@ -244,7 +245,7 @@ class Parser {
       return "no such option: " + name + suggestion(name, known_options());
     }
     const auto commands = names_below(*chosen_.command);
-    if (commands.empty()) return "one word too many: " + *first;
+    if (commands.empty()) return "unexpected argument: " + *first;
     return "no such command: " + *first + suggestion(*first, commands);
   }
 

@@ -12,9 +12,9 @@
 namespace truss::tool {
 namespace {
 
-constexpr std::size_t kHeldBytes = 64 << 10;
+constexpr std::size_t kBufferBytes = 64 << 10;
 
-/// 0, or why not all of it could be written.
+/// Writes all of `bytes` to standard output. Returns 0, or the errno of the failed write.
 int write_all(const std::string& bytes) {
   for (std::size_t at = 0; at < bytes.size();) {
     const ssize_t written = ::write(STDOUT_FILENO, bytes.data() + at, bytes.size() - at);
@@ -29,19 +29,19 @@ int write_all(const std::string& bytes) {
 StandardOutput::StandardOutput() : by_line_(::isatty(STDOUT_FILENO) == 1) {}
 
 bool StandardOutput::drain() {
-  const int error = write_all(held_);
-  held_.clear();
+  const int error = write_all(buffer_);
+  buffer_.clear();
   if (error == 0) return true;
-  if (error == EPIPE) return false;  // who read it has seen what it wanted
+  if (error == EPIPE) return false;  // the reader closed the pipe on purpose, as `head` does
   const std::string program = typed().words.empty() ? "" : typed().words.front() + ": ";
   give_up(program + fail_errno("write to standard output", error).value().message, kIo);
   return false;
 }
 
 std::streamsize StandardOutput::xsputn(const char* bytes, std::streamsize size) {
-  held_.append(bytes, static_cast<std::size_t>(size));
+  buffer_.append(bytes, static_cast<std::size_t>(size));
   const bool now =
-      held_.size() >= kHeldBytes || (by_line_ && held_.find('\n') != std::string::npos);
+      buffer_.size() >= kBufferBytes || (by_line_ && buffer_.find('\n') != std::string::npos);
   return !now || drain() ? size : 0;
 }
 

@@ -5,9 +5,9 @@
 
 namespace truss::tool {
 
-/// Standard output, in large pieces, or a line at once on a terminal. When it can't be written (a
-/// full disk), the process ends there and then with kIo, unless it is in the midst of steps that
-/// belong together: nobody would see what it goes on to print. *Thread:* one.
+/// Buffers standard output in large chunks, or by line on a terminal. If a write fails, for example
+/// on a full disk, further output would be lost, so the process exits immediately with kIo unless
+/// an InterruptGuard exists. *Thread:* one.
 class StandardOutput final : public std::streambuf {
  public:
   StandardOutput();
@@ -20,7 +20,7 @@ class StandardOutput final : public std::streambuf {
  private:
   bool drain();
 
-  std::string held_;
+  std::string buffer_;
   const bool by_line_;
 };
 

@@ -5,13 +5,14 @@
 
 namespace truss::tool {
 
-/// What is being run, for next.h. *Thread:* the one that runs the command.
+/// The running command line, from which next.h builds suggestions.
+/// *Thread:* the one that runs the command.
 struct Typed {
-  std::vector<std::string> words;  ///< the program's name first
-  std::vector<std::string> flags;  ///< `--force`, …: those that the command understands
-  std::string help;                ///< `walctl fsck --help`
+  std::vector<std::string> words;  ///< the program name, followed by its arguments
+  std::vector<std::string> flags;  ///< the Boolean flags that the command accepts: `--force`, …
+  std::string help;                ///< the command that prints its help: `walctl fsck --help`
 };
-/// One command at a time, as the process has one command line.
+/// Returns the single instance; a process has only one command line.
 Typed& typed();
 
 }  // namespace truss::tool

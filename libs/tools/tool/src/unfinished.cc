@@ -15,65 +15,67 @@
 namespace truss::tool {
 namespace {
 
-/// What is under way in this process. Signals reach nothing else.
-struct UnderWay {
+/// The operations in progress. This state is global because a signal handler takes no context.
+struct ActiveOperations {
   std::mutex mutex;
   std::vector<std::string> paths;
-  int undivided = 0;
+  int guard_count = 0;
   std::array<int, 2> pipe{-1, -1};  ///< from the signal handler to the thread that cleans up
 };
 
-UnderWay& under_way() {
-  static auto* now = new UnderWay;  // outlives every thread
-  return *now;
+ActiveOperations& active_operations() {
+  static auto* active = new ActiveOperations;  // outlives every thread
+  return *active;
 }
 
 void on_signal(int) {
   const int before = errno;
-  [[maybe_unused]] const ssize_t written = ::write(under_way().pipe[1], "x", 1);
+  [[maybe_unused]] const ssize_t written = ::write(active_operations().pipe[1], "x", 1);
   errno = before;
 }
 
-/// With the lock, held to the end of the process, so that nothing new is begun.
-[[noreturn]] void end_now(const UnderWay& now, int exit_code) {
-  // Whoever fills a folder may be quicker than its removal, once.
+/// Removes the incomplete paths and exits. The caller holds the lock until the process exits, so no
+/// new operation can start.
+[[noreturn]] void clean_up_and_exit(const ActiveOperations& active, int exit_code) {
+  // Another thread may create a file in a directory while it is being removed, so try repeatedly.
   for (int i = 0; i < 3; ++i) {
     std::error_code ignored;
-    for (const std::string& path : now.paths) std::filesystem::remove_all(path, ignored);
+    for (const std::string& path : active.paths) std::filesystem::remove_all(path, ignored);
   }
   ::_exit(exit_code);
 }
 
 void clean_up() {
-  UnderWay& now = under_way();
-  for (char byte = 0; ::read(now.pipe[0], &byte, 1) != 0;) {
-    if (byte == 0) continue;  // interrupted itself
-    const std::lock_guard lock(now.mutex);
-    if (now.undivided > 0) {
-      constexpr std::string_view kWhy = "\ninterrupted: finishing what can't be left half done\n";
-      [[maybe_unused]] const ssize_t said = ::write(STDERR_FILENO, kWhy.data(), kWhy.size());
+  ActiveOperations& active = active_operations();
+  for (char byte = 0; ::read(active.pipe[0], &byte, 1) != 0;) {
+    if (byte == 0) continue;  // read() itself was interrupted by a signal
+    const std::lock_guard lock(active.mutex);
+    if (active.guard_count > 0) {
+      constexpr std::string_view kWhy =
+          "\ninterrupt ignored: stopping now would leave the operation half done\n";
+      [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, kWhy.data(), kWhy.size());
       byte = 0;
       continue;
     }
-    end_now(now, kInterrupted);
+    clean_up_and_exit(active, kInterrupted);
   }
 }
 
-/// Takes a signal over unless the process was started to ignore it, or catches it already.
+/// Installs the handler for a signal, unless the signal is already ignored or handled.
 void watch(int number) {
   struct sigaction present {};
   if (::sigaction(number, nullptr, &present) != 0 || present.sa_handler != SIG_DFL) return;
-  struct sigaction ours {};
-  ours.sa_handler = on_signal;
-  ours.sa_flags = SA_RESTART;
-  ::sigaction(number, &ours, nullptr);
+  struct sigaction action {};
+  action.sa_handler = on_signal;
+  action.sa_flags = SA_RESTART;
+  ::sigaction(number, &action, nullptr);
 }
 
 void begin() {
   static std::once_flag once;
   std::call_once(once, [] {
     ::signal(SIGPIPE, SIG_IGN);
-    if (::pipe(under_way().pipe.data()) != 0) return;
+    if (::pipe(active_operations().pipe.data()) != 0) return;
     std::thread(clean_up).detach();
     for (const int number : {SIGINT, SIGTERM, SIGHUP}) watch(number);
   });
@@ -84,26 +86,26 @@ void begin() {
 void outlive_closed_pipes() { begin(); }
 
 void give_up(const std::string& why, int exit_code) {
-  UnderWay& now = under_way();
-  const std::lock_guard lock(now.mutex);
-  if (now.undivided > 0) return;
+  ActiveOperations& active = active_operations();
+  const std::lock_guard lock(active.mutex);
+  if (active.guard_count > 0) return;
   const std::string line = why + "\n";
-  [[maybe_unused]] const ssize_t said = ::write(STDERR_FILENO, line.data(), line.size());
-  end_now(now, exit_code);
+  [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, line.data(), line.size());
+  clean_up_and_exit(active, exit_code);
 }
 
 Unfinished::Unfinished(std::string path) : path_(std::move(path)) {
   begin();
-  const std::lock_guard lock(under_way().mutex);
-  under_way().paths.push_back(path_);
+  const std::lock_guard lock(active_operations().mutex);
+  active_operations().paths.push_back(path_);
 }
 
 Result<Unfinished> Unfinished::claimed(Result<Claim> (*claim)(FileSystem&, const std::string&),
                                        FileSystem& fs, const std::string& path) {
   begin();
-  std::unique_lock lock(under_way().mutex);
+  std::unique_lock lock(active_operations().mutex);
   TRUSS_ASSIGN(Claim made, claim(fs, path));
-  under_way().paths.push_back(path);
+  active_operations().paths.push_back(path);
   lock.unlock();
   return Unfinished(path, std::move(made));
 }
@@ -115,19 +117,19 @@ Unfinished::Unfinished(Unfinished&& other) noexcept
 
 Unfinished::~Unfinished() {
   if (path_.empty()) return;
-  const std::lock_guard lock(under_way().mutex);
-  std::erase(under_way().paths, path_);
+  const std::lock_guard lock(active_operations().mutex);
+  std::erase(active_operations().paths, path_);
 }
 
 InterruptGuard::InterruptGuard() {
   begin();
-  const std::lock_guard lock(under_way().mutex);
-  ++under_way().undivided;
+  const std::lock_guard lock(active_operations().mutex);
+  ++active_operations().guard_count;
 }
 
 InterruptGuard::~InterruptGuard() {
-  const std::lock_guard lock(under_way().mutex);
-  --under_way().undivided;
+  const std::lock_guard lock(active_operations().mutex);
+  --active_operations().guard_count;
 }
 
 }  // namespace truss::tool

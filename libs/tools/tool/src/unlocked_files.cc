@@ -4,7 +4,8 @@ namespace truss::tool {
 namespace {
 
 Unexpected refused(const std::string& path) {
-  return fail(Code::kPermissionDenied, path + ": opened to be read only");
+  return fail(Code::kPermissionDenied,
+              path + ": cannot modify the file: this command has read-only access");
 }
 
 class UnlockedFile final : public File {

@@ -2,9 +2,9 @@
 
 namespace truss::tool {
 
-/// Has a read of a mapped file that the disk can't serve, or that its writer cut short meanwhile,
-/// end the process with one line and exit code 3. \param program  its name, which outlives the
-/// process
+/// Installs a SIGBUS handler that prints one line and exits with code 3. SIGBUS occurs when a read
+/// of a memory-mapped file hits a disk error, or when another process truncates the file.
+/// \param program  the program name for the message; must stay valid until the process exits
 void end_on_bus_error(const char* program);
 
 }  // namespace truss::tool

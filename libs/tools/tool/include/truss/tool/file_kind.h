@@ -6,20 +6,22 @@
 #include "truss/common/error.h"
 #include "truss/common/file_system.h"
 
-/// What a file is comes before what is wrong with it.
+/// Identifies files that are not bolt files, so that the tools do not report them as corrupt.
 namespace truss::tool {
 
-/// A file that was taken for a bolt file, and isn't one that can be read here.
+/// Describes a file that was given as a bolt file but has a format that Truss cannot read.
 struct OtherFile {
-  std::string what;  ///< `is compressed with gzip: unpack it first`
-  std::string next;  ///< the command line to type
+  std::string what;  ///< follows the file name: `is compressed with gzip: unpack it first`
+  std::string next;  ///< the command line to suggest to the user
 };
 
-/// Tells what the file is instead. Call it once opening has failed: it may read the whole file.
-/// Returns nullopt if any page is bolt's, however damaged the rest, or if it can't be read.
+/// Identifies the format of the file at `path`. Call it only after opening the file as a bolt file
+/// has failed, because it may read the whole file. Returns nullopt if the file cannot be read, or
+/// if it is a corrupt bolt file (at least one page is a bolt page, with a supported page size).
 std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path);
 
-/// `error`, unless it calls a file corrupt that other_file() knows better; the code stays.
+/// If `error` reports corruption and other_file() identifies the file, replaces the message with
+/// that description and keeps the error code. Otherwise returns `error` unchanged.
 Error with_file_kind(FileSystem& fs, const std::string& path, Error error);
 
 }  // namespace truss::tool

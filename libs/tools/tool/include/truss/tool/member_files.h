@@ -7,22 +7,22 @@
 
 namespace truss::tool {
 
-/// Where a member keeps what; empty for what isn't there.
+/// The paths of a member's files. A path is empty if the file or directory does not exist.
 struct MemberFiles {
-  std::string wal;   ///< the folder of segments
-  std::string snap;  ///< the folder of the db and the `.snap` files
+  std::string wal;   ///< the directory of WAL segments
+  std::string snap;  ///< the directory that holds the database and the `.snap` files
   std::string db;
 };
 
-/// Finds them from whatever an operator has at hand: the data directory, its `member` folder, the
-/// folders `snap` and `wal` in that, or a file there. All empty for anything else.
+/// Finds a member's files. `path` may be the data directory, its `member` directory, the `snap` or
+/// `wal` directory, or a file in one of those two. For any other path, all fields are empty.
 MemberFiles member_files(FileSystem& fs, const std::string& path);
 
-/// Tells a folder that can't be looked into from one that holds nothing.
-/// *Errors:* kPermissionDenied if a member's folders may lie behind one that is closed.
+/// Distinguishes a directory that the user may not read from one that holds no member files.
+/// *Errors:* kPermissionDenied if missing permissions may be hiding the member's files.
 Result<> check_access(FileSystem& fs, const std::string& path);
 
-/// The db that a path means: the file itself, or that of the member whose folder it is.
+/// Returns `path` if it is a file, or the path of the member's database if it is a directory.
 /// *Errors:* kNotFound, kPermissionDenied.
 Result<std::string> db_of(FileSystem& fs, const std::string& path);
 

@@ -5,35 +5,35 @@
 
 #include "truss/common/error.h"
 
-/// The next command to type: the last line of every refusal and of every bad verdict.
+/// Builds the `next:` line, which suggests a command after a rejected operation or a failed check.
 namespace truss::tool {
 
-/// The words as a line for a shell, quoted where they have to be.
+/// Joins `words` into a shell command line, with quotes where the shell needs them.
 std::string command_line(const std::vector<std::string>& words);
 
-/// A line of its own behind a message: `\nnext: walctl repair /var/lib/etcd`. Nothing without
-/// words.
+/// Returns the suggestion to append to a message, such as `\nnext: walctl repair /var/lib/etcd`.
+/// Returns an empty string if `words` is empty.
 std::string next_line(const std::vector<std::string>& words);
 
-/// What the user typed for the command being run, with more words behind it. Empty outside of
+/// Returns the command line that the user typed, with `more` appended. The result is empty outside
 /// run_tool().
 std::vector<std::string> typed_with(const std::vector<std::string>& more);
 
-/// The next command after an error: what its message says already, or
-/// the same command with the flag that the message names, or with sudo where a file is closed to
-/// this user. Empty if it has none.
+/// Returns the command to suggest after `error`. The first rule that applies wins: the `next:` line
+/// in the message; the same command with sudo, if file permissions were denied; the same command
+/// with the flag that the message mentions. Returns an empty string if no rule applies.
 std::string next_after(const Error& error);
-/// As next_line(): how to end the process that `held by process 1234` names in `message`. Only for
-/// commands that have to change the file: reading is never worth a stop.
+/// Returns a `next:` line that stops the process named by `held by process 1234` in `message`. Use
+/// it only in commands that modify the file: a read never justifies stopping a member.
 std::string next_line_to_stop(const std::string& message);
 
-/// Never empty after a refusal or for corrupt input: where nothing else is known, the help of the
-/// command tells its ways.
+/// Returns next_after(error). If that is empty and the error is a rejected operation or corrupt
+/// input, returns the command line that prints the current command's help.
 std::string next_or_help(const Error& error);
 
-/// `DIR.salvaged` beside a directory or file, for a command that makes something of it. Of the top
-/// of a volume it is `DIR/salvaged`, which is on that volume; of a read-only one a name in the
-/// working directory.
+/// Suggests an output path by appending `ending` to `path`, as in `DIR.salvaged`. If `path` is the
+/// root of a volume, the result is `DIR/salvaged`, so that the output stays on that volume. If the
+/// volume is read-only, the result is a name in the working directory.
 std::string beside(std::string path, const std::string& ending);
 
 }  // namespace truss::tool

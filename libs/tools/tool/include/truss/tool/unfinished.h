@@ -4,25 +4,26 @@
 
 #include "truss/common/claim.h"
 
-/// What an interruption (SIGINT, SIGTERM, SIGHUP) or a closed pipe must not leave half done. The
-/// first object of these kinds sees to both for the rest of the process: a pipe that nobody reads
-/// any more no longer ends it.
+/// Prevents SIGINT, SIGTERM, SIGHUP or a closed pipe from leaving partial results. Creating the
+/// first Unfinished or InterruptGuard installs the signal handlers and ignores SIGPIPE for the rest
+/// of the process's life.
 namespace truss::tool {
 
-/// For commands that write elsewhere than to files: they go on when nobody reads their output.
+/// Lets the process continue when the reader of its output closes the pipe. Commands that modify a
+/// cluster call this, because they create no Unfinished or InterruptGuard.
 void outlive_closed_pipes();
 
-/// Ends the process as an interruption does, with `why` on standard error. Returns only while an
-/// InterruptGuard lives.
+/// Prints `why` to standard error, removes all Unfinished paths and exits with `exit_code`. While
+/// an InterruptGuard exists, it does nothing and returns.
 void give_up(const std::string& why, int exit_code);
 
-/// A file or folder that is of no use before it is finished: an interruption removes it, then ends
-/// the process with kInterrupted. *Thread:* any.
+/// Marks a file or directory as incomplete. If the process is interrupted while this object exists,
+/// the path is removed and the process exits with kInterrupted. *Thread:* any.
 class Unfinished {
  public:
   explicit Unfinished(std::string path);
-  /// Makes it by one of the functions of claim.h, and keeps the claim. An interruption meanwhile
-  /// neither leaves it behind nor removes another process's.
+  /// Creates `path` with `claim`, a function from claim.h, and holds the claim. An interruption
+  /// during the call neither leaves the new path behind nor removes another process's file.
   static Result<Unfinished> claimed(Result<Claim> (*claim)(FileSystem&, const std::string&),
                                     FileSystem& fs, const std::string& path);
   ~Unfinished();
@@ -36,8 +37,8 @@ class Unfinished {
   Claim claim_;
 };
 
-/// While one lives, an interruption is left out: the steps are done to the last, and the command
-/// ends as if nothing had been. *Thread:* any.
+/// While an InterruptGuard exists, interruptions are ignored: the command completes all its steps
+/// and exits normally. *Thread:* any.
 class InterruptGuard {
  public:
   InterruptGuard();

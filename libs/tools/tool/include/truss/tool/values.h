@@ -11,7 +11,7 @@ namespace truss::tool {
 /// that others are to see.
 enum class Values : bool { kHidden, kShown };
 
-constexpr const char* kRedactHelp = "show how long values are, not what they say";
+constexpr const char* kRedactHelp = "hide values and print only their lengths; keys stay visible";
 
 inline Values values_if(bool redact) { return redact ? Values::kHidden : Values::kShown; }
 
