@@ -7,7 +7,7 @@ using enum server::CompatLevel;
 
 namespace {
 
-/// A member whose users are made and asked through the API alone.
+/// A member whose users are created and queried only through the API.
 struct Users {
   explicit Users(server::CompatLevel level) : api(level) {}
 
@@ -30,7 +30,7 @@ struct Users {
     request.set_role(role);
     return call<pb::AuthUserGrantRoleResponse>("UserGrantRole", request);
   }
-  /// Later calls come with the token.
+  /// Later calls carry the token.
   Result<> log_in(const std::string& user, const std::string& password) {
     pb::AuthenticateRequest request;
     request.set_name(user);
@@ -44,7 +44,7 @@ struct Users {
     REQUIRE(grant_role("root", "root"));
     REQUIRE(call<pb::AuthEnableResponse>("AuthEnable", pb::AuthEnableRequest()));
   }
-  /// What root alone may do.
+  /// Makes a call that only root may make.
   Result<pb::AuthUserListResponse> list() {
     return call<pb::AuthUserListResponse>("UserList", pb::AuthUserListRequest());
   }
@@ -55,7 +55,7 @@ struct Users {
 
 }  // namespace
 
-TEST_CASE("auth: nobody logs in while it is off") {
+TEST_CASE("auth: login fails while authentication is disabled") {
   Users users(k34);
   CHECK(users.log_in("root", "rootpw").error() == auth::errors::auth_not_enabled());
 }
@@ -79,7 +79,7 @@ TEST_CASE("auth: users log in, and their tokens say who they are") {
   }
 }
 
-TEST_CASE("auth: a changed password is the only one, and ends the tokens of the old") {
+TEST_CASE("auth: changing a password invalidates the old password and its tokens") {
   for (const auto level : {k34, k36}) {
     CAPTURE(server::level_name(level));
     Users users(level);
@@ -96,7 +96,7 @@ TEST_CASE("auth: a changed password is the only one, and ends the tokens of the 
   }
 }
 
-TEST_CASE("auth: at 3.4 what only its first patches take doesn't reach the log") {
+TEST_CASE("auth: at 3.4, a request that only early patches accept never reaches the raft log") {
   Users users(k34);
   users.secure();
   REQUIRE(users.log_in("root", "rootpw"));
@@ -120,7 +120,7 @@ TEST_CASE("auth: at 3.4 what only its first patches take doesn't reach the log")
   CHECK(give() == auth::errors::permission_denied());
 }
 
-TEST_CASE("auth: what there is") {
+TEST_CASE("auth: users, roles and permissions can be listed") {
   Users users(k36);
   users.secure();
   REQUIRE(users.log_in("root", "rootpw"));
@@ -165,7 +165,7 @@ TEST_CASE("auth: since 3.5 no password reaches the disk") {
   }
 }
 
-TEST_CASE("auth: users who change while somebody logs in make him be checked anew") {
+TEST_CASE("auth: a password is checked again if users change during the login") {
   Users users(k36);
   users.secure();
   REQUIRE(users.log_in("root", "rootpw"));
@@ -177,14 +177,14 @@ TEST_CASE("auth: users who change while somebody logs in make him be checked ane
   std::optional<Result<SharedBytes>> answer;
   users.api.services->dispatcher.call(*login, {}, serialize(request),
                                       [&](Result<SharedBytes> r) { answer = std::move(r); });
-  // Whatever comes first:
+  // Either operation may come first.
   pb::AuthUserChangePasswordRequest change;
   change.set_name("alice");
   change.set_password("new");
   REQUIRE(users.call<pb::AuthUserChangePasswordResponse>("UserChangePassword", change));
   REQUIRE(users.api.world.run_until([&] { return answer.has_value(); }, std::chrono::minutes(1)));
   if (*answer) {
-    // Logged in before the change: the token went with the old password.
+    // The login came first, so the password change invalidated its token.
     users.token = parse<pb::AuthenticateResponse>((*answer)->view()).token();
     CHECK(users.list().error() == auth::errors::invalid_auth_token());
   } else {

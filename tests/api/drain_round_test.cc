@@ -13,12 +13,12 @@ struct DrainedStream final : truss::api::DrainRound::Stream {
 
 }  // namespace
 
-TEST_CASE("a stream with much to send is drained while the turn that brought it goes on") {
+TEST_CASE("a stream with much output is drained while the producing task is still running") {
   truss::ThreadRuntime runtime;
   const auto watches = runtime.make_relay("watches", truss::Lent::kNo);
   const auto apply = runtime.make_relay("apply", truss::Lent::kYes);
   truss::api::DrainRound round(*watches);
-  // More than once: a thread that has only just started looks at its queue anyway.
+  // Repeat, because a thread that has just started checks its queue anyway.
   for (int i = 0; i < 10; ++i) {
     const auto stream = std::make_shared<DrainedStream>();
     const auto drained = stream->drained.get_future();

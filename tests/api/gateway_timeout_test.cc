@@ -32,7 +32,7 @@ TEST_CASE("gateway: Grpc-Timeout as grpc-gateway reads it") {
   }
 }
 
-TEST_CASE("gateway: a deadline beyond the end of time is none") {
+TEST_CASE("gateway: a deadline that would overflow means no deadline") {
   const MonoTime now{5s};
   CHECK(deadline_after(now, 1s) == MonoTime{6s});
   CHECK(deadline_after(now, Duration::max()) == MonoTime::max());

@@ -77,7 +77,7 @@ std::string opened_watch(Secured& member, const std::string& key, const CallInfo
 
 }  // namespace
 
-TEST_CASE("guard: every RPC that needs a user refuses who is none") {
+TEST_CASE("guard: every RPC that needs a user rejects anonymous callers") {
   for (const auto level : {k34, k36}) {
     Secured member(level);
     for (const auto& each : member.api.services->methods.all()) {
@@ -98,7 +98,7 @@ TEST_CASE("guard: every RPC that needs a user refuses who is none") {
   }
 }
 
-TEST_CASE("guard: a watch is judged when it begins, and goes on when the permission is gone") {
+TEST_CASE("guard: a watch is authorized when it starts and survives the loss of the permission") {
   Secured member;
   const std::string denied =
       "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
@@ -123,7 +123,7 @@ TEST_CASE("guard: a watch is judged when it begins, and goes on when the permiss
   CHECK(opened_watch(member, "b", member.alice) == denied);
 }
 
-TEST_CASE("guard: a read that waits while roles change is judged by the roles of then") {
+TEST_CASE("guard: a read that waits while roles change is authorized by the new roles") {
   Secured member;
   pb::RangeRequest range;
   range.set_key("b");
@@ -140,7 +140,7 @@ TEST_CASE("guard: a read that waits while roles change is judged by the roles of
   for (auto& slot : answers) {
     ask("/etcdserverpb.KV/Range", serialize(range), member.alice,
         [&slot](Result<SharedBytes> answer) { slot = std::move(answer); });
-    member.api.world.step();  // so that some are asked between commit and application
+    member.api.world.step();  // so that some reads arrive between commit and apply
   }
   member.api.settle();
   CHECK(changed);
@@ -150,7 +150,7 @@ TEST_CASE("guard: a read that waits while roles change is judged by the roles of
   }
 }
 
-TEST_CASE("guard: a nested transaction is judged at every level, also where 3.4.23 forgot to") {
+TEST_CASE("guard: a nested transaction is authorized at every level, unlike in etcd 3.4.23") {
   for (const auto level : {k34, k36}) {
     Secured member(level);
     pb::TxnRequest txn;
@@ -181,7 +181,7 @@ TEST_CASE(
 }
 
 TEST_CASE(
-    "guard: who may not write all keys of a lease neither renews nor revokes it, nor sees them") {
+    "guard: a user who may not write all keys of a lease cannot renew it, revoke it or list them") {
   Secured member;
   pb::LeaseGrantRequest grant;
   grant.set_id(7);

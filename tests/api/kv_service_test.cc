@@ -224,7 +224,7 @@ TEST_CASE("kv: with --memory-limit a large write is refused, and what frees memo
   REQUIRE_FALSE(refused);
   CHECK(errors::is_passing(refused.error()));
   CHECK(refused.error().message.starts_with(
-      "etcdserver: too many requests: the request takes 70 kB"));
+      "etcdserver: too many requests: the request needs 70 kB"));
   pb::TxnRequest txn;
   *txn.add_success()->mutable_request_put() = put;
   CHECK(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn).error().code ==
@@ -247,8 +247,8 @@ TEST_CASE("kv: with --memory-limit a large answer is refused, and small ones pas
   const auto refused = api.call<pb::RangeResponse>("/etcdserverpb.KV/Range", both);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == Code::kResourceExhausted);
-  CHECK(
-      refused.error().message.starts_with("etcdserver: too many requests: the answer takes 80 kB"));
+  CHECK(refused.error().message.starts_with(
+      "etcdserver: too many requests: the response needs 80 kB"));
   pb::TxnRequest txn;
   *txn.add_success()->mutable_request_range() = both;
   CHECK(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn).error() == refused.error());

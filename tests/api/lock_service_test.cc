@@ -2,7 +2,7 @@
 #include "truss/proto/election.pb.h"
 #include "truss/proto/lock.pb.h"
 
-/// The services Lock and Election: who waits, who gets it, and what is left of those who leave.
+/// Tests the Lock and Election services: waiting, acquiring, and cleanup after clients that leave.
 using namespace truss;
 using namespace truss::api;
 using namespace v3electionpb;
@@ -70,7 +70,7 @@ std::vector<std::string> keys(SimApi& api) {
 
 }  // namespace
 
-TEST_CASE("a lock goes from one to the next, in the order asked for") {
+TEST_CASE("a lock is granted in request order") {
   SimApi api;
   const auto first = Waiter<LockResponse>(api, kLock, lock_request("l")).answer();
   REQUIRE(first);
@@ -103,7 +103,7 @@ TEST_CASE("a session that has the lock gets it again, and only it") {
   CHECK(Waiter<LockResponse>(api, kLock, lock_request("l", grant(api))).waits());
 }
 
-TEST_CASE("who leaves the queue of a lock leaves no key, and holds up nobody") {
+TEST_CASE("a client that leaves a lock's queue leaves no key and blocks no other client") {
   SimApi api;
   const auto holder = Waiter<LockResponse>(api, kLock, lock_request("l")).answer();
   REQUIRE(holder);
@@ -121,7 +121,7 @@ TEST_CASE("who leaves the queue of a lock leaves no key, and holds up nobody") {
   CHECK(stays.answer());
 }
 
-TEST_CASE("who leaves before the key stands in the queue leaves none either") {
+TEST_CASE("a client that leaves before its key is queued leaves no key") {
   SimApi api;
   const auto port = std::make_shared<FakePort>();
   const auto handler = api.open(kLock, port);
@@ -132,7 +132,7 @@ TEST_CASE("who leaves before the key stands in the queue leaves none either") {
   CHECK(port->sent.empty());
 }
 
-TEST_CASE("locks: what etcd refuses, in its words") {
+TEST_CASE("locks: invalid requests fail with etcd's messages") {
   SimApi api;
   Waiter<LockResponse> unknown(api, kLock, lock_request("l", 12345));
   REQUIRE(unknown.port->finished);
@@ -183,7 +183,7 @@ TEST_CASE("an election: campaign, proclaim, observe, resign") {
   CHECK(observer->sent.empty());
 }
 
-TEST_CASE("a candidate that leaves stands for nothing; one that comes back brings its new value") {
+TEST_CASE("a candidate that leaves is withdrawn, and one that campaigns again updates its value") {
   SimApi api;
   REQUIRE(Waiter<CampaignResponse>(api, kCampaign, campaign("one")).answer());
   const std::int64_t lease = grant(api);

@@ -21,7 +21,7 @@ HealthCheckResponse::ServingStatus next_status(FakePort& port) {
 
 }  // namespace
 
-TEST_CASE("health: who watches hears that a member can't serve while it defragments") {
+TEST_CASE("health: watchers see NOT_SERVING while the member defragments") {
   Options options;
   options.unhealthy_in_defragmentation = true;
   SimApi api(k36, options);
@@ -85,7 +85,7 @@ TEST_CASE("a slow range is logged as a slow apply, with the limit that it passed
   CHECK(log.find("sought") != std::string::npos);
 }
 
-TEST_CASE("traces: a client's decision counts, and what is left is sent at the end") {
+TEST_CASE("traces: the client's sampling decision applies, and queued spans are sent at shutdown") {
   SystemClock clock;
   truss::testing::MemoryLogger logger;
   std::promise<std::string> received;

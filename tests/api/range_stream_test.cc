@@ -15,7 +15,7 @@ struct Stream {
     handler->on_half_close();
     api.settle();
   }
-  /// Its pieces put together, as clients do.
+  /// Merges the chunks of a stream, as clients do.
   pb::RangeResponse whole() {
     pb::RangeResponse out;
     while (const auto piece = port->take<pb::RangeStreamResponse>()) {
@@ -41,7 +41,7 @@ pb::RangeRequest everything(std::int64_t limit = 0) {
 
 }  // namespace
 
-TEST_CASE("a range in pieces is the range") {
+TEST_CASE("a streamed range returns the same result as Range") {
   SimApi api(server::CompatLevel::k37);
   for (int i = 0; i < 60; ++i) REQUIRE(api.put("key" + std::to_string(i), "value"));
   for (const std::int64_t limit : {0, 1, 10, 11, 59, 60, 61}) {
@@ -63,7 +63,7 @@ TEST_CASE("a range in pieces is the range") {
   CHECK(empty.pieces == 1);
 }
 
-TEST_CASE("a range in pieces waits for its client, and shows one revision") {
+TEST_CASE("a streamed range waits for its client and reads one revision") {
   SimApi api(server::CompatLevel::k37);
   for (int i = 10; i < 60; ++i) REQUIRE(api.put("key" + std::to_string(i), "old"));
   const auto port = std::make_shared<FakePort>();
@@ -83,7 +83,7 @@ TEST_CASE("a range in pieces waits for its client, and shows one revision") {
   CHECK(last.count() == 50);
 }
 
-TEST_CASE("a range in pieces refuses what it can't do") {
+TEST_CASE("a streamed range rejects unsupported options") {
   SimApi api(server::CompatLevel::k37);
   pb::RangeRequest sorted = everything();
   sorted.set_sort_order(pb::RangeRequest::DESCEND);

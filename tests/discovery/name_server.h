@@ -14,10 +14,10 @@
 
 namespace truss::discovery::testing {
 
-/// A name server on 127.0.0.1 that knows a few SRV records, and is silent about `dead` names.
+/// A DNS server on 127.0.0.1 that serves a few SRV records and never responds for `dead` names.
 class NameServer {
  public:
-  /// \param records  by name: `_etcd-server._tcp.example.test`
+  /// \param records  keyed by name, such as `_etcd-server._tcp.example.test`
   explicit NameServer(std::map<std::string, std::vector<SrvRecord>> records)
       : records_(std::move(records)), fd_(::socket(AF_INET, SOCK_DGRAM, 0)) {
     sockaddr_in address{};
@@ -30,7 +30,7 @@ class NameServer {
     thread_ = std::thread([this] { serve(); });
   }
   ~NameServer() {
-    ::shutdown(fd_, SHUT_RDWR);  // wakes the reader, also of a datagram socket
+    ::shutdown(fd_, SHUT_RDWR);  // wakes the reader, even on a datagram socket
     thread_.join();
     ::close(fd_);
   }
@@ -80,7 +80,7 @@ class NameServer {
     const std::string asked = question.substr(12, at + 5 - 12);
     const auto found = records_.find(name);
     std::string out = question.substr(0, 2);
-    put16(out, found == records_.end() ? 0x8183 : 0x8180);  // no such name, or fine
+    put16(out, found == records_.end() ? 0x8183 : 0x8180);  // NXDOMAIN or NOERROR
     put16(out, 1);
     put16(out, found == records_.end() ? 0 : static_cast<unsigned>(found->second.size()));
     out += std::string(4, '\0') + asked;
@@ -91,7 +91,7 @@ class NameServer {
       put16(data, record.weight);
       put16(data, record.port);
       put_name(data, record.target);
-      put16(out, 0xc00c);  // the name asked for
+      put16(out, 0xc00c);  // pointer to the name in the question
       put16(out, 33);
       put16(out, 1);
       out += std::string("\0\0\0\x3c", 4);

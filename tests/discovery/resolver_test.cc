@@ -9,7 +9,7 @@
 namespace truss::net {
 namespace {
 
-TEST_CASE("a name without an answer delays no other, and no stop") {
+TEST_CASE("an unanswered lookup delays neither other lookups nor shutdown") {
   const discovery::testing::NameServer server({{"_a._tcp.live.test", {{"m1.test", 2380, 0, 0}}}});
   std::atomic<int> canceled{0};
   Resolver resolver(server.address());
@@ -30,7 +30,7 @@ TEST_CASE("a name without an answer delays no other, and no stop") {
   CHECK(resolver.await(LookupKind::kAddresses, {"late.test"})[0].error().code == Code::kCanceled);
 }
 
-TEST_CASE("numeric hosts are their own answers, and what is no name has none") {
+TEST_CASE("a numeric host resolves to itself, and an invalid name does not resolve") {
   const discovery::testing::NameServer server({});
   const auto found =
       Resolver(server.address())

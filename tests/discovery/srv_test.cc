@@ -8,7 +8,7 @@ namespace {
 
 using testing::NameServer;
 
-TEST_CASE("records come by priority, and each of equals first by its weight") {
+TEST_CASE("records are ordered by priority, then randomly by weight") {
   const NameServer server(
       {{"_x._tcp.example.test", {{"late", 1, 20, 0}, {"heavy", 2, 10, 90}, {"light", 3, 10, 10}}}});
   SeededRandom random(1);
@@ -25,7 +25,7 @@ TEST_CASE("records come by priority, and each of equals first by its weight") {
   CHECK(heavy_first < 200);
 }
 
-TEST_CASE("a name without records is said") {
+TEST_CASE("a name without records is reported as an error") {
   const NameServer server({});
   SeededRandom random(1);
   SrvLookup lookup(random, server.address());
@@ -34,7 +34,7 @@ TEST_CASE("a name without records is said") {
   CHECK(none.error().message == "lookup _etcd-server._tcp.example.test: no such host");
 }
 
-TEST_CASE("the founders of a cluster, this one by its own name") {
+TEST_CASE("SRV records give the initial cluster, and the local member keeps its name") {
   const NameServer server(
       {{"_etcd-server._tcp.example.test",
         {{"localhost", 2380, 0, 0}, {"localhost", 2480, 1, 0}, {"localhost", 2580, 2, 0}}}});
@@ -46,7 +46,7 @@ TEST_CASE("the founders of a cluster, this one by its own name") {
   CHECK(*cluster == "0=http://localhost:2380,me=http://localhost:2480,1=http://localhost:2580");
 }
 
-TEST_CASE("who isn't among them is told, and so is who speaks another way") {
+TEST_CASE("a member that is missing from the records or uses another scheme gets an error") {
   const NameServer server({{"_etcd-server-prod._tcp.example.test", {{"localhost", 2380, 0, 0}}}});
   SeededRandom random(1);
   SrvLookup lookup(random, server.address());
@@ -61,7 +61,7 @@ TEST_CASE("who isn't among them is told, and so is who speaks another way") {
   CHECK(secure.error().message.find("scheme mismatch") != std::string::npos);
 }
 
-TEST_CASE("client endpoints, those by TLS first") {
+TEST_CASE("client endpoints with TLS come first") {
   const NameServer server({{"_etcd-client._tcp.example.test", {{"a.example.test", 2379, 0, 0}}},
                            {"_etcd-client-ssl._tcp.example.test", {{"b.example.test", 1, 5, 7}}}});
   SeededRandom random(1);

@@ -1,6 +1,6 @@
 #pragma once
 
-// A member by rote: a little store with watches, and what a test wants to see or to break.
+// A fake member: a small store with watches, plus counters and fault injection for tests.
 #include <doctest/doctest.h>
 
 #include <atomic>
@@ -81,7 +81,7 @@ class FakeMember {
     const std::lock_guard lock(mutex_);
     for (WatchStream* stream : streams_) stream->end(why);
   }
-  /// From now on streams that need a leader end.
+  /// Simulates the loss of the leader: streams that require a leader end from now on.
   void lose_leader() {
     const std::lock_guard lock(mutex_);
     has_leader_ = false;
@@ -94,10 +94,10 @@ class FakeMember {
 
   struct Counts {
     int ranges = 0;
-    int watches = 0;  ///< created
+    int watches = 0;  ///< watches created
     int renewals = 0;
     int waiting_calls = 0;
-    int left_calls = 0;  ///< of these
+    int left_calls = 0;  ///< calls that their client abandoned
   };
   Counts counts() {
     const std::lock_guard lock(mutex_);
@@ -212,7 +212,7 @@ class FakeMember {
     net::ServerStream stream_;
   };
 
-  /// Answers never.
+  /// Never responds.
   class WaitingCall final : public net::StreamHandler {
    public:
     explicit WaitingCall(FakeMember& member) : member_(member) {}
@@ -257,7 +257,7 @@ class FakeMember {
   std::vector<Change> history_;
   std::vector<WatchStream*> streams_;
   Counts counts_;
-  net::Server server_;  // its handlers need the rest
+  net::Server server_;  // declared last, because its handlers use the other fields
 };
 
 /// A proxy in front of fake members, and a client of it.
@@ -318,7 +318,7 @@ class Rig {
   std::unique_ptr<net::Channel> channel_;
 };
 
-/// A client's watch stream and all that it heard.
+/// A client's watch stream and all responses that it received.
 class WatchClient {
  public:
   explicit WatchClient(Rig& rig) : heard_(std::make_shared<Heard>()) {
@@ -341,13 +341,13 @@ class WatchClient {
   }
   net::ClientStream& stream() { return stream_; }
 
-  /// The n-th answer; fails the test if it doesn't come.
+  /// Returns the n-th response. Fails the test if it does not arrive.
   pb::WatchResponse answer(std::size_t n) {
     REQUIRE(wait_until(heard_->mutex, heard_->changed, [&] { return heard_->answers.size() > n; }));
     const std::lock_guard lock(heard_->mutex);
     return heard_->answers[n];
   }
-  /// Values of all events, once there are so many.
+  /// Waits for the given number of events and returns their values.
   std::vector<std::string> values(std::size_t count) {
     std::vector<std::string> out;
     REQUIRE(wait_until(heard_->mutex, heard_->changed, [&] {

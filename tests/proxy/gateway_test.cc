@@ -31,7 +31,7 @@ std::string read_all(int fd) {
   return out;
 }
 
-/// Answers a client's whole message, once that has ended, with what it is.
+/// A server that reads until the client half-closes, then echoes the message after "got ".
 class Echo {
  public:
   Echo() : fd_(::socket(AF_INET, SOCK_STREAM, 0)) {
@@ -96,8 +96,8 @@ struct Rig {
   Gateway gateway;
 };
 
-// etcd's gateway closes both ways when the first ends.
-TEST_CASE("who has sent all still gets the whole answer") {
+// etcd's gateway closes both directions as soon as one ends.
+TEST_CASE("a client that half-closes still receives the whole response") {
   const Echo echo;
   Rig rig({{echo.address()}});
   const auto address = rig.gateway.start();
@@ -107,20 +107,20 @@ TEST_CASE("who has sent all still gets the whole answer") {
   CHECK(ask(*address, large) == "got " + large);
 }
 
-TEST_CASE("a client is led on from a member that doesn't answer") {
+TEST_CASE("a connection goes to another member if the first is unreachable") {
   const Echo echo;
-  std::string silent;
+  std::string unreachable;
   {
     const Echo gone;
-    silent = gone.address();
+    unreachable = gone.address();
   }
-  Rig rig({{silent}, {echo.address()}});
+  Rig rig({{unreachable}, {echo.address()}});
   const auto address = rig.gateway.start();
   REQUIRE(address.has_value());
   for (int i = 0; i < 3; ++i) CHECK(ask(*address, "hello") == "got hello");
 }
 
-TEST_CASE("a gateway isn't led to itself") {
+TEST_CASE("a gateway rejects its own address as a target") {
   Rig rig({{"localhost:23790"}});
   Gateway gateway({.listen_address = "127.0.0.1:23790", .targets = {{"localhost:23790"}}},
                   rig.thread, rig.clock, rig.random, rig.logger);

@@ -3,7 +3,7 @@
 namespace truss::proxy::testing {
 namespace {
 
-TEST_CASE("a serializable range is remembered until something is written") {
+TEST_CASE("a serializable range is cached until something is written") {
   SystemClock clock;
   FakeMember member(clock);
   member.put("k", "a");
@@ -18,7 +18,7 @@ TEST_CASE("a serializable range is remembered until something is written") {
   CHECK(rig.get("k", true) == "b");
 }
 
-TEST_CASE("who has seen an event reads no older state") {
+TEST_CASE("a client that has seen an event never reads an older state") {
   SystemClock clock;
   FakeMember member(clock);
   member.put("k", "a");
@@ -27,7 +27,7 @@ TEST_CASE("who has seen an event reads no older state") {
   client.watch("k");
   client.answer(0);
   CHECK(rig.get("k", true) == "a");
-  member.put("k", "b");  // past the proxy
+  member.put("k", "b");  // bypasses the proxy
   client.values(1);
   CHECK(rig.get("k", true) == "b");
 }
@@ -45,7 +45,7 @@ TEST_CASE("what one user has read is not shown to another") {
   CHECK_FALSE(rig.get("secret", true).has_value());
 }
 
-TEST_CASE("a watch is shared only with who may read its keys") {
+TEST_CASE("a watch is shared only with users who may read its keys") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -56,7 +56,7 @@ TEST_CASE("a watch is shared only with who may read its keys") {
   WatchClient two(rig);
   two.watch("k");
   two.answer(0);
-  CHECK(member.counts().watches == 2);  // the cluster says what it thinks of it
+  CHECK(member.counts().watches == 2);  // the cluster decides on the second watch
 }
 
 /// A client's stream of renewals.
@@ -71,7 +71,7 @@ struct Renewals final : net::ClientStreamHandler {
   std::promise<Error> done;
 };
 
-// Else a lease would live on after its client.
+// Otherwise a lease would outlive its client.
 TEST_CASE("a lease is renewed once for each time that its client asks") {
   SystemClock clock;
   FakeMember member(clock);
@@ -81,13 +81,13 @@ TEST_CASE("a lease is renewed once for each time that its client asks") {
   pb::LeaseKeepAliveRequest request;
   request.set_id(7);
   stream.send(serialize(request));
-  stream.half_close();  // an answer comes all the same, and the stream ends well
+  stream.half_close();  // the response still arrives, and the stream ends with OK
   CHECK(heard->done.get_future().get().code == Code::kOk);
   CHECK(heard->ttl == 60);
   CHECK(member.counts().renewals == 1);
 }
 
-TEST_CASE("who leaves a lock's queue leaves it in the cluster, too") {
+TEST_CASE("a client that stops waiting for a lock also leaves the queue in the cluster") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -99,7 +99,7 @@ TEST_CASE("who leaves a lock's queue leaves it in the cluster, too") {
   CHECK(member.wait_for([](const auto& counts) { return counts.left_calls == 1; }));
 }
 
-TEST_CASE("a member that is gone is passed over, and the proxy says so when none is left") {
+TEST_CASE("an unreachable member is skipped, and the proxy reports when none is left") {
   SystemClock clock;
   auto first = std::make_unique<FakeMember>(clock);
   auto second = std::make_unique<FakeMember>(clock);
@@ -119,7 +119,7 @@ TEST_CASE("a member that is gone is passed over, and the proxy says so when none
   CHECK(rig.get("k", false) == "b");
 }
 
-TEST_CASE("keys have their prefix in the cluster alone") {
+TEST_CASE("the namespace prefix is visible only in the cluster") {
   SystemClock clock;
   FakeMember member(clock);
   GrpcProxyOptions options;
@@ -139,7 +139,7 @@ TEST_CASE("keys have their prefix in the cluster alone") {
   CHECK(client.values(2) == std::vector<std::string>{"a", "inside"});
 }
 
-TEST_CASE("who asks for the members is told of the proxy") {
+TEST_CASE("MemberList returns the proxy") {
   SystemClock clock;
   FakeMember member(clock);
   GrpcProxyOptions options;

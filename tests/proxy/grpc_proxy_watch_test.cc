@@ -1,5 +1,5 @@
-// What is reported of etcd's proxy, that watches lose events, wait for them or end without a word,
-// each as its smallest case.
+// Minimal cases of the bugs reported for etcd's proxy: watches that lose events, stall or end
+// silently.
 #include "fake_cluster.h"
 
 namespace truss::proxy::testing {
@@ -7,7 +7,7 @@ namespace {
 
 using Values = std::vector<std::string>;
 
-TEST_CASE("watches alike are one watch of the cluster, and each hears every event once") {
+TEST_CASE("identical watches share one upstream watch, and each receives every event once") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -25,7 +25,7 @@ TEST_CASE("watches alike are one watch of the cluster, and each hears every even
   CHECK(two.values(2) == Values{"a", "b"});
 }
 
-TEST_CASE("a watch from now on hears nothing of what was before, also if it joins another") {
+TEST_CASE("a watch without a start revision gets no earlier events, even if it joins another") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -41,7 +41,7 @@ TEST_CASE("a watch from now on hears nothing of what was before, also if it join
   CHECK(two.values(1) == Values{"after"});
 }
 
-TEST_CASE("a watch that starts in the past hears all, without holding back who is up to date") {
+TEST_CASE("a watch from a past revision gets all events without delaying current watches") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -60,7 +60,7 @@ TEST_CASE("a watch that starts in the past hears all, without holding back who i
 }
 
 // A member may end the stream whenever it likes.
-TEST_CASE("a watch whose stream the member ended goes on where it was") {
+TEST_CASE("a watch resumes at its next revision after the member ends the stream") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -78,7 +78,7 @@ TEST_CASE("a watch whose stream the member ended goes on where it was") {
   CHECK(client.values(2) == Values{"a", "b"});
 }
 
-TEST_CASE("who comes after a stream has ended joins no dead watch") {
+TEST_CASE("a new watch never joins a watch whose stream has ended") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -112,7 +112,7 @@ TEST_CASE("a watch of a compacted revision ends with that revision, and the next
   CHECK(client.values(1) == Values{"c"});
 }
 
-TEST_CASE("who says that he asks no more still hears") {
+TEST_CASE("a client that half-closes still receives events") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -124,7 +124,7 @@ TEST_CASE("who says that he asks no more still hears") {
   CHECK(client.values(1) == Values{"a"});
 }
 
-TEST_CASE("progress is told when it is asked for") {
+TEST_CASE("a progress request gets a response") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -150,7 +150,7 @@ TEST_CASE("a client that doesn't read loses nothing, and takes no memory for it"
   const std::string large(1 << 20, 'v');
   constexpr std::size_t kEvents = 16;
   for (std::size_t i = 0; i < kEvents; ++i) member.put("k", large + std::to_string(i));
-  // Once what was on the way is there the proxy has put the watch to rest.
+  // Once the events in flight have arrived, the proxy has paused the watch.
   client.stream().pause_receiving(false);
   const Values values = client.values(kEvents);
   REQUIRE(values.size() == kEvents);
@@ -170,13 +170,13 @@ TEST_CASE("a watch moves to another member when its own is gone") {
   client.watch("k");
   client.answer(0);
   const bool on_first = first->counts().watches > 0;
-  if (!on_first) return;  // the seed decides; the other way is the same
+  if (!on_first) return;  // the seed picks the member; the other case is symmetric
   first.reset();
   second.put("k", "a");
   CHECK(client.values(1) == Values{"a"});
 }
 
-// It answers as ever, and would never tell of what the others agree on.
+// The member still responds, but would never report what the other members commit.
 TEST_CASE("a watch leaves a member that has lost its leader") {
   SystemClock clock;
   FakeMember first(clock);

@@ -27,7 +27,7 @@ TEST_CASE("a range stays inside its key space") {
   CHECK(inside("a", "") == "app/a|");
   CHECK(inside("a", "c") == "app/a|app/c");
   CHECK(inside("\0"s, "\0"s) == "app/\0|app0"s);
-  CHECK(inside("", "") == "|");  // for the member to refuse
+  CHECK(inside("", "") == "|");  // the member must reject the empty key
 }
 
 TEST_CASE("the end of a key space whose prefix ends with the greatest byte") {

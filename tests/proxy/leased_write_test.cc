@@ -1,4 +1,4 @@
-// Writes of keys that others lease: a cluster by rote that says who holds what.
+// Tests writes to leased keys, against a scripted cluster that reports which keys are held.
 #include "leased_write.h"
 
 #include <doctest/doctest.h>
@@ -14,7 +14,7 @@ namespace pb = etcdserverpb;
 
 struct Cluster {
   std::vector<pb::TxnRequest> asked;
-  std::vector<pb::TxnResponse> answers;  ///< in turn; then all succeeds
+  std::vector<pb::TxnResponse> answers;  ///< returned in order; later transactions succeed
   std::vector<Duration> pauses;
 
   std::optional<pb::ResponseOp> write(const KeySpace& leases, pb::RequestOp op) {
@@ -50,7 +50,7 @@ pb::TxnResponse held(const std::string& value) {
   return answer;
 }
 
-TEST_CASE("a leased key is taken back before it is written") {
+TEST_CASE("a leased key is revoked before it is written") {
   const KeySpace leases("lease/");
   Cluster cluster;
   cluster.answers = {held(""), {}, held("REVOKE")};
@@ -62,7 +62,7 @@ TEST_CASE("a leased key is taken back before it is written") {
   CHECK(answer->response_delete_range().deleted() == 2);
   CHECK(answer->response_delete_range().header().revision() == 7);
 
-  REQUIRE(cluster.asked.size() == 4);  // refused, told the holder, refused, done
+  REQUIRE(cluster.asked.size() == 4);  // held, revocation, still held, written
   const pb::Compare& none = cluster.asked[0].compare(0);
   CHECK(none.key() == "lease/a");
   CHECK(none.range_end() == "lease0");
@@ -75,7 +75,7 @@ TEST_CASE("a leased key is taken back before it is written") {
   CHECK(cluster.pauses[1] > cluster.pauses[0]);
 }
 
-TEST_CASE("only what may change a key needs that care, however deep") {
+TEST_CASE("only operations that may write need a leased write, at any nesting depth") {
   pb::RequestOp op;
   pb::TxnRequest& txn = *op.mutable_request_txn();
   txn.add_success()->mutable_request_range()->set_key("a");

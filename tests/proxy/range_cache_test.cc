@@ -9,7 +9,7 @@ constexpr MonoTime kNow{std::chrono::seconds(100)};
 
 SharedBytes answer(const char* text) { return SharedBytes::copy(text); }
 
-TEST_CASE("an answer is given again until somebody has seen a later revision") {
+TEST_CASE("a response is cached until a client has seen a later revision") {
   RangeCache cache(10, 1 << 20, std::chrono::seconds(1));
   cache.add("k", answer("old"), 5, kNow);
   cache.shown(5);
@@ -18,14 +18,14 @@ TEST_CASE("an answer is given again until somebody has seen a later revision") {
   CHECK_FALSE(cache.find("k", false, kNow).has_value());
 }
 
-TEST_CASE("what was written past the proxy shows after a while") {
+TEST_CASE("a write that bypasses the proxy becomes visible after the maximum age") {
   RangeCache cache(10, 1 << 20, std::chrono::seconds(1));
   cache.add("k", answer("old"), 5, kNow);
   CHECK(cache.find("k", false, kNow + std::chrono::seconds(1)).has_value());
   CHECK_FALSE(cache.find("k", false, kNow + std::chrono::milliseconds(1001)).has_value());
 }
 
-TEST_CASE("the past doesn't change") {
+TEST_CASE("a range at a fixed revision stays valid after later writes") {
   RangeCache cache(10, 1 << 20, std::chrono::seconds(1));
   cache.add("k at 3", answer("past"), 5, kNow);
   cache.shown(9);
@@ -35,14 +35,14 @@ TEST_CASE("the past doesn't change") {
   CHECK(cache.bytes() == 0);
 }
 
-TEST_CASE("a late answer to an early question is of no use") {
+TEST_CASE("a response older than a revision already seen is not served") {
   RangeCache cache(10, 1 << 20, std::chrono::seconds(1));
   cache.shown(7);
   cache.add("k", answer("early"), 5, kNow);
   CHECK_FALSE(cache.find("k", false, kNow).has_value());
 }
 
-TEST_CASE("those used last stay") {
+TEST_CASE("the least recently used entries are evicted") {
   RangeCache cache(2, 1 << 20, std::chrono::seconds(1));
   cache.add("a", answer("1"), 1, kNow);
   cache.add("b", answer("2"), 1, kNow);

@@ -16,14 +16,14 @@ TEST_CASE("targets without weight take turns") {
   CHECK(pool.pick({}) == "a");
 }
 
-TEST_CASE("the best priority that answers is served") {
+TEST_CASE("the reachable targets with the best priority are used") {
   SeededRandom random(1);
   TargetPool pool({{"far", 20}, {"near", 10}}, random);
   CHECK(pool.pick({}) == "near");
-  CHECK(pool.set_silent("near", true));
-  CHECK_FALSE(pool.set_silent("near", true));
+  CHECK(pool.set_unreachable("near", true));
+  CHECK_FALSE(pool.set_unreachable("near", true));
   CHECK(pool.pick({}) == "far");
-  pool.set_silent("near", false);
+  pool.set_unreachable("near", false);
   CHECK(pool.pick({}) == "near");
 }
 
@@ -39,12 +39,12 @@ TEST_CASE("clients are shared out by weight") {
   CHECK(count["none"] < 400);
 }
 
-// etcd's gateway hangs up on everybody until its next look.
+// etcd's gateway closes every new connection until its next probe.
 TEST_CASE("when no target answers each is tried again") {
   SeededRandom random(1);
   TargetPool pool({{"a"}, {"b"}}, random);
-  pool.set_silent("a", true);
-  pool.set_silent("b", true);
+  pool.set_unreachable("a", true);
+  pool.set_unreachable("b", true);
   const auto first = pool.pick({});
   REQUIRE(first.has_value());
   const auto second = pool.pick({*first});

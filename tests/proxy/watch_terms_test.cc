@@ -22,9 +22,9 @@ SharedBytes events(std::initializer_list<std::int64_t> revisions) {
   return serialize(response);
 }
 
-TEST_CASE("what an answer says of its events is read without decoding them") {
-  WatchNews news;
-  REQUIRE(read_news(events({5, 5, 8}), news));
+TEST_CASE("the revisions of a response's events are read without decoding the events") {
+  WatchUpdate news;
+  REQUIRE(read_update(events({5, 5, 8}), news));
   CHECK(news.id == 7);
   CHECK(news.revision == 90);
   CHECK(news.first == 5);
@@ -32,12 +32,12 @@ TEST_CASE("what an answer says of its events is read without decoding them") {
   CHECK(news.has_events());
 }
 
-TEST_CASE("damaged bytes are no news") {
-  WatchNews news;
-  CHECK_FALSE(read_news(SharedBytes::copy("\x5a\x05xx"), news));
+TEST_CASE("a malformed response is rejected") {
+  WatchUpdate news;
+  CHECK_FALSE(read_update(SharedBytes::copy("\x5a\x05xx"), news));
 }
 
-TEST_CASE("who has some of the events gets the others") {
+TEST_CASE("a watcher that has some of the events receives only the later ones") {
   pb::WatchResponse rest;
   REQUIRE(parse(rest, later_events(events({5, 6, 6, 8}), 6).view()));
   REQUIRE(rest.events_size() == 3);

@@ -11,7 +11,7 @@ using schema::PermissionType;
 
 namespace {
 
-/// Tokens that stand for the revision at which they were given: `alice@17`.
+/// Fake tokens that contain the auth revision at which they were issued: `alice@17`.
 class DatedTokens final : public TokenProvider {
  public:
   void enable() override {}
@@ -30,7 +30,7 @@ class DatedTokens final : public TokenProvider {
   void invalidate_user(std::string_view) override {}
 };
 
-/// Users with passwords: root, reader of every key, and guest, who reads from "a" to "b".
+/// Users with passwords: root, a reader of every key, and guest, who may read from "a" to "b".
 struct Members {
   Members() {
     REQUIRE(store.recover());
@@ -69,7 +69,7 @@ TEST_CASE("the page is open to all while authentication is off") {
   CHECK(members.by_password("nobody", "") == 200);
 }
 
-TEST_CASE("with authentication on, the page is for who may read every key") {
+TEST_CASE("with authentication on, the page requires permission to read every key") {
   Members members;
   REQUIRE(members.store.enable());
 
@@ -78,13 +78,13 @@ TEST_CASE("with authentication on, the page is for who may read every key") {
     CHECK(members.by_password("reader", "pw:reader") == 200);
     CHECK(members.by_password("guest", "pw:guest") == 403);
   }
-  SUBCASE("by token, as long as users and roles are what they were") {
+  SUBCASE("by token, until users or roles change") {
     const std::uint64_t now = members.store.revision();
     CHECK(members.by_token("reader", now) == 200);
     CHECK(members.by_token("guest", now) == 403);
     CHECK(members.by_token("reader", now - 1) == 401);
   }
-  SUBCASE("nobody comes in by less") {
+  SUBCASE("other credentials are rejected") {
     CHECK(members.by_password("root", "pw:reader") == 401);
     CHECK(members.by_password("root", "") == 401);
     CHECK(members.by_password("nobody", "pw") == 401);
@@ -95,7 +95,7 @@ TEST_CASE("with authentication on, the page is for who may read every key") {
       CHECK(members.by_field(field) == 401);
     }
   }
-  SUBCASE("off again, it is open again") {
+  SUBCASE("disabling authentication opens the page again") {
     members.store.disable();
     CHECK(members.by_field("") == 200);
   }

@@ -14,11 +14,11 @@ TEST_CASE("latencies are those between two samples, not since the start") {
   const auto before = counts.sample();
   for (int i = 0; i < 99; ++i) counts.add(1500us);
   counts.add(100ms);
-  const Latency lately = latency_between(before, counts.sample());
-  CHECK(lately.count == 100);
-  CHECK(lately.half > 0.001);
-  CHECK(lately.half <= 0.002);
-  CHECK(lately.most <= 0.002);
+  const Latency recent = latency_between(before, counts.sample());
+  CHECK(recent.count == 100);
+  CHECK(recent.p50 > 0.001);
+  CHECK(recent.p50 <= 0.002);
+  CHECK(recent.p99 <= 0.002);
   CHECK(latency_between(before, before).count == 0);
 }
 
@@ -35,7 +35,7 @@ TEST_CASE("the history gives rates, and forgets what is older than half an hour"
 }
 
 TEST_CASE(
-    "a look between two samples sees what has happened since, unless that is next to nothing") {
+    "a request between two samples includes newer data, unless the last sample is very recent") {
   History history;
   history.add({.at = MonoTime(10s), .writes = 100});
   CHECK(history.with({.at = MonoTime(11s), .writes = 150}).moments().back().writes ==
@@ -46,7 +46,7 @@ TEST_CASE(
   CHECK(history.now().writes == 200);
 }
 
-TEST_CASE("what a start applies from the log is no load") {
+TEST_CASE("writes replayed from the WAL at startup do not count as load") {
   History history;
   history.add({.at = MonoTime(0s), .writes = 0, .starting = true});
   history.add({.at = MonoTime(1s), .writes = 90'000});
@@ -66,7 +66,7 @@ TEST_CASE("round trips show from the first probe on") {
   CHECK(history.round_trip(peer).count == 1);
 }
 
-TEST_CASE("numbers have their unit and three digits that matter") {
+TEST_CASE("numbers have a unit and three significant digits") {
   CHECK(bytes_text(0) == "0 B");
   CHECK(bytes_text(1536) == "1.50 KiB");
   CHECK(bytes_text(1023 * 1024 + 1000) == "1.00 MiB");

@@ -20,7 +20,7 @@ std::string shown(const std::vector<ui::KeyGroup>& groups) {
 
 }  // namespace
 
-TEST_CASE("keys are grouped below what nearly all begin with, the largest first") {
+TEST_CASE("keys are grouped below their dominant prefix, largest group first") {
   mvcc::Fixture f;
   CHECK(ui::key_groups(*f.store).empty());
   for (int i = 100; i < 120; ++i)
@@ -41,20 +41,20 @@ TEST_CASE("a few heavy keys come before many light ones, and the rest is summed 
   CHECK(shown(groups).starts_with("/blobs/ 1 10000\n 20 200\n/small/0/ 5 50\n"));
 }
 
-TEST_CASE("whole keys are no groups of their own") {
+TEST_CASE("individual keys do not form groups") {
   mvcc::Fixture f;
   for (int i = 100; i < 120; ++i)
     f.put("/registry/pods/" + std::to_string(i), std::string(82, 'x'));
   CHECK(shown(ui::key_groups(*f.store)) == "/registry/pods/ 20 2000\n");
 }
 
-TEST_CASE("keys without an order are one group") {
+TEST_CASE("keys without common prefixes form one group") {
   mvcc::Fixture f;
   for (int i = 1000; i < 1200; ++i) f.put(std::to_string(i), "123456");
   CHECK(shown(ui::key_groups(*f.store)) == " 200 2000\n");
 }
 
-TEST_CASE("a key of 0xFF bytes has no end, and is counted all the same") {
+TEST_CASE("a key of 0xFF bytes is counted although its range has no end") {
   mvcc::Fixture f;
   f.put("\xFF\xFF", "1");
   f.put("a/b", "1");

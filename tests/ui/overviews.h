@@ -4,8 +4,7 @@
 
 #include "truss/ui/overview.h"
 
-/// Two clusters to show: one that is well, and one that isn't, with names and keys that would like
-/// to be markup.
+/// Sample clusters for the page, healthy and unhealthy. Some names and keys look like HTML.
 namespace truss::ui::testing {
 
 inline const std::string kEvilName = "<script>alert(1)</script>\x01\xFF\xE2\x80\xAE evil";
@@ -73,7 +72,7 @@ inline Overview troubled() {
   return out;
 }
 
-/// One member by itself, a minute old, that nobody has written to.
+/// A single member that started a minute ago and has received no writes.
 inline Overview alone() {
   Overview out = calm();
   out.moments.resize(6);
@@ -86,8 +85,8 @@ inline Overview alone() {
   return out;
 }
 
-/// Five members with the names that clouds give, two of them gone, seen by a follower while nobody
-/// leads and the disk is nearly full.
+/// Five members with long cloud-style names, as seen by a follower. Two are unreachable, there is
+/// no leader, and the disk is nearly full.
 inline Overview stuck() {
   Overview out = calm();
   const std::string name = "etcd-main-0.etcd-main-peer.shoot--garden--production-eu-west-1.svc";

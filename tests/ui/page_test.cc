@@ -17,34 +17,35 @@ bool contains(const std::string& text, std::string_view part) {
 
 }  // namespace
 
-TEST_CASE("a cluster that is well has nothing to report") {
+TEST_CASE("a healthy cluster has no findings") {
   CHECK(findings(calm()).empty());
-  CHECK(contains(page(calm()), "All is well"));
+  CHECK(contains(page(calm()), "No problems found"));
 }
 
-TEST_CASE("the worst news come first, each with what to do") {
+TEST_CASE("the most severe findings come first, each with advice") {
   const auto found = findings(troubled());
   REQUIRE(found.size() >= 4);
-  CHECK(found.front().weight == Finding::Weight::kStopped);
-  CHECK(found.front().what == "Out of space: only reads and deletes are served");
+  CHECK(found.front().severity == Finding::Severity::kStopped);
+  CHECK(found.front().what ==
+        "Out of space (NOSPACE alarm): the cluster accepts only reads and deletes");
   const std::string connected = "etcdctl --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379 ";
   CHECK(found.front().commands == std::vector<std::string>{connected + "compact 5123456",
                                                            connected + "defrag",
                                                            connected + "alarm disarm"});
-  for (std::size_t i = 1; i < found.size(); ++i) CHECK(found[i - 1].weight <= found[i].weight);
+  for (std::size_t i = 1; i < found.size(); ++i) CHECK(found[i - 1].severity <= found[i].severity);
   for (const Finding& f : found) {
     CAPTURE(f.what);
-    CHECK_FALSE(f.todo.empty());
+    CHECK_FALSE(f.advice.empty());
   }
 }
 
-TEST_CASE("a disk that fills up is reported before puts are refused") {
+TEST_CASE("a disk that fills up is reported before puts are rejected") {
   Overview now = calm();
   now.space.disk_low = true;
-  CHECK(findings(now).at(0).weight == Finding::Weight::kDanger);
+  CHECK(findings(now).at(0).severity == Finding::Severity::kDanger);
   CHECK(contains(page(now), "The disk is nearly full"));
   now.space.disk_full = true;
-  CHECK(findings(now).at(0).weight == Finding::Weight::kStopped);
+  CHECK(findings(now).at(0).severity == Finding::Severity::kStopped);
 }
 
 TEST_CASE("without a leader the page says why, and how many must run") {
@@ -53,35 +54,35 @@ TEST_CASE("without a leader the page says why, and how many must run") {
   for (auto& m : now.members) m.leader = false;
   const auto found = findings(now);
   REQUIRE_FALSE(found.empty());
-  CHECK(found.front().what == "No leader: nobody can write");
+  CHECK(found.front().what == "No leader: the cluster cannot accept writes");
   CHECK(found.front().why == "It waits for votes.");
-  CHECK(contains(found.front().todo, "2 of 3 voters"));
+  CHECK(contains(found.front().advice, "2 of 3 voting members"));
 }
 
-TEST_CASE("a lost member is a danger when no further one may fail") {
+TEST_CASE("a lost member is a danger when one more failure would lose quorum") {
   Overview now = calm();
   now.members[1].connected = false;
   REQUIRE(findings(now).size() == 1);
-  CHECK(findings(now).front().weight == Finding::Weight::kDanger);
+  CHECK(findings(now).front().severity == Finding::Severity::kDanger);
   now.members.push_back({.id = "4", .name = "s4"});
   now.members.push_back({.id = "5", .name = "s5"});
-  CHECK(findings(now).front().weight == Finding::Weight::kNotice);
+  CHECK(findings(now).front().severity == Finding::Severity::kNotice);
 }
 
-TEST_CASE("without a majority the page doesn't say that writes go on") {
+TEST_CASE("without a quorum the page does not claim that writes are accepted") {
   const auto found = findings(stuck());
   REQUIRE(found.size() >= 2);
-  CHECK(found[0].what == "No leader: nobody can write");
-  CHECK(found[1].why == "Without them there is no majority.");
+  CHECK(found[0].what == "No leader: the cluster cannot accept writes");
+  CHECK(found[1].why == "The remaining members do not form a quorum.");
 }
 
-TEST_CASE("without a majority the page names only commands that need none") {
+TEST_CASE("without a quorum the page suggests only commands that work without one") {
   Overview now = stuck();
   now.alarms = {{AlarmKind::kNoSpace, "s2"}, {AlarmKind::kCorrupt, "s2"}};
   SUBCASE("no leader") {}
   SUBCASE("a leader that hasn't noticed yet") { now.no_leader_reason.clear(); }
   for (const Finding& f : findings(now)) {
-    CHECK_FALSE(contains(f.todo, "best replaced"));
+    CHECK_FALSE(contains(f.advice, "Replace a member"));
     for (const std::string& command : f.commands) {
       CAPTURE(command);
       CHECK((command.starts_with("peerbench") || command.ends_with(" endpoint status -w table")));
@@ -98,7 +99,7 @@ TEST_CASE("addresses stay one word of a command, and never become markup") {
   CHECK_FALSE(contains(page(now), "<a "));
 }
 
-TEST_CASE("members and the leader are links where their pages can be told") {
+TEST_CASE("members and the leader are links when the URLs of their pages can be derived") {
   Overview now = calm();
   std::swap(now.members[0].leader, now.members[1].leader);
   now.members[2].clients = {"http://10.0.0.1:22379"};
@@ -112,7 +113,7 @@ TEST_CASE("members and the leader are links where their pages can be told") {
   CHECK(now.members[2].page == "http://10.0.0.1:22379/ui");
 }
 
-TEST_CASE("long names that differ at their ends stay apart") {
+TEST_CASE("long names that differ at their ends remain distinguishable") {
   const Overview now = stuck();
   const std::string html = page(now);
   for (const char* const end : {"svc-0</bdi>", "svc-1</bdi>", "svc-2</bdi>", "svc-3</bdi>"}) {
@@ -121,10 +122,10 @@ TEST_CASE("long names that differ at their ends stay apart") {
   }
   CHECK(shortened("abc", 3) == "abc");
   CHECK(shortened("abcdef", 4) == "ab…ef");
-  CHECK(shortened("ääää", 6) == "ä…ä");  // whole characters alone
+  CHECK(shortened("ääää", 6) == "ä…ä");  // never splits a character
 }
 
-TEST_CASE("names and keys of users stay text") {
+TEST_CASE("user-supplied names and keys are escaped") {
   const std::string html = page(troubled());
   CHECK_FALSE(contains(html, "<script"));
   CHECK_FALSE(contains(html, "<img"));
@@ -132,16 +133,16 @@ TEST_CASE("names and keys of users stay text") {
   CHECK(contains(html, "&#34;&gt;&lt;img src=x onerror=alert(1)&gt;&amp;amp;&#39;/"));
 }
 
-TEST_CASE("the page asks for nothing outside") {
+TEST_CASE("the page loads no external resources") {
   const std::string html = page(troubled());
   for (const char* word : {"src=", "href=", "url(", "@import", "<link", "<form", "<iframe"}) {
     CAPTURE(word);
-    // what users wrote is there, too, but as text
+    // User-supplied data contains these words too, but only as escaped text.
     CHECK(html.find(word) == html.find(std::string(word) + "x onerror"));
   }
 }
 
-TEST_CASE("an empty cluster, a name of a megabyte, and numbers at their ends make a page") {
+TEST_CASE("the page renders for an empty cluster, a 1 MB name and extreme numbers") {
   CHECK(page({}).size() < 20'000);
   Overview now = calm();
   now.members[1].name = std::string(1'000'000, '<');

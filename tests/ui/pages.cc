@@ -1,4 +1,4 @@
-// pages FOLDER: writes pages of clusters that are well or not, to be looked at.
+// pages DIRECTORY: writes the pages of healthy and unhealthy sample clusters for visual review.
 #include <fstream>
 #include <iostream>
 
@@ -8,10 +8,10 @@ using namespace truss::ui;
 using namespace truss::ui::testing;
 
 int main(int argc, char** argv) {
-  const std::string folder = argc > 1 ? argv[1] : ".";
+  const std::string directory = argc > 1 ? argv[1] : ".";
   const std::pair<const char*, Overview> all[] = {
       {"calm", calm()}, {"troubled", troubled()}, {"alone", alone()}, {"stuck", stuck()}};
   for (const auto& [name, overview] : all) {
-    std::ofstream(folder + "/" + name + ".html") << truss::ui::page(overview);
+    std::ofstream(directory + "/" + name + ".html") << truss::ui::page(overview);
   }
 }

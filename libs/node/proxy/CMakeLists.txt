@@ -14,14 +14,14 @@ truss_library(proxy
     src/leader_watch.cc
     src/leased_write.cc
     src/own_address.cc
-    src/passage.cc
+    src/forwarded_call.cc
     src/range_cache.cc
     src/registry.cc
     src/target_pool.cc
     src/traffic.cc
     src/upstream.cc
     src/shared_watches.cc
-    src/watch_line.cc
+    src/upstream_watch_stream.cc
     src/watch_proxy.cc
     src/watch_terms.cc
   PUBLIC common net

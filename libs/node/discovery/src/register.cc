@@ -11,82 +11,88 @@
 namespace truss::discovery {
 namespace {
 
-constexpr Duration kFirstPause = std::chrono::seconds(1);
-constexpr Duration kLongestPause = std::chrono::seconds(30);
-constexpr Duration kBetweenLooks = std::chrono::milliseconds(200);
+constexpr Duration kInitialBackoff = std::chrono::seconds(1);
+constexpr Duration kMaxBackoff = std::chrono::seconds(30);
+constexpr Duration kPollInterval = std::chrono::milliseconds(200);
 
-/// Nothing that time mends.
-bool is_refusal(const Error& error) {
+/// Whether retrying cannot fix the error.
+bool is_permanent(const Error& error) {
   return error.code == Code::kPermissionDenied || error.code == Code::kUnauthenticated ||
          error.code == Code::kInvalidArgument;
 }
 
-Unexpected stopped() { return fail(Code::kCanceled, "discovery: told to stop while waiting"); }
+Unexpected stopped() {
+  return fail(Code::kCanceled, "discovery: the member was stopped before discovery finished");
+}
 
-/// One founder's way into a registry.
-class Joining {
+/// The procedure by which one initial member registers and waits for the others.
+class Registration {
  public:
-  Joining(Registry& registry, const InitialMember& founder, Logger& logger, const Pause& pause)
-      : registry_(registry), founder_(founder), logger_(logger), pause_(pause) {}
+  Registration(Registry& registry, const InitialMember& self, Logger& logger, const Pause& pause)
+      : registry_(registry), self_(self), logger_(logger), pause_(pause) {}
 
   Result<std::string> run() {
-    TRUSS_TRY(learn_size());
-    TRUSS_ASSIGN(auto entries, look());
-    TRUSS_TRY(check_place(entries));
-    if (!is_among(entries)) {
-      TRUSS_TRY(persist([&] { return registry_.enter(founder_.id, founder_.urls); }));
-      logger_.info("registered with the discovery service",
-                   {{"member-id", std::string_view(founder_.id)},
-                    {"member", std::string_view(founder_.urls)}});
-      TRUSS_ASSIGN(entries, look());
-      TRUSS_TRY(check_place(entries));
+    TRUSS_TRY(read_size());
+    TRUSS_ASSIGN(auto entries, read_members());
+    TRUSS_TRY(check_not_full(entries));
+    if (!is_registered(entries)) {
+      TRUSS_TRY(retry([&] { return registry_.register_member(self_.id, self_.urls); }));
+      logger_.info(
+          "registered with the discovery service",
+          {{"member-id", std::string_view(self_.id)}, {"member", std::string_view(self_.urls)}});
+      TRUSS_ASSIGN(entries, read_members());
+      TRUSS_TRY(check_not_full(entries));
     }
     return wait_for_others(std::move(entries));
   }
 
  private:
-  /// Does it until it works: founders start in any order, the registry last perhaps.
+  /// Retries `work` with exponential backoff until it succeeds or fails permanently. The initial
+  /// members and the registry may start in any order.
   template <class Work>
-  auto persist(Work work) -> decltype(work()) {
-    for (Duration rest = kFirstPause;; rest = std::min(2 * rest, kLongestPause)) {
+  auto retry(Work work) -> decltype(work()) {
+    for (Duration rest = kInitialBackoff;; rest = std::min(2 * rest, kMaxBackoff)) {
       auto done = work();
-      if (done || is_refusal(done.error())) return done;
-      logger_.warn("no answer from the discovery service; trying again",
+      if (done || is_permanent(done.error())) return done;
+      logger_.warn("request to the discovery service failed; retrying",
                    {{"error", std::string_view(done.error().message)}});
       if (!pause_(rest)) return stopped();
     }
   }
 
-  Result<> learn_size() {
-    TRUSS_ASSIGN(const auto text, persist([&] { return registry_.size(); }));
+  Result<> read_size() {
+    TRUSS_ASSIGN(const auto text, retry([&] { return registry_.size(); }));
     if (!text) {
       return fail(Code::kNotFound,
-                  "discovery: size key not found: say in the registry how many members there will "
-                  "be");
+                  "discovery: size key not found: set _config/size for this token to the number of "
+                  "initial members (see docs/guides/discovery.md)");
     }
     const auto end = std::from_chars(text->data(), text->data() + text->size(), size_);
     if (end.ptr == text->data() + text->size() && size_ > 0) return {};
-    return fail(Code::kInvalidArgument, "discovery: size key is bad: " + truss::quoted(*text));
+    return fail(Code::kInvalidArgument,
+                "discovery: size key is bad: " + truss::quoted(*text) +
+                    "; set _config/size for this token to a positive integer");
   }
 
-  /// The first to come are the members.
-  Result<std::vector<Registry::Entry>> look() {
-    TRUSS_ASSIGN(auto entries, persist([&] { return registry_.entries(); }));
+  /// Returns the first `size_` registrations. Only these become members of the cluster.
+  Result<std::vector<Registry::Entry>> read_members() {
+    TRUSS_ASSIGN(auto entries, retry([&] { return registry_.entries(); }));
     std::stable_sort(entries.begin(), entries.end(),
                      [](const auto& a, const auto& b) { return a.created < b.created; });
     if (entries.size() > size_) entries.resize(size_);
     return entries;
   }
 
-  bool is_among(const std::vector<Registry::Entry>& entries) const {
+  bool is_registered(const std::vector<Registry::Entry>& entries) const {
     return std::any_of(entries.begin(), entries.end(),
-                       [&](const auto& entry) { return entry.id == founder_.id; });
+                       [&](const auto& entry) { return entry.id == self_.id; });
   }
-  Result<> check_place(const std::vector<Registry::Entry>& entries) const {
-    if (entries.size() < size_ || is_among(entries)) return {};
-    return fail(Code::kFailedPrecondition,
-                "discovery: cluster is full: " + std::to_string(size_) +
-                    " members have registered before; use a new token for a new cluster");
+  Result<> check_not_full(const std::vector<Registry::Entry>& entries) const {
+    if (entries.size() < size_ || is_registered(entries)) return {};
+    return fail(
+        Code::kFailedPrecondition,
+        "discovery: cluster is full: " + std::to_string(size_) +
+            " members have already registered with this token; use a new token for a new cluster");
   }
 
   Result<std::string> wait_for_others(std::vector<Registry::Entry> entries) {
@@ -96,8 +102,8 @@ class Joining {
                      {{"cluster-size", std::uint64_t{size_}},
                       {"found-peers", std::uint64_t{entries.size()}}});
       }
-      if (!pause_(kBetweenLooks)) return stopped();
-      TRUSS_ASSIGN(entries, look());
+      if (!pause_(kPollInterval)) return stopped();
+      TRUSS_ASSIGN(entries, read_members());
     }
     std::string out;
     for (const auto& entry : entries) out += (out.empty() ? "" : ",") + entry.urls;
@@ -106,7 +112,7 @@ class Joining {
   }
 
   Registry& registry_;
-  const InitialMember& founder_;
+  const InitialMember& self_;
   Logger& logger_;
   const Pause& pause_;
   std::size_t size_ = 0;
@@ -114,17 +120,17 @@ class Joining {
 
 }  // namespace
 
-Result<std::string> join_by_cluster(const RegistryCluster& where, const InitialMember& founder,
+Result<std::string> join_by_cluster(const RegistryCluster& where, const InitialMember& self,
                                     Clock& clock, Logger& logger, const Pause& pause) {
   V3Registry registry(where, clock);
-  return Joining(registry, founder, logger, pause).run();
+  return Registration(registry, self, logger, pause).run();
 }
 
 Result<std::string> join_by_url(const std::string& url, const std::string& proxy,
-                                const InitialMember& founder, Clock& clock, Logger& logger,
+                                const InitialMember& self, Clock& clock, Logger& logger,
                                 const Pause& pause) {
   V2Registry registry(url, proxy, clock);
-  return Joining(registry, founder, logger, pause).run();
+  return Registration(registry, self, logger, pause).run();
 }
 
 }  // namespace truss::discovery

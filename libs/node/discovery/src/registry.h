@@ -9,11 +9,11 @@
 
 namespace truss::discovery {
 
-/// Where the members of a cluster to be write themselves down. Calls block.
+/// The store in which the initial members of a new cluster register. All calls block.
 class Registry {
  public:
   virtual ~Registry() = default;
-  /// How many members there are to be, as text; nullopt: nobody has said.
+  /// Returns the expected number of members as text, or nullopt if the size key is not set.
   virtual Result<std::optional<std::string>> size() = 0;
   struct Entry {
     std::string id;
@@ -21,7 +21,7 @@ class Registry {
     std::int64_t created = 0;
   };
   virtual Result<std::vector<Entry>> entries() = 0;
-  virtual Result<> enter(const std::string& id, const std::string& urls) = 0;
+  virtual Result<> register_member(const std::string& id, const std::string& urls) = 0;
 };
 
 }  // namespace truss::discovery

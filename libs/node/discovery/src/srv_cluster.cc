@@ -11,14 +11,14 @@ std::string service_name(const std::string& service, const std::string& suffix) 
   return suffix.empty() ? service : service + "-" + suffix;
 }
 
-/// `[::1]` of `::1`.
+/// Formats `host:port`, with brackets around an IPv6 address.
 std::string joined(const std::string& host, std::uint16_t port) {
   const bool v6 = host.find(':') != std::string::npos;
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
-/// The address that Go's ResolveTCPAddr picks, in numbers: of IPv4 if there is one.
-Result<std::string> place_of(const net::NameRecords& found, const std::string& port) {
+/// Returns the numeric address that Go's ResolveTCPAddr would pick (IPv4 if possible) and the port.
+Result<std::string> resolved_address(const net::NameRecords& found, const std::string& port) {
   if (!found) return fail(Code::kNotFound, found.error().message);
   return net::preferred_address(*found) + " " + port;
 }
@@ -28,7 +28,7 @@ Result<std::string> resolve(const std::string& host_port) {
   std::string host = host_port.substr(0, colon);
   const std::string port = colon == std::string::npos ? "0" : host_port.substr(colon + 1);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return place_of(net::Resolver().await(net::LookupKind::kAddresses, {host}).front(), port);
+  return resolved_address(net::Resolver().await(net::LookupKind::kAddresses, {host}).front(), port);
 }
 
 std::vector<net::NameRecords> resolve_targets(const std::vector<SrvRecord>& records) {
@@ -42,20 +42,20 @@ struct Search {
   SrvLookup& lookup;
   const std::string& domain;
   const std::string& own_name;
-  std::map<std::string, std::string> own_urls;  ///< by the address where they lead
+  std::map<std::string, std::string> own_urls;  ///< keyed by resolved address
 };
 
-/// Members as one service has them, `name=url` each.
+/// Returns the members in the SRV records of one service, each as `name=url`.
 Result<std::vector<std::string>> members_of(Search& search, const std::string& service,
                                             const std::string& scheme) {
   TRUSS_ASSIGN(const auto records, search.lookup.look_up(service, search.domain));
   std::vector<std::string> out;
-  Error last{Code::kNotFound, "no record of _" + service + " leads to a member"};
+  Error last{Code::kNotFound, "no SRV record of _" + service + " resolves to an address"};
   int unnamed = 0;
   const auto targets = resolve_targets(records);
   for (std::size_t i = 0; i < records.size(); ++i) {
     const std::string host = joined(records[i].target, records[i].port);
-    const auto address = place_of(targets[i], std::to_string(records[i].port));
+    const auto address = resolved_address(targets[i], std::to_string(records[i].port));
     if (!address) {
       last = address.error();
       continue;
@@ -75,7 +75,7 @@ Result<std::vector<std::string>> members_of(Search& search, const std::string& s
   return out;
 }
 
-std::string trouble_of(const Error& a, const Error& b) {
+std::string lookup_error_text(const Error& a, const Error& b) {
   return "error querying DNS SRV records: " + a.message + "; " + b.message;
 }
 
@@ -92,7 +92,7 @@ Result<std::string> initial_cluster_by_srv(SrvLookup& lookup, const std::string&
   const auto secure = members_of(search, service_name("etcd-server-ssl", suffix), "https");
   const auto plain = members_of(search, service_name("etcd-server", suffix), "http");
   if (!secure && !plain) {
-    return fail(Code::kNotFound, trouble_of(secure.error(), plain.error()));
+    return fail(Code::kNotFound, lookup_error_text(secure.error(), plain.error()));
   }
   std::string out;
   bool found = false;
@@ -105,8 +105,8 @@ Result<std::string> initial_cluster_by_srv(SrvLookup& lookup, const std::string&
   }
   if (found) return out;
   return fail(Code::kNotFound, "cannot find local etcd member \"" + own_name +
-                                   "\" in SRV records: none of them leads to where it advertises "
-                                   "itself; found " +
+                                   "\" in SRV records: no record resolves to the address of "
+                                   "--initial-advertise-peer-urls; found " +
                                    out);
 }
 
@@ -127,7 +127,7 @@ Result<std::vector<ClientEndpoint>> client_endpoints_by_srv(SrvLookup& lookup,
     }
   }
   if (errors.size() < 2) return out;
-  return fail(Code::kNotFound, trouble_of(errors[0], errors[1]));
+  return fail(Code::kNotFound, lookup_error_text(errors[0], errors[1]));
 }
 
 }  // namespace truss::discovery

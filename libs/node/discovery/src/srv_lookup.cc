@@ -22,7 +22,7 @@ Result<std::vector<SrvRecord>> SrvLookup::look_up(const std::string& service,
   return records;
 }
 
-/// As RFC 2782.
+/// Sorts the records by priority and weight, as RFC 2782 specifies.
 void SrvLookup::order(std::vector<SrvRecord>& records) {
   std::stable_sort(records.begin(), records.end(), [](const SrvRecord& a, const SrvRecord& b) {
     return a.priority != b.priority ? a.priority < b.priority : a.weight < b.weight;

@@ -12,8 +12,8 @@
 namespace truss::discovery {
 namespace {
 
-constexpr Duration kPatience = std::chrono::seconds(5);
-constexpr int kMostRedirects = 10;
+constexpr Duration kRequestTimeout = std::chrono::seconds(5);
+constexpr int kMaxRedirects = 10;
 
 net::HttpClientOptions client_options(const std::string& proxy) {
   net::HttpClientOptions options;
@@ -23,7 +23,7 @@ net::HttpClientOptions client_options(const std::string& proxy) {
   return options;
 }
 
-/// Everything but what needs no escape in a form.
+/// Percent-encodes `text` for use in a form body.
 std::string escaped(const std::string& text) {
   constexpr char kDigits[] = "0123456789ABCDEF";
   std::string out;
@@ -44,21 +44,23 @@ std::string text_at(const rapidjson::Value& object, const char* name) {
   return {found->value.GetString(), found->value.GetStringLength()};
 }
 
-/// The `node` of an answer.
+/// Returns the `node` object of a v2 API response.
 Result<rapidjson::Document> node_of(const std::string& body) {
-  rapidjson::Document answer;
-  answer.Parse<rapidjson::kParseIterativeFlag>(body.data(), body.size());
-  if (!answer.HasParseError() && answer.IsObject() && answer.HasMember("node") &&
-      answer["node"].IsObject()) {
+  rapidjson::Document response;
+  response.Parse<rapidjson::kParseIterativeFlag>(body.data(), body.size());
+  if (!response.HasParseError() && response.IsObject() && response.HasMember("node") &&
+      response["node"].IsObject()) {
     rapidjson::Document node;
-    node.CopyFrom(answer["node"], node.GetAllocator());
+    node.CopyFrom(response["node"], node.GetAllocator());
     return node;
   }
-  return fail(Code::kInternal, "discovery: what answers is no discovery service");
+  return fail(
+      Code::kInternal,
+      "discovery: the response is not from a v2 discovery service; check the --discovery URL");
 }
 
-/// Without last slashes, and without `user:password@`, which isn't sent and must stay out of the
-/// log.
+/// Removes trailing slashes and `user:password@`. The credentials are never sent and must not
+/// appear in log messages.
 std::string service_url(std::string url) {
   const std::size_t scheme_end = url.find("://");
   const std::size_t host = scheme_end == std::string::npos ? 0 : scheme_end + 3;
@@ -68,13 +70,15 @@ std::string service_url(std::string url) {
   return url;
 }
 
-/// Where a Location field leads from the URL `from`. Errors: it is empty, or not of HTTP.
+/// Resolves a Location header relative to the URL `from`. Fails if the header is empty or is not an
+/// HTTP URL.
 Result<std::string> redirected(const std::string& from, std::string_view location) {
   std::string to = tidy_url(location);
   if (to.starts_with("http://") || to.starts_with("https://")) return to;
   if (to.empty() || to.find(':') < to.find_first_of("/?")) {
     return fail(Code::kInvalidArgument, "discovery: the service redirects to " +
-                                            truss::quoted(location) + ", which is no HTTP URL");
+                                            truss::quoted(location) +
+                                            ", which is not an HTTP or HTTPS URL");
   }
   const std::size_t host = from.find("://") + 3;
   if (to.starts_with("//")) return from.substr(0, host) + to.substr(2);
@@ -92,32 +96,32 @@ V2Registry::V2Registry(std::string url, const std::string& proxy, Clock& clock)
       client_(thread_, clock, client_options(proxy)) {}
 
 Result<net::HttpResponse> V2Registry::fetch(net::HttpCall call) {
-  for (int redirects = 0; redirects <= kMostRedirects; ++redirects) {
-    auto answer = fetch_once(call);
-    if (!answer || answer->status < 301 || answer->status > 308) return answer;
-    TRUSS_ASSIGN(call.url, redirected(call.url, answer->header("location")));
+  for (int redirects = 0; redirects <= kMaxRedirects; ++redirects) {
+    auto response = fetch_once(call);
+    if (!response || response->status < 301 || response->status > 308) return response;
+    TRUSS_ASSIGN(call.url, redirected(call.url, response->header("location")));
   }
-  return fail(Code::kUnavailable, "discovery: too many redirects, the last to " + call.url);
+  return fail(Code::kUnavailable, "discovery: too many redirects; the last one was to " + call.url);
 }
 
 Result<net::HttpResponse> V2Registry::fetch_once(net::HttpCall call) {
-  call.times.whole = kPatience;
+  call.times.whole = kRequestTimeout;
   std::promise<Result<net::HttpResponse>> done;
   client_.fetch(std::move(call),
-                [&](Result<net::HttpResponse> answer) { done.set_value(std::move(answer)); });
+                [&](Result<net::HttpResponse> response) { done.set_value(std::move(response)); });
   return done.get_future().get();
 }
 
 Result<std::optional<std::string>> V2Registry::size() {
-  TRUSS_ASSIGN(const auto answer, fetch({.url = url_ + "/_config/size"}));
-  if (answer.status == 404) return std::nullopt;
-  TRUSS_ASSIGN(const auto node, node_of(answer.body));
+  TRUSS_ASSIGN(const auto response, fetch({.url = url_ + "/_config/size"}));
+  if (response.status == 404) return std::nullopt;
+  TRUSS_ASSIGN(const auto node, node_of(response.body));
   return text_at(node, "value");
 }
 
 Result<std::vector<Registry::Entry>> V2Registry::entries() {
-  TRUSS_ASSIGN(const auto answer, fetch({.url = url_}));
-  TRUSS_ASSIGN(const auto node, node_of(answer.body));
+  TRUSS_ASSIGN(const auto response, fetch({.url = url_}));
+  TRUSS_ASSIGN(const auto node, node_of(response.body));
   std::vector<Entry> out;
   const auto nodes = node.FindMember("nodes");
   if (nodes == node.MemberEnd() || !nodes->value.IsArray()) return out;
@@ -134,17 +138,18 @@ Result<std::vector<Registry::Entry>> V2Registry::entries() {
   return out;
 }
 
-Result<> V2Registry::enter(const std::string& id, const std::string& urls) {
-  TRUSS_ASSIGN(const auto answer,
+Result<> V2Registry::register_member(const std::string& id, const std::string& urls) {
+  TRUSS_ASSIGN(const auto response,
                fetch({.method = "PUT",
                       .url = url_ + "/" + id + "?prevExist=false",
                       .headers = {{"Content-Type", "application/x-www-form-urlencoded"}},
                       .body = "value=" + escaped(urls)}));
-  if (answer.status == 200 || answer.status == 201) return {};
-  // The key exists. The id is made of our own URLs, so we made it, and the answer was lost.
-  if (answer.status == 412) return {};
-  return fail(Code::kUnavailable, "discovery: registration answered by status " +
-                                      std::to_string(answer.status) + ": " + answer.body);
+  if (response.status == 200 || response.status == 201) return {};
+  // The key already exists. The ID is derived from this member's URLs, so an earlier attempt
+  // created the key and its response was lost.
+  if (response.status == 412) return {};
+  return fail(Code::kUnavailable, "discovery: registration failed with HTTP status " +
+                                      std::to_string(response.status) + ": " + response.body);
 }
 
 }  // namespace truss::discovery

@@ -9,17 +9,18 @@
 
 namespace truss::discovery {
 
-/// Keys `URL/_config/size` and `URL/ID` by the v2 API.
+/// A registry that uses the keys `URL/_config/size` and `URL/ID` through the v2 API.
 class V2Registry final : public Registry {
  public:
   V2Registry(std::string url, const std::string& proxy, Clock& clock);
 
   Result<std::optional<std::string>> size() override;
   Result<std::vector<Entry>> entries() override;
-  Result<> enter(const std::string& id, const std::string& urls) override;
+  Result<> register_member(const std::string& id, const std::string& urls) override;
 
  private:
-  /// Follows redirects, with the same method and body whatever their status, as etcd does.
+  /// Sends the request and follows redirects. As in etcd, every kind of redirect keeps the method
+  /// and the body.
   Result<net::HttpResponse> fetch(net::HttpCall call);
   Result<net::HttpResponse> fetch_once(net::HttpCall call);
 

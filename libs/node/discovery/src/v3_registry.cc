@@ -5,8 +5,8 @@
 namespace truss::discovery {
 namespace {
 
-/// The scheme decides on TLS, and without one the options. `https` alone trusts the system's
-/// authorities.
+/// Returns the client options for `endpoint`. Its scheme decides whether TLS is used; without a
+/// scheme, `options` decides. An `https` endpoint without TLS options trusts the system's CAs.
 Result<client::ClientOptions> options_for(const std::string& endpoint,
                                           client::ClientOptions options) {
   auto& tls = options.channel.tls;
@@ -24,25 +24,25 @@ V3Registry::V3Registry(const RegistryCluster& where, Clock& clock)
     : where_(where), clock_(clock), prefix_("/_etcd/registry/" + where.token + "/") {}
 
 template <class Work>
-auto V3Registry::ask(Work work) -> decltype(work(std::declval<client::Client&>())) {
+auto V3Registry::with_failover(Work work) -> decltype(work(std::declval<client::Client&>())) {
   for (std::size_t tried = 1;; ++tried) {
     Result<> ready;
     if (client_ == nullptr) {
-      TRUSS_ASSIGN(const auto options, options_for(where_.endpoints[at_], where_.client));
-      client_ = std::make_unique<client::Client>(clock_, where_.endpoints[at_], options);
+      TRUSS_ASSIGN(const auto options, options_for(where_.endpoints[current_], where_.client));
+      client_ = std::make_unique<client::Client>(clock_, where_.endpoints[current_], options);
       if (!where_.user.empty()) ready = client_->authenticate(where_.user, where_.password);
     }
     decltype(work(*client_)) done = Unexpected(ready ? Error{} : ready.error());
     if (ready) done = work(*client_);
     if (done) return done;
     client_.reset();
-    at_ = (at_ + 1) % where_.endpoints.size();
+    current_ = (current_ + 1) % where_.endpoints.size();
     if (tried == where_.endpoints.size()) return done;
   }
 }
 
 Result<std::optional<std::string>> V3Registry::size() {
-  return ask([&](client::Client& client) -> Result<std::optional<std::string>> {
+  return with_failover([&](client::Client& client) -> Result<std::optional<std::string>> {
     TRUSS_ASSIGN(const auto found, client.get(prefix_ + "_config/size"));
     if (!found) return std::nullopt;
     return found->value;
@@ -50,7 +50,7 @@ Result<std::optional<std::string>> V3Registry::size() {
 }
 
 Result<std::vector<Registry::Entry>> V3Registry::entries() {
-  return ask([&](client::Client& client) -> Result<std::vector<Entry>> {
+  return with_failover([&](client::Client& client) -> Result<std::vector<Entry>> {
     const std::string members = prefix_ + "members/";
     TRUSS_ASSIGN(const auto found, client.range(members, prefix_ + "members0"));
     std::vector<Entry> out;
@@ -62,8 +62,8 @@ Result<std::vector<Registry::Entry>> V3Registry::entries() {
   });
 }
 
-Result<> V3Registry::enter(const std::string& id, const std::string& urls) {
-  return ask([&](client::Client& client) -> Result<> {
+Result<> V3Registry::register_member(const std::string& id, const std::string& urls) {
+  return with_failover([&](client::Client& client) -> Result<> {
     TRUSS_TRY(client.put(prefix_ + "members/" + id, urls));
     return {};
   });

@@ -8,24 +8,25 @@
 
 namespace truss::discovery {
 
-/// Keys `/_etcd/registry/TOKEN/_config/size` and `…/members/ID` of a cluster.
+/// A registry that uses the keys `/_etcd/registry/TOKEN/_config/size` and `…/members/ID` in an
+/// existing cluster, through the v3 API.
 class V3Registry final : public Registry {
  public:
   V3Registry(const RegistryCluster& where, Clock& clock);
 
   Result<std::optional<std::string>> size() override;
   Result<std::vector<Entry>> entries() override;
-  Result<> enter(const std::string& id, const std::string& urls) override;
+  Result<> register_member(const std::string& id, const std::string& urls) override;
 
  private:
-  /// Does it by the next endpoint if one doesn't answer.
+  /// Runs `work` on the current endpoint. If it fails, tries each of the other endpoints once.
   template <class Work>
-  auto ask(Work work) -> decltype(work(std::declval<client::Client&>()));
+  auto with_failover(Work work) -> decltype(work(std::declval<client::Client&>()));
 
   const RegistryCluster& where_;
   Clock& clock_;
   const std::string prefix_;
-  std::size_t at_ = 0;  ///< of the endpoints
+  std::size_t current_ = 0;  ///< index of the current endpoint
   std::unique_ptr<client::Client> client_;
 };
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "forwarded_call.h"
 #include "messages.h"
-#include "passage.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::proxy {
@@ -11,13 +11,13 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-struct Passed {
+struct ForwardedMethod {
   const char* path;
   std::string_view type = "unary";
 };
 constexpr std::string_view kServerStream = "server_stream";
 
-constexpr Passed kPassed[] = {
+constexpr ForwardedMethod kForwarded[] = {
     {"/etcdserverpb.Lease/LeaseGrant"},
     {"/etcdserverpb.Lease/LeaseRevoke"},
     {"/etcdserverpb.Lease/LeaseLeases"},
@@ -79,33 +79,34 @@ pb::MemberListResponse proxies(const GrpcProxyOptions& options, const Registry& 
 
 }  // namespace
 
-void install_passages(net::Server& server, Traffic& traffic, Upstream& upstream,
-                      const KeySpace& space, const std::function<void()>& auth_changed) {
-  for (const Passed& passed : kPassed) {
+void install_forwarded_methods(net::Server& server, Traffic& traffic, Upstream& upstream,
+                               const KeySpace& space, const std::function<void()>& auth_changed) {
+  for (const ForwardedMethod& passed : kForwarded) {
     traffic.serve(server, passed.path, passed.type,
                   [&upstream, path = passed.path](const auto& call, Traffic::Port port) {
-                    return pass_on(upstream, path, call, std::move(port));
+                    return forward_call(upstream, path, call, std::move(port));
                   });
   }
   for (const char* path : kAuth) {
     traffic.serve(server, path, "unary",
                   [&upstream, path, auth_changed](const auto& call, Traffic::Port port) {
-                    return pass_on(upstream, path, call, std::move(port), nullptr,
-                                   [auth_changed](SharedBytes answer) {
-                                     auth_changed();
-                                     return answer;
-                                   });
+                    return forward_call(upstream, path, call, std::move(port), nullptr,
+                                        [auth_changed](SharedBytes answer) {
+                                          auth_changed();
+                                          return answer;
+                                        });
                   });
   }
   traffic.serve(server, kTimeToLive, "unary",
                 [&upstream, &space](const auto& call, Traffic::Port port) {
-                  return pass_on(upstream, kTimeToLive, call, std::move(port), nullptr,
-                                 [&space](SharedBytes answer) {
-                                   pb::LeaseTimeToLiveResponse lease;
-                                   if (space.whole() || !parse(lease, answer.view())) return answer;
-                                   space.leave(lease);
-                                   return serialize(lease);
-                                 });
+                  return forward_call(upstream, kTimeToLive, call, std::move(port), nullptr,
+                                      [&space](SharedBytes answer) {
+                                        pb::LeaseTimeToLiveResponse lease;
+                                        if (space.whole() || !parse(lease, answer.view()))
+                                          return answer;
+                                        space.leave(lease);
+                                        return serialize(lease);
+                                      });
                 });
 }
 
@@ -116,9 +117,9 @@ void install_member_list(net::Server& server, Traffic& traffic, Upstream& upstre
                   if (!options.advertise_client_url.empty()) {
                     return done(serialize(proxies(options, registry)));
                   }
-                  upstream.call(
-                      {kMemberList, std::move(request), passed_on(call), call.deadline(), true},
-                      std::move(done));
+                  upstream.call({kMemberList, std::move(request), forwarded_metadata(call),
+                                 call.deadline(), true},
+                                std::move(done));
                 });
 }
 

@@ -5,13 +5,14 @@
 
 namespace truss::proxy {
 
-/// The methods that go on to the cluster as they are: Cluster, Maintenance, Auth, Lock, Election,
-/// and those of Lease but the renewals.
-/// \param auth_changed  called after each call to Auth
-void install_passages(net::Server& server, Traffic& traffic, Upstream& upstream,
-                      const KeySpace& space, const std::function<void()>& auth_changed);
+/// Installs the methods that are forwarded to the cluster unchanged: Cluster, Maintenance, Auth,
+/// Lock, Election, and all of Lease except LeaseKeepAlive.
+/// \param auth_changed  called after each call to the Auth service
+void install_forwarded_methods(net::Server& server, Traffic& traffic, Upstream& upstream,
+                               const KeySpace& space, const std::function<void()>& auth_changed);
 
-/// MemberList: clients that ask for the members get the proxies, so that they stay with them.
+/// Installs MemberList. If the proxy advertises a client URL, the response lists the proxies
+/// instead of the members, so that clients keep using the proxies.
 void install_member_list(net::Server& server, Traffic& traffic, Upstream& upstream,
                          const GrpcProxyOptions& options, const Registry& registry);
 

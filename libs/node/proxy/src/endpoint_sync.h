@@ -8,12 +8,12 @@
 
 namespace truss::proxy {
 
-/// Asks the cluster for its members' client URLs from time to time, and goes by them.
+/// Periodically fetches the members' client URLs and makes them the upstream endpoints.
 ///
 /// Lives on: the proxy's thread.
 class EndpointSync {
  public:
-  /// All are borrowed. \param interval  zero: never
+  /// All references must outlive this object. An `interval` of zero disables syncing.
   EndpointSync(Upstream& upstream, net::IoThread& thread, Clock& clock, Duration interval);
 
   void start() { wait(); }

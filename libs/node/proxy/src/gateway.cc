@@ -8,7 +8,7 @@
 
 namespace truss::proxy {
 
-/// Lives on: the thread, but for its construction and end.
+/// Lives on: the I/O thread, except for construction and destruction.
 struct Gateway::Impl final : net::TcpRoute {
   Impl(GatewayOptions given, net::IoThread& loop, Clock& time, Random& random, Logger& log)
       : options(std::move(given)),
@@ -22,41 +22,41 @@ struct Gateway::Impl final : net::TcpRoute {
     return pool.pick(tried);
   }
   void reached(const std::string& address) override {
-    if (pool.set_silent(address, false)) {
+    if (pool.set_unreachable(address, false)) {
       logger.info("activated", {{"address", std::string_view(address)}});
     }
   }
   void failed(const std::string& address, const Error& why) override {
-    if (!pool.set_silent(address, true)) return;
+    if (!pool.set_unreachable(address, true)) return;
     logger.warn("deactivated endpoint", {{"address", std::string_view(address)},
                                          {"interval", seconds(options.retry_delay)},
                                          {"error", std::string_view(why.message)}});
-    if (timer == TimerId::kNone) look_later();
+    if (timer == TimerId::kNone) schedule_probe();
   }
 
   static double seconds(Duration d) { return std::chrono::duration<double>(d).count(); }
-  void look_later();
-  void look(const std::string& address);
+  void schedule_probe();
+  void probe_target(const std::string& address);
 
   const GatewayOptions options;
   net::IoThread& thread;
   Clock& clock;
   Logger& logger;
   TargetPool pool;
-  TimerId timer = TimerId::kNone;  ///< runs while one is silent
+  TimerId timer = TimerId::kNone;  ///< runs while any target is unreachable
   net::TcpRelay relay;
 };
 
-void Gateway::Impl::look_later() {
+void Gateway::Impl::schedule_probe() {
   timer = thread.post_at(clock.now() + options.retry_delay, [this] {
     timer = TimerId::kNone;
-    const std::vector<std::string> silent = pool.silent();
-    for (const std::string& address : silent) look(address);
-    if (!silent.empty()) look_later();
+    const std::vector<std::string> unreachable = pool.unreachable();
+    for (const std::string& address : unreachable) probe_target(address);
+    if (!unreachable.empty()) schedule_probe();
   });
 }
 
-void Gateway::Impl::look(const std::string& address) {
+void Gateway::Impl::probe_target(const std::string& address) {
   relay.probe(address, [this, address](const Result<>& answer) {
     if (answer) return reached(address);
     logger.warn("failed to activate endpoint (stay inactive for another interval)",
@@ -72,7 +72,8 @@ Gateway::Gateway(GatewayOptions options, net::IoThread& thread, Clock& clock, Ra
 
 Gateway::~Gateway() {
   impl_->relay.stop();
-  // Nobody else sets the timer now; a task that runs already is waited for.
+  // The relay has stopped, so nothing else sets the timer. Cancel it on the I/O thread, which also
+  // waits for a timer task that is already running.
   const auto over = std::make_shared<std::promise<void>>();
   impl_->thread.post([this, over] {
     impl_->thread.cancel(impl_->timer);

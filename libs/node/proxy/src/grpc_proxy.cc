@@ -18,11 +18,11 @@
 namespace truss::proxy {
 namespace {
 
-constexpr Duration kFarewell = std::chrono::seconds(1);
+constexpr Duration kDeregisterTimeout = std::chrono::seconds(1);
 
 }  // namespace
 
-/// Every part, in the order in which they need each other. Lives on: the thread.
+/// The proxy's components, in dependency order. Lives on: the I/O thread.
 struct GrpcProxy::Impl {
   Impl(GrpcProxyOptions given, net::IoThread& loop, Clock& time, Random& random, Logger& log)
       : options(std::move(given)),
@@ -86,7 +86,7 @@ void GrpcProxy::install(net::Server& server) {
                    [&me](const auto& call, Traffic::Port port) {
                      return me.keep_alives.serve(call, std::move(port));
                    });
-  install_passages(server, me.traffic, me.upstream, me.space, [&me] { me.kv.forget(); });
+  install_forwarded_methods(server, me.traffic, me.upstream, me.space, [&me] { me.kv.forget(); });
   install_member_list(server, me.traffic, me.upstream, me.options, me.registry);
   install_http(server);
 }
@@ -105,7 +105,7 @@ void GrpcProxy::stop() {
   if (impl_ == nullptr) return;
   const auto gone = std::make_shared<std::promise<void>>();
   impl_->thread.post([&me = *impl_, gone] { me.registry.stop([gone] { gone->set_value(); }); });
-  gone->get_future().wait_for(kFarewell);
+  gone->get_future().wait_for(kDeregisterTimeout);
   const auto over = std::make_shared<std::promise<void>>();
   impl_->thread.post([this, over] {
     impl_->shared_watches.stop();
@@ -113,7 +113,7 @@ void GrpcProxy::stop() {
     impl_->leader.stop();
     impl_->http.stop();
     impl_->upstream.stop();
-    // What these have posted runs before the parts go.
+    // Let the tasks that the stop() calls posted run before the components are destroyed.
     impl_->thread.post([this, over] {
       impl_.reset();
       over->set_value();

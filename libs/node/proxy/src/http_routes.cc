@@ -16,7 +16,7 @@ void answer_metrics(net::HttpReply reply, std::string text) {
   reply.send(200, {{"Content-Type", "text/plain; version=0.0.4"}}, std::move(text));
 }
 
-/// As Go's http.Error.
+/// Sends an error response in the format of Go's http.Error.
 void http_error(net::HttpReply reply, int status, const std::string& text,
                 net::Metadata headers = {}) {
   headers.emplace_back("Content-Type", "text/plain; charset=utf-8");
@@ -24,21 +24,21 @@ void http_error(net::HttpReply reply, int status, const std::string& text,
   reply.send(status, std::move(headers), text + "\n");
 }
 
-void answer_health(net::HttpReply reply, const std::string& trouble) {
+void answer_health(net::HttpReply reply, const std::string& failure) {
   std::string text =
-      trouble.empty() ? R"({"health":"true","reason":)" : R"({"health":"false","reason":)";
-  append_json_string(text, trouble);
+      failure.empty() ? R"({"health":"true","reason":)" : R"({"health":"false","reason":)";
+  append_json_string(text, failure);
   text += '}';
-  if (!trouble.empty()) return http_error(std::move(reply), 503, text);
+  if (!failure.empty()) return http_error(std::move(reply), 503, text);
   reply.send(200, {{"Content-Type", "text/plain; charset=utf-8"}}, text);
 }
 
-/// Waits for the word that its watch is there.
+/// A watcher that only waits for the confirmation that its watch was created.
 class HealthWatch final : public Watcher {
  public:
   explicit HealthWatch(std::function<void()> created) : created_(std::move(created)) {}
   const net::Metadata& metadata() const override { return metadata_; }
-  bool tell(const WatchNews&) override {
+  bool deliver(const WatchUpdate&) override {
     if (const auto created = std::exchange(created_, nullptr)) created();
     return true;
   }
@@ -72,13 +72,13 @@ void HttpRoutes::install(net::Server& server) {
       if (request.method != "GET") {
         return http_error(reply, 405, "Method Not Allowed", {{"Allow", "GET"}});
       }
-      check([reply](const std::string& trouble) { answer_health(reply, trouble); });
+      check([reply](const std::string& failure) { answer_health(reply, failure); });
     };
   };
   server.add_http({"/health", health([this](const Verdict& verdict) { check_read(verdict); })});
   server.add_http({"/proxy/health", health([this](const Verdict& verdict) {
-                     check_read([this, verdict](const std::string& trouble) {
-                       if (!trouble.empty()) return verdict(trouble);
+                     check_read([this, verdict](const std::string& failure) {
+                       if (!failure.empty()) return verdict(failure);
                        check_watch(verdict);
                      });
                    })});
@@ -95,37 +95,37 @@ void HttpRoutes::stop() {
   alive_.reset();
 }
 
-/// Whether a key can be read, with the cluster's consent.
+/// Checks that a linearizable read succeeds.
 void HttpRoutes::check_read(const Verdict& verdict) {
   etcdserverpb::RangeRequest request;
   request.set_key("a");
   space_.enter(request);
   const auto open = std::make_shared<Verdict>(verdict);
-  const auto settle = [open](const std::string& trouble) {
-    if (const Verdict last = std::exchange(*open, nullptr)) last(trouble);
+  const auto settle = [open](const std::string& failure) {
+    if (const Verdict last = std::exchange(*open, nullptr)) last(failure);
   };
   const TimerId timer = thread_.post_at(
       clock_.now() + kReadTime, [settle] { settle("GET ERROR:context deadline exceeded"); });
   upstream_.call({"/etcdserverpb.KV/Range", serialize(request), {}, clock_.now() + kReadTime, true},
                  [this, timer, settle](const Result<SharedBytes>& answer) {
                    thread_.cancel(timer);
-                   const bool fine = answer || answer.error().code == Code::kPermissionDenied ||
-                                     answer.error().message == "etcdserver: user name is empty";
-                   settle(fine ? "" : "GET ERROR:" + answer.error().message);
+                   const bool healthy = answer || answer.error().code == Code::kPermissionDenied ||
+                                        answer.error().message == "etcdserver: user name is empty";
+                   settle(healthy ? "" : "GET ERROR:" + answer.error().message);
                  });
 }
 
 void HttpRoutes::check_watch(const Verdict& verdict) {
   const auto slot = std::make_shared<std::shared_ptr<HealthWatch>>();
   const auto finish = [this, alive = std::weak_ptr(alive_), slot,
-                       verdict](const std::string& trouble) {
+                       verdict](const std::string& failure) {
     const auto watch = std::exchange(*slot, nullptr);
     if (watch == nullptr || alive.expired()) return;
     watch->forget();
     thread_.post([this, alive, watch] {
       if (!alive.expired()) shared_watches_.remove(watch);
     });
-    verdict(trouble);
+    verdict(failure);
   };
   *slot = std::make_shared<HealthWatch>([finish] { finish(""); });
   (*slot)->terms.key = space_.inside("a");

@@ -12,12 +12,12 @@
 
 namespace truss::proxy {
 
-/// /metrics and /health of the cluster, /proxy/metrics and /proxy/health of the proxy.
+/// Serves /metrics and /health for the cluster, and /proxy/metrics and /proxy/health for the proxy.
 ///
 /// Lives on: the proxy's thread.
 class HttpRoutes {
  public:
-  /// All are borrowed. \param metrics  the text of /proxy/metrics
+  /// All references must outlive this object. `metrics` returns the body of /proxy/metrics.
   HttpRoutes(Upstream& upstream, const KeySpace& space, SharedWatches& shared_watches,
              net::IoThread& thread, Clock& clock, const net::TlsProvider& tls,
              std::function<std::string()> metrics);
@@ -26,8 +26,8 @@ class HttpRoutes {
   void stop();
 
  private:
-  /// Gets what is wrong; empty: nothing.
-  using Verdict = std::function<void(std::string trouble)>;
+  /// Receives the result of a health check: an error message, or an empty string on success.
+  using Verdict = std::function<void(std::string failure)>;
   void check_read(const Verdict& verdict);
   void check_watch(const Verdict& verdict);
   void pass_metrics(const net::HttpReply& reply);
@@ -39,7 +39,7 @@ class HttpRoutes {
   Clock& clock_;
   const std::function<std::string()> metrics_;
   std::unique_ptr<net::HttpClient> client_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< for timers
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< lets timers detect a stop
 };
 
 }  // namespace truss::proxy

@@ -8,13 +8,14 @@
 namespace truss::proxy {
 namespace {
 
-/// A member renews what comes on one stream one after the other, each after a way to the leader.
-constexpr std::uint64_t kLines = 8;
-/// A client with more renewals under way has to wait.
-constexpr std::size_t kMostWaiting = 1000;
+/// Streams per set of credentials. A member handles the renewals on one stream sequentially, and
+/// each takes a round trip to the leader.
+constexpr std::uint64_t kStreamsPerUser = 8;
+/// The proxy stops reading from a client that has this many renewals in flight.
+constexpr std::size_t kMaxWaiting = 1000;
 constexpr int kAttempts = 3;
 
-/// Field 1 of a request, field 2 of an answer.
+/// Returns the lease ID, which is field 1 of a request and field 2 of a response.
 std::int64_t lease_of(ByteView message, std::uint32_t field) {
   PbReader in(message);
   std::int64_t id = 0;
@@ -34,11 +35,12 @@ SharedBytes request_for(std::int64_t lease) {
 
 }  // namespace
 
-/// One stream to the cluster.
-class KeepAlives::Line final : public net::ClientStreamHandler,
-                               public std::enable_shared_from_this<KeepAlives::Line> {
+/// One LeaseKeepAlive stream to the cluster.
+class KeepAlives::UpstreamStream final
+    : public net::ClientStreamHandler,
+      public std::enable_shared_from_this<KeepAlives::UpstreamStream> {
  public:
-  Line(KeepAlives& owner, LineKey key) : owner_(owner), key_(std::move(key)) {}
+  UpstreamStream(KeepAlives& owner, StreamKey key) : owner_(owner), key_(std::move(key)) {}
 
   void renew(std::int64_t lease, Upstream::Done done) {
     std::vector<Upstream::Done>& waiting = waiting_[lease];
@@ -51,7 +53,7 @@ class KeepAlives::Line final : public net::ClientStreamHandler,
     }
   }
 
-  /// Nobody waits any more.
+  /// Cancels the stream. Called when no client is waiting for a response.
   void close() {
     closed_ = true;
     waiting_.clear();
@@ -104,11 +106,11 @@ class KeepAlives::Line final : public net::ClientStreamHandler,
   }
 
   KeepAlives& owner_;
-  const LineKey key_;
+  const StreamKey key_;
   net::ClientStream stream_;
   bool opening_ = false;
   bool closed_ = false;
-  int attempts_ = 0;  ///< streams that broke since the last answer
+  int attempts_ = 0;  ///< streams that failed since the last response
   std::map<std::int64_t, std::vector<Upstream::Done>> waiting_;
 };
 
@@ -121,13 +123,13 @@ class KeepAlives::Client final : public net::StreamHandler,
 
   void on_message(SharedBytes message) override {
     port_.count_received();
-    if (++waiting_ == kMostWaiting) port_.pause_receiving(true);
+    if (++waiting_ == kMaxWaiting) port_.pause_receiving(true);
     owner_.renew(lease_of(message.view(), 1), metadata_,
                  [self = shared_from_this()](Result<SharedBytes> answer) {
                    self->answered(std::move(answer));
                  });
   }
-  /// What was asked before is answered still.
+  /// Renewals that the client sent before the half-close still get their responses.
   void on_half_close() override {
     ended_ = true;
     if (waiting_ == 0) port_.finish({Code::kOk, {}});
@@ -145,7 +147,7 @@ class KeepAlives::Client final : public net::StreamHandler,
       over_ = true;
       return port_.finish({answer.error().code, answer.error().message});
     }
-    if (waiting_-- == kMostWaiting) port_.pause_receiving(false);
+    if (waiting_-- == kMaxWaiting) port_.pause_receiving(false);
     port_.send(*std::move(answer));
     if (ended_ && waiting_ == 0) port_.finish({Code::kOk, {}});
   }
@@ -154,33 +156,33 @@ class KeepAlives::Client final : public net::StreamHandler,
   const net::Metadata metadata_;
   Traffic::Port port_;
   std::size_t waiting_ = 0;
-  bool ended_ = false;  ///< the client asks no more
+  bool ended_ = false;  ///< the client has half-closed the stream
   bool over_ = false;
 };
 
 std::shared_ptr<net::StreamHandler> KeepAlives::serve(const net::CallContext& call,
                                                       Traffic::Port port) {
-  net::Metadata metadata = passed_on(call);
+  net::Metadata metadata = forwarded_metadata(call);
   enter(metadata);
   return std::make_shared<Client>(*this, std::move(metadata), std::move(port));
 }
 
 void KeepAlives::renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done) {
-  const LineKey key{metadata, static_cast<std::uint64_t>(lease) % kLines};
+  const StreamKey key{metadata, static_cast<std::uint64_t>(lease) % kStreamsPerUser};
   auto& line = lines_[key];
-  if (line == nullptr) line = std::make_shared<Line>(*this, key);
-  // A copy: the line may end, and leave the table, in there.
-  const std::shared_ptr<Line> kept = line;
+  if (line == nullptr) line = std::make_shared<UpstreamStream>(*this, key);
+  // Hold a reference, because renew() may end the stream and remove it from the map.
+  const std::shared_ptr<UpstreamStream> kept = line;
   kept->renew(lease, std::move(done));
 }
 
 void KeepAlives::leave(const net::Metadata& metadata) {
   if (--clients_[metadata] > 0) return;
   clients_.erase(metadata);
-  for (std::uint64_t i = 0; i < kLines; ++i) {
+  for (std::uint64_t i = 0; i < kStreamsPerUser; ++i) {
     const auto found = lines_.find({metadata, i});
     if (found == lines_.end()) continue;
-    const std::shared_ptr<Line> line = std::move(found->second);
+    const std::shared_ptr<UpstreamStream> line = std::move(found->second);
     lines_.erase(found);
     line->close();
   }

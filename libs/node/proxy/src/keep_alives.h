@@ -10,33 +10,34 @@
 
 namespace truss::proxy {
 
-/// Renewals of leases, over few streams whatever the number of clients; those of one lease that
-/// come while one is under way share its answer. Nothing is renewed for which no client has asked
-/// just then, so that a lease ends as soon as without a proxy.
+/// Multiplexes the lease renewals of any number of clients onto a few streams. Renewals of a lease
+/// that arrive while one is in flight share its response. The proxy renews a lease only when a
+/// client asks, so the lease expires at the same time as it would without a proxy.
 ///
 /// Lives on: the proxy's thread.
 class KeepAlives {
  public:
   explicit KeepAlives(Upstream& upstream) : upstream_(upstream) {}
 
-  /// The handler of one LeaseKeepAlive call.
+  /// Returns the handler for one LeaseKeepAlive call.
   std::shared_ptr<net::StreamHandler> serve(const net::CallContext& call, Traffic::Port port);
-  /// One more who renews with this metadata, until leave().
+  /// Counts one more client with this metadata, until leave() is called.
   void enter(const net::Metadata& metadata) { ++clients_[metadata]; }
-  /// One renewal. `done` gets the answer, or what ended the stream.
+  /// Renews the lease once. `done` receives the response, or the error that ended the stream.
   void renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done);
 
  private:
-  class Line;
+  class UpstreamStream;
   class Client;
-  /// Who asks, as a refusal ends the stream; and its number.
-  using LineKey = std::pair<net::Metadata, std::uint64_t>;
+  /// Identifies an upstream stream by the caller's metadata and an index. Users do not share
+  /// streams, because a rejected renewal ends the whole stream.
+  using StreamKey = std::pair<net::Metadata, std::uint64_t>;
 
-  /// One client less with this metadata: the last closes the lines.
+  /// Counts one client fewer with this metadata. Closes its streams when the last client leaves.
   void leave(const net::Metadata& metadata);
 
   Upstream& upstream_;
-  std::map<LineKey, std::shared_ptr<Line>> lines_;
+  std::map<StreamKey, std::shared_ptr<UpstreamStream>> lines_;
   std::map<net::Metadata, std::size_t> clients_;
 };
 

@@ -7,18 +7,18 @@
 
 namespace truss::proxy {
 
-/// The part of a cluster's keys below a prefix, as a space of its own: requests get the prefix,
-/// answers lose it.
+/// A namespace: the keys of a cluster under one prefix. It adds the prefix to the keys in requests
+/// and removes it from the keys in responses.
 ///
 /// Thread: any; immutable.
 class KeySpace {
  public:
   explicit KeySpace(std::string prefix);
 
-  /// Every key as it is.
+  /// Whether the prefix is empty, so that keys pass through unchanged.
   bool whole() const { return prefix_.empty(); }
 
-  /// An empty key stays empty, so that the member refuses it.
+  /// Returns `key` with the prefix. An empty key stays empty, so that the member rejects it.
   std::string inside(const std::string& key) const;
   void enter(std::string& key, std::string& range_end) const;
   void enter(etcdserverpb::RangeRequest& request) const;
@@ -32,7 +32,7 @@ class KeySpace {
   void leave(etcdserverpb::DeleteRangeResponse& answer) const;
   void leave(etcdserverpb::TxnResponse& answer) const;
   void leave(etcdserverpb::WatchResponse& answer) const;
-  /// Keys of other spaces are left out.
+  /// Also removes the keys that are outside this namespace.
   void leave(etcdserverpb::LeaseTimeToLiveResponse& answer) const;
 
  private:
@@ -41,7 +41,7 @@ class KeySpace {
   void strip(std::string& key) const;
 
   const std::string prefix_;
-  const std::string end_;  ///< first key behind the space; "\0": there is none
+  const std::string end_;  ///< first key after the namespace; "\0" if there is none
 };
 
 }  // namespace truss::proxy

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "forwarded_call.h"
 #include "messages.h"
-#include "passage.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::proxy {
@@ -11,14 +11,14 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr std::size_t kMostAnswers = 2048;  // etcd's
-constexpr std::size_t kMostBytes = 64u << 20;
-/// What is written past this proxy shows after so long at the latest.
-constexpr Duration kLongest = std::chrono::seconds(1);
+constexpr std::size_t kMaxCacheEntries = 2048;  // the same limit as in etcd
+constexpr std::size_t kMaxCacheBytes = 64u << 20;
+/// Maximum age of a cached response. Writes that bypass this proxy become visible within this time.
+constexpr Duration kMaxCacheAge = std::chrono::seconds(1);
 
 constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
 
-/// A key for the memory: what is asked, and by whom.
+/// Builds the cache key from the caller's credentials and the request.
 std::string cache_key(const pb::RangeRequest& request, const net::Metadata& metadata) {
   std::string key;
   for (const auto& [name, value] : metadata) {
@@ -30,11 +30,12 @@ std::string cache_key(const pb::RangeRequest& request, const net::Metadata& meta
 }
 
 Upstream::Call make_call(std::string_view path, const net::CallContext& call, SharedBytes request) {
-  return {path, std::move(request), passed_on(call), call.deadline(), false};
+  return {path, std::move(request), forwarded_metadata(call), call.deadline(), false};
 }
 
-/// A member's decoder takes more than ours, overlong tags for one, and a later release knows more
-/// fields. What isn't understood here may name keys outside the key space, so it never passes.
+/// Parses a request and drops unknown fields if a namespace is set. A member's decoder accepts more
+/// than this one (overlong tags, fields of later releases). Anything that the proxy does not
+/// understand could name keys outside the namespace, so it is never forwarded.
 template <class Request>
 Result<> read_request(Request& request, const SharedBytes& bytes, const KeySpace& space) {
   if (!parse(request, bytes.view())) {
@@ -45,7 +46,7 @@ Result<> read_request(Request& request, const SharedBytes& bytes, const KeySpace
   return {};
 }
 
-/// The answer without the prefix of the key space.
+/// Returns the response with the namespace prefix removed from its keys.
 template <class Response>
 SharedBytes leave(const KeySpace& space, SharedBytes answer) {
   Response response;
@@ -86,7 +87,7 @@ KvProxy::KvProxy(Upstream& upstream, const KeySpace& space, net::IoThread& threa
       clock_(clock),
       ordered_reads_(options.ordered_reads),
       leases_(options.leasing_prefix),
-      cache_(kMostAnswers, kMostBytes, kLongest) {}
+      cache_(kMaxCacheEntries, kMaxCacheBytes, kMaxCacheAge) {}
 
 void KvProxy::install(net::Server& server, Traffic& traffic) {
   traffic.serve(server, std::string(kRange), [this](const auto& call, auto request, auto done) {
@@ -112,10 +113,10 @@ void KvProxy::install(net::Server& server, Traffic& traffic) {
   traffic.serve(server, "/etcdserverpb.KV/RangeStream", "server_stream",
                 [this](const net::CallContext& call, Traffic::Port port) {
                   if (space_.whole()) {
-                    return pass_on(upstream_, "/etcdserverpb.KV/RangeStream", call,
-                                   std::move(port));
+                    return forward_call(upstream_, "/etcdserverpb.KV/RangeStream", call,
+                                        std::move(port));
                   }
-                  return pass_on(
+                  return forward_call(
                       upstream_, "/etcdserverpb.KV/RangeStream", call, std::move(port),
                       [this](const SharedBytes& bytes) -> Result<SharedBytes> {
                         pb::RangeRequest request;
@@ -159,7 +160,7 @@ void KvProxy::fetch(Upstream::Call call, std::string key, pb::RangeRequest reque
     if (!answer) return done(std::move(answer));
     const std::int64_t revision = revision_of(answer->view());
     if (ordered_reads_ && request.serializable() && revision < cache_.shown()) {
-      // Another member, which is behind: its answer waits for the consensus.
+      // This member is behind an earlier response, so repeat the read as a linearizable one.
       request.set_serializable(false);
       Upstream::Call ordered = again;
       ordered.request = serialize(request);
@@ -216,17 +217,18 @@ void KvProxy::transact(const Upstream::Call& like, pb::TxnRequest txn, LeasedWri
   space_.enter(txn);
   Upstream::Call call = like;
   call.request = serialize(txn);
-  upstream_.call(std::move(call),
-                 [this, answer = std::move(answer)](Result<SharedBytes> got) mutable {
-                   if (!got) return answer(Unexpected(std::move(got).error()));
-                   pb::TxnResponse response;
-                   if (!parse(response, got->view())) {
-                     return answer(fail(Code::kInternal, "the member's answer is malformed"));
-                   }
-                   cache_.shown(response.header().revision());
-                   space_.leave(response);
-                   answer(std::move(response));
-                 });
+  upstream_.call(
+      std::move(call), [this, answer = std::move(answer)](Result<SharedBytes> got) mutable {
+        if (!got) return answer(Unexpected(std::move(got).error()));
+        pb::TxnResponse response;
+        if (!parse(response, got->view())) {
+          return answer(
+              fail(Code::kInternal, "the proxy received a malformed Txn response from the member"));
+        }
+        cache_.shown(response.header().revision());
+        space_.leave(response);
+        answer(std::move(response));
+      });
 }
 
 void KvProxy::compact(const net::CallContext& call, SharedBytes bytes, Upstream::Done done) {

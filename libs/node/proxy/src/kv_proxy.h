@@ -9,21 +9,22 @@
 
 namespace truss::proxy {
 
-/// KV, with a memory for ranges that need no consensus.
+/// Proxies the KV service and caches responses for serializable ranges.
 ///
 /// Lives on: the proxy's thread.
 class KvProxy {
  public:
-  /// All are borrowed. \param options  its `ordered_reads` and `leasing_prefix` count
+  /// All references must outlive this object. Only `ordered_reads` and `leasing_prefix` of
+  /// `options` are used.
   KvProxy(Upstream& upstream, const KeySpace& space, net::IoThread& thread, Clock& clock,
           const GrpcProxyOptions& options);
 
   void install(net::Server& server, Traffic& traffic);
   void show(api::MetricsText& out) const;
 
-  /// Somebody has seen the store at this revision, by a watch.
+  /// Records that a client has seen this revision through a watch.
   void shown(std::int64_t revision) { cache_.shown(revision); }
-  /// What users may do has changed.
+  /// Clears the cache. Called when permissions may have changed.
   void forget() { cache_.clear(); }
 
  private:
@@ -33,7 +34,8 @@ class KvProxy {
   template <class Request, class Response>
   void change(std::string_view path, const net::CallContext& call, SharedBytes bytes,
               Upstream::Done done);
-  /// False if there is no leasing, or nothing to change.
+  /// Performs the request as a LeasedWrite. Returns false, and does nothing, if leasing is disabled
+  /// or the request cannot change a key.
   template <class Request>
   bool change_leased(const net::CallContext& call, const Request& request, Upstream::Done& done);
   void transact(const Upstream::Call& like, etcdserverpb::TxnRequest txn,
@@ -45,7 +47,7 @@ class KvProxy {
   net::IoThread& thread_;
   Clock& clock_;
   const bool ordered_reads_;
-  const KeySpace leases_;  ///< whole: nobody leases keys
+  const KeySpace leases_;  ///< has an empty prefix if leasing is disabled
   RangeCache cache_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;

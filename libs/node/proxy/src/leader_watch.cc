@@ -3,9 +3,9 @@
 namespace truss::proxy {
 namespace {
 
-constexpr Duration kBetweenLooks = std::chrono::seconds(1);
-/// Where users are asked for, nobody may watch without a token: a stream opened from time to time
-/// tells of a lost leader, too.
+constexpr Duration kRestartDelay = std::chrono::seconds(1);
+/// Retry delay after the watch is rejected. With authentication enabled, a watch without a token
+/// always is, but opening a stream periodically still detects a lost leader.
 constexpr Duration kAfterRefusal = std::chrono::seconds(5);
 
 }  // namespace
@@ -13,16 +13,16 @@ constexpr Duration kAfterRefusal = std::chrono::seconds(5);
 class LeaderWatch::Watch final : public Watcher {
  public:
   explicit Watch(LeaderWatch& owner) : owner_(owner) {
-    terms.key = "__lostleader";  // etcd's
+    terms.key = "__lostleader";  // the key that etcd's proxy uses
     terms.needs_leader = true;
   }
   const net::Metadata& metadata() const override { return metadata_; }
-  bool tell(const WatchNews& news) override {
-    if (news.canceled) owner_.look_after(kAfterRefusal);
+  bool deliver(const WatchUpdate& update) override {
+    if (update.canceled) owner_.restart_after(kAfterRefusal);
     return true;
   }
-  /// Upstream has heard it first, and moves on.
-  void lost(const Error&) override { owner_.look_after(kBetweenLooks); }
+  /// Upstream has already seen the error and switches to another member.
+  void lost(const Error&) override { owner_.restart_after(kRestartDelay); }
 
  private:
   LeaderWatch& owner_;
@@ -31,7 +31,7 @@ class LeaderWatch::Watch final : public Watcher {
 
 void LeaderWatch::start() { shared_watches_.add(std::make_shared<Watch>(*this)); }
 
-void LeaderWatch::look_after(Duration pause) {
+void LeaderWatch::restart_after(Duration pause) {
   thread_.post_at(clock_.now() + pause, [this, alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) start();
   });

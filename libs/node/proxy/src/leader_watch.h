@@ -8,14 +8,14 @@
 
 namespace truss::proxy {
 
-/// Watches a key that nobody writes, on a stream that a member ends once it has lost its leader.
-/// A member that is cut off from the others answers, but its watches hear nothing more: by this the
-/// proxy learns of it, and leads them to another one.
+/// Detects that the upstream member has lost its leader. It watches an unused key on a stream that
+/// requires a leader, which the member then ends. A partitioned member still responds, but its
+/// watches receive no more events, so the proxy must move them to another member.
 ///
 /// Lives on: the proxy's thread.
 class LeaderWatch {
  public:
-  /// All are borrowed.
+  /// All references must outlive this object.
   LeaderWatch(SharedWatches& shared_watches, net::IoThread& thread, Clock& clock)
       : shared_watches_(shared_watches), thread_(thread), clock_(clock) {}
 
@@ -25,12 +25,12 @@ class LeaderWatch {
  private:
   class Watch;
 
-  void look_after(Duration pause);
+  void restart_after(Duration pause);
 
   SharedWatches& shared_watches_;
   net::IoThread& thread_;
   Clock& clock_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< for timers
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< lets timers detect a stop
 };
 
 }  // namespace truss::proxy

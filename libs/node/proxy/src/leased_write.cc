@@ -9,12 +9,12 @@ namespace {
 namespace pb = etcdserverpb;
 
 const std::string kRevoke = "REVOKE";
-constexpr int kMostAtOnce = 64;
-constexpr Duration kMostPatience = std::chrono::milliseconds(200);
+constexpr int kMaxRevocationsPerTxn = 64;
+constexpr Duration kMaxBackoff = std::chrono::milliseconds(200);
 
 using Ranges = std::vector<std::pair<std::string, std::string>>;
 
-/// What `op` may change, however deep.
+/// Appends the key ranges that `op` may change, including those in nested transactions.
 void add_written(const pb::RequestOp& op, Ranges& out) {
   if (op.has_request_put()) out.emplace_back(op.request_put().key(), "");
   if (op.has_request_delete_range()) {
@@ -24,7 +24,7 @@ void add_written(const pb::RequestOp& op, Ranges& out) {
   for (const pb::RequestOp& one : op.request_txn().failure()) add_written(one, out);
 }
 
-/// Whoever holds the key as of `lease` is told to give it back.
+/// Builds a transaction that asks the holder of the leasing key `lease` to release it.
 pb::TxnRequest revocation(const mvccpb::KeyValue& lease) {
   pb::TxnRequest txn;
   pb::Compare& same = *txn.add_compare();
@@ -68,7 +68,7 @@ void LeasedWrite::attempt() {
     pb::RangeRequest& holders = *txn.add_failure()->mutable_request_range();
     holders.set_key(key);
     holders.set_range_end(end);
-    holders.set_limit(kMostAtOnce);
+    holders.set_limit(kMaxRevocationsPerTxn);
   }
   *txn.add_success() = op_;
   send_(std::move(txn), [self = shared_from_this()](Result<pb::TxnResponse> answer) {
@@ -78,8 +78,10 @@ void LeasedWrite::attempt() {
 
 void LeasedWrite::answered(Result<pb::TxnResponse> answer) {
   if (!answer) return done_(Unexpected(std::move(answer).error()));
-  if (!answer->succeeded()) return take_back(*answer);
-  if (answer->responses_size() != 1) return done_(fail(Code::kInternal, "an answer is missing"));
+  if (!answer->succeeded()) return revoke_holders(*answer);
+  if (answer->responses_size() != 1)
+    return done_(fail(Code::kInternal,
+                      "the member's Txn response does not contain the result of the write"));
   pb::ResponseOp mine = std::move(*answer->mutable_responses(0));
   if (mine.has_response_put()) *mine.mutable_response_put()->mutable_header() = answer->header();
   if (mine.has_response_delete_range()) {
@@ -89,22 +91,24 @@ void LeasedWrite::answered(Result<pb::TxnResponse> answer) {
   done_(std::move(mine));
 }
 
-/// And tries again, until nobody holds one or the cluster refuses.
-void LeasedWrite::take_back(const pb::TxnResponse& held) {
+/// Asks the holders to release their keys, then retries the write. This repeats until no key is
+/// held or the cluster returns an error.
+void LeasedWrite::revoke_holders(const pb::TxnResponse& held) {
   pb::TxnRequest txn;
   for (const pb::ResponseOp& range : held.responses()) {
     for (const mvccpb::KeyValue& lease : range.response_range().kvs()) {
-      if (lease.value() == kRevoke || txn.success_size() == kMostAtOnce) continue;
+      if (lease.value() == kRevoke || txn.success_size() == kMaxRevocationsPerTxn) continue;
       *txn.add_success()->mutable_request_txn() = revocation(lease);
     }
   }
   const auto again = [self = shared_from_this()] { self->attempt(); };
-  const Duration pause = std::exchange(pause_, std::min(pause_ * 2, kMostPatience));
+  const Duration pause = std::exchange(pause_, std::min(pause_ * 2, kMaxBackoff));
   if (txn.success_size() == 0) return later_(pause, again);
-  send_(std::move(txn), [self = shared_from_this(), pause, again](Result<pb::TxnResponse> told) {
-    if (!told) return self->done_(Unexpected(std::move(told).error()));
-    self->later_(pause, again);
-  });
+  send_(std::move(txn),
+        [self = shared_from_this(), pause, again](Result<pb::TxnResponse> on_update) {
+          if (!on_update) return self->done_(Unexpected(std::move(on_update).error()));
+          self->later_(pause, again);
+        });
 }
 
 }  // namespace truss::proxy

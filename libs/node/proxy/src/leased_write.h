@@ -15,33 +15,33 @@
 
 namespace truss::proxy {
 
-/// A change of keys that etcd's proxies may serve from their memory: each holds the key
-/// PREFIX + key meanwhile, and gives it back when its value is REVOKE. The change is made in one
-/// transaction with the proof that nobody holds one.
-/// *Source:* clientv3/leasing, whose keys these are.
+/// A write to keys that etcd's leasing proxies may have cached. Such a proxy holds the key PREFIX +
+/// key while it caches the key, and releases it when its value becomes REVOKE. The write runs in a
+/// transaction that also checks that none of these keys is held.
+/// *Source:* clientv3/leasing, which uses the same keys.
 ///
-/// Lives on: one thread, until it has answered.
+/// Lives on: one thread, until it has called `done`.
 class LeasedWrite : public std::enable_shared_from_this<LeasedWrite> {
  public:
   using Answer = absl::AnyInvocable<void(Result<etcdserverpb::TxnResponse>)>;
-  /// Does a transaction in the cluster.
+  /// Runs a transaction in the cluster.
   using Send = std::function<void(etcdserverpb::TxnRequest, Answer)>;
-  /// Does something after so long.
+  /// Runs a function after a delay.
   using Later = std::function<void(Duration, std::function<void()>)>;
   using Done = absl::AnyInvocable<void(Result<etcdserverpb::ResponseOp>)>;
 
-  /// \param leases  the space below the prefix; outlives it
+  /// \param leases  the namespace of the leasing keys; must outlive this object
   LeasedWrite(const KeySpace& leases, Send send, Later later)
       : leases_(leases), send_(std::move(send)), later_(std::move(later)) {}
 
-  /// Whether it may change a key: nothing else needs this care.
+  /// Whether `op` may change a key. Other operations do not need a LeasedWrite.
   static bool changes(const etcdserverpb::RequestOp& op);
   void start(etcdserverpb::RequestOp op, Done done);
 
  private:
   void attempt();
   void answered(Result<etcdserverpb::TxnResponse> answer);
-  void take_back(const etcdserverpb::TxnResponse& held);
+  void revoke_holders(const etcdserverpb::TxnResponse& held);
 
   const KeySpace& leases_;
   const Send send_;

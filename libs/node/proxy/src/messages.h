@@ -15,7 +15,8 @@ inline SharedBytes serialize(const google::protobuf::MessageLite& message) {
   });
 }
 
-/// Transactions may be nested deeper than libprotobuf reads by itself. False if it is malformed.
+/// Parses a message and returns false if it is malformed. It raises libprotobuf's recursion limit,
+/// because transactions may be nested more deeply.
 inline bool parse(google::protobuf::MessageLite& message, ByteView bytes) {
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
                                             static_cast<int>(bytes.size()));
@@ -23,7 +24,7 @@ inline bool parse(google::protobuf::MessageLite& message, ByteView bytes) {
   return message.ParseFromCodedStream(&in) && in.ConsumedEntireMessage();
 }
 
-/// The revision in the header that every answer begins with; 0 without.
+/// Returns the revision in the header at the start of a response, or 0 if there is none.
 inline std::int64_t revision_of(ByteView answer) {
   PbReader in(answer);
   if (!in.next() || in.field() != 1 || in.type() != WireType::kBytes) return 0;

@@ -21,11 +21,11 @@ Result<HostPort> split(const std::string& address) {
   }
   std::string host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  if (host.empty() || host == "::") host = "0.0.0.0";  // all stand for every address
+  if (host.empty() || host == "::") host = "0.0.0.0";  // all three mean "every address"
   return HostPort{std::move(host), address.substr(colon + 1)};
 }
 
-/// A name server that fails says nothing against a name: it has no addresses for now.
+/// Treats a name server failure as "no addresses for now". Only a nonexistent name is an error.
 net::NameRecords known_addresses(const net::NameRecords& found) {
   if (found) return found;
   if (found.error().code != Code::kNotFound) return {};
@@ -48,16 +48,17 @@ Result<> check_not_self(const std::vector<std::string>& targets,
   if (suspects.empty()) return {};
   hosts.push_back(here.host);
   const auto found = net::Resolver().await(net::LookupKind::kAddresses, hosts, kOwnAddressLimit);
-  TRUSS_ASSIGN(const auto ours, known_addresses(found.back()));
+  TRUSS_ASSIGN(const auto own_addresses, known_addresses(found.back()));
   for (std::size_t i = 0; i < suspects.size(); ++i) {
-    TRUSS_ASSIGN(const auto theirs, known_addresses(found[i]));
-    const auto same =
-        std::find_first_of(theirs.begin(), theirs.end(), ours.begin(), ours.end(),
-                           [](const auto& a, const auto& b) { return a.host == b.host; });
-    if (same == theirs.end()) continue;
-    return fail(Code::kInvalidArgument, "endpoint " + suspects[i] + " is " + same->host +
-                                            ", the address that the proxy itself listens on (" +
-                                            listen_address + "); name the members");
+    TRUSS_ASSIGN(const auto target_addresses, known_addresses(found[i]));
+    const auto same = std::find_first_of(
+        target_addresses.begin(), target_addresses.end(), own_addresses.begin(),
+        own_addresses.end(), [](const auto& a, const auto& b) { return a.host == b.host; });
+    if (same == target_addresses.end()) continue;
+    return fail(Code::kInvalidArgument,
+                "endpoint " + suspects[i] + " resolves to " + same->host +
+                    ", the address that the proxy itself listens on (" + listen_address +
+                    "); set --endpoints to the client addresses of the members");
   }
   return {};
 }

@@ -7,9 +7,9 @@
 
 namespace truss::proxy {
 
-/// Refuses a target that is the very port that the proxy is to listen on: it would call itself
-/// without end. Names are looked up; one that gets no answer passes.
-/// Errors: kInvalidArgument, also for an address without port or a name that doesn't exist.
+/// Rejects a target that is the proxy's own listen address, because the proxy would forward to
+/// itself forever. Host names are resolved; a name whose lookup gets no response is accepted.
+/// Errors: kInvalidArgument, also for an address without a port or a name that does not exist.
 Result<> check_not_self(const std::vector<std::string>& targets, const std::string& listen_address);
 
 }  // namespace truss::proxy

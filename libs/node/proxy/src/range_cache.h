@@ -12,25 +12,26 @@
 
 namespace truss::proxy {
 
-/// Answers to ranges that need no consensus. One is given again for as long as a member might have
-/// given it: not after the proxy has shown anybody a later revision, and not for long.
+/// An LRU cache of responses for serializable ranges. An entry is served only while a member could
+/// have returned it: it expires after a maximum age, or when any client has seen a later revision.
 ///
-/// Thread: one.
+/// Thread: not thread-safe.
 class RangeCache {
  public:
-  /// \param most_bytes  of requests and answers together; those used last stay
-  RangeCache(std::size_t most_answers, std::size_t most_bytes, Duration longest)
-      : most_answers_(most_answers), most_bytes_(most_bytes), longest_(longest) {}
+  /// \param max_bytes  limit on the total size of cached requests and responses
+  RangeCache(std::size_t max_entries, std::size_t max_bytes, Duration max_age)
+      : max_entries_(max_entries), max_bytes_(max_bytes), max_age_(max_age) {}
 
-  /// `key`: the encoded request, and whoever asks. `dated`: the request names its revision, so that
-  /// the answer is never outdated.
+  /// Returns the cached response, if it is still valid. `key` is the encoded request with the
+  /// caller's credentials. `dated` means that the request specifies a revision, so that later
+  /// writes do not invalidate the response.
   std::optional<SharedBytes> find(const std::string& key, bool dated, MonoTime now);
-  /// `revision`: of the answer's header.
+  /// Caches a response. `revision` is the revision in its header.
   void add(std::string key, SharedBytes answer, std::int64_t revision, MonoTime now);
-  /// Somebody has seen the store at this revision.
+  /// Records that a client has seen this revision.
   void shown(std::int64_t revision) { shown_ = revision > shown_ ? revision : shown_; }
   std::int64_t shown() const { return shown_; }
-  /// Rights or history have changed.
+  /// Removes all entries. Called after a permission change or a compaction.
   void clear();
 
   std::size_t size() const { return by_key_.size(); }
@@ -49,10 +50,10 @@ class RangeCache {
     return 2 * entry.key.size() + entry.answer.size() + sizeof(Entry);
   }
 
-  const std::size_t most_answers_;
-  const std::size_t most_bytes_;
-  const Duration longest_;
-  std::list<Entry> entries_;  ///< the one used last in front
+  const std::size_t max_entries_;
+  const std::size_t max_bytes_;
+  const Duration max_age_;
+  std::list<Entry> entries_;  ///< most recently used first
   absl::flat_hash_map<std::string, Place> by_key_;
   std::size_t bytes_ = 0;
   std::int64_t shown_ = 0;

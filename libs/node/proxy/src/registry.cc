@@ -13,9 +13,9 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr Duration kBetweenTries = std::chrono::seconds(1);
+constexpr Duration kRetryDelay = std::chrono::seconds(1);
 
-/// What etcd's naming packages read and write.
+/// Encodes an entry in the format of etcd's naming packages.
 std::string entry_text(const std::string& address, const std::string& name) {
   std::string metadata = "{\"name\":";
   append_json_string(metadata, name);
@@ -48,21 +48,21 @@ Registry::Entry read_entry(const std::string& text) {
 
 }  // namespace
 
-/// Tells of every change below the prefix.
+/// Reloads the entries after every change under the prefix.
 class Registry::Watch final : public Watcher {
  public:
   explicit Watch(Registry& owner) : owner_(owner) {}
   const net::Metadata& metadata() const override { return metadata_; }
-  bool tell(const WatchNews& news) override {
-    if (news.canceled) {
-      owner_.later(kBetweenTries, [&owner = owner_] { owner.watch(); });
+  bool deliver(const WatchUpdate& update) override {
+    if (update.canceled) {
+      owner_.later(kRetryDelay, [&owner = owner_] { owner.watch(); });
     } else {
       owner_.read();
     }
     return true;
   }
   void lost(const Error&) override {
-    owner_.later(kBetweenTries, [&owner = owner_] { owner.watch(); });
+    owner_.later(kRetryDelay, [&owner = owner_] { owner.watch(); });
   }
 
  private:
@@ -138,15 +138,17 @@ void Registry::keep(std::int64_t lease) {
     pb::LeaseKeepAliveResponse kept;
     if (answer) parse(kept, answer->view());
     if (!answer || kept.ttl() <= 0) {
-      return enter_again(answer ? Error{Code::kNotFound, "its lease has expired"} : answer.error());
+      return enter_again(answer ? Error{Code::kNotFound, "the registration lease has expired"}
+                                : answer.error());
     }
     later(third_of_ttl(), [this, lease] { keep(lease); });
   });
 }
 
 void Registry::enter_again(const Error& why) {
-  logger_.warn("not registered; trying again", {{"error", std::string_view(why.message)}});
-  later(kBetweenTries, [this] { enter(); });
+  logger_.warn("failed to register the proxy in the cluster; retrying",
+               {{"error", std::string_view(why.message)}});
+  later(kRetryDelay, [this] { enter(); });
 }
 
 void Registry::stop(std::function<void()> done) {
@@ -172,7 +174,7 @@ void Registry::read() {
   request.set_range_end(watch_->terms.range_end);
   call("/etcdserverpb.KV/Range", serialize(request), [this](const Result<SharedBytes>& answer) {
     if (stopped_) return;
-    if (!answer) return later(kBetweenTries, [this] { read(); });
+    if (!answer) return later(kRetryDelay, [this] { read(); });
     pb::RangeResponse found;
     parse(found, answer->view());
     entries_.clear();

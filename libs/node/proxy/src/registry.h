@@ -12,27 +12,29 @@
 
 namespace truss::proxy {
 
-/// The proxies of a cluster as they are written down in it, each below a common prefix for as long
-/// as its lease lives; this one among them.
+/// The list of proxies that are registered in the cluster, including this one. Each proxy has a key
+/// under a common prefix for as long as its lease is alive.
 ///
 /// Lives on: the proxy's thread.
 class Registry {
  public:
-  /// All are borrowed.
+  /// All references must outlive this object.
   Registry(const GrpcProxyOptions& options, Upstream& upstream, const KeySpace& space,
            SharedWatches& shared_watches, KeepAlives& keep_alives, net::IoThread& thread,
            Clock& clock, Logger& logger);
 
-  /// Writes this one down and reads the others, from now on. Nothing without a prefix.
+  /// Registers this proxy in the cluster and starts watching for other proxies. Does nothing if
+  /// --resolver-prefix is not set.
   void start();
-  /// Takes it back. `done` comes when the cluster has, or can't.
+  /// Deregisters this proxy. Calls `done` when the cluster has removed the entry or the request has
+  /// failed.
   void stop(std::function<void()> done);
 
   struct Entry {
-    std::string name;  ///< of its machine
+    std::string name;  ///< host name of the proxy
     std::string address;
   };
-  /// By key.
+  /// Returns the registered proxies, indexed by their keys.
   const std::map<std::string, Entry>& entries() const { return entries_; }
 
  private:
@@ -61,7 +63,7 @@ class Registry {
   std::int64_t lease_ = 0;
   std::shared_ptr<Watch> watch_;
   std::map<std::string, Entry> entries_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< for timers
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< lets timers detect a stop
   bool stopped_ = false;
 };
 

@@ -5,7 +5,7 @@
 
 #include "messages.h"
 #include "truss/proto/rpc.pb.h"
-#include "watch_line.h"
+#include "upstream_watch_stream.h"
 
 namespace truss::proxy {
 namespace {
@@ -15,7 +15,8 @@ namespace pb = etcdserverpb;
 constexpr Duration kLongestPause = std::chrono::seconds(1);
 constexpr Duration kFirstPause = std::chrono::milliseconds(20);
 
-/// A member that goes takes its streams along, whatever it says of them; these say more.
+/// Whether the error ends the watches permanently. Any other error may only mean that the member
+/// went away, so the watches are resumed.
 bool is_final(const Error& why) {
   switch (why.code) {
     case Code::kInvalidArgument:
@@ -25,23 +26,25 @@ bool is_final(const Error& why) {
     case Code::kFailedPrecondition:
       return true;
     default:
-      return why.message == "etcdserver: no leader";  // said to who asked for it
+      // Sent only to clients that require a leader.
+      return why.message == "etcdserver: no leader";
   }
 }
 
-/// The cluster's word that a watch is there, for who joins one: with the header of `range`.
-WatchNews created_news(const SharedBytes& range, std::int64_t next) {
+/// Builds the "created" response for a watcher that joins an existing watch, with the header of the
+/// Range response `range`.
+WatchUpdate created_update(const SharedBytes& range, std::int64_t next) {
   pb::RangeResponse answer;
   parse(answer, range.view());
   pb::WatchResponse response;
   *response.mutable_header() = answer.header();
   response.mutable_header()->set_revision(std::max(answer.header().revision(), next - 1));
   response.set_created(true);
-  WatchNews news;
-  news.bytes = serialize(response);
-  news.revision = response.header().revision();
-  news.created = true;
-  return news;
+  WatchUpdate update;
+  update.bytes = serialize(response);
+  update.revision = response.header().revision();
+  update.created = true;
+  return update;
 }
 
 }  // namespace
@@ -55,15 +58,16 @@ SharedWatches::SharedWatches(Upstream& upstream, const KeySpace& space, net::IoT
       shown_(std::move(shown)) {}
 
 void SharedWatches::add(const std::shared_ptr<Watcher>& watcher) {
-  watcher->rests_ = false;
-  const Source source = fitting(*watcher);
+  watcher->paused_ = false;
+  const Source source = find_joinable(*watcher);
   if (source == nullptr) return begin(watcher);
   if (!watcher->acknowledged) return ask_to_join(watcher);
   attach(watcher, source);
 }
 
-/// One that is live: who joins another would wait for its history.
-SharedWatches::Source SharedWatches::fitting(const Watcher& watcher) const {
+/// Finds an upstream watch that `watcher` can join. It must have caught up, or the watcher would
+/// have to wait for its historical events.
+SharedWatches::Source SharedWatches::find_joinable(const Watcher& watcher) const {
   const auto found = sources_.find(watcher.terms);
   if (found == sources_.end()) return nullptr;
   for (const Source& source : found->second) {
@@ -73,8 +77,8 @@ SharedWatches::Source SharedWatches::fitting(const Watcher& watcher) const {
   return nullptr;
 }
 
-/// The watch was opened by somebody else: whether this one may see the keys is the cluster's to
-/// say. Its answer tells the revision, too.
+/// Checks with a Range request that `watcher` may read the keys, because another user may have
+/// opened the upstream watch. The response also provides the current revision.
 void SharedWatches::ask_to_join(const std::shared_ptr<Watcher>& watcher) {
   pb::RangeRequest request;
   request.set_key(watcher->terms.key);
@@ -86,7 +90,7 @@ void SharedWatches::ask_to_join(const std::shared_ptr<Watcher>& watcher) {
       {"/etcdserverpb.KV/Range", serialize(request), watcher->metadata(), std::nullopt, true},
       [this, watcher](const Result<SharedBytes>& answer) {
         if (watcher->over_ || stopped_) return;
-        const Source source = answer ? fitting(*watcher) : nullptr;
+        const Source source = answer ? find_joinable(*watcher) : nullptr;
         if (source == nullptr) return begin(watcher);
         join(watcher, source, *answer);
       });
@@ -97,9 +101,9 @@ void SharedWatches::join(const std::shared_ptr<Watcher>& watcher, const Source& 
   if (watcher->next == 0) watcher->next = std::max(revision_of(range.view()) + 1, source->next);
   attach(watcher, source);
   watcher->acknowledged = true;
-  const WatchNews news = created_news(range, source->next);
-  shown_(news.revision);
-  watcher->tell(news);
+  const WatchUpdate update = created_update(range, source->next);
+  shown_(update.revision);
+  watcher->deliver(update);
 }
 
 void SharedWatches::attach(const std::shared_ptr<Watcher>& watcher, const Source& source) {
@@ -122,10 +126,10 @@ void SharedWatches::place(const Source& source, const net::Metadata& metadata) {
   source->line->create(source);
 }
 
-std::shared_ptr<WatchLine> SharedWatches::line_for(const net::Metadata& metadata) {
+std::shared_ptr<UpstreamWatchStream> SharedWatches::line_for(const net::Metadata& metadata) {
   auto& line = lines_[metadata];
   if (line == nullptr) {
-    line = std::make_shared<WatchLine>(*this, metadata);
+    line = std::make_shared<UpstreamWatchStream>(*this, metadata);
     thread_.post([line] { line->open(); });
   }
   return line;
@@ -155,84 +159,84 @@ void SharedWatches::forget(const Source& source) {
   if (found->second.empty()) sources_.erase(found);
 }
 
-void SharedWatches::created(const Source& source, const WatchNews& news) {
+void SharedWatches::created(const Source& source, const WatchUpdate& update) {
   pause_ = {};
-  if (source->next == 0) source->next = news.revision + 1;
-  source->behind_until = news.revision;
-  source->live = source->next > news.revision;
+  if (source->next == 0) source->next = update.revision + 1;
+  source->behind_until = update.revision;
+  source->live = source->next > update.revision;
   const auto watchers = source->watchers;
   for (const auto& [order, watcher] : watchers) {
     if (watcher->next == 0) watcher->next = source->next;
     if (std::exchange(watcher->acknowledged, true)) continue;
-    shown_(news.revision);
-    watcher->tell(news);
+    shown_(update.revision);
+    watcher->deliver(update);
   }
 }
 
-/// Who was refused at once hears why. Who has watched for long, as his token ran out or the member
-/// that knew it has gone, has to come again.
-void SharedWatches::refused(const Source& source, const WatchNews& news) {
+/// Handles a watch that the cluster rejected. A new watcher receives the rejection. An established
+/// watcher, whose token expired or whose member went away, is interrupted and must reconnect.
+void SharedWatches::refused(const Source& source, const WatchUpdate& update) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
     watcher->over_ = true;
     if (!watcher->acknowledged) {
-      watcher->tell(news);
+      watcher->deliver(update);
     } else {
-      watcher->lost({Code::kUnavailable, "watch interrupted: " + news.cancel_reason});
+      watcher->lost({Code::kUnavailable, "watch interrupted: " + update.cancel_reason});
     }
   }
 }
 
-void SharedWatches::told(const Source& source, const WatchNews& news) {
-  WatchNews ours = news;
-  if (news.has_events() && !space_.whole()) {
+void SharedWatches::on_update(const Source& source, const WatchUpdate& update) {
+  WatchUpdate translated = update;
+  if (update.has_events() && !space_.whole()) {
     pb::WatchResponse response;
-    if (!parse(response, news.bytes.view())) return;
+    if (!parse(response, update.bytes.view())) return;
     space_.leave(response);
-    ours.bytes = serialize(response);
+    translated.bytes = serialize(response);
   }
-  shown_(news.revision);
-  if (news.has_events() && source->watchers.size() > 1) {
+  shown_(update.revision);
+  if (update.has_events() && source->watchers.size() > 1) {
     shared_events_ += source->watchers.size() - 1;
   }
-  source->mid_fragment = news.fragment;
-  const std::int64_t known = news.has_events() ? news.last : news.revision;
-  if (!news.has_events() || news.last >= source->behind_until) source->live = true;
-  if (!news.fragment) source->next = std::max(source->next, known + 1);
-  // Who comes to rest leaves the table meanwhile.
+  source->mid_fragment = update.fragment;
+  const std::int64_t known = update.has_events() ? update.last : update.revision;
+  if (!update.has_events() || update.last >= source->behind_until) source->live = true;
+  if (!update.fragment) source->next = std::max(source->next, known + 1);
+  // Advance the iterator first, because a watcher that is paused is removed from the map.
   for (auto it = source->watchers.begin(); it != source->watchers.end();) {
     const std::shared_ptr<Watcher> watcher = (it++)->second;
-    tell(watcher, ours);
+    deliver(watcher, translated);
   }
-  if (!news.fragment && !source->closed) merge(source);
+  if (!update.fragment && !source->closed) merge(source);
 }
 
-void SharedWatches::tell(const std::shared_ptr<Watcher>& watcher, const WatchNews& news) {
-  const std::int64_t known = news.has_events() ? news.last : news.revision;
-  const bool is_new =
-      news.has_events() ? known >= watcher->next : watcher->progress && known + 1 >= watcher->next;
+void SharedWatches::deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update) {
+  const std::int64_t known = update.has_events() ? update.last : update.revision;
+  const bool is_new = update.has_events() ? known >= watcher->next
+                                          : watcher->progress && known + 1 >= watcher->next;
   if (!is_new) return;
-  bool has_room = true;
-  if (news.has_events() && news.first < watcher->next) {
-    WatchNews later = news;
-    later.bytes = later_events(news.bytes, watcher->next);
-    has_room = watcher->tell(later);
+  bool has_capacity = true;
+  if (update.has_events() && update.first < watcher->next) {
+    WatchUpdate later = update;
+    later.bytes = later_events(update.bytes, watcher->next);
+    has_capacity = watcher->deliver(later);
   } else {
-    has_room = watcher->tell(news);
+    has_capacity = watcher->deliver(update);
   }
-  if (news.fragment) return;
+  if (update.fragment) return;
   watcher->next = known + 1;
   const Source source = watcher->source_;
-  if (has_room || source == nullptr) return;
-  watcher->rests_ = true;
+  if (has_capacity || source == nullptr) return;
+  watcher->paused_ = true;
   watcher->source_ = nullptr;
   source->watchers.erase(watcher->attached_);
   if (source->watchers.empty()) close(source);
 }
 
-/// Two that stand at the same revision are one too many. Those of different users stay apart: the
-/// cluster answers for the progress of a line as a whole.
+/// Merges `source` into an older watch that can serve its watchers. Watches of different users are
+/// not merged, because the cluster reports progress for a stream as a whole.
 void SharedWatches::merge(const Source& source) {
   for (const Source& older : sources_[source->terms]) {
     if (older == source) return;
@@ -242,7 +246,7 @@ void SharedWatches::merge(const Source& source) {
   }
 }
 
-/// `to` by value: the table where it stands loses `from`.
+/// `to` is passed by value, because closing `from` modifies the vector that holds both.
 void SharedWatches::hand_over(const Source& from, Source to) {
   for (const auto& [order, watcher] : std::exchange(from->watchers, {})) {
     watcher->source_ = to;
@@ -251,15 +255,15 @@ void SharedWatches::hand_over(const Source& from, Source to) {
   close(from);
 }
 
-void SharedWatches::canceled(const Source& source, const WatchNews& news) {
+void SharedWatches::canceled(const Source& source, const WatchUpdate& update) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
-    if (news.compact_revision > 0 && watcher->next >= news.compact_revision) {
-      add(watcher);  // the history that is gone was another's
+    if (update.compact_revision > 0 && watcher->next >= update.compact_revision) {
+      add(watcher);  // only another watcher needed the compacted revisions
     } else {
       watcher->over_ = true;
-      watcher->tell(news);
+      watcher->deliver(update);
     }
   }
 }
@@ -270,7 +274,7 @@ void SharedWatches::stop() {
   for (const auto& [metadata, line] : std::exchange(lines_, {})) line->close();
 }
 
-void SharedWatches::broken(const std::shared_ptr<WatchLine>& line,
+void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
                            const std::vector<Source>& sources, const Error& why) {
   if (const auto it = lines_.find(line->metadata()); it != lines_.end() && it->second == line) {
     lines_.erase(it);
@@ -280,7 +284,7 @@ void SharedWatches::broken(const std::shared_ptr<WatchLine>& line,
     source->open = false;
     source->live = false;
     if (source->closed) continue;
-    // Who has half of a revision can't be given the other half alone.
+    // A watcher that has received part of a fragmented revision cannot resume in the middle of it.
     if (source->mid_fragment || is_final(why)) {
       give_up(source, is_final(why) ? why : Error{Code::kUnavailable, "transport is closing"});
     }
@@ -313,13 +317,13 @@ bool SharedWatches::steady(const Watcher& watcher, std::uint64_t since) {
 
 void SharedWatches::ask_progress(const std::vector<std::shared_ptr<Watcher>>& watchers,
                                  const net::Metadata& metadata, const Progress& progress) {
-  std::vector<std::shared_ptr<WatchLine>> lines;
+  std::vector<std::shared_ptr<UpstreamWatchStream>> lines;
   for (const auto& watcher : watchers) {
     const auto& line = watcher->source_->line;  // they are steady
     if (std::find(lines.begin(), lines.end(), line) == lines.end()) lines.push_back(line);
   }
   if (lines.empty()) lines.push_back(line_for(metadata));
-  // The least that any of them says holds for all.
+  // The lowest revision that any stream reports is valid for all watchers.
   struct Gathered {
     std::size_t missing = 0;
     SharedBytes least;

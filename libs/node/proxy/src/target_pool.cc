@@ -10,12 +10,12 @@ TargetPool::TargetPool(std::vector<Target> targets, Random& random) : random_(ra
 }
 
 std::optional<std::string> TargetPool::pick(const std::vector<std::string>& tried) {
-  for (const bool silent : {false, true}) {
+  for (const bool unreachable : {false, true}) {
     std::vector<const Entry*> among;
     for (const Entry& entry : entries_) {
       const bool was_tried =
           std::find(tried.begin(), tried.end(), entry.target.address) != tried.end();
-      if (entry.silent != silent || was_tried) continue;
+      if (entry.unreachable != unreachable || was_tried) continue;
       if (!among.empty() && entry.target.priority > among.front()->target.priority) continue;
       if (!among.empty() && entry.target.priority < among.front()->target.priority) among.clear();
       among.push_back(&entry);
@@ -25,7 +25,8 @@ std::optional<std::string> TargetPool::pick(const std::vector<std::string>& trie
   return std::nullopt;
 }
 
-/// As RFC 2782: those without weight have a very small chance beside those with.
+/// Chooses by weight. As in RFC 2782, a target with weight 0 has a very small chance if others have
+/// a weight.
 const TargetPool::Entry* TargetPool::choose(const std::vector<const Entry*>& among) {
   std::uint64_t weights = 0;
   for (const Entry* entry : among) weights += entry->target.weight;
@@ -39,18 +40,19 @@ const TargetPool::Entry* TargetPool::choose(const std::vector<const Entry*>& amo
   return among.back();
 }
 
-bool TargetPool::set_silent(const std::string& address, bool silent) {
-  bool news = false;
+bool TargetPool::set_unreachable(const std::string& address, bool unreachable) {
+  bool changed = false;
   for (Entry& entry : entries_) {
-    if (entry.target.address == address) news |= std::exchange(entry.silent, silent) != silent;
+    if (entry.target.address == address)
+      changed |= std::exchange(entry.unreachable, unreachable) != unreachable;
   }
-  return news;
+  return changed;
 }
 
-std::vector<std::string> TargetPool::silent() const {
+std::vector<std::string> TargetPool::unreachable() const {
   std::vector<std::string> out;
   for (const Entry& entry : entries_) {
-    if (entry.silent) out.push_back(entry.target.address);
+    if (entry.unreachable) out.push_back(entry.target.address);
   }
   return out;
 }

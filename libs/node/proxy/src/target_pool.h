@@ -9,24 +9,25 @@
 
 namespace truss::proxy {
 
-/// Which target a client is led to: of those that answer, the best priority; among these by weight,
-/// or in turn. When none answers, those that didn't are tried as well: one may be back.
+/// Chooses the target for a connection. Among the reachable targets with the lowest priority value,
+/// it chooses by weight, or round-robin if there are no weights. If no target is reachable, it also
+/// tries the unreachable ones, because one may have recovered.
 ///
-/// Thread: one.
+/// Thread: not thread-safe.
 class TargetPool {
  public:
   TargetPool(std::vector<Target> targets, Random& random);
 
-  /// nullopt: the client was led to every one of them in vain.
+  /// Returns the next address to try, or nullopt if every target is already in `tried`.
   std::optional<std::string> pick(const std::vector<std::string>& tried);
-  /// Returns: whether that is news.
-  bool set_silent(const std::string& address, bool silent);
-  std::vector<std::string> silent() const;
+  /// Marks a target as unreachable or reachable. Returns whether its state changed.
+  bool set_unreachable(const std::string& address, bool unreachable);
+  std::vector<std::string> unreachable() const;
 
  private:
   struct Entry {
     Target target;
-    bool silent = false;
+    bool unreachable = false;
   };
   const Entry* choose(const std::vector<const Entry*>& among);
 

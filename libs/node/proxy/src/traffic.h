@@ -14,12 +14,12 @@
 
 namespace truss::proxy {
 
-/// What clients asked of the proxy, by method, as go-grpc-prometheus counts it.
+/// Counts client calls by method, with the same metrics as go-grpc-prometheus.
 ///
 /// Lives on: the proxy's thread.
 class Traffic {
  public:
-  /// \param log_calls  also say each call in the log
+  /// \param log_calls  whether to log every finished call
   Traffic(Logger& logger, bool log_calls) : logger_(logger), log_calls_(log_calls) {}
 
   struct Counts {
@@ -35,7 +35,7 @@ class Traffic {
   using Unary = std::function<void(const net::CallContext&, SharedBytes request, Upstream::Done)>;
   void serve(net::Server& server, const std::string& path, Unary method);
 
-  /// The client's side of a streaming call, counted. A handle.
+  /// A handle to the client's side of a streaming call. It counts the messages.
   class Port {
    public:
     Port(Traffic& traffic, Counts& counts, net::ServerStream stream)
@@ -45,7 +45,7 @@ class Traffic {
     void finish(Error status, net::Metadata trailers = {});
     void pause_receiving(bool paused) { stream_.pause_receiving(paused); }
     void count_received() { ++counts_->received; }
-    /// The client has left before the end.
+    /// Records that the client ended the call early.
     void left(const Error& why) { ended(why.code); }
 
    private:
@@ -58,8 +58,8 @@ class Traffic {
   };
   using Stream =
       std::function<std::shared_ptr<net::StreamHandler>(const net::CallContext&, Port port)>;
-  /// `type`: `server_stream`, `bidi_stream`; `unary` for methods that may wait long, so that they
-  /// hear when their client leaves.
+  /// Installs a streaming handler. `type` is `server_stream` or `bidi_stream`, or `unary` for a
+  /// unary method that may block for long and must notice when its client disconnects.
   void serve(net::Server& server, const std::string& path, std::string_view type, Stream method);
 
   void show(api::MetricsText& out) const;

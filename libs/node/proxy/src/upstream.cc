@@ -7,33 +7,33 @@
 namespace truss::proxy {
 namespace {
 
-constexpr std::string_view kProof = "/grpc.health.v1.Health/Check";
-constexpr std::size_t kMostWaitingBytes = 64u << 20;
-/// While a cluster elects its leader no member is better than another.
-constexpr Duration kBetweenMoves = std::chrono::seconds(5);
+constexpr std::string_view kProbePath = "/grpc.health.v1.Health/Check";
+constexpr std::size_t kMaxWaitingBytes = 64u << 20;
+/// Minimum time between two switches of the member. Switching does not help during an election.
+constexpr Duration kMinSwitchInterval = std::chrono::seconds(5);
 
-bool said_by_member(const Error& error) { return error.message.starts_with("etcdserver: "); }
+bool is_member_error(const Error& error) { return error.message.starts_with("etcdserver: "); }
 
-/// The connection failed, or may have.
-bool is_transport_fault(const Error& error) {
-  return error.code == Code::kUnavailable && !said_by_member(error);
+/// Whether the connection failed, or may have failed.
+bool is_transport_error(const Error& error) {
+  return error.code == Code::kUnavailable && !is_member_error(error);
 }
 
-/// This member can't, another one may.
-bool is_alone(const Error& error) {
+/// Whether this member cannot serve the request although another member might.
+bool is_member_specific(const Error& error) {
   return error.message == "etcdserver: no leader" ||
          error.message == "etcdserver: request timed out" ||
          error.message == "etcdserver: rpc not supported for learner";
 }
 
-/// The member has surely done nothing.
+/// Whether the member has certainly not executed the request.
 bool never_began(const Error& error) {
   return net::never_sent(error) || error.message == "etcdserver: rpc not supported for learner";
 }
 
 }  // namespace
 
-net::Metadata passed_on(const net::CallContext& call) {
+net::Metadata forwarded_metadata(const net::CallContext& call) {
   net::Metadata out;
   for (const std::string_view name : {"token", "authorization", "hasleader"}) {
     if (call.has_metadata(name)) out.emplace_back(name, call.metadata(name));
@@ -76,7 +76,8 @@ void Upstream::log_change(const std::vector<Endpoint>& endpoints) {
     return out;
   };
   const std::vector<std::string> now = addresses(endpoints);
-  if (now != addresses(endpoints_)) logger_.info("members have changed", {{"endpoints", now}});
+  if (now != addresses(endpoints_))
+    logger_.info("updated the proxy's endpoints from the member list", {{"endpoints", now}});
 }
 
 void Upstream::call(Call call, Done done) {
@@ -106,7 +107,7 @@ void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, Result<
   if (answer || stopped_) return done(std::move(answer));
   const Error& error = answer.error();
   note_end(error);
-  const bool again = never_began(error) || (call->repeatable && is_transport_fault(error));
+  const bool again = never_began(error) || (call->repeatable && is_transport_error(error));
   if (again && attempts < static_cast<int>(endpoints_.size())) {
     return send(call, attempts + 1, std::move(done));
   }
@@ -124,18 +125,18 @@ void Upstream::open(std::string_view path, std::shared_ptr<net::ClientStreamHand
 
 void Upstream::note_end(const Error& status) {
   if (stopped_) return;
-  if (is_transport_fault(status)) return doubt();
-  if (is_alone(status) && endpoints_.size() > 1) move_on();
+  if (is_transport_error(status)) return recheck();
+  if (is_member_specific(status) && endpoints_.size() > 1) switch_member();
 }
 
-void Upstream::doubt() {
-  if (!std::exchange(proved_, false)) return;
-  prove(link_);
+void Upstream::recheck() {
+  if (!std::exchange(reachable_, false)) return;
+  probe(link_);
 }
 
-void Upstream::move_on() {
+void Upstream::switch_member() {
   const MonoTime now = clock_.now();
-  if (!proved_ || now < moved_ + kBetweenMoves) return;
+  if (!reachable_ || now < moved_ + kMinSwitchInterval) return;
   moved_ = now;
   at_ = (at_ + 1) % endpoints_.size();
   retire_link();
@@ -143,22 +144,24 @@ void Upstream::move_on() {
 }
 
 void Upstream::retire_link() {
-  proved_ = false;
-  proving_ = false;
+  reachable_ = false;
+  probing_ = false;
   thread_.post([older = std::exchange(retired_, std::exchange(link_, nullptr))] {});
   thread_.cancel(retirement_);
-  retirement_ = thread_.post_at(clock_.now() + kBetweenMoves, [this] { retired_.reset(); });
+  retirement_ = thread_.post_at(clock_.now() + kMinSwitchInterval, [this] { retired_.reset(); });
 }
 
 void Upstream::when_ready(std::size_t bytes, Ready ready) {
   if (stopped_) return ready(fail(Code::kUnavailable, "the proxy is stopping"));
-  if (proved_) return ready(link_);
-  if (waiting_bytes_ + bytes > kMostWaitingBytes) {
-    return ready(fail(Code::kResourceExhausted, "too much waits for a member that answers"));
+  if (reachable_) return ready(link_);
+  if (waiting_bytes_ + bytes > kMaxWaitingBytes) {
+    return ready(
+        fail(Code::kResourceExhausted,
+             "too many requests are waiting for the proxy to reach a member; try again later"));
   }
   waiting_bytes_ += bytes;
   waiting_.push_back({std::move(ready), bytes});
-  if (!proving_) connect();
+  if (!probing_) connect();
 }
 
 Upstream::Link Upstream::dial(const Endpoint& endpoint) const {
@@ -169,42 +172,43 @@ Upstream::Link Upstream::dial(const Endpoint& endpoint) const {
 
 void Upstream::connect() {
   if (link_ == nullptr) link_ = dial(endpoints_[at_]);
-  prove(link_);
+  probe(link_);
 }
 
-/// Any answer will do.
-void Upstream::prove(const Link& link) {
-  proving_ = true;
-  link->unary(kProof, SharedBytes(),
+/// Checks that the member is reachable. Any response from the member counts, even an error.
+void Upstream::probe(const Link& link) {
+  probing_ = true;
+  link->unary(kProbePath, SharedBytes(),
               [this, weak = std::weak_ptr(link)](const Result<SharedBytes>& answer) {
                 const Link asked = weak.lock();
-                if (asked != nullptr && asked == link_) proved(asked, answer);
+                if (asked != nullptr && asked == link_) probed(asked, answer);
               },
               {{}, cluster_.channel.connect_timeout});
 }
 
-void Upstream::proved(const Link&, const Result<SharedBytes>& answer) {
-  proving_ = false;
-  const bool heard = answer || (!is_transport_fault(answer.error()) &&
+void Upstream::probed(const Link&, const Result<SharedBytes>& answer) {
+  probing_ = false;
+  const bool heard = answer || (!is_transport_error(answer.error()) &&
                                 answer.error().code != Code::kDeadlineExceeded);
   if (!heard) {
-    logger_.warn("member doesn't answer", {{"endpoint", std::string_view(endpoints_[at_].address)},
-                                           {"error", std::string_view(answer.error().message)}});
+    logger_.warn("the proxy cannot reach a member",
+                 {{"endpoint", std::string_view(endpoints_[at_].address)},
+                  {"error", std::string_view(answer.error().message)}});
     thread_.post([old = std::exchange(link_, nullptr)] {});
     at_ = (at_ + 1) % endpoints_.size();
-    if (++silent_ < endpoints_.size()) return connect();
+    if (++failed_probes_ < endpoints_.size()) return connect();
     return give_up(answer.error());
   }
-  silent_ = 0;
-  proved_ = true;
+  failed_probes_ = 0;
+  reachable_ = true;
   waiting_bytes_ = 0;
   for (Waiter& waiter : std::exchange(waiting_, {})) waiter.ready(link_);
 }
 
 void Upstream::give_up(const Error& why) {
-  silent_ = 0;
+  failed_probes_ = 0;
   waiting_bytes_ = 0;
-  const std::string text = "no member of the cluster answers: " + why.message;
+  const std::string text = "the proxy cannot reach any member of the cluster: " + why.message;
   for (Waiter& waiter : std::exchange(waiting_, {})) {
     waiter.ready(fail(Code::kUnavailable, text));
   }
@@ -213,7 +217,7 @@ void Upstream::give_up(const Error& why) {
 void Upstream::stop() {
   stopped_ = true;
   give_up({Code::kUnavailable, "the proxy is stopping"});
-  proved_ = false;
+  reachable_ = false;
   thread_.cancel(retirement_);
   std::exchange(retired_, nullptr).reset();
   std::exchange(link_, nullptr).reset();

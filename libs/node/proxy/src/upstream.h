@@ -16,45 +16,45 @@
 
 namespace truss::proxy {
 
-/// What the cluster must know of who asks: his token, and whether he wants a leader.
-net::Metadata passed_on(const net::CallContext& call);
+/// Returns the metadata to forward to the cluster: the caller's token and the require-leader flag.
+net::Metadata forwarded_metadata(const net::CallContext& call);
 
-/// The cluster behind the proxy. Every call goes to the same member, so that a client reads what it
-/// has written even if it asks for no consensus; when that member fails, to the next. Nothing is
-/// sent where nobody has answered before.
+/// The connection to the cluster behind the proxy. All calls go to the same member, so that a
+/// client reads its own writes even with serializable reads. When that member fails, calls go to
+/// the next one. Calls are sent only to a member that has responded to a probe.
 ///
 /// Lives on: the proxy's thread.
 class Upstream {
  public:
-  /// All references outlive it.
+  /// All references must outlive this object.
   Upstream(const Cluster& cluster, net::IoThread& thread, Clock& clock, Random& random,
            Logger& logger);
   Upstream(const Upstream&) = delete;
   Upstream& operator=(const Upstream&) = delete;
 
   struct Call {
-    std::string_view path;  ///< a literal
+    std::string_view path;  ///< must be a string literal
     SharedBytes request;
     net::Metadata metadata;
     std::optional<MonoTime> deadline;
-    bool repeatable = false;  ///< it may be done twice
+    bool repeatable = false;  ///< the call is idempotent and may be retried
   };
   using Done = absl::AnyInvocable<void(Result<SharedBytes>)>;
-  /// Errors: the member's own, or kUnavailable when none can be reached.
+  /// Makes a unary call. Errors: the member's error, or kUnavailable if no member is reachable.
   void call(Call call, Done done);
 
-  /// Gets the stream, which is open, or why there is none.
+  /// Receives the open stream, or the error that prevented opening it.
   using Opened = absl::AnyInvocable<void(Result<net::ClientStream>)>;
   void open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
             net::Metadata metadata, Opened opened);
-  /// To be told how each stream ended: a broken connection shows there.
+  /// Must be called with the final status of every stream, so that a broken connection is detected.
   void note_end(const Error& status);
 
-  /// `http://127.0.0.1:2379`: the member that is asked now.
+  /// Returns the URL of the current member, such as `http://127.0.0.1:2379`.
   std::string url() const;
   std::vector<Endpoint> endpoints() const { return endpoints_; }
   void set_endpoints(std::vector<Endpoint> endpoints);
-  /// Ends every call and stream, and all that would come.
+  /// Ends every call and stream, and fails all later ones.
   void stop();
 
  private:
@@ -70,13 +70,13 @@ class Upstream {
   void send(std::shared_ptr<Call> call, int attempts, Done done);
   void answered(const std::shared_ptr<Call>& call, int attempts, Result<SharedBytes> answer,
                 Done done);
-  void doubt();
-  void move_on();
-  /// What runs on it has a little time to end well.
+  void recheck();
+  void switch_member();
+  /// Stops using the current connection. Its pending calls get a few seconds to finish.
   void retire_link();
   void connect();
-  void prove(const Link& link);
-  void proved(const Link& link, const Result<SharedBytes>& answer);
+  void probe(const Link& link);
+  void probed(const Link& link, const Result<SharedBytes>& answer);
   void give_up(const Error& why);
   Link dial(const Endpoint& endpoint) const;
 
@@ -85,15 +85,15 @@ class Upstream {
   Clock& clock_;
   Logger& logger_;
   std::vector<Endpoint> endpoints_;
-  std::size_t at_ = 0;      ///< of endpoints_: whom we talk to, or try
-  Link link_;               ///< to him; null: none yet
-  bool proved_ = false;     ///< he has answered, and nothing speaks against him
-  bool proving_ = false;    ///< he is being asked
-  std::size_t silent_ = 0;  ///< members tried in vain since the last that answered
-  MonoTime moved_{};        ///< when a member was last left for another
-  Link retired_;            ///< to that one
+  std::size_t at_ = 0;             ///< index of the current member in endpoints_
+  Link link_;                      ///< connection to the current member; may be null
+  bool reachable_ = false;         ///< the member has responded and not failed since
+  bool probing_ = false;           ///< a probe is in flight
+  std::size_t failed_probes_ = 0;  ///< consecutive members that failed the probe
+  MonoTime moved_{};               ///< time of the last switch to another member
+  Link retired_;                   ///< connection to the previous member
   TimerId retirement_ = TimerId::kNone;
-  std::deque<Waiter> waiting_;  ///< for a member that answers
+  std::deque<Waiter> waiting_;  ///< calls that wait for a reachable member
   std::size_t waiting_bytes_ = 0;
   bool stopped_ = false;
 };

@@ -13,10 +13,10 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr std::size_t kFullAt = 1u << 20;  // bytes that wait for the client
+constexpr std::size_t kFullAt = 1u << 20;  // bytes queued for the client
 
-/// Field 2 of a WatchResponse. Behind the rest it takes the place of the id that stands there: the
-/// last value of a field counts.
+/// Encodes the watch ID (field 2 of WatchResponse). Appended to a response, it overrides the ID in
+/// it, because the last value of a protobuf field wins.
 std::string id_field(std::int64_t id) {
   std::string out;
   PbWriter(out).put_varint(2, static_cast<std::uint64_t>(id));
@@ -50,7 +50,7 @@ class ClientStream final : public net::StreamHandler,
         port_(std::move(port)) {}
 
   void on_message(SharedBytes message) override;
-  // Whoever sends no more still listens.
+  // There is no on_half_close(): a client that has stopped sending still receives events.
   void on_writable() override;
   void on_done(const Error& why) override;
 
@@ -60,7 +60,7 @@ class ClientStream final : public net::StreamHandler,
   void create(const pb::WatchCreateRequest& request);
   void cancel(std::int64_t id);
   void ask_progress();
-  bool send(std::int64_t id, const WatchNews& news);
+  bool send(std::int64_t id, const WatchUpdate& update);
   void end(const Error& why);
   std::vector<std::shared_ptr<Watcher>> watchers() const;
   bool all_steady(std::uint64_t since) const;
@@ -71,7 +71,7 @@ class ClientStream final : public net::StreamHandler,
   Traffic::Port port_;
   std::map<std::int64_t, std::shared_ptr<Watch>> watches_;
   std::int64_t next_id_ = 0;
-  std::int64_t revision_ = 0;  ///< the last one he was told
+  std::int64_t revision_ = 0;  ///< highest revision sent to the client
   bool full_ = false;
   bool over_ = false;
 };
@@ -82,12 +82,12 @@ class ClientStream::Watch final : public Watcher {
       : id_(id), owner_(std::move(owner)), metadata_(metadata) {}
 
   const net::Metadata& metadata() const override { return metadata_; }
-  bool tell(const WatchNews& news) override {
+  bool deliver(const WatchUpdate& update) override {
     const auto owner = owner_.lock();
     if (owner == nullptr || owner->over_) return true;
-    if (!news.canceled) return owner->send(id_, news);
+    if (!update.canceled) return owner->send(id_, update);
     owner->watches_.erase(id_);
-    return owner->send(news.created ? -1 : id_, news);
+    return owner->send(update.created ? -1 : id_, update);
   }
   void lost(const Error& why) override {
     if (const auto owner = owner_.lock()) owner->end(why);
@@ -172,21 +172,22 @@ void ClientStream::ask_progress() {
                                });
 }
 
-/// All clients of a watch share its bytes.
-bool ClientStream::send(std::int64_t id, const WatchNews& news) {
-  revision_ = std::max(revision_, news.revision);
+/// Sends a response without copying it: all clients of an upstream watch share its bytes.
+bool ClientStream::send(std::int64_t id, const WatchUpdate& update) {
+  revision_ = std::max(revision_, update.revision);
   net::MessageSeries::Marks marks;
   marks.add(id_field(id));
-  const bool has_room = port_.send(net::MessageSeries(news.bytes, marks, SharedBytes())) < kFullAt;
-  if (!has_room) full_ = true;
-  return has_room;
+  const bool has_capacity =
+      port_.send(net::MessageSeries(update.bytes, marks, SharedBytes())) < kFullAt;
+  if (!has_capacity) full_ = true;
+  return has_capacity;
 }
 
-/// Watches that rest go on where they were.
+/// Resumes the paused watches at their next revision.
 void ClientStream::on_writable() {
   if (!std::exchange(full_, false)) return;
   for (const auto& watcher : watchers()) {
-    if (shared_watches_.rests(*watcher)) shared_watches_.add(watcher);
+    if (shared_watches_.is_paused(*watcher)) shared_watches_.add(watcher);
   }
 }
 
@@ -210,7 +211,8 @@ std::shared_ptr<net::StreamHandler> serve_watches(SharedWatches& shared_watches,
                                                   const KeySpace& space,
                                                   const net::CallContext& call,
                                                   Traffic::Port port) {
-  return std::make_shared<ClientStream>(shared_watches, space, passed_on(call), std::move(port));
+  return std::make_shared<ClientStream>(shared_watches, space, forwarded_metadata(call),
+                                        std::move(port));
 }
 
 }  // namespace truss::proxy

@@ -7,7 +7,7 @@
 
 namespace truss::proxy {
 
-/// The handler of one client's Watch call.
+/// Returns the handler for one client's Watch call.
 std::shared_ptr<net::StreamHandler> serve_watches(SharedWatches& shared_watches,
                                                   const KeySpace& space,
                                                   const net::CallContext& call, Traffic::Port port);

@@ -8,7 +8,7 @@
 namespace truss::proxy {
 namespace {
 
-/// Event.kv.mod_revision.
+/// Returns the event's kv.mod_revision.
 std::int64_t revision_of_event(ByteView event, FieldReader& outer) {
   std::int64_t revision = 0;
   FieldReader in(event, outer);
@@ -22,7 +22,7 @@ std::int64_t revision_of_event(ByteView event, FieldReader& outer) {
   return revision;
 }
 
-void read_field(FieldReader& in, WatchNews& out) {
+void read_field(FieldReader& in, WatchUpdate& out) {
   switch (in.field()) {
     case 2:
       out.id = in.int64();
@@ -53,7 +53,7 @@ void read_field(FieldReader& in, WatchNews& out) {
 
 }  // namespace
 
-bool read_news(SharedBytes bytes, WatchNews& out) {
+bool read_update(SharedBytes bytes, WatchUpdate& out) {
   out.bytes = std::move(bytes);
   out.revision = revision_of(out.bytes.view());
   FieldReader in(out.bytes.view());

@@ -10,7 +10,8 @@
 
 namespace truss::proxy {
 
-/// What makes watches alike, but for where they start: one watch of the cluster can serve them all.
+/// The parameters of a watch, except its start revision. Watches with equal parameters can share
+/// one upstream watch.
 struct WatchTerms {
   std::string key;
   std::string range_end;
@@ -22,26 +23,26 @@ struct WatchTerms {
   auto operator<=>(const WatchTerms&) const = default;
 };
 
-/// An answer of the cluster, as far as it concerns who passes it on.
-struct WatchNews {
-  SharedBytes bytes;  ///< of the whole message
+/// A WatchResponse from the cluster, with the fields that the proxy needs in order to forward it.
+struct WatchUpdate {
+  SharedBytes bytes;  ///< the whole encoded message
   std::int64_t id = 0;
-  std::int64_t revision = 0;  ///< of the header
+  std::int64_t revision = 0;  ///< revision in the header
   bool created = false;
   bool canceled = false;
-  bool fragment = false;  ///< more of the same revisions follows
+  bool fragment = false;  ///< more events of the same revisions follow
   std::int64_t compact_revision = 0;
   std::string cancel_reason;
-  std::int64_t first = 0;  ///< revision of the first event; 0: there is none
-  std::int64_t last = 0;   ///< ... and of the last
+  std::int64_t first = 0;  ///< revision of the first event; 0 if there are no events
+  std::int64_t last = 0;   ///< revision of the last event
 
   bool has_events() const { return first != 0; }
 };
 
-/// False if the message is malformed.
-bool read_news(SharedBytes bytes, WatchNews& out);
+/// Decodes a WatchResponse into `out`. Returns false if the message is malformed.
+bool read_update(SharedBytes bytes, WatchUpdate& out);
 
-/// The events from revision `from` on.
+/// Returns the WatchResponse `message` without the events before revision `from`.
 SharedBytes later_events(const SharedBytes& message, std::int64_t from);
 
 }  // namespace truss::proxy

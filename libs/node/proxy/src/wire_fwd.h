@@ -1,6 +1,6 @@
 #pragma once
 
-/// Messages named in headers; their .pb.h is for .cc files.
+/// Forward declarations of protobuf messages, so that only .cc files include the .pb.h headers.
 namespace mvccpb {
 class KeyValue;
 }

@@ -16,17 +16,17 @@ std::string shell_word(std::string_view text) {
   return out + "'";
 }
 
-/// The first URL of each member that is `wanted`, as one word.
+/// Returns the first URL of each member that passes the filter, comma-separated, as one shell word.
 std::string url_list(const Overview& now, std::vector<std::string> Member::*urls,
-                     bool (*wanted)(const Member&)) {
+                     bool (*selected)(const Member&)) {
   std::string out;
   for (const Member& m : now.members) {
-    if (wanted(m) && !(m.*urls).empty()) out += (out.empty() ? "" : ",") + (m.*urls).front();
+    if (selected(m) && !(m.*urls).empty()) out += (out.empty() ? "" : ",") + (m.*urls).front();
   }
   return out.empty() ? "URL" : shell_word(out);
 }
 
-/// The host of an http or https URL, inside it; empty for other URLs.
+/// Returns a view of the host in an http or https URL. The view is empty for other URLs.
 std::string_view web_host(std::string_view url) {
   if (!url.starts_with("http://") && !url.starts_with("https://")) return {};
   url.remove_prefix(url.find('/') + 2);
@@ -47,7 +47,8 @@ std::string page_of(const Member& other, const Member& self, std::string_view vi
   for (const std::string& url : other.clients) {
     const std::string_view there = web_host(url);
     if (there.empty()) continue;
-    // The same port is a good guess on another machine, unless the visitor came through a tunnel.
+    // A member on another machine probably serves its page on the same port, unless the visitor
+    // came through a tunnel.
     if (!by_client_url && serves_clients_on(self, here) && !serves_clients_on(self, there)) {
       return std::string(visited).replace(visited.find('/') + 2, here.size(), there) + "/ui";
     }

@@ -13,7 +13,7 @@ constexpr std::string_view kBasic = "Basic ";
 constexpr ByteView kFirstKey{"\0", 1};
 constexpr ByteView kNoEnd{"\0", 1};
 
-/// A well-formed hash that is nobody's.
+/// Returns a well-formed bcrypt hash that belongs to no user.
 std::string decoy_hash(int cost) {
   constexpr std::size_t kSaltAndDigest = 53;
   return (cost < 10 ? "$2a$0" : "$2a$") + std::to_string(cost) + "$" +
@@ -30,7 +30,8 @@ Admission by_permission(const auth::AuthStore& users, const auth::AuthInfo& who)
 Admission by_password(const auth::AuthStore& users, std::string_view encoded, int cost) {
   const auto pair = base64_decode(encoded);
   const auto colon = pair ? pair->find(':') : std::string::npos;
-  if (!pair || colon == std::string::npos) return {401, {}, "malformed name and password"};
+  if (!pair || colon == std::string::npos)
+    return {401, {}, "malformed Basic credentials in the Authorization header"};
   const std::string user = pair->substr(0, colon);
   const auto check = users.password_check(user);
   if (!check) return {401, user, check.error().message};
@@ -45,7 +46,7 @@ Admission by_password(const auth::AuthStore& users, std::string_view encoded, in
 
 Admission admission(const auth::AuthStore& users, std::string_view authorization, int bcrypt_cost) {
   if (!users.enabled()) return {};
-  if (authorization.empty()) return {401};  // how every browser begins
+  if (authorization.empty()) return {401};  // a browser's first request has no credentials
   if (authorization.starts_with(kBasic))
     return by_password(users, authorization.substr(kBasic.size()), bcrypt_cost);
   const auto who = users.info_from_token(authorization);

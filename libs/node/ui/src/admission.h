@@ -8,16 +8,18 @@
 namespace truss::ui {
 
 struct Admission {
-  int status = 200;       ///< of HTTP
-  std::string user{};     ///< whom the visitor claimed to be; empty: nobody, or it wasn't asked
-  std::string refusal{};  ///< why not, for the log alone
+  int status = 200;       ///< HTTP status code
+  std::string user{};     ///< the user name that the visitor presented; may be empty
+  std::string refusal{};  ///< reason for the rejection; logged, never sent to the visitor
 };
 
-/// Whether whoever sent this Authorization field may see the page. While authentication is off
-/// anybody may (200). Then it takes the permission to read every key, shown by user and password
-/// (Basic) or by a token, as the JSON gateway takes it: 401 without any that is right and of
-/// today's users and roles, 403 if the user may not. Compares a password in some 50 ms of
-/// processor. \param bcrypt_cost  of the users' passwords: a name that has none takes as long
+/// Decides whether a request with this Authorization header may see the page. While authentication
+/// is disabled, every request may (200). Otherwise the visitor needs permission to read every key,
+/// and authenticates with a user name and password (Basic) or with a token, as for the JSON
+/// gateway. The status is 401 if the credentials are missing, wrong or older than the last change
+/// to users and roles, and 403 if the user lacks the permission. A password check takes about 50 ms
+/// of CPU.
+/// \param bcrypt_cost  cost of the stored hashes, so that checking an unknown user takes as long
 Admission admission(const auth::AuthStore& users, std::string_view authorization, int bcrypt_cost);
 
 }  // namespace truss::ui

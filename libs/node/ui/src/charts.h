@@ -5,15 +5,15 @@
 
 #include "html.h"
 
-/// Small pictures as SVG. They take numbers only; words stand beside them.
+/// Small SVG charts. They contain no text; the caller adds the labels.
 namespace truss::ui {
 
-/// A line over time, the newest value at the right; its height is the greatest value.
+/// Draws a time series with the newest value on the right, scaled to the largest value.
 Html line_chart(const std::vector<double>& values);
 
-/// Parts of a whole, side by side. `shade` names a colour of the style sheet, 0 to 4.
+/// One segment of a stacked bar. `shade` selects a color of the style sheet, from 0 to 4.
 struct Part {
-  double share = 0;  ///< of 1
+  double share = 0;  ///< fraction of the bar, from 0 to 1
   std::uint64_t shade = 0;
 };
 Html bar(const std::vector<Part>& parts);

@@ -5,20 +5,20 @@
 namespace truss::ui {
 namespace {
 
-/// The time that a share `part` of them didn't exceed, as if they lay evenly in their bucket.
+/// Estimates the quantile `part` (0 to 1) in seconds, by linear interpolation within its bucket.
 double quantile(const DurationCounts::Sample& counts, std::uint64_t all, double part) {
-  const double wanted = part * static_cast<double>(all);
+  const double rank = part * static_cast<double>(all);
   double upper = std::chrono::duration<double>(counts.first).count();
   double lower = 0;
   double seen = 0;
   for (std::size_t i = 0; i < counts.bounds; ++i) {
     const auto here = static_cast<double>(counts.counts[i]);
-    if (here > 0 && seen + here >= wanted) return lower + (upper - lower) * (wanted - seen) / here;
+    if (here > 0 && seen + here >= rank) return lower + (upper - lower) * (rank - seen) / here;
     seen += here;
     lower = upper;
     upper *= 2;
   }
-  return lower;  // beyond the last bound: at least that
+  return lower;  // the quantile is above the last bucket, so this is a lower bound
 }
 
 }  // namespace
@@ -38,9 +38,9 @@ void History::add(Sample sample) {
 }
 
 History History::with(Sample sample) const {
-  constexpr Duration kAsGoodAsNew = kInterval / 5;  // rates of less time jump about
+  constexpr Duration kMinSampleGap = kInterval / 5;  // rates over shorter periods are too noisy
   History out = *this;
-  if (samples_.size() < 2 || sample.at - samples_.back().at > kAsGoodAsNew)
+  if (samples_.size() < 2 || sample.at - samples_.back().at > kMinSampleGap)
     out.add(std::move(sample));
   return out;
 }
@@ -48,8 +48,8 @@ History History::with(Sample sample) const {
 Latency History::round_trip(raft::NodeId peer) const {
   const auto after = now().round_trips.find(peer);
   if (after == now().round_trips.end()) return {};
-  const auto before = lately().round_trips.find(peer);
-  const bool young = samples_.size() <= kLately || before == lately().round_trips.end();
+  const auto before = recent().round_trips.find(peer);
+  const bool young = samples_.size() <= kRecentSamples || before == recent().round_trips.end();
   return latency_between(young ? DurationCounts::Sample{} : before->second, after->second);
 }
 
@@ -62,7 +62,7 @@ std::vector<Moment> History::moments() const {
     if (seconds <= 0) continue;
     out.push_back({static_cast<double>(after.writes - before.writes) / seconds,
                    static_cast<double>(after.reads - before.reads) / seconds,
-                   latency_between(before.log_syncs, after.log_syncs).most, after.file_bytes});
+                   latency_between(before.log_syncs, after.log_syncs).p99, after.file_bytes});
   }
   return out;
 }

@@ -12,7 +12,7 @@
 
 namespace truss::ui {
 
-/// What a member had counted since its start at one moment.
+/// The member's cumulative counters at one point in time.
 struct Sample {
   MonoTime at;
   std::uint64_t writes = 0;
@@ -25,34 +25,36 @@ struct Sample {
   DurationCounts::Sample log_syncs{};
   DurationCounts::Sample commits{};
   std::map<raft::NodeId, DurationCounts::Sample> round_trips{};
-  /// The member has yet to apply what was written before its start: that is no load of now.
+  /// The member is still replaying the WAL. Replayed writes must not be shown as current load.
   bool starting = false;
 };
 
-/// The times counted between two samples of the same counts, the earlier one first.
+/// Returns the latency of the operations counted between two samples of the same histogram.
 Latency latency_between(const DurationCounts::Sample& before, const DurationCounts::Sample& after);
 
-/// Half an hour of samples, and what happened between them.
+/// Keeps 30 minutes of samples and derives rates and latencies from them.
 class History {
  public:
   static constexpr Duration kInterval = std::chrono::seconds(10);
   static constexpr std::size_t kSamples = 181;
-  static constexpr std::size_t kLately = 30;  ///< samples: five minutes, for latencies
+  static constexpr std::size_t kRecentSamples =
+      30;  ///< samples in the latency window (five minutes)
 
-  /// Taken now and then, beside those of every interval: `sample` is left out if the last one is as
-  /// good as new.
+  /// Returns a copy of the history with `sample` appended, for a page request between two regular
+  /// samples. `sample` is ignored if the last regular sample is very recent.
   History with(Sample sample) const;
   void add(Sample sample);
   std::vector<Moment> moments() const;
-  /// Lately, or since the first contact if that is younger.
+  /// Returns the round-trip time to `peer` over the last five minutes, or since the first contact
+  /// if that is more recent.
   Latency round_trip(raft::NodeId peer) const;
-  /// The newest; one must have been added.
+  /// Returns the newest sample. The history must not be empty.
   const Sample& now() const { return samples_.back(); }
-  /// The oldest, to compare with.
+  /// Returns the oldest sample.
   const Sample& first() const { return samples_.front(); }
-  /// The one some minutes ago, or the oldest.
-  const Sample& lately() const {
-    return samples_[samples_.size() > kLately ? samples_.size() - 1 - kLately : 0];
+  /// Returns the sample from five minutes ago, or the oldest one if the history is shorter.
+  const Sample& recent() const {
+    return samples_[samples_.size() > kRecentSamples ? samples_.size() - 1 - kRecentSamples : 0];
   }
 
  private:

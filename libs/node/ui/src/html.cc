@@ -36,8 +36,8 @@ bool is_control(std::string_view character) {
   return first < 0x20 || first == 0x7F || c1;
 }
 
-/// U+200B to U+200F, U+2028 to U+202E, U+2060 to U+206F, U+FEFF: unseen, or turning the text around
-/// them.
+/// Whether the character is invisible or changes the text direction: U+200B to U+200F, U+2028 to
+/// U+202E, U+2060 to U+206F, or U+FEFF.
 bool is_invisible(std::string_view character) {
   if (character.size() != 3) return false;
   const auto last = static_cast<unsigned char>(character[2]);

@@ -6,10 +6,10 @@
 
 namespace truss::ui {
 
-/// Markup that stands in the program: the compiler refuses anything else.
+/// Trusted HTML. The constructor is consteval, so it accepts only compile-time constants.
 class Markup {
  public:
-  // NOLINTNEXTLINE(google-explicit-constructor): literals are it
+  // NOLINTNEXTLINE(google-explicit-constructor): string literals convert implicitly
   consteval Markup(const char* text) : text_(text) {}
   constexpr std::string_view view() const { return text_; }
 
@@ -17,8 +17,8 @@ class Markup {
   std::string_view text_;
 };
 
-/// A page in the making. Text from outside comes in by text() and link() alone, which leave no way
-/// to be markup: not in a tag, an attribute or an entity.
+/// Builds an HTML page. User-supplied data can be added only through text() and link(), which
+/// ensure that it never becomes part of a tag, an attribute or an entity.
 class Html {
  public:
   Html& operator<<(Markup markup) {
@@ -29,13 +29,14 @@ class Html {
     out_ += part.out_;
     return *this;
   }
-  /// Bytes that nobody would see, or that are no UTF-8, as `\x07`; writing from right to left stays
-  /// in its place; beyond `most` characters an ellipsis.
+  /// Appends escaped text. Invisible characters and invalid UTF-8 appear as `\x07`, and
+  /// right-to-left text is isolated from its surroundings. Text longer than `most` characters ends
+  /// in an ellipsis.
   Html& text(std::string_view bytes, std::size_t most = 200);
-  /// `label`, as a link if `url` is a plain one of http or https.
+  /// Appends `label`, as a link if `url` is an http or https URL without special characters.
   Html& link(std::string_view url, const Html& label);
   Html& number(std::uint64_t value);
-  /// With two digits behind the point: for coordinates.
+  /// Appends a number with two decimal places, for SVG coordinates.
   Html& number(double value);
 
   std::string take() { return std::move(out_); }

@@ -7,15 +7,15 @@
 namespace truss::ui {
 namespace {
 
-constexpr std::size_t kMostGroups = 64;  // looked at on one level
+constexpr std::size_t kMaxGroups = 64;  // groups examined per level
 constexpr std::size_t kShown = 8;
-constexpr std::int64_t kWeighed = 8;  // keys of a group whose size is looked at
-constexpr int kDeepest = 6;
+constexpr std::int64_t kSampledKeys = 8;  // keys sampled to estimate a group's size
+constexpr int kMaxDepth = 6;
 constexpr double kNearlyAll = 0.9;
 const std::string kToTheEnd(1, '\0');
 constexpr std::string_view kSeparators = "/:.";
 
-/// The first key that doesn't begin with `prefix`; "\0" (no end) if there can't be one.
+/// Returns the first key after all keys with `prefix`, or "\0" (no upper bound) if there is none.
 std::string end_of(std::string prefix) {
   while (!prefix.empty() && prefix.back() == '\xFF') prefix.pop_back();
   if (prefix.empty()) return kToTheEnd;
@@ -34,14 +34,14 @@ Result<mvcc::RangeResult> range(mvcc::Store& store, const std::string& from, con
   return store.range(request);
 }
 
-/// What the group of `key` below `parent` begins with.
+/// Returns the prefix of the group that `key` belongs to, below a parent prefix of `parent` bytes.
 std::string group_of(std::string_view key, std::size_t parent) {
   const std::size_t from = std::min(key.size(), key.substr(parent, 1) == "/" ? parent + 1 : parent);
   const auto at = key.find_first_of(kSeparators, from);
   return std::string(key.substr(0, at == std::string_view::npos ? key.size() : at + 1));
 }
 
-/// Its prefix ends where a part of keys does, not with a whole key.
+/// Whether the group's prefix ends with a separator, as opposed to being a complete key.
 bool has_end(const KeyGroup& group) {
   return group.prefix.find_last_of(kSeparators) == group.prefix.size() - 1;
 }
@@ -50,7 +50,7 @@ std::vector<KeyGroup> groups_below(mvcc::Store& store, const std::string& parent
   std::vector<KeyGroup> out;
   const std::string end = end_of(parent);
   std::string from = parent;
-  while (out.size() < kMostGroups) {
+  while (out.size() < kMaxGroups) {
     const auto first = range(store, from, end, 1, false, true);
     if (!first || first->kvs.empty()) break;
     KeyGroup group{group_of(first->kvs.front()->key, parent.size())};
@@ -64,8 +64,8 @@ std::vector<KeyGroup> groups_below(mvcc::Store& store, const std::string& parent
   return out;
 }
 
-void weigh(mvcc::Store& store, KeyGroup& group) {
-  const auto some = range(store, group.prefix, end_of(group.prefix), kWeighed, false, false);
+void estimate_size(mvcc::Store& store, KeyGroup& group) {
+  const auto some = range(store, group.prefix, end_of(group.prefix), kSampledKeys, false, false);
   if (!some || some->kvs.empty()) return;
   std::uint64_t bytes = 0;
   for (const auto& kv : some->kvs) bytes += kv->key.size() + kv->value.size();
@@ -81,12 +81,13 @@ KeyGroup sum_of(std::span<const KeyGroup> groups) {
   return sum;
 }
 
-void sort_by_weight(std::vector<KeyGroup>& groups) {
+void sort_by_size(std::vector<KeyGroup>& groups) {
   std::stable_sort(groups.begin(), groups.end(),
                    [](const auto& a, const auto& b) { return a.bytes > b.bytes; });
 }
 
-/// A group that has nearly all says little: puts its parts in its place. False if there is none.
+/// Replaces a group that holds nearly all keys or bytes with its subgroups, which are more
+/// informative. Returns false if no group can be split.
 bool split_largest(mvcc::Store& store, std::vector<KeyGroup>& groups) {
   const KeyGroup all = sum_of(groups);
   for (auto group = groups.begin(); group != groups.end(); ++group) {
@@ -94,9 +95,9 @@ bool split_largest(mvcc::Store& store, std::vector<KeyGroup>& groups) {
         static_cast<double>(group->bytes) < kNearlyAll * static_cast<double>(all.bytes))
       continue;
     auto parts = groups_below(store, group->prefix);
-    // whole keys alone are no groups
-    if (parts.size() >= kMostGroups || std::none_of(parts.begin(), parts.end(), has_end)) continue;
-    for (KeyGroup& part : parts) weigh(store, part);
+    // Do not split into too many subgroups, or into individual keys.
+    if (parts.size() >= kMaxGroups || std::none_of(parts.begin(), parts.end(), has_end)) continue;
+    for (KeyGroup& part : parts) estimate_size(store, part);
     groups.erase(group);
     groups.insert(groups.end(), parts.begin(), parts.end());
     return true;
@@ -108,15 +109,16 @@ bool split_largest(mvcc::Store& store, std::vector<KeyGroup>& groups) {
 
 std::vector<KeyGroup> key_groups(mvcc::Store& store) {
   std::vector<KeyGroup> groups = groups_below(store, "");
-  if (groups.size() >= kMostGroups) groups = {{"", store.live_keys()}};  // keys without an order
-  for (KeyGroup& group : groups) weigh(store, group);
-  for (int depth = 1; depth < kDeepest && split_largest(store, groups); ++depth) {
+  // The keys have no common prefixes.
+  if (groups.size() >= kMaxGroups) groups = {{"", store.live_keys()}};
+  for (KeyGroup& group : groups) estimate_size(store, group);
+  for (int depth = 1; depth < kMaxDepth && split_largest(store, groups); ++depth) {
   }
-  sort_by_weight(groups);
+  sort_by_size(groups);
   if (groups.size() <= kShown) return groups;
   groups[kShown - 1] = sum_of(std::span<const KeyGroup>(groups).subspan(kShown - 1));
   groups.resize(kShown);
-  sort_by_weight(groups);
+  sort_by_size(groups);
   return groups;
 }
 

@@ -7,10 +7,11 @@
 
 namespace truss::ui {
 
-/// Which keys fill the store, by what they begin with up to a `/`, `:` or `.`: `/registry/pods/`.
-/// Counts come from the key index, sizes from a few keys of each group. The heaviest come first,
-/// and a group without a prefix sums up those not named. Looks at a few thousand keys at most,
-/// however many there are. Thread: any that may wait for the disk.
+/// Groups the keys of the store by their prefix up to a `/`, `:` or `.`, such as `/registry/pods/`.
+/// Counts come from the key index, and sizes are estimated from a few keys of each group. The
+/// largest groups come first, and a group without a prefix sums up the rest. At most a few thousand
+/// keys are read, however large the store is.
+/// Thread: any thread that may block on disk reads.
 std::vector<KeyGroup> key_groups(mvcc::Store& store);
 
 }  // namespace truss::ui

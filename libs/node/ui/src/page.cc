@@ -21,16 +21,16 @@ std::vector<double> series(const Overview& now, Value value) {
   return out;
 }
 
-/// How long the line charts reach back.
-std::string reach(const Overview& now) {
+/// Describes the period that the line charts cover.
+std::string chart_period(const Overview& now) {
   const auto all = now.moment_length * static_cast<std::int64_t>(now.moments.size());
   const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(all).count();
-  if (minutes < 1) return "since the start";
+  if (minutes < 1) return "since startup";
   return minutes == 1 ? "last minute" : "last " + std::to_string(minutes) + " minutes";
 }
 
-std::string most_text(const Latency& latency) {
-  return latency.count == 0 ? "–" : seconds_text(latency.most);
+std::string p99_text(const Latency& latency) {
+  return latency.count == 0 ? "–" : seconds_text(latency.p99);
 }
 
 Html pair(Markup name, const std::string& value) {
@@ -39,24 +39,24 @@ Html pair(Markup name, const std::string& value) {
   return out.text(value) << "</dd>";
 }
 
-// --- What needs somebody -----------------------------------------------------------------------
+// --- Findings ----------------------------------------------------------------------------------
 
 Html finding(const Finding& f) {
   Html out;
-  switch (f.weight) {
-    case Finding::Weight::kStopped:
-      out << "<div class=\"find stop\"><h3><span class=sign aria-label=\"Stopped:\">✖</span>";
+  switch (f.severity) {
+    case Finding::Severity::kStopped:
+      out << "<div class=\"find stop\"><h3><span class=sign aria-label=\"Outage:\">✖</span>";
       break;
-    case Finding::Weight::kDanger:
+    case Finding::Severity::kDanger:
       out << "<div class=\"find danger\"><h3><span class=sign aria-label=\"Danger:\">▲</span>";
       break;
-    case Finding::Weight::kNotice:
+    case Finding::Severity::kNotice:
       out << "<div class=find><h3><span class=sign aria-label=\"Notice:\">●</span>";
       break;
   }
   out.text(f.what) << "</h3><p>";
   out.text(f.why, 400) << "</p><p>";
-  out.text(f.todo, 400) << "</p>";
+  out.text(f.advice, 400) << "</p>";
   for (const std::string& command : f.commands) {
     out << "<code>";
     out.text(command, kLongestCommand) << "</code>";
@@ -68,7 +68,7 @@ Html all_findings(const Overview& now) {
   Html out;
   const auto found = findings(now);
   if (found.empty()) {
-    return out << "<div class=\"find fine\"><span class=sign>✓</span>All is well</div>";
+    return out << "<div class=\"find fine\"><span class=sign>✓</span>No problems found</div>";
   }
   for (const Finding& f : found) out << finding(f);
   return out;
@@ -78,7 +78,7 @@ Html all_findings(const Overview& now) {
 
 Html role(const Member& m) {
   Html out;
-  if (!m.connected) return out << "<b>▲ not connected</b>";
+  if (!m.connected) return out << "<b>▲ unreachable</b>";
   if (m.leader) return out << "<b>leader</b>";
   if (m.learner) return out << "learner";
   return out << "follower";
@@ -89,7 +89,7 @@ Html member_row(const Member& m) {
   out << "<tr><td><b>";
   out.link(m.page, Html().text(m.name.empty() ? "never started" : shortened(m.name, kShownBytes)))
       << "</b>";
-  if (m.self) out << " <span class=soft>this one</span>";
+  if (m.self) out << " <span class=soft>this member</span>";
   out << "<br><span class=\"soft detail\">";
   out.text(m.id);
   for (const std::string& url : m.clients) {
@@ -106,7 +106,7 @@ Html member_row(const Member& m) {
   if (m.self || !m.connected || m.round_trip.count == 0) {
     out << "<span class=soft>–</span>";
   } else {
-    out.text(seconds_text(m.round_trip.half));
+    out.text(seconds_text(m.round_trip.p50));
   }
   return out << "</tr>";
 }
@@ -115,12 +115,12 @@ Html members(const Overview& now) {
   Html out;
   out << "<section class=wide><h2>Members</h2><div class=scroll><table "
          "class=members><tr><th>Name<th>Role"
-         "<th class=num>Lag<th class=num>Round trip</tr>";
+         "<th class=num>Raft lag<th class=num>Round trip</tr>";
   for (const Member& m : now.members) out << member_row(m);
   out << "</table></div>";
   for (const Member& m : now.members) {
     if (!m.leader || m.self) continue;
-    out << "<p class=soft>How far members lag stands on ";
+    out << "<p class=soft>The raft lag of each member is shown on ";
     out.link(m.page, Html() << "the leader's page") << ".</p>";
   }
   return out << "</section>";
@@ -132,62 +132,63 @@ Html load(const Overview& now) {
   Html out;
   const Moment last = now.moments.empty() ? Moment{} : now.moments.back();
   out << "<section><h2>Load</h2><span class=big>";
-  out.text(rate_text(last.writes)) << "</span> writes, <span class=soft>";
-  out.text(reach(now)) << "</span>"
-                       << line_chart(series(now, [](const Moment& m) { return m.writes; }));
-  out << "<dl>" << pair("Reads at this member", rate_text(last.reads));
-  return out << pair("Requests that were slow to apply", count_text(now.slow_applies))
+  out.text(rate_text(last.writes)) << "</span> writes <span class=soft>(chart: ";
+  out.text(chart_period(now)) << ")</span>"
+                              << line_chart(series(now, [](const Moment& m) { return m.writes; }));
+  out << "<dl>" << pair("Reads on this member", rate_text(last.reads));
+  return out << pair("Slow applies, last 30 minutes", count_text(now.slow_applies))
              << "</dl></section>";
 }
 
-/// What the leader waits for when it asks the others: the answer that makes a majority. Seconds;
-/// nothing if there are no others, or too few of them answer.
-std::optional<double> majority_answers(const Overview& now) {
+/// Returns the median round-trip time, in seconds, to the peer whose response completes a quorum.
+/// Returns nullopt if there are no peers or too few are connected.
+std::optional<double> quorum_round_trip(const Overview& now) {
   std::vector<double> answers;
   std::size_t voters = 0;
   for (const Member& m : now.members) {
     if (m.learner) continue;
     ++voters;
-    if (!m.self && m.connected && m.round_trip.count > 0) answers.push_back(m.round_trip.half);
+    if (!m.self && m.connected && m.round_trip.count > 0) answers.push_back(m.round_trip.p50);
   }
   std::sort(answers.begin(), answers.end());
-  const std::size_t needed = voters / 2;  // beside this member
+  const std::size_t needed = voters / 2;  // in addition to this member
   if (needed == 0 || answers.size() < needed) return std::nullopt;
   return answers[needed - 1];
 }
 
-/// The parts of a write's time as a bar, with what each is.
-Html parts_of_wait(double disk, std::optional<double> network) {
+/// Draws the disk and network shares of the write latency as a bar with a legend.
+Html latency_bar(double disk, std::optional<double> network) {
   const double all = std::max(disk + network.value_or(0), 1e-9);
   Html out;
   out << bar({{disk / all, 0}, {network.value_or(0) / all, 2}})
-      << "<div class=legend><span><svg class=key><rect class=s0 width=12 height=12 /></svg>disk of "
-         "the log ";
+      << "<div class=legend><span><svg class=key><rect class=s0 width=12 height=12 /></svg>WAL "
+         "fsync ";
   out.text(seconds_text(disk)) << "</span>";
   if (network) {
-    out << "<span><svg class=key><rect class=s2 width=12 height=12 /></svg>network, majority ";
+    out << "<span><svg class=key><rect class=s2 width=12 height=12 /></svg>round trip to a quorum ";
     out.text(seconds_text(*network)) << "</span>";
   }
   return out << "</div>";
 }
 
 Html latency(const Overview& now) {
-  const double disk = now.log_sync.half;
-  const std::optional<double> network = majority_answers(now);
+  const double disk = now.log_sync.p50;
+  const std::optional<double> network = quorum_round_trip(now);
   Html out;
-  out << "<section><h2>What a write waits for</h2><span class=big>";
+  out << "<section><h2>Write latency (estimated median)</h2><span class=big>";
   if (now.log_sync.count == 0) {
-    out << "no write lately</span>";
+    out << "no recent writes</span>";
   } else {
     out.text(seconds_text(disk + network.value_or(0))) << "</span>";
-    out << (!network           ? Markup(" for the disk")
-            : disk >= *network ? Markup(" mostly for the disk")
-                               : Markup(" mostly for the network"));
-    out << parts_of_wait(disk, network);
+    out << (!network           ? Markup(" spent on the disk")
+            : disk >= *network ? Markup(" mostly spent on the disk")
+                               : Markup(" mostly spent on the network"));
+    out << latency_bar(disk, network);
   }
-  out << "<dl>" << pair("Sync of the log, 99 %", most_text(now.log_sync));
-  out << pair("Commit of the database, 99 % (no write waits for it)", most_text(now.commit));
-  return out << pair("Heartbeats sent late", count_text(now.late_heartbeats)) << "</dl></section>";
+  out << "<dl>" << pair("WAL fsync, p99", p99_text(now.log_sync));
+  out << pair("Database commit, p99 (does not delay writes)", p99_text(now.commit));
+  return out << pair("Late heartbeats, last 30 minutes", count_text(now.late_heartbeats))
+             << "</dl></section>";
 }
 
 // --- Space -------------------------------------------------------------------------------------
@@ -202,13 +203,13 @@ Html key_groups(const Space& space) {
   Html out;
   if (space.groups.empty()) return out;
   if (space.groups_hidden) {
-    return out << "<p class=soft>Which keys weigh most is shown after a login, or on the client "
-                  "URLs with --enable-ui.</p>";
+    return out << "<p class=soft>The largest key prefixes are shown only to logged-in users, or on "
+                  "the client URLs if --enable-ui is set.</p>";
   }
   const double most = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
-  out << "<div class=scroll><table><tr><th>Keys that begin with<th class=num>Keys<th "
-         "class=num>About<th></tr>";
-  const std::string rest = space.groups.size() == 1 ? "anything" : "anything else";
+  out << "<div class=scroll><table><tr><th>Key prefix<th class=num>Keys<th class=num>Est. "
+         "size<th></tr>";
+  const std::string rest = space.groups.size() == 1 ? "all keys" : "all other keys";
   for (const KeyGroup& group : space.groups) {
     out << "<tr><td>";
     out.text(group.prefix.empty() ? rest : shortened(group.prefix, kShownBytes))
@@ -234,13 +235,15 @@ Html space(const Overview& now) {
   const auto whole = static_cast<double>(std::max({s.quota_bytes, s.file_bytes, std::uint64_t{1}}));
   const auto share = [&](std::uint64_t bytes) { return static_cast<double>(bytes) / whole; };
   Html out;
-  out << "<section class=wide><h2>Space</h2><span class=big>";
+  out << "<section class=wide><h2>Database size</h2><span class=big>";
   out.text(bytes_text(s.file_bytes)) << "</span> <span class=soft>";
-  out.text(s.quota_bytes == 0 ? "and no quota" : "of " + bytes_text(s.quota_bytes)) << "</span>";
+  out.text(s.quota_bytes == 0 ? "(no quota)" : "of " + bytes_text(s.quota_bytes) + " quota")
+      << "</span>";
   out << bar({{share(live), 0}, {share(history), 2}, {share(free), 1}}) << "<div class=legend>"
-      << legend("<rect class=s0 width=12 height=12 />", "keys, about", live)
-      << legend("<rect class=s2 width=12 height=12 />", "older revisions and pages, about", history)
-      << legend("<rect class=s1 width=12 height=12 />", "free in the file", free) << "</div><dl>";
+      << legend("<rect class=s0 width=12 height=12 />", "current keys, about", live)
+      << legend("<rect class=s2 width=12 height=12 />", "old revisions and overhead, about",
+                history)
+      << legend("<rect class=s1 width=12 height=12 />", "free pages", free) << "</div><dl>";
   out << pair("Keys", count_text(s.keys));
   out << pair(
       "Revisions since the last compaction",
@@ -255,11 +258,11 @@ Html clients(const Overview& now) {
   out << "<section><h2>Watches</h2><span class=big>";
   out.text(count_text(now.watches)) << "</span> on ";
   out.text(plural(now.watch_streams, "stream", "streams"));
-  out << "<dl>" << pair("Can't keep up", count_text(now.slow_watches));
-  out << pair("Events that wait", count_text(now.pending_events)) << "</dl></section>";
+  out << "<dl>" << pair("Watches falling behind", count_text(now.slow_watches));
+  out << pair("Events waiting to be sent", count_text(now.pending_events)) << "</dl></section>";
   out << "<section><h2>Leases</h2><span class=big>";
   out.text(count_text(now.leases)) << "</span>";
-  return out << "<dl>" << pair("Expired lately", count_text(now.leases_expired))
+  return out << "<dl>" << pair("Expired in the last 30 minutes", count_text(now.leases_expired))
              << "</dl></section>";
 }
 
@@ -274,13 +277,14 @@ Html head(const Overview& now) {
       << kStyle << "</head><body><header><h1>";
   out.text(shortened(now.self, kShownBytes)) << "</h1><span>";
   if (now.members.size() == 1) {
-    out << "alone";
+    out << "single-member cluster";
   } else {
-    out << (leads ? Markup("leads ") : Markup("one of "));
+    out << (leads ? Markup("leader of ") : Markup("one of "));
     out.text(plural(now.members.size(), "member", "members"));
   }
   out << "</span><span class=soft>";
-  out.text("term " + count_text(now.term) + " · etcd " + now.release + " · " + now.time + " UTC");
+  out.text("raft term " + count_text(now.term) + " · etcd " + now.release + " · " + now.time +
+           " UTC");
   return out << "</span></header>";
 }
 
@@ -291,7 +295,7 @@ std::string page(const Overview& now) {
   out << head(now) << "<main>" << all_findings(now) << members(now) << load(now) << latency(now)
       << space(now) << clients(now) << "</main><footer class=soft>";
   out.text("Truss " + std::string(release_version()) + " · cluster " + now.cluster +
-           " · figures of this member, renewed every 15 s");
+           " · figures are from this member; the page refreshes every 15 seconds");
   return (out << "</footer></body></html>\n").take();
 }
 

@@ -4,8 +4,8 @@
 
 namespace truss::ui {
 
-/// Okabe and Ito's colours, which colour-blind people tell apart. What a colour says is also said
-/// by a sign and in words.
+/// The style sheet. It uses the Okabe-Ito palette, which is safe for color-blind readers.
+/// Everything that a color indicates is also shown by a symbol and in words.
 inline constexpr Markup kStyle = R"(<style>
 :root{color-scheme:light dark;--page:#f6f6f3;--card:#fff;--ink:#20242a;--soft:#5d6570;--line:#e2e3de;--s0:#0072b2;--s1:#56b4e9;
 --s2:#e69f00;--s3:#009e73;--s4:#cc79a7;--stop:#b3400a;--stopbg:#fdeee6;--danger:#8a5f00;--dangerbg:#fff6df;--notebg:#eaf3fa;--fine:#00775a}

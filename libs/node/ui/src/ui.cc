@@ -14,14 +14,14 @@
 namespace truss::ui {
 namespace {
 
-constexpr int kMostWaiting = 16;  // visits; each may cost a password's hash
+constexpr int kMaxWaiting = 16;  // queued requests; each may need a password hash
 constexpr Duration kWhileStarting = std::chrono::milliseconds(250);  // between samples
 constexpr std::size_t kLoggedNameBytes = 128;
 
 struct Visit {
   std::string authorization;
   std::string remote;
-  std::string site;  ///< scheme, host and port, as the visitor names them
+  std::string site;  ///< scheme, host and port, as the visitor requested them
   Visitors visitors;
 };
 
@@ -39,7 +39,7 @@ AlarmKind kind_of(server::AlarmType type) {
   return type == server::AlarmType::kCorrupt ? AlarmKind::kCorrupt : AlarmKind::kOther;
 }
 
-/// As a sentence.
+/// Capitalizes `text` and ends it with a period.
 std::string sentence(std::string_view text) {
   std::string out(text);
   if (!out.empty() && out[0] >= 'a' && out[0] <= 'z')
@@ -48,18 +48,18 @@ std::string sentence(std::string_view text) {
   return out;
 }
 
-/// `seen` is some seconds old, and may be from before the leader was lost.
+/// Explains why there is no leader. `seen` is a few seconds old and may predate the leader's loss.
 std::string why_no_leader(const raft::Status& seen) {
   if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost moments ago.";
   return sentence(raft::reason(seen.no_leader));
 }
 
-/// What is counted since the start, as of lately.
+/// Fills in the recent latencies and event counts from the cumulative counters in `past`.
 void add_events(const History& past, Overview& out) {
   const Sample& now = past.now();
-  const Sample& lately = past.lately();
-  out.log_sync = latency_between(lately.log_syncs, now.log_syncs);
-  out.commit = latency_between(lately.commits, now.commits);
+  const Sample& recent = past.recent();
+  out.log_sync = latency_between(recent.log_syncs, now.log_syncs);
+  out.commit = latency_between(recent.commits, now.commits);
   out.late_heartbeats = now.late_heartbeats - past.first().late_heartbeats;
   out.leader_changes = now.leader_changes - past.first().leader_changes;
   out.slow_applies = now.slow_applies - past.first().slow_applies;
@@ -68,7 +68,7 @@ void add_events(const History& past, Overview& out) {
   out.moment_length = History::kInterval;
 }
 
-// What a page may do: show itself.
+// These headers forbid scripts, external resources, framing and caching.
 const net::Metadata kHeaders = {{"Content-Type", "text/html; charset=utf-8"},
                                 {"Content-Security-Policy",
                                  "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; "
@@ -79,9 +79,9 @@ const net::Metadata kHeaders = {{"Content-Type", "text/html; charset=utf-8"},
 
 }  // namespace
 
-/// Everything but the constructor, install() and stop() runs on `thread`.
+/// Everything except the constructor, install() and stop() runs on `thread`.
 struct Ui::Impl {
-  /// What the raft thread said last; it may say it when the page is gone.
+  /// The latest status from the raft thread. It is shared because a callback may outlive the Ui.
   struct Raft {
     std::mutex mutex;
     raft::Status status;
@@ -91,30 +91,30 @@ struct Ui::Impl {
   Impl(server::Server& s, Runtime& r, Options o)
       : server(s), runtime(r), options(std::move(o)), thread(r.make_executor("ui")) {
     server.on_ready([shared = raft] { shared->ready = true; });
-    thread->post([this] { look(); });
+    thread->post([this] { take_sample(); });
   }
 
-  /// Takes a sample, now and every interval.
-  void look() {
+  /// Takes a sample and schedules the next one.
+  void take_sample() {
     history.add(sample());
     server.maintenance().raft_status([raft = raft](const raft::Status& status) {
       std::lock_guard lock(raft->mutex);
       raft->status = status;
     });
     const Duration pause = history.now().starting ? kWhileStarting : History::kInterval;
-    thread->post_at(runtime.clock().now() + pause, [this] { look(); });
+    thread->post_at(runtime.clock().now() + pause, [this] { take_sample(); });
   }
 
   std::vector<cluster::PeerMetrics> peers() const {
     return options.peer_metrics ? options.peer_metrics() : std::vector<cluster::PeerMetrics>{};
   }
 
-  /// Thread: net.
+  /// Queues a request for `thread`. Runs on a network thread.
   void queue(Visit visit, net::HttpReply reply) {
-    if (waiting.fetch_add(1) >= kMostWaiting) {
+    if (waiting.fetch_add(1) >= kMaxWaiting) {
       --waiting;
       return reply.send(429, {{"Content-Type", "text/plain; charset=utf-8"}, {"Retry-After", "1"}},
-                        "Too many wait for this page; try again in a second.\n");
+                        "Too many requests for this page are pending; try again in a second.\n");
     }
     thread->post([this, reply, who = std::move(visit)]() mutable {
       if (!reply.closed()) answer(who, reply);
@@ -125,16 +125,16 @@ struct Ui::Impl {
   void answer(const Visit& visit, net::HttpReply& reply) const {
     const Admission verdict =
         admission(server.auth_store(), visit.authorization, server.config().bcrypt_cost);
-    if (verdict.status != 200) return turn_away(visit, verdict, reply);
+    if (verdict.status != 200) return reject(visit, verdict, reply);
     Overview now = overview();
     now.space.groups_hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
     link_members(now, visit.site, on_client_urls);
     reply.send(200, kHeaders, page(now));
   }
 
-  void turn_away(const Visit& visit, const Admission& verdict, net::HttpReply& reply) const {
+  void reject(const Visit& visit, const Admission& verdict, net::HttpReply& reply) const {
     if (options.logger != nullptr && !verdict.refusal.empty()) {
-      options.logger->warn("refused a login to /ui",
+      options.logger->warn("rejected a login to /ui",
                            {{"user", std::string_view(verdict.user).substr(0, kLoggedNameBytes)},
                             {"remote-addr", visit.remote},
                             {"error", verdict.refusal}});
@@ -143,7 +143,8 @@ struct Ui::Impl {
     net::Metadata headers = {{"Content-Type", "text/plain; charset=utf-8"}};
     if (status == 401)
       headers.emplace_back("WWW-Authenticate", "Basic realm=\"etcd\", charset=\"UTF-8\"");
-    reply.send(status, headers, "This page is for users who may read every key.\n");
+    reply.send(status, headers,
+               "To see this page, log in as a user with permission to read every key.\n");
   }
 
   Sample sample() const;
@@ -159,12 +160,12 @@ struct Ui::Impl {
   const std::shared_ptr<Raft> raft = std::make_shared<Raft>();
   History history;
   std::atomic<bool> on_client_urls{false};
-  std::atomic<int> waiting{0};  ///< visits that `thread` has yet to answer
+  std::atomic<int> waiting{0};  ///< requests queued for `thread`
   std::unique_ptr<Executor> thread;
 };
 
 Sample Ui::Impl::sample() const {
-  const bool starting = !raft->ready;  // asked before what it speaks of
+  const bool starting = !raft->ready;  // read before the counters that it describes
   const server::Counters counters = server.maintenance().counters();
   const mvcc::StoreCounters store = server.store().counters();
   Sample out{.at = runtime.clock().now(),
@@ -226,7 +227,7 @@ Space Ui::Impl::space(const server::Status& status) const {
           .keys = store.live_keys(),
           .revision = store.current_revision(),
           .compacted = store.compact_revision(),
-          .compacts_itself = server.config().auto_compaction != server::AutoCompaction::kOff,
+          .auto_compacts = server.config().auto_compaction != server::AutoCompaction::kOff,
           .groups = key_groups(store),
           .disk_low = status.disk_space != server::DiskSpace::kAmple,
           .disk_full = status.disk_space == server::DiskSpace::kFull,

@@ -38,9 +38,10 @@ inline Error watch_canceled() { return make(Code::kCanceled, "etcdserver: watch 
 inline Error client_left() { return make(Code::kCanceled, "context canceled"); }
 /// Of a member with --memory-limit alone. Source: its first words are etcd's ErrTooManyRequests.
 inline Error no_memory(std::string_view what, std::size_t bytes) {
-  return {Code::kResourceExhausted,
-          "etcdserver: too many requests: the " + std::string(what) + " takes " + size_text(bytes) +
-              ", more than --memory-limit leaves; try again in a second, or with less at a time"};
+  return {
+      Code::kResourceExhausted,
+      "etcdserver: too many requests: the " + std::string(what) + " needs " + size_text(bytes) +
+          ", more than is free under --memory-limit; retry in a second, or use smaller requests"};
 }
 /// Whether the same request may be answered in a second.
 inline bool is_passing(const Error& error) {

@@ -12,19 +12,19 @@ Need need_of(const Context& context, const RpcNeeds& needs) {
   return context.level() == server::CompatLevel::k34 ? needs.until_35 : needs.need;
 }
 
-/// With authentication off nobody need be known, and no token is looked at.
+/// Whether the call needs no check. With authentication disabled, tokens are ignored.
 bool is_open(const Context& context, Need need) {
   return need == Need::kNothing || !context.server.auth_store().enabled();
 }
 
-/// `auth: permission denied` as etcd's own layers say it to each other.
+/// Converts an error to etcd's internal form, such as `auth: permission denied` with code Unknown.
 Error plain(const Error& refusal) {
   if (refusal == auth::errors::user_not_found()) return {Code::kUnknown, "auth: user not found"};
   const std::size_t colon = refusal.message.find(':');
   return {Code::kUnknown, "auth" + refusal.message.substr(colon)};
 }
 
-/// What a service is told of its caller.
+/// Returns the CallInfo for the service, with the caller's identity and the authorization result.
 CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallInfo& info,
                       Result<auth::AuthInfo> by) {
   CallInfo out;
@@ -32,12 +32,12 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   out.common_name = info.common_name;
   out.require_leader = info.require_leader;
   out.from_gateway = info.from_gateway;
-  const Result<> fine =
+  const Result<> status =
       by ? permit(context, need_of(context, needs), *by) : Result<>(Unexpected(by.error()));
   if (by) out.by = *std::move(by);
-  if (fine) return out;
+  if (status) return out;
   const bool is_plain = needs.plain_until_36 && context.level() < server::CompatLevel::k36;
-  out.refusal = is_plain ? plain(fine.error()) : fine.error();
+  out.refusal = is_plain ? plain(status.error()) : status.error();
   return out;
 }
 

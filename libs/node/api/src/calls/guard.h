@@ -5,8 +5,9 @@
 
 namespace truss::api {
 
-/// From now on every method of the table is asked for who calls and what kRpcNeeds says, before it
-/// runs. A stream of requests asks for each by itself.
+/// Wraps every method in the table so that it first identifies the caller and checks the
+/// requirement in kRpcNeeds. Client-streaming methods are not wrapped: they check each request
+/// themselves.
 void guard(const Context& context, const MethodTable& methods);
 
 }  // namespace truss::api

@@ -10,11 +10,11 @@
 
 namespace truss::api {
 
-/// Calls of services that are made of others (Lock, Election), with the rights of who called them.
-/// Not counted in metrics. What fails keeps its text and loses its code: etcd's services call it as
-/// clients do, whose errors gRPC knows nothing of.
+/// Lets a composite service (Lock, Election) call other services with its caller's permissions.
+/// These calls are not counted in metrics. An error keeps its message but gets the code Unknown,
+/// because etcd's services make these calls through a client whose errors are not gRPC statuses.
 ///
-/// Thread: any. Answers come on the watch executor.
+/// Thread: any. Responses are delivered on the watch executor.
 class LocalCalls {
  public:
   LocalCalls(const Context& context, const MethodTable& methods, CallInfo info)

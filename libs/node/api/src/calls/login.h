@@ -8,8 +8,9 @@
 
 namespace truss::api {
 
-/// One Authenticate: the password is compared here, outside the log, and the token agreed on by the
-/// log. If users or roles have changed in between, the password may have, too: once more.
+/// One Authenticate call. This member checks the password locally, then proposes the token through
+/// raft. If users or roles changed in between, the password may have changed too, so it is checked
+/// again.
 class Login : public std::enable_shared_from_this<Login> {
  public:
   static void begin(Context& context, std::string user, std::string password, Done done);

@@ -4,7 +4,7 @@
 
 namespace truss::api {
 
-/// Largest message that a client may send.
+/// Returns the size of the largest message that a client may send.
 inline std::size_t max_message_bytes(const Context& context) {
   constexpr std::size_t kFraming = 512u << 10;
   return context.server.config().max_request_bytes + kFraming;

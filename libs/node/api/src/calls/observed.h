@@ -10,21 +10,21 @@
 
 namespace truss::api {
 
-/// What /metrics tells of reads and probes, beside the counts of each method. Thread: any.
+/// Statistics on ranges, watch sends and health probes for /metrics. Thread: any.
 class Observed {
  public:
-  /// In 0.1 ms to 52 s, as etcd has it.
+  /// Range latencies, with etcd's buckets from 0.1 ms to 52 s.
   struct Ranges {
     DurationCounts good{std::chrono::microseconds(100), 20};
     DurationCounts failed{std::chrono::microseconds(100), 20};
   };
   Ranges ranges;
 
-  /// How long it takes to send what a watch has to say.
+  /// The time that it takes to send watch responses.
   struct WatchSends {
     DurationCounts events;
     DurationCounts each_event;
-    DurationCounts controls;  ///< beginnings and ends
+    DurationCounts controls;  ///< `created` and `canceled` responses
     DurationCounts progress;
   };
   WatchSends watch_sends;
@@ -32,16 +32,16 @@ class Observed {
   struct Check {
     std::uint64_t successes = 0;
     std::uint64_t errors = 0;
-    bool fine = false;  ///< the last time
+    bool passed = false;  ///< result of the latest check
   };
   /// \param type  `livez`, `readyz`
-  void count_check(const std::string& type, const std::string& name, bool fine) {
+  void count_check(const std::string& type, const std::string& name, bool passed) {
     const std::lock_guard lock(mutex_);
     Check& check = checks_[{type, name}];
-    ++(fine ? check.successes : check.errors);
-    check.fine = fine;
+    ++(passed ? check.successes : check.errors);
+    check.passed = passed;
   }
-  /// By type and name.
+  /// Returns the checks, keyed by type and name.
   std::map<std::pair<std::string, std::string>, Check> checks() const {
     const std::lock_guard lock(mutex_);
     return checks_;

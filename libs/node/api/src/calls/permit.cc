@@ -8,7 +8,7 @@
 namespace truss::api {
 namespace {
 
-/// The log index at the end of a simple token; 0 if it has another form.
+/// Returns the raft index at the end of a simple token, or 0 if the token has another format.
 std::uint64_t index_of(std::string_view token) {
   const std::size_t dot = token.find('.');
   std::uint64_t index = 0;
@@ -43,7 +43,7 @@ Result<> permit(const Context& context, Need need, const auth::AuthInfo& by) {
 bool is_token_ahead(const Context& context, const CallInfo& info) {
   const std::uint64_t index = info.token ? index_of(*info.token) : 0;
   if (index == 0 || !context.server.auth_store().enabled()) return false;
-  // The login is the entry at that index or the next. It may have been applied just now.
+  // The login is the raft entry at that index or the next one. It may have been applied just now.
   return index >= context.server.maintenance().status().applied.value() ||
          identify(context, info).has_value();
 }
@@ -66,17 +66,17 @@ Result<> still_permitted(const Context& context, const auth::AuthInfo& by) {
 
 namespace {
 
-/// Role root may do it; others if they may for every key of the lease.
-template <class Judge>
+/// Permits a user with the root role, and any user who passes the check for every key of the lease.
+template <class Check>
 Result<> check_lease_keys(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease,
-                          Judge judge) {
+                          Check check) {
   const auth::AuthStore& users = context.server.auth_store();
   if (!users.enabled()) return {};
   if (by.revision == 0) return Unexpected(auth::errors::user_empty());
   if (users.is_admin_permitted(by)) return {};
   const auto info = context.server.lessor().time_to_live(lease, true);
   if (!info) return {};
-  for (const std::string& key : info->keys) TRUSS_TRY(judge(users, key));
+  for (const std::string& key : info->keys) TRUSS_TRY(check(users, key));
   return {};
 }
 

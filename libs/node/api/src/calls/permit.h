@@ -7,33 +7,33 @@
 #include "calls/rpc_needs.h"
 #include "truss/auth/auth_info.h"
 
-/// Who calls, and whether he may. Thread: any; waits for nothing.
+/// Authentication and authorization of callers. Thread: any; these functions never block.
 namespace truss::api {
 
-/// The user of the call's token, else of its certificate; nobody, if it has neither or
-/// authentication is off. Errors: invalid_auth_token.
+/// Returns the user of the call's token, or else of its client certificate. The result is empty if
+/// the call has neither or authentication is disabled. Errors: invalid_auth_token.
 Result<auth::AuthInfo> identify(const Context& context, const CallInfo& info);
 
-/// Whether `by` has what is needed, as far as that can be said without the request's keys.
+/// Checks that user `by` meets `need`, as far as that is possible without the request's keys.
 /// Errors: user_empty, user_not_found, permission_denied.
 Result<> permit(const Context& context, Need need, const auth::AuthInfo& by);
 
-/// Whether the token may belong to a login that this member hasn't applied yet: after a read index
-/// it has.
+/// Whether the token may belong to a login that this member has not applied yet. The member will
+/// have applied it after a read index.
 bool is_token_ahead(const Context& context, const CallInfo& info);
 
-/// identify(), after a read index where the token is ahead of this member. `done` runs inside the
-/// call or on a thread of the server; it must not block.
+/// Calls identify(), after waiting for a read index if the token is ahead of this member. `done`
+/// runs inline or on a server thread, and must not block.
 void when_identified(const Context& context, const CallInfo& info,
                      absl::AnyInvocable<void(Result<auth::AuthInfo>)> done);
 
-/// The second look, after reading: users and roles must be those that permitted it.
+/// Checks, after a read, that users and roles have not changed since the read was authorized.
 /// Errors: old_revision.
 Result<> still_permitted(const Context& context, const auth::AuthInfo& by);
 
 /// Whether `by` may read every key of the lease. Errors: those of AuthStore::is_range_permitted().
 Result<> may_see_lease(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease);
-/// ... may write every one of them. Errors: those of AuthStore::is_put_permitted().
+/// Whether `by` may write every key of the lease. Errors: those of AuthStore::is_put_permitted().
 Result<> may_renew_lease(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease);
 
 }  // namespace truss::api

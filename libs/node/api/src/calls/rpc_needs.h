@@ -4,32 +4,34 @@
 #include <cstdint>
 #include <string_view>
 
-/// The one table of what each RPC needs while authentication is on. What an operation on keys
-/// needs, alone or inside a transaction, stands in truss/server/permissions.h.
-/// Source: server/etcdserver/api/v3rpc and v3_server.go of the last patch of each release.
+/// The authorization requirement of every RPC while authentication is enabled. The requirements of
+/// operations on keys, alone or in a transaction, are in truss/server/permissions.h.
+/// Source: server/etcdserver/api/v3rpc and v3_server.go in the latest patch of each etcd release.
 namespace truss::api {
 
 enum class Need : std::uint8_t {
-  kNothing,  ///< anybody may call, whatever token comes along; the service sees it
-  kKeys,     ///< a good token, if any; then what the request names decides, where it is read or
-             ///< applied: keys, the keys of a lease, users and roles
-  kUser,     ///< somebody who is known
-  kRoot,     ///< role root
+  kNothing,  ///< any caller is accepted; the token is passed to the service unchecked
+  /// A token, if present, must be valid. The keys, lease, users or roles in the request are then
+  /// checked where the request is read or applied.
+  kKeys,
+  kUser,  ///< any authenticated user
+  kRoot,  ///< a user with the root role
 };
 
 struct RpcNeeds {
   std::string_view path;
   Need need;
-  Need until_35 = need;  ///< at level 3.4
-  /// A refusal is for the service to tell, as etcd looks at the request first: see admitted().
+  Need until_35 = need;  ///< the requirement at compatibility level 3.4
+  /// The service reports the rejection itself, because etcd validates the request first. See
+  /// admitted().
   bool service_tells = false;
-  /// Below 3.6 etcd forgot to give these refusals their code and prefix.
+  /// Before 3.6, etcd returns these rejections without their gRPC code and `etcdserver:` prefix.
   bool plain_until_36 = false;
 };
 
 inline constexpr auto kRpcNeeds = std::to_array<RpcNeeds>({
     {"/etcdserverpb.KV/Range", Need::kKeys, Need::kKeys, true},
-    {"/etcdserverpb.KV/RangeStream", Need::kNothing},  // each piece is a Range
+    {"/etcdserverpb.KV/RangeStream", Need::kNothing},  // each chunk is checked as a Range
     {"/etcdserverpb.KV/Put", Need::kKeys, Need::kKeys, true},
     {"/etcdserverpb.KV/DeleteRange", Need::kKeys, Need::kKeys, true},
     {"/etcdserverpb.KV/Txn", Need::kKeys, Need::kKeys, true},
@@ -45,7 +47,7 @@ inline constexpr auto kRpcNeeds = std::to_array<RpcNeeds>({
     {"/etcdserverpb.Cluster/MemberUpdate", Need::kRoot, Need::kRoot, true},
     {"/etcdserverpb.Cluster/MemberList", Need::kUser},
     {"/etcdserverpb.Cluster/MemberPromote", Need::kRoot},
-    {"/etcdserverpb.Maintenance/Alarm", Need::kUser},  // to look at alarms
+    {"/etcdserverpb.Maintenance/Alarm", Need::kUser},  // to list alarms
     {"/etcdserverpb.Maintenance/Status", Need::kUser, Need::kRoot},
     {"/etcdserverpb.Maintenance/Defragment", Need::kRoot, Need::kRoot, false, true},
     {"/etcdserverpb.Maintenance/Hash", Need::kRoot, Need::kRoot, false, true},
@@ -70,7 +72,7 @@ inline constexpr auto kRpcNeeds = std::to_array<RpcNeeds>({
     {"/etcdserverpb.Auth/RoleDelete", Need::kKeys},
     {"/etcdserverpb.Auth/RoleGrantPermission", Need::kKeys},
     {"/etcdserverpb.Auth/RoleRevokePermission", Need::kKeys},
-    // These are made of calls to the services above, with the caller's token.
+    // These RPCs call the services above with the caller's token.
     {"/v3lockpb.Lock/Lock", Need::kNothing},
     {"/v3lockpb.Lock/Unlock", Need::kNothing},
     {"/v3electionpb.Election/Campaign", Need::kNothing},
@@ -82,14 +84,14 @@ inline constexpr auto kRpcNeeds = std::to_array<RpcNeeds>({
     {"/grpc.health.v1.Health/Watch", Need::kNothing},
     {"/grpc.health.v1.Health/List", Need::kNothing},
 });
-/// What AlarmRequest needs that sets or ends one.
+/// The requirement for an AlarmRequest that activates or disarms an alarm.
 inline constexpr Need kAlarmChange = Need::kRoot;
 
-/// The path of an RPC that stands in the table: any other one doesn't compile.
+/// The path of an RPC that is listed in kRpcNeeds. Any other path is a compile error.
 class Rpc {
  public:
   template <std::size_t kSize>
-  consteval Rpc(const char (&path)[kSize])  // NOLINT: a literal is meant to become one
+  consteval Rpc(const char (&path)[kSize])  // NOLINT: string literals convert implicitly
       : needs_(&row(std::string_view(path, kSize - 1))) {}
   constexpr std::string_view path() const { return needs_->path; }
   constexpr const RpcNeeds& needs() const { return *needs_; }
@@ -99,7 +101,7 @@ class Rpc {
     for (const RpcNeeds& needs : kRpcNeeds) {
       if (needs.path == path) return needs;
     }
-    throw "this RPC has no row in kRpcNeeds: what may who do with it?";
+    throw "this RPC has no row in kRpcNeeds: add its authorization requirement";
   }
   const RpcNeeds* needs_;
 };

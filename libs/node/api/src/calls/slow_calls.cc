@@ -27,7 +27,8 @@ void hide_values(pb::TxnRequest& txn) {
   for (pb::RequestOp& op : *txn.mutable_failure()) hide_values(op);
 }
 
-/// Empty for what may hold passwords, or has nothing to say.
+/// Returns the request as text, without values. The result is empty for services other than KV,
+/// whose requests may contain passwords.
 std::string content_of(const Method& method, ByteView request) {
   if (method.service != "etcdserverpb.KV") return {};
   if (method.name == "Put") {
@@ -45,7 +46,7 @@ std::string content_of(const Method& method, ByteView request) {
   return parse_into(*message, request) ? message->ShortDebugString() : "";
 }
 
-/// `2026-01-31T12:00:00.123456Z`.
+/// Formats a time as `2026-01-31T12:00:00.123456Z`.
 std::string time_text(WallTime time) {
   const auto micros =
       std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();

@@ -8,18 +8,18 @@
 
 namespace truss::api {
 
-/// One answered call, as its line in the log tells of it.
+/// The details of a finished call that appear in its log message.
 struct FinishedCall {
   const Method& method;
-  std::string_view remote;  ///< address of the client; empty: the gateway's
+  std::string_view remote;  ///< client address; empty for a call through the JSON gateway
   WallTime start;
   Duration took;
   ByteView request;
   std::size_t answer_bytes = 0;
 };
 
-/// Which lines of one kind are logged: as in etcd, the first hundred of a second and then every
-/// hundredth. A line costs more than a write, so a member that logged all its slow calls would stay
+/// Samples log messages of one kind as etcd does: the first 100 in each second, then every 100th.
+/// Logging a message costs more than a write, so a member that logged every slow call would stay
 /// slow for that reason alone. Thread: any.
 class LogSampler {
  public:
@@ -28,13 +28,14 @@ class LogSampler {
  private:
   std::mutex mutex_;
   MonoTime until_{};
-  std::uint64_t lines_ = 0;  ///< of the second that ends then
+  std::uint64_t lines_ = 0;  ///< messages in the second that ends at until_
 };
 
-/// `request stats`, with etcd's keys. Values of keys stay out of the log.
+/// Logs `request stats` with etcd's field names. The values of keys are never logged.
 void log_slow_call(Logger& logger, const FinishedCall& call);
 
-/// Reads are no entries of the log, but etcd tells of slow ones as of these.
+/// Logs a slow range as `apply request took too long`. etcd does so although reads are not applied
+/// through raft.
 void log_slow_range(Logger& logger, const FinishedCall& call, Duration expected);
 
 }  // namespace truss::api

@@ -13,14 +13,14 @@ namespace {
 
 constexpr std::string_view kExport = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 constexpr std::size_t kFullBatchSpans = 512;
-constexpr std::size_t kMostBatchSpans = 4096;  // far below the 4 MiB that collectors take
-constexpr std::size_t kMostQueuedSpans = 32768;
-constexpr Duration kBetweenFlushes = std::chrono::seconds(5);
+constexpr std::size_t kMaxBatchSpans = 4096;  // far below collectors' 4 MiB message limit
+constexpr std::size_t kMaxQueuedSpans = 32768;
+constexpr Duration kFlushInterval = std::chrono::seconds(5);
 constexpr Duration kExportTimeout = std::chrono::seconds(10);
 constexpr Duration kFirstExportPause = std::chrono::seconds(1);
 constexpr Duration kLastExportPause = std::chrono::seconds(32);
 
-/// The codes that OTLP calls retryable.
+/// Whether OTLP defines the code as retryable.
 bool export_may_succeed_later(Code code) {
   return code == Code::kUnavailable || code == Code::kDeadlineExceeded || code == Code::kCanceled ||
          code == Code::kAborted || code == Code::kOutOfRange || code == Code::kDataLoss;
@@ -51,7 +51,7 @@ SpanExporter::SpanExporter(const Tracing& options, std::string resource, Clock& 
       logger_(logger),
       thread_("tracing", clock),
       collector_(thread_, clock, options.address) {
-  thread_.post_at(clock_.now() + kBetweenFlushes, [this] { tick(); });
+  thread_.post_at(clock_.now() + kFlushInterval, [this] { tick(); });
 }
 
 SpanExporter::~SpanExporter() {
@@ -71,7 +71,7 @@ SpanExporter::~SpanExporter() {
 
 void SpanExporter::add(std::string span) {
   const std::lock_guard lock(mutex_);
-  if (queue_.size() >= kMostQueuedSpans) {
+  if (queue_.size() >= kMaxQueuedSpans) {
     ++dropped_;
     return;
   }
@@ -79,7 +79,7 @@ void SpanExporter::add(std::string span) {
   if (queue_.size() >= kFullBatchSpans && !sending_) flush();
 }
 
-/// With mutex_ held.
+/// The caller must hold mutex_.
 void SpanExporter::flush() {
   flushing_ = true;
   if (!std::exchange(sending_, true)) thread_.post([this] { send_next(); });
@@ -93,8 +93,10 @@ void SpanExporter::tick() {
     dropped = std::exchange(dropped_, 0);
     flush();
   }
-  if (dropped > 0) logger_.warn("too many spans for the collector", {{"dropped", dropped}});
-  thread_.post_at(clock_.now() + kBetweenFlushes, [this] { tick(); });
+  if (dropped > 0)
+    logger_.warn("dropped trace spans because the collector is too slow or unreachable",
+                 {{"dropped", dropped}});
+  thread_.post_at(clock_.now() + kFlushInterval, [this] { tick(); });
 }
 
 void SpanExporter::send_next() {
@@ -104,7 +106,7 @@ void SpanExporter::send_next() {
     return idle_.notify_all();
   }
   const auto end =
-      queue_.begin() + static_cast<std::ptrdiff_t>(std::min(queue_.size(), kMostBatchSpans));
+      queue_.begin() + static_cast<std::ptrdiff_t>(std::min(queue_.size(), kMaxBatchSpans));
   const std::vector<std::string> spans(std::make_move_iterator(queue_.begin()),
                                        std::make_move_iterator(end));
   queue_.erase(queue_.begin(), end);
@@ -113,7 +115,7 @@ void SpanExporter::send_next() {
   send(export_request(resource_, spans), kFirstExportPause);
 }
 
-/// `pause`: before the next try, should this one fail.
+/// Sends a batch. `pause` is the delay before the retry if this attempt fails.
 void SpanExporter::send(const SharedBytes& batch, Duration pause) {
   if (closed_) return;
   const auto answered = [this, batch, pause](const Result<SharedBytes>& answer) {

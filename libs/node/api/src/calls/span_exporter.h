@@ -12,16 +12,16 @@
 
 namespace truss::api {
 
-/// Sends spans to a collector, by OTLP over gRPC without TLS, one batch at a time: when 512 have
-/// come together, or after five seconds. A batch that the collector can't take now is tried again
-/// for a minute. Spans that don't fit into the queue meanwhile are dropped, and counted in the log.
+/// Sends spans to a collector with OTLP over gRPC, without TLS. It sends one batch at a time, when
+/// 512 spans are queued or after five seconds. A batch that fails with a temporary error is retried
+/// for a minute. Spans that do not fit into the queue are dropped, and their number is logged.
 ///
 /// Thread: any.
 class SpanExporter {
  public:
-  /// \param resource  OTLP's Resource message, encoded: whose the spans are
+  /// \param resource  the encoded OTLP Resource message, which identifies the source of the spans
   SpanExporter(const Tracing& options, std::string resource, Clock& clock, Logger& logger);
-  ~SpanExporter();  ///< what is queued is sent, if that takes no longer than a second
+  ~SpanExporter();  ///< waits up to one second for queued spans to be sent
   SpanExporter(const SpanExporter&) = delete;
   SpanExporter& operator=(const SpanExporter&) = delete;
 
@@ -41,14 +41,14 @@ class SpanExporter {
   Clock& clock_;
   Logger& logger_;
 
-  std::mutex mutex_;  ///< guards this paragraph
+  std::mutex mutex_;  ///< guards the five fields below
   std::condition_variable idle_;
   std::deque<std::string> queue_;
   std::uint64_t dropped_ = 0;  ///< since the last tick
-  bool sending_ = false;       ///< send_next() is due, now or when a batch is done
-  bool flushing_ = false;      ///< a batch needn't be full
+  bool sending_ = false;       ///< send_next() is scheduled, or a batch is in flight
+  bool flushing_ = false;      ///< send a batch even if it is not full
 
-  bool closed_ = false;  ///< on thread_: the channel is about to go
+  bool closed_ = false;  ///< used on thread_; the channel is about to be destroyed
   net::IoThread thread_;
   net::Channel collector_;
 };

@@ -12,10 +12,10 @@
 namespace truss::api {
 namespace {
 
-constexpr std::size_t kMostStatusBytes = 256;
+constexpr std::size_t kMaxStatusBytes = 256;
 constexpr std::uint64_t kMillion = 1'000'000;
 
-/// Of `00-<trace id>-<span id>-<flags>`.
+/// The fields of a `traceparent` header: `00-<trace id>-<span id>-<flags>`.
 struct Parent {
   std::string trace_id;
   std::string span_id;
@@ -96,18 +96,19 @@ std::string resource_of(const Tracing& options) {
   return out;
 }
 
-/// By OpenTelemetry's conventions a client's mistake is no error of the server's span.
-bool is_fault_of_server(Code code) {
+/// By OpenTelemetry's conventions, a client error does not mark the server's span as failed.
+bool is_server_error(Code code) {
   return code == Code::kUnknown || code == Code::kDeadlineExceeded ||
          code == Code::kUnimplemented || code == Code::kInternal || code == Code::kUnavailable ||
          code == Code::kDataLoss;
 }
 
-/// A collector refuses the whole batch for one text that is no UTF-8.
+/// Encodes an error status. The message is made valid UTF-8, because a collector rejects the whole
+/// batch if one string is not.
 std::string span_error_status(std::string_view message) {
   std::string out;
   PbWriter writer(out);
-  writer.put_bytes(2, go_text(message.substr(0, kMostStatusBytes)));
+  writer.put_bytes(2, go_text(message.substr(0, kMaxStatusBytes)));
   writer.put_varint(3, 2);  // STATUS_CODE_ERROR
   return out;
 }
@@ -146,7 +147,7 @@ void Tracer::add(const std::string& service, const std::string& method, std::str
   writer.put_bytes(9, attribute("rpc.service", service));
   writer.put_bytes(9, attribute("rpc.method", method));
   writer.put_bytes(9, attribute("rpc.grpc.status_code", static_cast<std::uint64_t>(code)));
-  if (is_fault_of_server(code)) writer.put_bytes(15, span_error_status(message));
+  if (is_server_error(code)) writer.put_bytes(15, span_error_status(message));
   exporter_.add(std::move(span));
 }
 

@@ -12,21 +12,22 @@
 
 namespace truss::api {
 
-/// Makes a span of each sampled call, as etcd's instrumentation does, and has it sent to a
-/// collector. A client's `traceparent` decides for its calls.
+/// Creates a span for each sampled call, as etcd's instrumentation does, and exports it to a
+/// collector. If a call has a `traceparent` header, that header decides whether it is sampled.
 ///
 /// Thread: any.
 class Tracer {
  public:
   Tracer(const Tracing& options, Clock& clock, Logger& logger, std::uint64_t seed);
 
-  /// A call that is over. \param parent  its `traceparent`, or empty
-  /// \param message  of its status, beside `code`
+  /// Records a finished call.
+  /// \param parent  the call's `traceparent` header, or empty
+  /// \param message  the status message that accompanies `code`
   void add(const std::string& service, const std::string& method, std::string_view parent,
            WallTime start, Duration took, Code code, std::string_view message = {});
 
  private:
-  /// A span's first fields, its ids; empty if the call isn't sampled.
+  /// Returns the encoded ID fields of a new span, or an empty string if the call is not sampled.
   std::string begin_span(std::string_view parent);
 
   const std::uint64_t sampling_per_million_;

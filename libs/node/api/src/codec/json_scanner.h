@@ -9,14 +9,15 @@
 
 namespace truss::api {
 
-/// Follows one JSON value that comes in pieces, looking at each byte once, and tells when
-/// read_json() is worth calling: at the value's end, or at its first wrong byte.
+/// Scans one JSON value that arrives in chunks, reading each byte once. It reports when to call
+/// read_json(): at the end of the value, or at its first invalid byte.
 ///
-/// Thread: one.
+/// Thread: not thread-safe.
 class JsonScanner {
  public:
-  /// \param input  all that has come, from the value's start: what the last call got, and more
-  /// Returns: whether read_json(input, false) would find a value or an error.
+  /// Returns whether read_json(input, false) would find a value or an error.
+  /// \param input  all bytes received since the start of the value, including those of earlier
+  /// calls
   bool settled(ByteView input);
 
  private:
@@ -27,7 +28,7 @@ class JsonScanner {
     kKey,
     kKeyOrClose,
     kColon,
-    kCommaOrClose,  // these may follow space
+    kCommaOrClose,  // whitespace may precede this state and those above
     kText,
     kEscape,
     kHexDigit,
@@ -52,9 +53,9 @@ class JsonScanner {
 
   std::size_t scanned_ = 0;
   Next next_ = Next::kValue;
-  std::string closers_;       ///< `}` or `]` for each that is open
+  std::string closers_;       ///< `}` or `]` for each open object or array
   std::string_view letters_;  ///< the rest of `true`, `false` or `null`
-  int hex_digits_ = 0;        ///< still to come
+  int hex_digits_ = 0;        ///< digits left in a `\u` escape
   bool in_key_ = false;
 };
 

@@ -11,7 +11,7 @@
 namespace truss::api {
 namespace {
 
-/// The view of a field that was not sent points nowhere.
+/// Makes the range unbounded if `range_end` was sent but empty. An absent field has a null view.
 template <class Message>
 void open_if_empty(Message& message, ByteView sent_end) {
   if (sent_end.empty() && sent_end.data() != nullptr) message.set_range_end(std::string(1, '\0'));

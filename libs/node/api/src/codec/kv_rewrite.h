@@ -7,18 +7,20 @@ namespace google::protobuf {
 class Message;
 }
 
-/// Rare KV requests that are put into other words before they are served.
+/// Rewrites of uncommon KV requests, applied before they are served.
 namespace truss::api {
 
-/// Up to 3.6 etcd reads a `range_end` that is sent but empty as "no end", in requests that don't go
-/// through the log. Says so in `request`, which was parsed from `sent`; any other stays as it is.
+/// Up to 3.6, etcd treats a `range_end` that is present but empty as unbounded in requests that do
+/// not go through raft. This function makes that explicit in `request`, which was parsed from
+/// `sent`. Other requests are unchanged.
 void open_empty_range_ends(google::protobuf::Message& request, ByteView sent);
 
-/// Whether a range of the txn's top level names a revision.
+/// Whether a top-level range of the transaction specifies a revision.
 bool has_dated_range(const mvcc::TxnRequest& txn);
-/// The encoded txn with each such range inside a txn of its own.
+/// Returns the encoded transaction with each top-level range that specifies a revision wrapped in
+/// its own nested transaction.
 SharedBytes nest_dated_ranges(ByteView txn);
-/// Gives the result of such a txn the shape of the one that was `asked`.
+/// Undoes nest_dated_ranges() in `result`, so that it matches the original request `asked`.
 void unnest_dated_ranges(const mvcc::TxnRequest& asked, mvcc::TxnResult& result);
 
 }  // namespace truss::api

@@ -28,7 +28,7 @@ std::string_view host_name(std::string_view authority) {
   return host.substr(0, host.rfind(':'));
 }
 
-bool is_beyond_dns(std::string_view host) {
+bool is_ip_or_localhost(std::string_view host) {
   const std::string text(host);
   in6_addr address{};
   return text.empty() || text == "localhost" || inet_pton(AF_INET, text.c_str(), &address) == 1 ||
@@ -38,10 +38,10 @@ bool is_beyond_dns(std::string_view host) {
 bool has_foreign_origin(const net::HttpRequest& request, const std::vector<std::string>& cors) {
   const std::string_view origin = request.header("origin");
   if (origin.empty() || allows(cors, origin)) return false;
-  // Browsers leave out the usual port, which --cors insists on.
+  // Browsers omit the default port, but --cors requires a port.
   if (allows(cors, std::string(origin) + (origin.starts_with("https:") ? ":443" : ":80")))
     return false;
-  // Libraries for WebSockets name the server that they call.
+  // WebSocket libraries send the server's own address as the origin.
   return !net::same_but_for_case(after_scheme(origin), request.header("host"));
 }
 

@@ -8,9 +8,12 @@
 namespace truss::api {
 namespace {
 
-constexpr std::string_view kMemory = "Resident memory without mapped files. Go: heap in use.";
-constexpr std::string_view kNone = "Always 0: no Go runtime, no garbage collector.";
-constexpr std::string_view kUncounted = "Not a number: counted by Go's runtime alone.";
+constexpr std::string_view kMemory =
+    "Resident memory in bytes, excluding mapped files. Replaces the Go heap size.";
+constexpr std::string_view kNone =
+    "Always 0, because Truss has no Go runtime or garbage collector.";
+constexpr std::string_view kUncounted =
+    "Always NaN, because only the Go runtime measures this value.";
 
 void add_memory(MetricsText& out, double bytes) {
   for (const std::string_view name :
@@ -51,12 +54,14 @@ void add_uncounted(MetricsText& out) {
 
 void add_go_runtime(MetricsText& out, const ProcessStats& process) {
   out.gauge("go_info", "Information about the Go environment.", 1, {{"version", "none (C++20)"}});
-  out.gauge("go_goroutines", "Threads: what runs side by side here.",
+  out.gauge("go_goroutines", "Number of threads in this process. Truss has no goroutines.",
             static_cast<double>(process.threads));
-  out.gauge("go_threads", "Threads of this process.", static_cast<double>(process.threads));
-  out.gauge("go_sched_gomaxprocs_threads", "Processors that this process may use.",
+  out.gauge("go_threads", "Number of threads in this process.",
+            static_cast<double>(process.threads));
+  out.gauge("go_sched_gomaxprocs_threads", "Number of CPU cores available to this process.",
             std::thread::hardware_concurrency());
-  out.gauge("go_gc_gomemlimit_bytes", "Go's soft limit for memory: none.",
+  out.gauge("go_gc_gomemlimit_bytes",
+            "Always the maximum value, because Truss has no Go memory limit.",
             static_cast<double>(std::numeric_limits<std::int64_t>::max()));
   add_memory(out, static_cast<double>(process.own_bytes));
   add_absent(out);

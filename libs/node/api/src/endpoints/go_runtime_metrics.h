@@ -5,9 +5,8 @@
 
 namespace truss::api {
 
-/// What dashboards made for etcd ask of Go's runtime, as far as a program without one has it:
-/// memory and threads are this process's, there is no garbage collector, and NaN is what nobody
-/// counts.
+/// Adds the Go runtime metrics that etcd dashboards query. Memory and thread metrics describe this
+/// process, garbage collector metrics are 0, and metrics without an equivalent are NaN.
 void add_go_runtime(MetricsText& out, const ProcessStats& process);
 
 }  // namespace truss::api

@@ -29,7 +29,8 @@ std::string_view alarm_name(AlarmType type) {
   return "UNKNOWN";
 }
 
-/// Of a list as `deflate, gzip;q=1.0`. A weight of zero means "not this one" (RFC 9110, 12.5.3).
+/// Whether an Accept-Encoding header such as `deflate, gzip;q=1.0` accepts gzip. A weight of zero
+/// means "not acceptable" (RFC 9110, 12.5.3).
 bool takes_gzip(std::string_view field) {
   std::string bare = net::to_lower(field);
   std::erase_if(bare, [](char c) { return c == ' ' || c == '\t'; });
@@ -57,7 +58,7 @@ std::string unknown_host_text(std::string_view host) {
          "(CVE-2018-5702).\n";
 }
 
-/// These two return what a filter does that has answered.
+/// This function and the next return true, as an HTTP filter does after it has sent the response.
 bool refuse_host(const net::HttpRequest& request, net::HttpReply& reply) {
   http_error(reply, 421, unknown_host_text(host_name(request.header("host"))));
   return true;
@@ -65,13 +66,14 @@ bool refuse_host(const net::HttpRequest& request, net::HttpReply& reply) {
 
 bool refuse_origin(const net::HttpRequest& request, net::HttpReply& reply) {
   http_error(reply, 403,
-             "origin " + truss::quoted(request.header("origin")) + " is not among those of --cors");
+             "origin " + truss::quoted(request.header("origin")) +
+                 " is not allowed; add it to --cors to allow it");
   return true;
 }
 
 }  // namespace
 
-/// By TLS no other site can have sent a browser here: the certificate wouldn't fit.
+/// Any host is accepted over TLS: after DNS rebinding, the browser would reject the certificate.
 bool HttpEndpoints::is_listed_host(const net::HttpRequest& request) const {
   return request.secure ||
          allows(context_.options.host_whitelist, host_name(request.header("host")));
@@ -89,9 +91,10 @@ bool HttpEndpoints::is_peer_host(std::string_view host) const {
                      [&](const auto& m) { return names_it(m.peer_urls); });
 }
 
-/// Probes and scrapers come by addresses, which nobody lists for etcd.
+/// Also accepts IP addresses, because probes and scrapers use them and etcd does not require them
+/// to be listed.
 bool HttpEndpoints::filter_metrics(const net::HttpRequest& request, net::HttpReply& reply) const {
-  if (!is_listed_host(request) && !is_beyond_dns(host_name(request.header("host")))) {
+  if (!is_listed_host(request) && !is_ip_or_localhost(host_name(request.header("host")))) {
     return refuse_host(request, reply);
   }
   return has_foreign_origin(request, context_.options.cors) && refuse_origin(request, reply);
@@ -99,17 +102,17 @@ bool HttpEndpoints::filter_metrics(const net::HttpRequest& request, net::HttpRep
 
 bool HttpEndpoints::filter_peers(const net::HttpRequest& request, net::HttpReply& reply) const {
   if (!request.header("origin").empty()) {
-    // Not 403, which tells a member that it was removed.
-    http_error(reply, 400, "the peer port serves no web pages");
+    // Do not use 403, which tells a member that it was removed from the cluster.
+    http_error(reply, 400, "the peer port does not accept requests from web pages (Origin header)");
     return true;
   }
   const std::string_view host = host_name(request.header("host"));
-  if (is_listed_host(request) || is_beyond_dns(host) || is_peer_host(host)) return false;
+  if (is_listed_host(request) || is_ip_or_localhost(host) || is_peer_host(host)) return false;
   return refuse_host(request, reply);
 }
 
-/// The gateway knows users by their tokens alone. Who shows a certificate with a name would take
-/// the call for that user's, so etcd refuses it, and so do we.
+/// The JSON gateway identifies users only by token. A client whose certificate has a common name
+/// would expect the call to run as that user, so the request is rejected, as in etcd.
 bool HttpEndpoints::would_mistake_user(const net::HttpRequest& request) const {
   const std::string_view path = request.path;
   return request.common_name && !request.common_name->empty() && context_.options.common_names &&

@@ -259,10 +259,11 @@ void add_alarms(MetricsText& out, const Context& context) {
 
 void add_divergence(MetricsText& out, const server::Counters& c) {
   for (const server::DivergingKeys& d : c.diverging_keys) {
-    out.gauge("truss_diverging_keys",
-              "On the leader: keys that the member 'server_id' has stored otherwise than most "
-              "members; 'server_id' 0: those of which no majority agrees.",
-              num(d.keys), {{"server_id", server::id_text(d.member)}});
+    out.gauge(
+        "truss_diverging_keys",
+        "Number of keys for which member 'server_id' stores different data than the majority. "
+        "'server_id' 0 counts keys on which no majority agrees. Reported only by the leader.",
+        num(d.keys), {{"server_id", server::id_text(d.member)}});
   }
 }
 
@@ -408,7 +409,7 @@ void add_v2_store(MetricsText& out, const server::MembershipWrites& writes,
 void add_checks(MetricsText& out, const Observed& observed) {
   for (const auto& [key, check] : observed.checks()) {
     const auto& [type, name] = key;
-    out.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", check.fine,
+    out.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", check.passed,
               {{"name", name}, {"type", type}});
     for (const bool fine : {false, true}) {
       const std::uint64_t count = fine ? check.successes : check.errors;

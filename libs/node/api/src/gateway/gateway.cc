@@ -21,15 +21,16 @@ struct Binding {
 
 using server::CompatLevel;
 
-/// Whose JSON others shouldn't wait for.
-constexpr std::size_t kLargeAnswer = 1u << 20;
+/// Larger responses are converted to JSON on the bulk executor, so that they delay no other call.
+constexpr std::size_t kLargeResponseBytes = 1u << 20;
 
-/// A message as JSON: base64, quotes and names make it a half larger.
+/// The size limit for a message as JSON, which base64, quotes and field names make about 50%
+/// larger.
 constexpr std::size_t json_limit(std::size_t message_bytes) { return 2 * message_bytes; }
 
-Error time_is_up() { return {Code::kDeadlineExceeded, "context deadline exceeded"}; }
+Error deadline_exceeded() { return {Code::kDeadlineExceeded, "context deadline exceeded"}; }
 
-// Order matters where two share a path: the first one served wins.
+// If two bindings share a path, the first one that is served wins.
 constexpr Binding kBindings[] = {
     {"kv/range", "/etcdserverpb.KV/Range"},
     {"kv/put", "/etcdserverpb.KV/Put"},
@@ -84,10 +85,10 @@ constexpr Binding kBindings[] = {
     {"auth/role/revoke", "/etcdserverpb.Auth/RoleRevokePermission"},
 };
 
-// Where a call that waits leaves its one answer.
-class OneAnswer final : public StreamPort {
+// Collects the single response of a blocking unary call, such as Lock.
+class SingleResponse final : public StreamPort {
  public:
-  explicit OneAnswer(Done done) : done_(std::move(done)) {}
+  explicit SingleResponse(Done done) : done_(std::move(done)) {}
   std::size_t send(SharedBytes message) override { return answer_ = std::move(message), 0; }
   std::size_t queued_bytes() const override { return 0; }
   void finish(Error status) override {
@@ -117,7 +118,7 @@ CallInfo info_of(const net::HttpRequest& request, CompatLevel level) {
   return info;
 }
 
-// A whole body as one request: its first value, an empty one if there is none.
+// Decodes the first JSON value of the body as the request. A blank body is an empty request.
 Result<SharedBytes> decode_body(const Method& method, ByteView body, JsonDialect dialect) {
   JsonStep step = read_json(body, true);
   switch (step.state) {
@@ -225,7 +226,8 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
   if (body->size() > max_message_bytes(context_)) {
     return reply_error(reply, too_large(body->size()), level, true);
   }
-  if (deadline <= context_.clock.now()) return reply_error(reply, time_is_up(), level, false);
+  if (deadline <= context_.clock.now())
+    return reply_error(reply, deadline_exceeded(), level, false);
   const TimerId timer = answer_at(deadline, reply);
   Done respond = [this, &method, reply, timer](Result<SharedBytes> answer) mutable {
     context_.reads.cancel(timer);
@@ -244,18 +246,19 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
   const CallInfo info = info_of(request, level);
   if (method.unary) return dispatcher_.call(method, info, *std::move(body), std::move(respond));
   const auto handler =
-      dispatcher_.open(method, info, std::make_shared<OneAnswer>(std::move(respond)));
+      dispatcher_.open(method, info, std::make_shared<SingleResponse>(std::move(respond)));
   if (handler == nullptr) return;
   handler->on_message(*std::move(body));
   end_with(reply, handler);
 }
 
-/// Off the server's threads: JSON costs far more than the answer itself.
+/// Chooses the executor that converts a response to JSON. The conversion costs far more than the
+/// response itself, so it must not run on the server's threads.
 Executor& Gateway::json_writer(const Result<SharedBytes>& answer) {
-  return answer && answer->size() > kLargeAnswer ? context_.bulk : context_.reads;
+  return answer && answer->size() > kLargeResponseBytes ? context_.bulk : context_.reads;
 }
 
-/// As Dispatcher::open, also of a unary method.
+/// Works like Dispatcher::open, but also accepts a unary method.
 std::shared_ptr<net::StreamHandler> Gateway::open_call(const Method& method, const CallInfo& info,
                                                        const std::shared_ptr<StreamPort>& port) {
   if (!method.unary) return dispatcher_.open(method, info, port);
@@ -274,18 +277,19 @@ std::shared_ptr<net::StreamHandler> Gateway::open_call(const Method& method, con
   });
 }
 
-/// A call that waits for others ends with its answer, whoever gave it: what the exchange keeps goes
-/// then.
+/// Ends a blocking call when the HTTP exchange releases its callbacks. That happens after any
+/// response, including a timeout, and when the client disconnects.
 void Gateway::end_with(net::HttpReply& reply, const std::shared_ptr<net::StreamHandler>& handler) {
   const auto tell = [handler](void*) { handler->on_done({Code::kCanceled, "context canceled"}); };
   reply.on_disconnect([end = std::shared_ptr<void>(handler.get(), tell)] {});
 }
 
-/// What is answered first counts, so the call may still end well afterwards.
+/// Schedules a timeout response. Only the first response is sent, so the call may still complete
+/// afterwards.
 TimerId Gateway::answer_at(MonoTime deadline, net::HttpReply reply) {
   if (deadline == MonoTime::max()) return TimerId::kNone;
   return context_.reads.post_at(deadline, [this, reply = std::move(reply)]() mutable {
-    reply_error(reply, time_is_up(), context_.level(), false);
+    reply_error(reply, deadline_exceeded(), context_.level(), false);
   });
 }
 
@@ -294,8 +298,8 @@ void Gateway::stream(const Method& method, const net::HttpRequest& request, net:
   const auto call =
       open_stream(method, request, reply, std::make_shared<HttpLines>(reply), deadline);
   if (call == nullptr) return;
-  reply.on_body([call, reply](ByteView piece, bool last) mutable {
-    call->feed(piece, last);
+  reply.on_body([call, reply](ByteView chunk, bool last) mutable {
+    call->feed(chunk, last);
     reply.holds(call->held_bytes());
   });
 }
@@ -315,19 +319,20 @@ void Gateway::web_socket(const Method& method, net::HttpRequest request, net::Ht
       std::make_shared<GatewaySocket>(reply, json_limit(max_message_bytes(context_)));
   const auto call = open_stream(method, request, reply, socket, deadline);
   if (call == nullptr) return;
-  reply.on_body([socket, call](ByteView piece, bool last) {
-    if (!last) socket->receive(piece, *call);  // the request's own end is none of the socket's
+  reply.on_body([socket, call](ByteView chunk, bool last) {
+    // The end of the HTTP request does not end the socket.
+    if (!last) socket->receive(chunk, *call);
   });
 }
 
-/// Null: refused, and answered.
+/// Returns null if the call was rejected. The error response has then been sent.
 std::shared_ptr<GatewayStream> Gateway::open_stream(const Method& method,
                                                     const net::HttpRequest& request,
                                                     net::HttpReply& reply,
                                                     std::shared_ptr<LineSink> sink,
                                                     MonoTime deadline) {
   const CompatLevel level = context_.level();
-  if (deadline <= context_.clock.now()) return sink->refuse(time_is_up(), level), nullptr;
+  if (deadline <= context_.clock.now()) return sink->refuse(deadline_exceeded(), level), nullptr;
   auto port = std::make_shared<JsonLines>(method, std::move(sink), level);
   auto handler = open_call(method, info_of(request, level), port);
   if (handler == nullptr) return nullptr;

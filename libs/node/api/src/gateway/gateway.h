@@ -10,8 +10,8 @@ namespace truss::api {
 class GatewayStream;
 class LineSink;
 
-/// The JSON gateway: POST /v3/… onto the methods of the API, with the rules of grpc-gateway v1
-/// (levels 3.4, 3.5) or v2.
+/// The JSON gateway. It maps POST /v3/… to the API's methods and follows the rules of grpc-gateway
+/// v1 (compatibility levels 3.4 and 3.5) or v2 (later levels).
 class Gateway {
  public:
   Gateway(Context& context, Dispatcher& dispatcher) : context_(context), dispatcher_(dispatcher) {}
@@ -39,7 +39,7 @@ class Gateway {
   Dispatcher& dispatcher_;
 };
 
-/// HTTP status for a gRPC code, as the level's gateway maps it.
+/// Returns the HTTP status for a gRPC code, as etcd's gateway does at this compatibility level.
 int http_status(Code code, server::CompatLevel level);
 
 }  // namespace truss::api

@@ -13,37 +13,38 @@ inline JsonDialect dialect_of(server::CompatLevel level) {
   return level >= server::CompatLevel::k36 ? JsonDialect::kV2 : JsonDialect::kV1;
 }
 
-/// Body of a unary error.
+/// Returns the response body for a failed unary call.
 std::string error_body(const Error& error, server::CompatLevel level);
 /// The line that ends a stream with an error.
 std::string stream_error_line(const Error& error, server::CompatLevel level);
-/// Answers a unary call with an error; `from_call`: it came from the method, not from decoding.
+/// Sends the error response of a unary call. `from_call` is true if the error came from the method
+/// and false if it came from decoding the request.
 void reply_error(net::HttpReply& reply, const Error& error, server::CompatLevel level,
                  bool from_call);
 
-/// The encoded request that one JSON value is. Errors: kInvalidArgument with Go's text.
+/// Converts a JSON value to an encoded request. Errors: kInvalidArgument with Go's message.
 Result<SharedBytes> encode_request(const Method& method, const JsonValue& value,
                                    JsonDialect dialect);
 /// The JSON form of an encoded response. Errors: kInternal if it doesn't parse.
 Result<std::string> response_json(const Method& method, ByteView encoded, JsonDialect dialect);
 
-/// Where the lines of a stream go. Thread: any; calls of one thread keep their order.
+/// The destination of a stream's JSON lines. Thread: any; calls from one thread keep their order.
 class LineSink {
  public:
   virtual ~LineSink() = default;
-  /// Status and header fields, before the first line.
+  /// Sends the status and the headers. Called before the first line.
   virtual void begin(int status, net::Metadata headers) = 0;
   /// Returns the bytes not yet handed to the kernel.
   virtual std::size_t write(std::string line) = 0;
   virtual void end() = 0;
-  /// Instead of all that: the call is refused.
+  /// Rejects the call. Called instead of begin(), write() and end().
   virtual void refuse(const Error& error, server::CompatLevel level) = 0;
-  /// Holds back a client whose requests come faster than they are answered.
+  /// Applies backpressure to a client that sends requests faster than they are served.
   virtual void pause_receiving(bool paused) = 0;
   virtual bool closed() const = 0;
 };
 
-/// A plain HTTP answer in chunks.
+/// Sends the lines as a chunked HTTP response.
 class HttpLines final : public LineSink {
  public:
   explicit HttpLines(net::HttpReply reply) : reply_(std::move(reply)) {}
@@ -62,9 +63,9 @@ class HttpLines final : public LineSink {
   net::HttpReply reply_;
 };
 
-/// Sends a stream's messages as lines `{"result":…}`. The HTTP answer begins with the first.
-/// The answer of a single call goes bare.
-/// Thread: as StreamPort.
+/// Sends a stream's messages as lines of the form `{"result":…}`. The HTTP response starts with the
+/// first message. The response of a unary call is sent without the wrapper.
+/// Thread: the same rules as for StreamPort.
 class JsonLines final : public StreamPort {
  public:
   JsonLines(const Method& method, std::shared_ptr<LineSink> sink, server::CompatLevel level)
@@ -74,11 +75,11 @@ class JsonLines final : public StreamPort {
   void finish(Error status) override;
   void pause_receiving(bool paused) override { sink_->pause_receiving(paused); }
   bool cancelled() const override { return sink_->closed(); }
-  /// The reply has room again.
+  /// Records that the queued output has been sent.
   void drained() { queued_ = 0; }
-  /// Answers with an error of the request itself.
+  /// Rejects the call because the request is invalid.
   void refuse(const Error& error) { sink_->refuse(error, level_); }
-  /// kOk until finish().
+  /// Returns the final status code, or kOk before finish() is called.
   Code ended_with() const { return ended_with_; }
 
  private:

@@ -27,18 +27,18 @@ std::string_view cookie(std::string_view all, std::string_view name) {
 }  // namespace
 
 void GatewaySocket::receive(ByteView bytes, GatewayStream& call) {
-  std::string said;
+  std::string received;
   bool finished = false;
   std::size_t held_bytes = 0;
   {
     const std::lock_guard lock(mutex_);
     socket_.receive(bytes);
     flush();
-    said.swap(said_);
+    received.swap(received_);
     finished = socket_.finished();
     held_bytes = socket_.held_bytes();
   }
-  if (!said.empty()) call.feed(said, false);
+  if (!received.empty()) call.feed(received, false);
   reply_.holds(held_bytes + call.held_bytes());
   if (!finished) return;
   call.gone();

@@ -9,18 +9,19 @@
 
 namespace truss::api {
 
-/// A streaming call of the gateway by WebSocket: each message of the client is a JSON value, each
-/// line of the answer a message. Source: grpc-websocket-proxy.
+/// A gateway call over a WebSocket. Each client message is a JSON value, and each response line is
+/// sent as one message. Source: grpc-websocket-proxy.
 ///
-/// Thread: as LineSink; receive() on the connection's.
+/// Thread: the same rules as for LineSink, but receive() runs on the connection's thread.
 class GatewaySocket final : public LineSink {
  public:
-  /// `reply` has begun with 101.
+  /// `reply` must already have sent the status 101.
   GatewaySocket(net::HttpReply reply, std::size_t max_message_bytes)
       : reply_(std::move(reply)),
-        socket_(max_message_bytes, [this](ByteView text) { said_.append(text).append("\n"); }) {}
+        socket_(max_message_bytes, [this](ByteView text) { received_.append(text).append("\n"); }) {
+  }
 
-  /// Bytes of the client, for `call`.
+  /// Decodes bytes from the client and passes the messages to `call`.
   void receive(ByteView bytes, GatewayStream& call);
 
   void begin(int /*status*/, net::Metadata /*headers*/) override {}
@@ -34,13 +35,13 @@ class GatewaySocket final : public LineSink {
   std::size_t flush();
 
   net::HttpReply reply_;
-  std::mutex mutex_;  ///< guards the rest, and the order of what is written
+  std::mutex mutex_;  ///< guards the fields below and the order of writes
   net::WebSocket socket_;
-  std::string said_;
+  std::string received_;
 };
 
-/// Who a client of a WebSocket is: browsers can't set the field Authorization, so the token comes
-/// as a protocol, `Bearer, TOKEN`, or as the cookie `token`. Empty: neither.
+/// Returns the Authorization value of a WebSocket client, or an empty string. Browsers cannot set
+/// that header, so the token arrives as the subprotocol `Bearer, TOKEN` or as the cookie `token`.
 std::string socket_authorization(const net::HttpRequest& request);
 
 }  // namespace truss::api

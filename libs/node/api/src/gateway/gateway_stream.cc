@@ -8,7 +8,7 @@ GatewayStream::GatewayStream(const Method& method, std::shared_ptr<JsonLines> po
                              std::shared_ptr<net::StreamHandler> handler, Rules rules)
     : method_(method), port_(std::move(port)), handler_(std::move(handler)), rules_(rules) {}
 
-/// Whoever ended the answer, the handler hears of it.
+/// Notifies the handler that the call is over, whichever side ended it.
 GatewayStream::~GatewayStream() {
   if (timers_ != nullptr) timers_->cancel(timer_);
   done({port_->ended_with(), {}});
@@ -24,19 +24,19 @@ void GatewayStream::end_at(MonoTime deadline, Executor& timers) {
   });
 }
 
-void GatewayStream::feed(ByteView piece, bool last) {
+void GatewayStream::feed(ByteView chunk, bool last) {
   if (ended_) return;
-  buffer_ += piece;
+  buffer_ += chunk;
   ByteView rest = buffer_;
   while (!ended_ && step(rest, last)) {
   }
   if (rest.size() < buffer_.size())
-    std::string(rest).swap(buffer_);  // frees what a large value took
+    std::string(rest).swap(buffer_);  // frees the memory of a large value
   if (!ended_ && buffer_.size() > rules_.max_value_bytes) {
     bad({Code::kResourceExhausted, "request too large"});
   }
   if (!last || ended_) return;
-  // No value at all is an empty request, where exactly one is due.
+  // If the method takes exactly one request, an empty body is an empty request.
   if (first_ && !method_.client_streaming) handler_->on_message(SharedBytes());
   end();
 }
@@ -46,7 +46,7 @@ void GatewayStream::writable() {
   if (handler_ != nullptr) handler_->on_writable();
 }
 
-/// Takes one value off `rest`; false if there is none complete.
+/// Consumes one JSON value from `rest`. Returns false if there is no complete, valid value.
 bool GatewayStream::step(ByteView& rest, bool last) {
   if (!last && !scanner_.settled(rest)) return false;
   JsonStep next = read_json(rest, last);
@@ -65,8 +65,8 @@ bool GatewayStream::step(ByteView& rest, bool last) {
   return true;
 }
 
-/// As in grpc-gateway: a bad value ends a stream of requests; in v1, and where one request is due,
-/// the first one refuses the call.
+/// Handles an invalid value as grpc-gateway does. It ends a stream of requests. It rejects the
+/// whole call if the method takes one request, or if it is the first value and the dialect is v1.
 void GatewayStream::bad(Error error) {
   const bool v2 = dialect_of(rules_.level) == JsonDialect::kV2;
   if (method_.client_streaming && (v2 || !first_)) return end();

@@ -10,14 +10,15 @@
 
 namespace truss::api {
 
-/// One streaming call of the gateway: takes the request's JSON values piece by piece and hands them
-/// to the method's handler; what that answers goes out through its JsonLines.
-/// Lives on: the connection's thread. Its end is the handler's.
+/// One streaming call of the gateway. It parses JSON values from the request body as they arrive
+/// and passes them to the method's handler, which responds through JsonLines. Destroying the stream
+/// ends the handler.
+/// Lives on: the connection's thread.
 class GatewayStream {
  public:
   struct Rules {
     server::CompatLevel level;
-    std::size_t max_value_bytes;  ///< of one JSON value
+    std::size_t max_value_bytes;  ///< size limit for one JSON value
   };
   GatewayStream(const Method& method, std::shared_ptr<JsonLines> port,
                 std::shared_ptr<net::StreamHandler> handler, Rules rules);
@@ -25,13 +26,14 @@ class GatewayStream {
   GatewayStream(const GatewayStream&) = delete;
   GatewayStream& operator=(const GatewayStream&) = delete;
 
-  /// Ends the call with DEADLINE_EXCEEDED then; MonoTime::max(): never. `timers` outlives this.
+  /// Ends the call with DEADLINE_EXCEEDED at `deadline`, unless that is MonoTime::max(). `timers`
+  /// must outlive this object.
   void end_at(MonoTime deadline, Executor& timers);
-  void feed(ByteView piece, bool last);
-  /// Of the unfinished value.
+  void feed(ByteView chunk, bool last);
+  /// Returns the buffered size of the incomplete value.
   std::size_t held_bytes() const { return buffer_.size(); }
   void writable();
-  /// The client has left.
+  /// Cancels the call because the client has disconnected.
   void gone() { done({Code::kCanceled, "context canceled"}); }
 
  private:
@@ -42,10 +44,10 @@ class GatewayStream {
 
   const Method& method_;
   std::shared_ptr<JsonLines> port_;
-  std::shared_ptr<net::StreamHandler> handler_;  ///< null once it was told the end
+  std::shared_ptr<net::StreamHandler> handler_;  ///< null after on_done() was called
   const Rules rules_;
   std::string buffer_;
-  JsonScanner scanner_;  ///< of the value that `buffer_` begins with
+  JsonScanner scanner_;  ///< scans the value at the start of `buffer_`
   Executor* timers_ = nullptr;
   TimerId timer_ = TimerId::kNone;
   bool first_ = true;

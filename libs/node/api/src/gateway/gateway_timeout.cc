@@ -7,7 +7,7 @@
 namespace truss::api {
 namespace {
 
-/// Nanoseconds; 0: no unit.
+/// Returns the length of the unit in nanoseconds, or 0 if the letter is not a unit.
 std::int64_t unit_of(char letter) {
   switch (letter) {
     case 'H':

@@ -7,12 +7,12 @@
 
 namespace truss::api {
 
-/// What the header `Grpc-Timeout` allows a call of the gateway: `500m`, a number with one of the
-/// units H, M, S, m, u, n. None and 0 are no limit: Duration::max().
-/// Errors: kInvalidArgument with etcd's text.
+/// Parses a `Grpc-Timeout` header such as `500m`: a number followed by one of the units H, M, S, m,
+/// u or n. Returns Duration::max() (no limit) if the header is empty or zero.
+/// Errors: kInvalidArgument with etcd's message.
 Result<Duration> gateway_timeout(std::string_view header);
 
-/// MonoTime::max() if that is so far away.
+/// Returns `now + timeout`, or MonoTime::max() if the sum would overflow.
 MonoTime deadline_after(MonoTime now, Duration timeout);
 
 }  // namespace truss::api

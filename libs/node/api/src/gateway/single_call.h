@@ -7,7 +7,7 @@
 
 namespace truss::api {
 
-/// Stands where a stream's handler would, for a unary method called by WebSocket: the client's
+/// Adapts a unary method to the stream handler interface, for calls over a WebSocket. The client's
 /// first message is the request.
 class SingleCall final : public net::StreamHandler {
  public:

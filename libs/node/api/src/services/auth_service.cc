@@ -107,11 +107,12 @@ void AuthService::propose(Op op, const CallInfo& info, ByteView request, Fill fi
       });
 }
 
-// --- What is looked at before it goes into the log -------------------------------------------
+// --- Validation before a request is proposed ---------------------------------------------------
 
-/// The last patches of 3.4 refuse it where it is applied, and the first ones take it. What isn't
-/// written can't part members of both. Whoever isn't root is refused by the entry, as with etcd.
-bool AuthService::ends_here(const CallInfo& info, const Result<>& wrong) const {
+/// Late patches of etcd 3.4 reject such a request when they apply it, and early patches accept it.
+/// Keeping it out of the raft log prevents these members from diverging. A request from a user
+/// without the root role is still proposed and is rejected when it is applied, as in etcd.
+bool AuthService::rejects_locally(const CallInfo& info, const Result<>& wrong) const {
   return !wrong && context_.level() == server::CompatLevel::k34 &&
          context_.server.auth_store().is_admin_permitted(info.by);
 }
@@ -122,12 +123,13 @@ void AuthService::role_grant_permission(const CallInfo& info, ByteView bytes, Do
   const bool wrong = request.has_perm() && !auth::is_valid_range(given);
   const Result<> refusal =
       wrong ? Result<>(Unexpected(auth::errors::invalid_auth_management())) : Result<>();
-  if (ends_here(info, refusal)) return done(Unexpected(refusal.error()));
+  if (rejects_locally(info, refusal)) return done(Unexpected(refusal.error()));
   propose<pb::AuthRoleGrantPermissionResponse>(Op::kAuthRoleGrantPermission, info, bytes, kNothing,
                                                std::move(done));
 }
 
-/// A name that is too long must not reach the log: members of etcd die of it at each start.
+/// A name that is too long must not reach the raft log: etcd members would crash on it at every
+/// start.
 void AuthService::role_add(const CallInfo& info, ByteView bytes, Done done) {
   const auto fits = auth::check_name(parse<pb::AuthRoleAddRequest>(bytes).name());
   if (!fits) return done(Unexpected(fits.error()));
@@ -139,10 +141,10 @@ void AuthService::user_add(const CallInfo& info, ByteView bytes, Done done) {
   if (const auto fits = auth::check_name(request.name()); !fits)
     return done(Unexpected(fits.error()));
   const bool takes_password = !request.options().no_password();
-  const Result<> fine = takes_password && !request.name().empty()
-                            ? auth::check_password(request.password())
-                            : Result<>();
-  if (ends_here(info, fine)) return done(Unexpected(fine.error()));
+  const Result<> status = takes_password && !request.name().empty()
+                              ? auth::check_password(request.password())
+                              : Result<>();
+  if (rejects_locally(info, status)) return done(Unexpected(status.error()));
   if (!takes_password || context_.level() == server::CompatLevel::k34) {
     return propose<pb::AuthUserAddResponse>(Op::kAuthUserAdd, info, bytes, kNothing,
                                             std::move(done));
@@ -153,8 +155,8 @@ void AuthService::user_add(const CallInfo& info, ByteView bytes, Done done) {
 
 void AuthService::user_change_password(const CallInfo& info, ByteView bytes, Done done) {
   auto request = parse<pb::AuthUserChangePasswordRequest>(bytes);
-  const Result<> fine = auth::check_password(request.password());
-  if (ends_here(info, fine)) return done(Unexpected(fine.error()));
+  const Result<> status = auth::check_password(request.password());
+  if (rejects_locally(info, status)) return done(Unexpected(status.error()));
   if (request.password().empty() || context_.level() == server::CompatLevel::k34) {
     return propose<pb::AuthUserChangePasswordResponse>(Op::kAuthUserChangePassword, info, bytes,
                                                        kNothing, std::move(done));

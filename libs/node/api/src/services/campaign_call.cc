@@ -23,10 +23,10 @@ void CampaignCall::queue_up(std::int64_t lease) {
   lease_ = lease;
   key_ = session_key(name_, lease);
   pb::TxnRequest txn;
-  *txn.add_compare() = made_in(key_, 0);
+  *txn.add_compare() = created_at(key_, 0);
   *txn.add_success() = put(key_, value_, lease);
   *txn.add_failure() = get(key_);
-  // Also if the client has left meanwhile: the key must go again.
+  // Handle the response even if the client has left, because the key must then be deleted.
   ask<pb::TxnResponse>(
       "/etcdserverpb.KV/Txn", txn, [this](const pb::TxnResponse& response) { queued(response); },
       true);
@@ -35,22 +35,22 @@ void CampaignCall::queue_up(std::int64_t lease) {
 void CampaignCall::queued(const pb::TxnResponse& response) {
   header_ = response.header();
   if (response.succeeded()) {
-    made_ = response.header().revision();
-    return over() ? withdraw() : wait_in_line(name_, made_ - 1);
+    create_revision_ = response.header().revision();
+    return over() ? withdraw() : wait_in_line(name_, create_revision_ - 1);
   }
   if (over()) return;
   const auto& own = response.responses(0).response_range().kvs(0);
-  made_ = own.create_revision();
-  own.value() == value_ ? wait_in_line(name_, made_ - 1) : change_value();
+  create_revision_ = own.create_revision();
+  own.value() == value_ ? wait_in_line(name_, create_revision_ - 1) : change_value();
 }
 
-/// The session campaigned before, with another value.
+/// Updates the value of a session that has already campaigned with a different one.
 void CampaignCall::change_value() {
   pb::TxnRequest txn;
-  *txn.add_compare() = made_in(key_, made_);
+  *txn.add_compare() = created_at(key_, create_revision_);
   *txn.add_success() = put(key_, value_, lease_);
   ask<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn, [this](const pb::TxnResponse& response) {
-    if (response.succeeded()) return wait_in_line(name_, made_ - 1);
+    if (response.succeeded()) return wait_in_line(name_, create_revision_ - 1);
     refuse({Code::kUnknown, "election: not leader"});
   });
 }
@@ -61,15 +61,15 @@ void CampaignCall::first() {
   auto& leader = *response.mutable_leader();
   leader.set_name(name_);
   leader.set_key(key_);
-  leader.set_rev(made_);
+  leader.set_rev(create_revision_);
   leader.set_lease(lease_);
   answer(response);
 }
 
 void CampaignCall::withdraw() {
-  if (made_ == 0) return;
+  if (create_revision_ == 0) return;
   pb::TxnRequest txn;
-  *txn.add_compare() = made_in(key_, std::exchange(made_, 0));
+  *txn.add_compare() = created_at(key_, std::exchange(create_revision_, 0));
   *txn.add_success() = remove(key_);
   ask<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn, [](const pb::TxnResponse&) {});
 }

@@ -7,7 +7,7 @@
 
 namespace truss::api {
 
-/// One Election.Campaign: its key waits until it is the oldest.
+/// One Election.Campaign call. It waits until its key is the oldest in the election.
 /// Lives on: the watch executor.
 class CampaignCall final : public WaitingCall {
  public:
@@ -27,7 +27,7 @@ class CampaignCall final : public WaitingCall {
   std::string value_;
   std::string key_;
   std::int64_t lease_ = 0;
-  std::int64_t made_ = 0;  ///< revision of our key; 0: it doesn't stand in the queue
+  std::int64_t create_revision_ = 0;  ///< create revision of the key; 0 if it is not in the queue
   etcdserverpb::ResponseHeader header_;
 };
 

@@ -8,7 +8,7 @@
 
 namespace truss::api {
 
-/// The services that are made of calls to the others. `table` outlives them.
+/// The services that are implemented by calling other services. `table` must outlive them.
 struct CompositeServices {
   CompositeServices(Context& context, MethodTable& table) : lock(context), election(context) {
     lock.register_methods(table);

@@ -10,8 +10,8 @@
 
 namespace truss::api {
 
-/// Streams that have something to send take their turns in one task, so that what goes to the same
-/// connection leaves in one write, and one wake-up does for all.
+/// Drains all streams with pending output in one task. Output for the same connection is then sent
+/// in one write, and the thread is woken only once.
 class DrainRound {
  public:
   class Stream {
@@ -20,12 +20,13 @@ class DrainRound {
     /// Lives on: the executor.
     virtual void drain() = 0;
   };
-  /// Must outlive the executor's thread.
+  /// The DrainRound must outlive the executor's thread.
   explicit DrainRound(Executor& executor) : executor_(executor) {}
 
-  /// Drains `stream`, which has `bytes` to send, in the next round, if it is still there. That
-  /// begins when the caller's turn ends, unless the bytes are many: such a turn may go on to bring
-  /// more than the stream has room for, and its watches would have to catch up from history.
+  /// Drains `stream` in the next round, if it still exists. The round starts when the caller's
+  /// current task ends, or immediately if `bytes`, the size of the pending output, is large.
+  /// Otherwise that task could overflow the stream's queue, and its watches would have to catch up
+  /// from history.
   /// Thread: any.
   void add(std::weak_ptr<Stream> stream, std::size_t bytes) {
     {
@@ -39,8 +40,8 @@ class DrainRound {
 
   Executor& executor() const { return executor_; }
 
-  /// The encoding of a response with events: made once for all streams that send these in one
-  /// round. Lives on: the executor.
+  /// Returns the encoding of a response with events. It is computed once for all streams that send
+  /// the same events in one round. Lives on: the executor.
   WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response) {
     for (const Encoded& known : encoded_) {
       if (known.events.shares(response.events) && known.revision == response.revision)

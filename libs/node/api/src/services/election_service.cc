@@ -18,7 +18,7 @@ Unexpected no_leader_key() { return fail(Code::kUnknown, "\"leader\" field must 
 
 pb::TxnRequest if_leader(const LeaderKey& leader, pb::RequestOp then) {
   pb::TxnRequest txn;
-  *txn.add_compare() = made_in(leader.key(), leader.rev());
+  *txn.add_compare() = created_at(leader.key(), leader.rev());
   *txn.add_success() = std::move(then);
   return txn;
 }

@@ -12,7 +12,7 @@ namespace truss::api {
 class ElectionService {
  public:
   explicit ElectionService(Context& context) : context_(context) {}
-  /// `table` outlives the calls, and has the services KV and Lease.
+  /// `table` must outlive the calls and must contain the KV and Lease services.
   void register_methods(MethodTable& table);
 
  private:

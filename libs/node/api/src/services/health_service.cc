@@ -21,7 +21,7 @@ Status::ServingStatus status_of(bool serving) {
 
 }  // namespace
 
-/// Hears of every change.
+/// One Health.Watch call. It sends every change of the serving status.
 class HealthService::Watch final : public net::StreamHandler,
                                    public std::enable_shared_from_this<HealthService::Watch> {
  public:

@@ -8,11 +8,11 @@
 
 namespace truss::api {
 
-/// The standard gRPC health service, by which clients choose their members. Thread: any.
+/// The standard gRPC health service, which clients use to choose a member. Thread: any.
 class HealthService {
  public:
   void register_methods(MethodTable& table);
-  /// Tells everybody who watches.
+  /// Sets the serving status and notifies all watchers.
   void set_serving(bool serving);
 
  private:
@@ -20,7 +20,7 @@ class HealthService {
   void add(const std::shared_ptr<Watch>& watch);
   bool serving();
 
-  std::mutex mutex_;  ///< guards those below
+  std::mutex mutex_;  ///< guards the fields below
   bool serving_ = true;
   std::vector<std::weak_ptr<Watch>> watches_;
 };

@@ -19,12 +19,12 @@ std::shared_ptr<KeyWatch> KeyWatch::start(const Context& context, const mvcc::Wa
 }
 
 void KeyWatch::drain() {
-  const auto self = shared_from_this();  // the owner may go
+  const auto self = shared_from_this();  // the callback may release the last owner
   while (on_response_) {
     const auto response = queue_->take();
     if (!response) return;
     if (response->created && !response->canceled) continue;
-    const OnResponse tell = on_response_;  // stop() forgets it
+    const OnResponse tell = on_response_;  // copied because stop() clears it
     tell(*response);
   }
 }

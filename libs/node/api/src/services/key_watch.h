@@ -9,12 +9,12 @@
 
 namespace truss::api {
 
-/// Watches keys for a service of ours, as a client's stream with one watch would.
+/// Watches keys on behalf of an internal service, like a client stream with a single watch.
 ///
-/// Lives on: the watch executor. Ends with its last owner, or stop().
+/// Lives on: the watch executor. The watch ends when stop() is called or the object is destroyed.
 class KeyWatch final : public std::enable_shared_from_this<KeyWatch> {
  public:
-  /// Gets every response but the acknowledgement; may call stop().
+  /// Receives every response except the `created` acknowledgement. It may call stop().
   using OnResponse = std::function<void(const mvcc::WatchResponse&)>;
 
   static std::shared_ptr<KeyWatch> start(const Context& context, const mvcc::WatchRequest& request,
@@ -25,7 +25,7 @@ class KeyWatch final : public std::enable_shared_from_this<KeyWatch> {
   explicit KeyWatch(OnResponse on_response) : on_response_(std::move(on_response)) {}
   void drain();
 
-  OnResponse on_response_;  ///< null: stopped
+  OnResponse on_response_;  ///< null after stop()
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
 };

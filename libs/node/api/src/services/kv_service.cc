@@ -19,15 +19,15 @@ bool failed(Result<T>& result, Done& done) {
   return true;
 }
 
-/// Whether a request or an answer of so many bytes may be taken up. Small ones pass whatever else
-/// is asked.
-Result<> check_room(const Context& context, std::string_view what, std::size_t bytes) {
-  constexpr std::size_t kAlwaysTaken = 64 << 10;
-  if (bytes <= kAlwaysTaken || context.memory.has_room(bytes)) return {};
+/// Checks that a request or response of this size fits under the memory limit. Small ones always
+/// pass.
+Result<> check_memory(const Context& context, std::string_view what, std::size_t bytes) {
+  constexpr std::size_t kAlwaysAllowedBytes = 64 << 10;
+  if (bytes <= kAlwaysAllowedBytes || context.memory.has_room(bytes)) return {};
   return Unexpected(errors::no_memory(what, bytes));
 }
 
-/// Whether a range may take so long that others shouldn't wait behind it.
+/// Whether a range may take so long that other reads should not queue behind it.
 bool takes_long(const mvcc::Store& store, const mvcc::RangeRequest& range) {
   constexpr std::int64_t kFewKeys = 1'000;
   const bool stops_early = range.sort_order == mvcc::SortOrder::kNone &&
@@ -82,8 +82,8 @@ void KvService::register_methods(MethodTable& table) {
 }
 
 template <class Read>
-void KvService::when_readable(Wanted wanted, const CallInfo& info, Done done, Read read) {
-  if (wanted.serializable && !wanted.takes_long) return read(info.by, done);
+void KvService::when_readable(ReadOptions options, const CallInfo& info, Done done, Read read) {
+  if (options.serializable && !options.takes_long) return read(info.by, done);
   struct Waiting {
     Done done;
     Read read;
@@ -92,9 +92,9 @@ void KvService::when_readable(Wanted wanted, const CallInfo& info, Done done, Re
   std::unique_ptr<Waiting> waiting(new Waiting{std::move(done), std::move(read), {}});
   waiting->who.token = info.token;
   waiting->who.common_name = info.common_name;
-  if (wanted.takes_long) waiting->who.call = info.call;
-  Executor& executor = wanted.takes_long ? context_.bulk : context_.reads;
-  auto go_on = [this, &executor, waiting = std::move(waiting)](Result<> ready) mutable {
+  if (options.takes_long) waiting->who.call = info.call;
+  Executor& executor = options.takes_long ? context_.bulk : context_.reads;
+  auto resume = [this, &executor, waiting = std::move(waiting)](Result<> ready) mutable {
     if (failed(ready, waiting->done)) return;
     executor.post([this, waiting = std::move(waiting)]() mutable {
       if (context_.stopping) return waiting->done(Unexpected(server::errors::stopped()));
@@ -106,35 +106,36 @@ void KvService::when_readable(Wanted wanted, const CallInfo& info, Done done, Re
       waiting->read(*by, waiting->done);
     });
   };
-  if (wanted.serializable) return go_on({});
-  context_.server.kv().linearizable_read_notify(std::move(go_on));
+  if (options.serializable) return resume({});
+  context_.server.kv().linearizable_read_notify(std::move(resume));
 }
 
 void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
   auto decoded = decode_range(request.view());
   if (failed(decoded, done)) return;
-  if (auto fine = mvcc::check_range(*decoded, strict_sort()); failed(fine, done)) return;
-  if (auto fine = admitted(info); failed(fine, done)) return;
-  const Wanted wanted{decoded->serializable, takes_long(context_.server.store(), *decoded)};
-  if (!wanted.serializable && context_.is_learner()) {
+  if (auto status = mvcc::check_range(*decoded, strict_sort()); failed(status, done)) return;
+  if (auto status = admitted(info); failed(status, done)) return;
+  const ReadOptions options{decoded->serializable, takes_long(context_.server.store(), *decoded)};
+  if (!options.serializable && context_.is_learner()) {
     return done(Unexpected(learner_refusal(context_)));
   }
-  when_readable(wanted, info, std::move(done),
+  when_readable(options, info, std::move(done),
                 [this, request = std::move(request), range = *decoded](
                     const auth::AuthInfo& by, Done& answer) { read_range(by, range, answer); });
 }
 
 void KvService::read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& range, Done& done) {
-  if (auto fine = permissions().check(by, range); failed(fine, done)) return;
+  if (auto status = permissions().check(by, range); failed(status, done)) return;
   const MonoTime start = context_.clock.now();
   auto result = context_.server.store().range(range);
   Observed::Ranges& times = context_.observed.ranges;
   (result ? times.good : times.failed).add(context_.clock.now() - start);
-  if (auto fine = still_permitted(context_, by); failed(fine, done)) return;
+  if (auto status = still_permitted(context_, by); failed(status, done)) return;
   if (failed(result, done)) return;
   const Header header = context_.header();
   if (context_.memory.is_set()) {
-    if (auto fine = check_room(context_, "answer", range_size(header, *result)); failed(fine, done))
+    if (auto status = check_memory(context_, "response", range_size(header, *result));
+        failed(status, done))
       return;
   }
   done(encode_range(header, *result));
@@ -152,17 +153,17 @@ void KvService::propose(server::Op op, SharedBytes body, const auth::AuthInfo& b
 void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   auto decoded = decode_put(request.view());
   if (failed(decoded, done)) return;
-  if (auto fine = mvcc::check_put(*decoded); failed(fine, done)) return;
-  if (auto fine = admitted(info); failed(fine, done)) return;
-  if (auto fine = check_room(context_, "request", request.size()); failed(fine, done)) return;
+  if (auto status = mvcc::check_put(*decoded); failed(status, done)) return;
+  if (auto status = admitted(info); failed(status, done)) return;
+  if (auto status = check_memory(context_, "request", request.size()); failed(status, done)) return;
   propose(server::Op::kPut, std::move(request), info.by, std::move(done));
 }
 
 void KvService::delete_range(const CallInfo& info, SharedBytes request, Done done) {
   auto decoded = decode_delete_range(request.view());
   if (failed(decoded, done)) return;
-  if (auto fine = mvcc::check_delete_range(*decoded); failed(fine, done)) return;
-  if (auto fine = admitted(info); failed(fine, done)) return;
+  if (auto status = mvcc::check_delete_range(*decoded); failed(status, done)) return;
+  if (auto status = admitted(info); failed(status, done)) return;
   propose(server::Op::kDeleteRange, std::move(request), info.by, std::move(done));
 }
 
@@ -170,27 +171,29 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
   auto decoded = decode_txn(request.view());
   if (failed(decoded, done)) return;
   const auto max_ops = context_.server.config().max_txn_ops;
-  if (auto fine = mvcc::check_txn(*decoded, max_ops, strict_sort()); failed(fine, done)) return;
-  if (auto fine = admitted(info); failed(fine, done)) return;
+  if (auto status = mvcc::check_txn(*decoded, max_ops, strict_sort()); failed(status, done)) return;
+  if (auto status = admitted(info); failed(status, done)) return;
   if (!mvcc::is_read_only(*decoded)) {
-    if (auto fine = check_room(context_, "request", request.size()); failed(fine, done)) return;
-    // Caution: 3.4 and 3.5 let an unknown sort target into the log and then die of it, on every
-    // restart; what we log must be fit for them.
+    if (auto status = check_memory(context_, "request", request.size()); failed(status, done))
+      return;
+    // Caution: etcd 3.4 and 3.5 accept an unknown sort target into the raft log and then crash on
+    // it at every restart. Never propose such an entry.
     if (!strict_sort()) {
-      if (auto fine = mvcc::check_txn(*decoded, max_ops, true); failed(fine, done)) return;
+      if (auto status = mvcc::check_txn(*decoded, max_ops, true); failed(status, done)) return;
     }
     return write_txn(info, std::move(request), *std::move(decoded), std::move(done));
   }
-  const Wanted wanted{mvcc::is_serializable(*decoded),
-                      takes_long(context_.server.store(), *decoded)};
-  when_readable(wanted, info, std::move(done),
+  const ReadOptions options{mvcc::is_serializable(*decoded),
+                            takes_long(context_.server.store(), *decoded)};
+  when_readable(options, info, std::move(done),
                 [this, request = std::move(request), txn = *std::move(decoded)](
                     const auth::AuthInfo& by, Done& answer) { read_txn(by, txn, answer); });
 }
 
-/// Caution: up to 3.6, members of etcd drop the top-level ranges of a txn that another member has
-/// proposed, and so write what that one refuses for a range. Nothing is logged that could be
-/// refused so: permissions are checked here, revisions as propose_txn() says.
+/// Caution: up to 3.6, etcd members skip the top-level ranges of a transaction that another member
+/// proposed. They would apply its writes even if the proposer rejects it because of a range. So no
+/// transaction that could fail this way is proposed: this function checks the permissions, and
+/// propose_txn() handles the revisions.
 void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
                           Done done) {
   if (info.by.revision <= context_.server.auth_store().revision() &&
@@ -201,13 +204,14 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
   when_readable({.serializable = false, .takes_long = false}, info, std::move(done),
                 [this, request = std::move(request), txn = std::move(txn)](const auth::AuthInfo& by,
                                                                            Done& answer) {
-                  if (auto fine = permissions().check(by, txn); failed(fine, answer)) return;
+                  if (auto status = permissions().check(by, txn); failed(status, answer)) return;
                   propose_txn(by, request, txn, std::move(answer));
                 });
 }
 
-/// A revision that is fine now may be compacted before the entry is applied. So a range that names
-/// one is logged inside a nested txn, where every member of every release judges it.
+/// A revision that is valid now may be compacted before the entry is applied. A range that
+/// specifies a revision is therefore proposed inside a nested transaction, which members of every
+/// release check.
 void KvService::propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc::TxnRequest txn,
                             Done done) {
   if (!has_dated_range(txn))
@@ -223,13 +227,14 @@ void KvService::propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc:
 }
 
 void KvService::read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done) {
-  if (auto fine = permissions().check(by, txn); failed(fine, done)) return;
+  if (auto status = permissions().check(by, txn); failed(status, done)) return;
   auto result = mvcc::read_txn(context_.server.store(), txn);
-  if (auto fine = still_permitted(context_, by); failed(fine, done)) return;
+  if (auto status = still_permitted(context_, by); failed(status, done)) return;
   if (failed(result, done)) return;
   const Header header = context_.header();
   if (context_.memory.is_set()) {
-    if (auto fine = check_room(context_, "answer", txn_size(header, *result)); failed(fine, done))
+    if (auto status = check_memory(context_, "response", txn_size(header, *result));
+        failed(status, done))
       return;
   }
   done(encode_txn(header, *result));

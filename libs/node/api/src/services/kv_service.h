@@ -20,23 +20,23 @@ class KvService {
   void compact(const CallInfo& info, SharedBytes request, Done done);
 
   bool strict_sort() const { return context_.level() >= server::CompatLevel::k36; }
-  struct Wanted {
+  struct ReadOptions {
     bool serializable;
     bool takes_long;
   };
-  /// Runs read(by, done) at once if it is serializable and short, else on the read executor (a long
-  /// one on that for long work) after a read index, for who the caller is by then: users and roles
-  /// may have changed meanwhile.
+  /// Runs read(by, done). A short serializable read runs immediately. Any other read runs on the
+  /// read executor, or on the bulk executor if it is long, and a linearizable one first waits for a
+  /// read index. The caller is then identified again, because users and roles may have changed.
   template <class Read>
-  void when_readable(Wanted wanted, const CallInfo& info, Done done, Read read);
+  void when_readable(ReadOptions options, const CallInfo& info, Done done, Read read);
   void read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& range, Done& done);
   void read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done);
   /// `txn` is decoded from `request`.
   void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose(server::Op op, SharedBytes body, const auth::AuthInfo& by, Done done);
-  /// What is asked of this member is judged as the latest release does, even while the log's
-  /// entries have to be judged as an older one did.
+  /// Requests to this member are authorized by the rules of the latest etcd release, even while
+  /// raft entries must be authorized by the rules of an older one.
   server::Permissions permissions() const {
     return {context_.server.auth_store(), context_.server.lessor(),
             server::Permissions::Rule::kStrict};
@@ -45,7 +45,8 @@ class KvService {
   Context& context_;
 };
 
-/// Encodes what applying a proposal gave: the result's own message, or a bare header.
+/// Encodes the result of an applied proposal as its response message, or as a header alone if it
+/// has none.
 SharedBytes encode_applied(const Context& context, const server::ApplyResponse& applied);
 
 }  // namespace truss::api

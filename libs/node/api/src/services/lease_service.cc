@@ -16,7 +16,7 @@
 namespace truss::api {
 namespace {
 
-// The numbers of a request that has only number fields 1 and 2.
+// The values of a request whose only fields are the integers 1 and 2.
 struct TwoNumbers {
   std::int64_t first = 0;
   std::int64_t second = 0;
@@ -40,7 +40,7 @@ SharedBytes encode_id_ttl(const Header& header, std::int64_t id, std::int64_t tt
   });
 }
 
-// One LeaseKeepAlive stream: renews one lease after the other, in the order asked for.
+// One LeaseKeepAlive stream. It renews leases one at a time, in request order.
 class KeepAlive final : public net::StreamHandler, public std::enable_shared_from_this<KeepAlive> {
  public:
   KeepAlive(Context& context, const CallInfo& info, std::shared_ptr<StreamPort> port)
@@ -70,16 +70,16 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
  private:
   static constexpr std::size_t kMaxWaiting = 64;
 
-  // Invariant: busy_, and one call of this under way.
+  // Requires busy_ to be set. Only one call of this function runs at a time.
   void renew_waiting() {
     while (const auto id = next()) {
       one_side_done_ = false;
       renew_next(*id);
-      if (!one_side_done_.exchange(true)) return;  // the answer is still to come, and goes on
+      if (!one_side_done_.exchange(true)) return;  // answer() continues the loop later
     }
   }
 
-  // nullopt: none waits, and busy_ is over.
+  // Returns the next lease ID. If none is waiting, clears busy_ and returns nullopt.
   std::optional<std::int64_t> next() {
     const std::lock_guard lock(mutex_);
     if (waiting_.empty() || port_->cancelled()) {
@@ -101,10 +101,10 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
 
   void renew(std::int64_t id, Result<auth::AuthInfo> by) {
     if (!by) return port_->finish(std::move(by).error());
-    if (auto fine = may_renew_lease(context_, *by, lease::LeaseId{id}); !fine) {
-      return port_->finish(std::move(fine).error());
+    if (auto status = may_renew_lease(context_, *by, lease::LeaseId{id}); !status) {
+      return port_->finish(std::move(status).error());
     }
-    // The header is older than the renewal, so that its revision never promises too much.
+    // Take the header before the renewal, so that its revision is never newer than the renewal.
     const Header header = context_.header(context_.server.store().current_revision());
     context_.server.leases().renew(
         id, [self = shared_from_this(), header, id](Result<std::int64_t> ttl) {
@@ -122,8 +122,9 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
       return port_->finish(std::move(ttl).error());
     }
     port_->send(encode_id_ttl(header, id, ttl.value_or(0)));
-    if (!one_side_done_.exchange(true)) return;  // inside renew_waiting(), which goes on
-    // Posted: the queue may be long, and this thread's work is another.
+    // Renew_waiting() is still running and continues.
+    if (!one_side_done_.exchange(true)) return;
+    // Post the remaining work, because the queue may be long and this thread has other duties.
     context_.reads.post([self = shared_from_this()] { self->renew_waiting(); });
   }
 
@@ -135,7 +136,8 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   bool busy_ = false;
   bool held_back_ = false;
   bool half_closed_ = false;
-  std::atomic<bool> one_side_done_{false};  ///< of a renewal: who began it, or its answer
+  /// Set by whichever finishes first: starting a renewal, or handling its response.
+  std::atomic<bool> one_side_done_{false};
 };
 
 }  // namespace
@@ -179,8 +181,8 @@ void LeaseService::revoke(const CallInfo& info, ByteView request, Done done) {
 void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done done) {
   const auto [id, keys] = read_numbers(request);
   if (keys != 0) {
-    if (auto fine = may_see_lease(context_, info.by, lease::LeaseId{id}); !fine) {
-      return done(Unexpected(std::move(fine).error()));
+    if (auto status = may_see_lease(context_, info.by, lease::LeaseId{id}); !status) {
+      return done(Unexpected(std::move(status).error()));
     }
   }
   const auth::AuthInfo by = keys != 0 ? info.by : auth::AuthInfo{};
@@ -188,8 +190,8 @@ void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done don
   context_.server.leases().time_to_live(
       id, keys != 0,
       [this, header, id = id, by, done = std::move(done)](Result<lease::LeaseInfo> found) mutable {
-        if (auto fine = still_permitted(context_, by); found && !fine) {
-          return done(Unexpected(std::move(fine).error()));
+        if (auto status = still_permitted(context_, by); found && !status) {
+          return done(Unexpected(std::move(status).error()));
         }
         if (!found && !mvcc::errors::is(found.error(), mvcc::errors::lease_not_found())) {
           return done(Unexpected(std::move(found).error()));
@@ -209,8 +211,8 @@ void LeaseService::leases(const CallInfo& info, ByteView /*request*/, Done done)
   const Header header = context_.header(context_.server.store().current_revision());
   const auto ids = context_.server.lessor().leases();
   for (const lease::LeaseId id : ids) {
-    if (auto fine = may_see_lease(context_, info.by, id); !fine) {
-      return done(Unexpected(std::move(fine).error()));
+    if (auto status = may_see_lease(context_, info.by, id); !status) {
+      return done(Unexpected(std::move(status).error()));
     }
   }
   done(wire::encode([&](auto& out) {

@@ -25,12 +25,12 @@ class LockCall final : public WaitingCall {
   void queue_up(std::int64_t lease) {
     const std::string key = session_key(name_, lease);
     pb::TxnRequest txn;
-    *txn.add_compare() = made_in(key, 0);
+    *txn.add_compare() = created_at(key, 0);
     *txn.add_success() = put(key, "", lease);
     *txn.add_success()->mutable_request_range() = oldest_key(name_);
     *txn.add_failure() = get(key);
     *txn.add_failure()->mutable_request_range() = oldest_key(name_);
-    // Also if the client has left meanwhile: the key must go again.
+    // Handle the response even if the client has left, because the key must then be deleted.
     ask<pb::TxnResponse>(
         "/etcdserverpb.KV/Txn", txn,
         [this, key](const pb::TxnResponse& response) { queued(key, response); }, true);
@@ -47,7 +47,8 @@ class LockCall final : public WaitingCall {
     wait_in_line(name_, made - 1);
   }
 
-  /// If the lease ended while it waited, somebody else may have the lock by now.
+  /// Checks that the key still exists. If the lease expired during the wait, another client may
+  /// hold the lock.
   void first() override {
     pb::RangeRequest own;
     own.set_key(key_);
@@ -73,7 +74,7 @@ class LockCall final : public WaitingCall {
   }
 
   std::string name_;
-  std::string key_;  ///< ours, once it stands in the queue
+  std::string key_;  ///< this call's key, once it is in the queue
 };
 
 }  // namespace

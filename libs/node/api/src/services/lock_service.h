@@ -9,7 +9,7 @@ namespace truss::api {
 class LockService {
  public:
   explicit LockService(Context& context) : context_(context) {}
-  /// `table` outlives the calls, and has the services KV and Lease.
+  /// `table` must outlive the calls and must contain the KV and Lease services.
   void register_methods(MethodTable& table);
 
  private:

@@ -41,7 +41,7 @@ void ObserveCall::find_leader() {
       "/etcdserverpb.KV/Range", oldest_key(name_),
       [self = shared_from_this()](Result<etcdserverpb::RangeResponse> found) {
         if (self->over_) return;
-        // Who may not read the keys observes nothing: etcd's stream ends well.
+        // As in etcd, the stream ends with OK if the caller may not read the keys.
         if (!found) return self->port_->finish({Code::kOk, ""});
         const std::int64_t revision = found->header().revision();
         if (found->kvs().empty()) return self->await_leader(revision);
@@ -70,7 +70,8 @@ void ObserveCall::watch(const mvcc::WatchRequest& request,
     const auto watched = self->watch_;
     for (const mvcc::Event& event : response.events) {
       (self.get()->*look)(event);
-      if (self->watch_ != watched || self->over_) return;  // it watches something else now
+      // The handler replaced the watch or ended the call.
+      if (self->watch_ != watched || self->over_) return;
     }
   };
   watch_ = KeyWatch::start(context_, request, hear);

@@ -10,9 +10,9 @@
 
 namespace truss::api {
 
-/// One Election.Observe: tells each leader, and each value that it proclaims, in order; the latest
-/// always, of those that come fast perhaps not all.
-/// Lives on: the watch executor; StreamHandler's callbacks only post.
+/// One Election.Observe call. It reports each leader and each proclaimed value in order. It may
+/// skip some in a rapid sequence of changes, but always reports the latest.
+/// Lives on: the watch executor. The StreamHandler callbacks only post tasks to it.
 class ObserveCall final : public net::StreamHandler,
                           public std::enable_shared_from_this<ObserveCall> {
  public:

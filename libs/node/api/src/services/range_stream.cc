@@ -15,13 +15,13 @@ namespace {
 namespace pb = etcdserverpb;
 
 constexpr std::int64_t kFirstKeys = 10;
-constexpr std::size_t kPauseAt = 1u << 20;  // bytes that wait for the client
+constexpr std::size_t kPauseAt = 1u << 20;  // bytes queued for the client
 
-/// What one Range can say and a stream of them can't.
+/// Rejects the options that Range supports but RangeStream does not.
 Result<> check(const pb::RangeRequest& r) {
   const bool known = pb::RangeRequest::SortOrder_IsValid(r.sort_order()) &&
                      pb::RangeRequest::SortTarget_IsValid(r.sort_target());
-  if (r.key().empty()) return {};  // KV/Range says what is wrong
+  if (r.key().empty()) return {};  // KV/Range reports the empty key
   if (!known) return Unexpected(mvcc::errors::invalid_sort_option());
   const bool natural =
       r.sort_order() == pb::RangeRequest::NONE ||
@@ -36,15 +36,17 @@ Result<> check(const pb::RangeRequest& r) {
   return {};
 }
 
-/// How many keys to take next, so that a piece has about the size of a large request.
-std::int64_t next_limit(std::int64_t limit, std::size_t bytes, std::size_t wanted) {
-  if (bytes < wanted / 2)
+/// Returns the key limit for the next chunk, so that a chunk is about as large as the maximum
+/// request.
+std::int64_t next_limit(std::int64_t limit, std::size_t bytes, std::size_t target_bytes) {
+  if (bytes < target_bytes / 2)
     return limit > std::numeric_limits<std::int64_t>::max() / 2 ? limit : 2 * limit;
-  return bytes > 2 * wanted ? std::max<std::int64_t>(1, limit / 2) : limit;
+  return bytes > 2 * target_bytes ? std::max<std::int64_t>(1, limit / 2) : limit;
 }
 
-/// One call: asks KV/Range for one piece after the other, and waits while its client takes none.
-/// Lives on: the read executor; StreamHandler's callbacks only post.
+/// One RangeStream call. It fetches chunks with KV/Range and pauses while the client is not
+/// reading.
+/// Lives on: the read executor. The StreamHandler callbacks only post tasks to it.
 class RangeStreamCall final : public net::StreamHandler,
                               public std::enable_shared_from_this<RangeStreamCall> {
  public:
@@ -74,7 +76,7 @@ class RangeStreamCall final : public net::StreamHandler,
 
   void begin(ByteView bytes) {
     request_ = parse<pb::RangeRequest>(bytes);
-    if (auto fine = check(request_); !fine) return finish(std::move(fine).error());
+    if (auto valid = check(request_); !valid) return finish(std::move(valid).error());
     request_.clear_sort_order();
     request_.clear_sort_target();
     left_ = request_.limit() > 0 ? request_.limit() : std::numeric_limits<std::int64_t>::max();
@@ -98,30 +100,30 @@ class RangeStreamCall final : public net::StreamHandler,
                  });
   }
 
-  void take(pb::RangeResponse piece, std::size_t bytes) {
-    if (header_.revision() == 0) header_ = piece.header();
-    if (request_.count_only()) return send_last(std::move(piece));
-    const std::int64_t got = piece.kvs_size();
+  void take(pb::RangeResponse chunk, std::size_t bytes) {
+    if (header_.revision() == 0) header_ = chunk.header();
+    if (request_.count_only()) return send_last(std::move(chunk));
+    const std::int64_t got = chunk.kvs_size();
     count_ += got;
     left_ -= got;
-    if (!piece.more()) return send_last(std::move(piece));
-    // What comes next is of the same revision, which every member has by now.
-    request_.set_key(piece.kvs(piece.kvs_size() - 1).key() + '\0');
+    if (!chunk.more()) return send_last(std::move(chunk));
+    // Later chunks read the same revision, which is already applied, so they can be serializable.
+    request_.set_key(chunk.kvs(chunk.kvs_size() - 1).key() + '\0');
     request_.set_revision(request_.revision() > 0 ? request_.revision() : header_.revision());
     request_.set_serializable(true);
-    if (left_ == 0) return count_rest(std::move(piece));
-    piece.clear_header();
-    piece.clear_more();
-    piece.clear_count();
-    send(std::move(piece));
+    if (left_ == 0) return count_rest(std::move(chunk));
+    chunk.clear_header();
+    chunk.clear_more();
+    chunk.clear_count();
+    send(std::move(chunk));
     limit_ = std::min(left_, next_limit(limit_, bytes, context_.server.config().max_request_bytes));
     paused_ = port_->queued_bytes() >= context_.unsent_limit(kPauseAt);
     if (!paused_) ask();
   }
 
-  /// The last piece says how many keys there are in all.
-  void count_rest(pb::RangeResponse piece) {
-    last_ = std::move(piece);
+  /// Counts the keys beyond the limit, because the last chunk reports the total count.
+  void count_rest(pb::RangeResponse chunk) {
+    last_ = std::move(chunk);
     pb::RangeRequest rest = request_;
     rest.set_count_only(true);
     rest.clear_limit();
@@ -132,16 +134,16 @@ class RangeStreamCall final : public net::StreamHandler,
     send_last(std::move(last_));
   }
 
-  void send_last(pb::RangeResponse piece) {
-    *piece.mutable_header() = header_;
-    if (!request_.count_only()) piece.set_count(count_);
-    send(std::move(piece));
+  void send_last(pb::RangeResponse chunk) {
+    *chunk.mutable_header() = header_;
+    if (!request_.count_only()) chunk.set_count(count_);
+    send(std::move(chunk));
     finish({Code::kOk, ""});
   }
 
-  void send(pb::RangeResponse piece) {
+  void send(pb::RangeResponse chunk) {
     pb::RangeStreamResponse response;
-    *response.mutable_range_response() = std::move(piece);
+    *response.mutable_range_response() = std::move(chunk);
     port_->send(serialize(response));
   }
 
@@ -154,10 +156,10 @@ class RangeStreamCall final : public net::StreamHandler,
   const Method& range_;
   const CallInfo info_;
   const std::shared_ptr<StreamPort> port_;
-  pb::RangeRequest request_;  ///< for the next piece
+  pb::RangeRequest request_;  ///< request for the next chunk
   pb::ResponseHeader header_;
   pb::RangeResponse last_;
-  std::int64_t limit_ = 0;  ///< keys of the next piece
+  std::int64_t limit_ = 0;  ///< key limit for the next chunk
   std::int64_t left_ = 0;   ///< keys that the client still wants
   std::int64_t count_ = 0;
   bool paused_ = false;

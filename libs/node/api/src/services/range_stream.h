@@ -5,8 +5,9 @@
 
 namespace truss::api {
 
-/// etcdserverpb.KV/RangeStream, since 3.7: a range of any size in pieces, all of one revision.
-/// `table` outlives the calls, and has KV/Range. Source: etcdserver/v3_server.go, rangeStream.
+/// Registers etcdserverpb.KV/RangeStream (since 3.7), which streams a range of any size in chunks
+/// from one revision. `table` must outlive the calls and must contain KV/Range.
+/// Source: rangeStream in etcdserver/v3_server.go.
 void register_range_stream(const Context& context, MethodTable& table);
 
 }  // namespace truss::api

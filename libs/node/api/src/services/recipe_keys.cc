@@ -11,7 +11,7 @@ namespace pb = etcdserverpb;
 pb::RangeRequest one_key(const std::string& name, pb::RangeRequest::SortOrder order) {
   pb::RangeRequest request;
   request.set_key(name + '/');
-  request.set_range_end(name + '0');  // the character behind the slash
+  request.set_range_end(name + '0');  // '0' is the character after '/'
   request.set_limit(1);
   request.set_sort_target(pb::RangeRequest::CREATE);
   request.set_sort_order(order);
@@ -36,7 +36,7 @@ pb::RangeRequest key_before(const std::string& name, std::int64_t revision) {
   return request;
 }
 
-pb::Compare made_in(const std::string& key, std::int64_t revision) {
+pb::Compare created_at(const std::string& key, std::int64_t revision) {
   pb::Compare compare;
   compare.set_target(pb::Compare::CREATE);
   compare.set_key(key);

@@ -5,18 +5,20 @@
 
 #include "truss/proto/rpc.pb.h"
 
-/// The keys of etcd's locks and elections, as its clients' concurrency packages know them, too:
-/// below `NAME/` stands one key for each session, named by its lease, and the oldest has it.
+/// The key layout of etcd's locks and elections, which the clients' concurrency packages share.
+/// Each session has one key under `NAME/`, named after its lease. The oldest key holds the lock or
+/// leads.
 namespace truss::api {
 
-/// Of the session in the queue for `name`.
+/// Returns the key of the session with `lease` in the queue for `name`.
 std::string session_key(const std::string& name, std::int64_t lease);
-/// The oldest key for `name`.
+/// Returns a request for the oldest key in the queue for `name`.
 etcdserverpb::RangeRequest oldest_key(const std::string& name);
-/// The youngest key for `name` that is as old as `revision` at least.
+/// Returns a request for the newest key in the queue for `name` created at or before `revision`.
 etcdserverpb::RangeRequest key_before(const std::string& name, std::int64_t revision);
-/// True if `key` was made in `revision`; 0: if there is none.
-etcdserverpb::Compare made_in(const std::string& key, std::int64_t revision);
+/// Returns a comparison that holds if `key` was created at `revision`. Revision 0 means that the
+/// key does not exist.
+etcdserverpb::Compare created_at(const std::string& key, std::int64_t revision);
 etcdserverpb::RequestOp get(const std::string& key);
 etcdserverpb::RequestOp put(const std::string& key, const std::string& value, std::int64_t lease);
 etcdserverpb::RequestOp remove(const std::string& key);

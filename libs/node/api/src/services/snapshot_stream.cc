@@ -107,7 +107,7 @@ class SnapshotStream final : public net::StreamHandler,
       got = reader_->read(std::span(to, size));
     });
     if (got && *got == size) return piece;
-    return got ? fail(Code::kInternal, "snapshot: the database ends early")
+    return got ? fail(Code::kInternal, "snapshot: unexpected end of the database file")
                : Unexpected(got.error());
   }
 
@@ -148,7 +148,8 @@ class SnapshotStream final : public net::StreamHandler,
     close();
   }
   void close() {
-    if (reader_) log(LogLevel::kWarn, "the snapshot to a client was broken off");
+    if (reader_)
+      log(LogLevel::kWarn, "the transfer of a database snapshot to a client was interrupted");
     reader_.reset();
   }
 

@@ -48,7 +48,7 @@ void WaitingCall::wait_in_line(const std::string& name, std::int64_t revision) {
       });
 }
 
-/// Until `key` is deleted; then there may be another before us.
+/// Waits until `key` is deleted, then checks whether another key is still ahead in the queue.
 void WaitingCall::watch(const std::string& name, std::int64_t revision, const std::string& key,
                         std::int64_t from) {
   const auto look = [weak = weak_from_this(), name, revision](const mvcc::WatchResponse& response) {

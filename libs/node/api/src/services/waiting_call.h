@@ -12,15 +12,15 @@
 
 namespace truss::api {
 
-/// A call with one request and one answer that waits for its turn in a queue of keys. It must hear
-/// when its client leaves, so its connection serves it as a stream.
+/// A unary call that waits for its turn in a queue of keys. It must notice when its client
+/// disconnects, so it is served as a stream.
 ///
-/// Lives on: the watch executor; StreamHandler's callbacks only post.
+/// Lives on: the watch executor. The StreamHandler callbacks only post tasks to it.
 class WaitingCall : public net::StreamHandler, public std::enable_shared_from_this<WaitingCall> {
  public:
   void on_message(SharedBytes message) final;
   void on_half_close() final;
-  /// Whoever calls it may do so twice.
+  /// May be called more than once.
   void on_done(const Error& why) final;
 
  protected:
@@ -29,12 +29,13 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
       : context_(context), calls_(context, methods, info), port_(std::move(port)) {}
 
   virtual void begin(ByteView request) = 0;
-  /// No key of the queue is older than ours.
+  /// Called when no key in the queue is older than this call's key.
   virtual void first() = 0;
-  /// The client left, or the wait failed: nothing of ours may stay in the queue.
+  /// Called when the client has left or the wait has failed. Must remove this call's key.
   virtual void withdraw() = 0;
 
-  /// Calls another service; what comes back after the call's end is dropped, but for `always`.
+  /// Calls another service. A response that arrives after this call has ended is dropped, unless
+  /// `always` is true.
   template <class Response, class Request, class Then>
   void ask(std::string_view path, const Request& request, Then then, bool always = false) {
     calls_.call<Response>(path, request,
@@ -45,7 +46,7 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
                             self->refuse(std::move(answer).error());
                           });
   }
-  /// `then(lease)` with a lease for the session: the client's, or a new one of a minute.
+  /// Calls `then(lease)` with the client's lease, or with a new 60-second lease if `lease` is 0.
   template <class Then>
   void with_lease(std::int64_t lease, Then then) {
     if (lease != 0) return then(lease);
@@ -55,12 +56,12 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
         "/etcdserverpb.Lease/LeaseGrant", request,
         [then = std::move(then)](const auto& granted) mutable { then(granted.id()); });
   }
-  /// first() once every key for `name` that was made up to `revision` is gone.
+  /// Calls first() once every key for `name` that was created at or before `revision` is deleted.
   void wait_in_line(const std::string& name, std::int64_t revision);
 
   void answer(const google::protobuf::Message& response);
   void refuse(Error error);
-  /// The client has left or has its answer.
+  /// Whether the client has left or has received its response.
   bool over() const { return over_; }
 
  private:

@@ -13,12 +13,12 @@ class WatchService {
  public:
   WatchService(Context& context, Runtime& runtime);
   void register_methods(MethodTable& table);
-  /// Ends its own threads. Idempotent.
+  /// Stops the threads that this service created. Idempotent.
   void stop();
 
  private:
   Context& context_;
-  std::vector<std::unique_ptr<Executor>> threads_;  // beside Context::watches
+  std::vector<std::unique_ptr<Executor>> threads_;  // in addition to Context::watches
   std::deque<DrainRound> rounds_;                   // one for each thread
   std::atomic<std::size_t> streams_opened_{0};
 };

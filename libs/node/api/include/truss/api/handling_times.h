@@ -9,8 +9,8 @@
 
 namespace truss::api {
 
-/// How long calls took, in Prometheus' default buckets, as go-grpc-prometheus keeps them. Thread:
-/// any.
+/// A histogram of call durations with Prometheus's default buckets, as in go-grpc-prometheus.
+/// Thread: any.
 class HandlingTimes {
  public:
   static constexpr std::array<double, 11> kBounds = {.005, .01, .025, .05, .1, .25,
@@ -23,7 +23,7 @@ class HandlingTimes {
     counts_[i].fetch_add(1, std::memory_order_relaxed);
     sum_seconds_.fetch_add(seconds, std::memory_order_relaxed);
   }
-  /// Of bucket `i`, not cumulative; [kBounds.size()] is for all above.
+  /// Returns the non-cumulative count of bucket `i`. Index kBounds.size() is the overflow bucket.
   std::uint64_t count(std::size_t i) const { return counts_[i].load(std::memory_order_relaxed); }
   double sum_seconds() const { return sum_seconds_.load(std::memory_order_relaxed); }
 

@@ -4,7 +4,8 @@
 
 namespace truss::api {
 
-/// What the kernel says of this process. \param network  its traffic as well, as etcd from 3.6 on
+/// Adds the process metrics that the kernel reports, such as CPU time, memory and file descriptors.
+/// \param network  whether to add network traffic too, as etcd does since 3.6
 void add_process(MetricsText& out, bool network);
 
 }  // namespace truss::api

@@ -11,35 +11,36 @@
 
 namespace truss::discovery {
 
-/// Who is to found a cluster with others that it doesn't know yet.
+/// A member that bootstraps a new cluster and does not know the other initial members yet.
 struct InitialMember {
-  std::string id;    ///< in hex
-  std::string urls;  ///< `name=url,…`
+  std::string id;    ///< member ID in hexadecimal
+  std::string urls;  ///< the member's name and peer URLs: `name=url,…`
 };
 
-/// Sleeps. Returns: false if the program is to stop instead.
+/// Sleeps for the given time. Returns false if the program should stop instead of retrying.
 using Pause = std::function<bool(Duration)>;
 
-/// An existing cluster in which the founders write themselves down.
+/// An existing cluster that serves as the registry in which the initial members register.
 struct RegistryCluster {
   std::vector<std::string> endpoints;  ///< at least one
-  std::string token;                   ///< names the cluster to be
+  std::string token;                   ///< identifies the new cluster
   client::ClientOptions client;
-  std::string user;  ///< empty: nobody logs in
+  std::string user;  ///< user to authenticate as; empty: no authentication
   std::string password;
 };
 
-/// Enters the founder and waits until there are as many as were wanted.
-/// Returns: all of them, as `--initial-cluster` has it.
-/// Errors: nobody has said how many; they are complete without this one; the pause was cut short.
-/// *Source:* etcd v3discovery, whose keys these are.
-Result<std::string> join_by_cluster(const RegistryCluster& where, const InitialMember& founder,
+/// Registers the member and blocks until the expected number of members has registered.
+/// Returns: all initial members, in the format of `--initial-cluster`.
+/// Errors: the cluster size is not set; the cluster is already full; `pause` returned false.
+/// *Source:* etcd's v3discovery package, which uses the same keys.
+Result<std::string> join_by_cluster(const RegistryCluster& where, const InitialMember& self,
                                     Clock& clock, Logger& logger, const Pause& pause);
 
-/// Likewise by the v2 API of a discovery service.
-/// \param url  `http://host/v2/keys/…/TOKEN`  \param proxy  an HTTP proxy's; empty: none
+/// Does the same as join_by_cluster(), but through the v2 API of a discovery service.
+/// \param url  `http://host/v2/keys/…/TOKEN`
+/// \param proxy  URL of an HTTP proxy; empty for a direct connection
 Result<std::string> join_by_url(const std::string& url, const std::string& proxy,
-                                const InitialMember& founder, Clock& clock, Logger& logger,
+                                const InitialMember& self, Clock& clock, Logger& logger,
                                 const Pause& pause);
 
 }  // namespace truss::discovery

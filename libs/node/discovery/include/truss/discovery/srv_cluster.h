@@ -8,24 +8,25 @@
 
 namespace truss::discovery {
 
-/// The members of a new cluster, as `--initial-cluster` has them, `name=url,…`, by the SRV records
-/// etcd-server-ssl (https) and etcd-server (http) of a domain. Whoever is found where one of `urls`
-/// leads has the name `own_name`; the others are called 0, 1, ….
-/// \param suffix  of the services' names (`--discovery-srv-name`); empty: none
+/// Returns the members of a new cluster in the format of `--initial-cluster` (`name=url,…`), from
+/// the SRV records etcd-server-ssl (https) and etcd-server (http) of `domain`. A record that
+/// resolves to the same address as one of `urls` is named `own_name`. The others are named 0, 1, …
+/// \param suffix  appended to the service names (`--discovery-srv-name`); may be empty
 /// \param urls    peer URLs that this member advertises
-/// Errors: what both look-ups said; this member isn't among them. *Source:* etcd srv.GetCluster,
-/// whose names are part of the cluster's id.
+/// Errors: both lookups failed, or no record refers to this member.
+/// *Source:* etcd's srv.GetCluster. The names must match, because the cluster ID depends on them.
 Result<std::string> initial_cluster_by_srv(SrvLookup& lookup, const std::string& domain,
                                            const std::string& suffix, const std::string& own_name,
                                            const std::vector<std::string>& urls);
 
-/// A client URL that a domain tells of, with its record.
+/// A client URL found in DNS, with the SRV record that it came from.
 struct ClientEndpoint {
   std::string url;  ///< `https://host:port`
   SrvRecord record;
 };
 
-/// By the SRV records etcd-client-ssl and etcd-client. Errors: what both look-ups said.
+/// Returns the client URLs in the SRV records etcd-client-ssl and etcd-client of `domain`. Fails
+/// only if both lookups fail.
 Result<std::vector<ClientEndpoint>> client_endpoints_by_srv(SrvLookup& lookup,
                                                             const std::string& domain,
                                                             const std::string& suffix);

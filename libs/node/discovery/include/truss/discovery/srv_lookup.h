@@ -9,25 +9,26 @@
 
 namespace truss::discovery {
 
-/// Where a domain says that a service is.
+/// A DNS SRV record: one location of a service.
 struct SrvRecord {
-  std::string target;  ///< name without the last dot
+  std::string target;  ///< host name, without the trailing dot
   std::uint16_t port = 0;
-  std::uint16_t priority = 0;  ///< the smallest is to be asked first
+  std::uint16_t priority = 0;  ///< lower values are tried first
   std::uint16_t weight = 0;
 };
 
-/// Looks up SRV records, by the name servers of this machine or by one that is given.
+/// Looks up SRV records with the system's name servers or with a given one.
 ///
-/// Thread: one; blocks for as long as the resolver tries.
+/// Thread: not thread-safe. A lookup blocks until the resolver succeeds or gives up.
 class SrvLookup {
  public:
-  /// \param name_server  `127.0.0.1:5300`; empty: those of /etc/resolv.conf
+  /// \param name_server  for example `127.0.0.1:5300`; if empty, /etc/resolv.conf is used
   explicit SrvLookup(Random& random, std::string name_server = {})
       : random_(random), name_server_(std::move(name_server)) {}
 
-  /// Records of `_SERVICE._tcp.DOMAIN` in the order in which they are to be tried: by priority, and
-  /// at random by weight among equals. Errors: kNotFound, kUnavailable: `lookup NAME: …`.
+  /// Returns the records of `_SERVICE._tcp.DOMAIN` in the order in which to try them: by priority,
+  /// then randomly by weight.
+  /// Errors: kNotFound or kUnavailable, with the message `lookup NAME: …`.
   Result<std::vector<SrvRecord>> look_up(const std::string& service, const std::string& domain);
 
  private:

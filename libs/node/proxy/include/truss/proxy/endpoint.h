@@ -4,14 +4,14 @@
 
 namespace truss::proxy {
 
-/// Where a member serves clients.
+/// The address at which a member serves clients.
 struct Endpoint {
   std::string address;  ///< `127.0.0.1:2379`, `unix:/path`
-  bool secure = false;  ///< speaks TLS
+  bool secure = false;  ///< whether the connection uses TLS
 };
 
-/// `127.0.0.1:2379`, `http://…`, `https://…`, `unix://…`, `unixs://…`; without a scheme `secure`
-/// decides.
+/// Parses `127.0.0.1:2379`, `http://…`, `https://…`, `unix://…` or `unixs://…`. If `text` has no
+/// scheme, `secure` decides whether TLS is used.
 Endpoint parse_endpoint(const std::string& text, bool secure);
 
 }  // namespace truss::proxy

@@ -13,35 +13,36 @@
 
 namespace truss::proxy {
 
-/// Where a member listens, with what an SRV record says of it.
+/// A member's client address, with the priority and weight of its SRV record.
 struct Target {
   std::string address;         ///< `host:port`
-  std::uint16_t priority = 0;  ///< the smallest is served as long as it answers
-  std::uint16_t weight = 0;    ///< share of the clients among those of one priority
+  std::uint16_t priority = 0;  ///< reachable targets with the lowest value are used
+  std::uint16_t weight = 0;    ///< share of connections among targets of equal priority
 };
 
 struct GatewayOptions {
   std::string listen_address = "127.0.0.1:23790";
   std::vector<Target> targets;
-  /// A target that didn't answer is passed over until it answers again, which is tried this often.
+  /// How often an unreachable target is probed. It is skipped until a probe succeeds.
   Duration retry_delay = std::chrono::minutes(1);
-  Duration dial_timeout = std::chrono::seconds(5);  ///< for one target
+  Duration dial_timeout = std::chrono::seconds(5);  ///< per target
 };
 
-/// Passes TCP connections on to the members of a cluster, without a look into them.
+/// Forwards TCP connections to the members of a cluster without inspecting the traffic.
 ///
-/// Thread: the owner's.
+/// Thread: call all methods from the owner's thread.
 class Gateway {
  public:
-  /// All references outlive it. `random` is used on `thread` alone.
+  /// All references must outlive the gateway. `random` is used only on `thread`.
   Gateway(GatewayOptions options, net::IoThread& thread, Clock& clock, Random& random,
           Logger& logger);
   ~Gateway();  ///< closes every connection
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
 
-  /// Returns: the address it listens on. Errors: no targets; one that is the gateway itself; those
-  /// of net::Server::listen.
+  /// Starts listening and returns the listen address.
+  /// Errors: there are no targets; a target is the gateway's own address; net::Server::listen
+  /// fails.
   Result<std::string> start();
 
  private:

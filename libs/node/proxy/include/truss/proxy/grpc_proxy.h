@@ -16,53 +16,58 @@
 
 namespace truss::proxy {
 
-/// Whom the proxy asks, and how.
+/// The cluster behind the proxy, and how to connect to it.
 struct Cluster {
   std::vector<Endpoint> endpoints;  ///< at least one
-  net::ChannelOptions channel;      ///< all but its `tls`
-  net::TlsProvider tls = nullptr;   ///< of secure endpoints
-  Duration sync_interval{0};        ///< how often to ask for the members' client URLs; 0: never
+  net::ChannelOptions channel;      ///< its `tls` field is ignored
+  net::TlsProvider tls = nullptr;   ///< used for secure endpoints
+  Duration sync_interval{0};        ///< how often to fetch the members' client URLs; 0: never
 };
 
 struct GrpcProxyOptions {
   Cluster cluster;
-  std::string key_prefix;  ///< of every key in the cluster that clients see without it
-  /// How clients reach this proxy, told to who asks for the members; empty: they learn of these.
+  std::string key_prefix;  ///< prepended to every key in the cluster; hidden from clients
+  /// The URL at which clients reach this proxy, which MemberList returns. If it is empty,
+  /// MemberList returns the cluster's members.
   std::string advertise_client_url;
-  /// Where proxies write down their advertise_client_url, each with a lease of `registration_ttl`;
-  /// empty: nowhere.
+  /// The key prefix under which each proxy registers its advertise_client_url, with a lease of
+  /// `registration_ttl`. If it is empty, the proxy does not register.
   std::string registration_prefix;
   std::int64_t registration_ttl = 0;  ///< seconds
-  std::string host_name;              ///< of this machine
-  /// No range tells less than one before, also after a change of the member.
+  std::string host_name;              ///< host name of this machine
+  /// Ensures that a range never returns an older revision than an earlier response, even after the
+  /// proxy switches to another member.
   bool ordered_reads = false;
-  /// Before the keys by which etcd's proxies lease what they serve from memory; empty: none do.
+  /// The prefix of the keys with which etcd's leasing proxies claim the keys that they cache. Empty
+  /// if leasing is not used.
   std::string leasing_prefix;
   bool log_calls = false;
 };
 
-/// Serves etcd's v3 API to clients and asks a cluster for it: answers ranges that need no consensus
-/// from memory while they can't be outdated, makes one watch of many alike and one renewal of those
-/// that come together, and holds on to watches while members come and go.
+/// Serves etcd's v3 API and forwards requests to a cluster. It caches serializable ranges until
+/// they may be stale, coalesces identical watches and concurrent lease renewals, and keeps watches
+/// alive when members fail.
 ///
-/// Life: construct, install() on servers of `thread`, start them; stop() when they have stopped.
-/// Thread: the owner's; all work is done on `thread`.
+/// Lifetime: construct it, call install() on servers that run on `thread`, then start them. Call
+/// stop() after the servers have stopped.
+/// Thread: call all methods from the owner's thread. All work runs on `thread`.
 class GrpcProxy {
  public:
-  /// All references outlive it.
+  /// All references must outlive the proxy.
   GrpcProxy(GrpcProxyOptions options, net::IoThread& thread, Clock& clock, Random& random,
             Logger& logger);
-  ~GrpcProxy();  ///< stop()
+  ~GrpcProxy();  ///< calls stop()
   GrpcProxy(const GrpcProxy&) = delete;
   GrpcProxy& operator=(const GrpcProxy&) = delete;
 
   /// Adds every service and the routes of install_http().
   void install(net::Server& server);
-  /// Adds /metrics and /health of the cluster, /proxy/metrics and /proxy/health of the proxy.
+  /// Adds /metrics and /health for the cluster, and /proxy/metrics and /proxy/health for the proxy.
   void install_http(net::Server& server);
-  /// Registers the proxy, if it is to be. After the servers have started.
+  /// Starts background work and, if configured, registers the proxy. Call it after the servers have
+  /// started.
   void start();
-  /// Takes the registration back, and ends everything. Idempotent.
+  /// Deregisters the proxy and ends all calls and streams. Idempotent.
   void stop();
 
  private:

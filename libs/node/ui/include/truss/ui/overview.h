@@ -7,73 +7,76 @@
 
 #include "truss/common/clock.h"
 
-/// What the page /ui shows, as plain values. Names and keys are whatever users gave: any bytes.
+/// The data that the /ui page shows, as plain values. Names and keys come from users and may
+/// contain any bytes.
 namespace truss::ui {
 
-/// How long something took lately. Seconds.
+/// Recent latency of one kind of operation.
 struct Latency {
-  std::uint64_t count = 0;  ///< 0: it didn't happen
-  double half = 0;          ///< half of them took no longer
-  double most = 0;          ///< 99 % of them took no longer
+  std::uint64_t count = 0;  ///< number of operations measured
+  double p50 = 0;           ///< median, in seconds
+  double p99 = 0;           ///< 99th percentile, in seconds
 };
 
 struct Member {
   std::string id{};                    ///< hexadecimal
-  std::string name{};                  ///< empty: never started
+  std::string name{};                  ///< empty if the member has never started
   std::vector<std::string> clients{};  ///< client URLs
   bool self = false;
   bool leader = false;
   bool learner = false;
-  bool connected = true;  ///< to this member
-  /// Entries of the leader's log that it lacks; only the leader knows of others.
+  bool connected = true;  ///< whether the local member is connected to it
+  /// Number of raft log entries by which the member is behind the leader. Only the leader knows
+  /// this for other members.
   std::optional<std::uint64_t> lag{};
-  std::string lag_reason{};          ///< one sentence; empty: none
-  Latency round_trip{};              ///< from this member
+  std::string lag_reason{};          ///< one sentence; may be empty
+  Latency round_trip{};              ///< measured from the local member
   std::vector<std::string> peers{};  ///< peer URLs
-  std::string page{};                ///< URL of its /ui; empty: not known
+  std::string page{};                ///< URL of the member's /ui page; empty if unknown
 };
 
 enum class AlarmKind : std::uint8_t { kNoSpace, kCorrupt, kOther };
 struct Alarm {
   AlarmKind kind = AlarmKind::kOther;
-  std::string member{};  ///< its name, or id
+  std::string member{};  ///< name of the affected member, or its ID
 };
 
-/// Keys that begin alike.
+/// A group of keys with a common prefix.
 struct KeyGroup {
   std::string prefix{};
   std::uint64_t keys = 0;
-  std::uint64_t bytes = 0;  ///< estimated from a few of them
+  std::uint64_t bytes = 0;  ///< total size, estimated from a sample of the keys
 };
 
 struct Space {
   std::uint64_t file_bytes = 0;
   std::uint64_t used_bytes = 0;   ///< the rest of the file is free for new data
-  std::uint64_t quota_bytes = 0;  ///< 0: none
+  std::uint64_t quota_bytes = 0;  ///< 0 if there is no quota
   std::uint64_t keys = 0;
   std::int64_t revision = 0;
-  std::int64_t compacted = 0;  ///< history before it is gone
-  bool compacts_itself = false;
-  std::vector<KeyGroup> groups{};  ///< largest first; one without a prefix is all the rest
-  bool groups_hidden = false;      ///< from this visitor
-  bool disk_low = false;           ///< soon full
-  bool disk_full = false;          ///< only the member's reserve is left
+  std::int64_t compacted = 0;  ///< revision of the last compaction
+  bool auto_compacts = false;
+  /// Largest first; the group without a prefix holds all other keys.
+  std::vector<KeyGroup> groups{};
+  bool groups_hidden = false;  ///< the visitor may not see key prefixes
+  bool disk_low = false;       ///< the disk is nearly full
+  bool disk_full = false;      ///< only the member's disk reserve is left
   std::uint64_t disk_free_bytes = 0;
 };
 
-/// One moment of the last half hour.
+/// One data point of the last 30 minutes.
 struct Moment {
-  double writes = 0;    ///< a second
-  double reads = 0;     ///< a second
-  double log_sync = 0;  ///< seconds, 99 %
+  double writes = 0;    ///< per second
+  double reads = 0;     ///< per second
+  double log_sync = 0;  ///< p99 of the WAL fsync time, in seconds
   std::uint64_t file_bytes = 0;
 };
 
 struct Overview {
   std::string self{};     ///< name of this member
-  std::string cluster{};  ///< id
-  std::string release{};  ///< of etcd, as presented
-  std::string time{};     ///< of the day, UTC
+  std::string cluster{};  ///< cluster ID
+  std::string release{};  ///< the etcd version that the member reports
+  std::string time{};     ///< time of day in UTC
   Duration moment_length{};
   std::vector<Moment> moments{};  ///< oldest first
 
@@ -82,13 +85,13 @@ struct Overview {
   std::vector<Member> members{};
   std::vector<Alarm> alarms{};
 
-  Latency log_sync{};  ///< of the write-ahead log
-  Latency commit{};    ///< of the database
+  Latency log_sync{};  ///< WAL fsync time
+  Latency commit{};    ///< database commit time
   Duration heartbeat_interval{};
   Duration election_timeout{};
-  std::uint64_t late_heartbeats = 0;  ///< lately
-  std::uint64_t leader_changes = 0;   ///< lately
-  std::uint64_t slow_applies = 0;     ///< lately
+  std::uint64_t late_heartbeats = 0;  ///< in the last 30 minutes
+  std::uint64_t leader_changes = 0;   ///< in the last 30 minutes
+  std::uint64_t slow_applies = 0;     ///< in the last 30 minutes
 
   Space space{};
   std::uint64_t watches = 0;
@@ -96,25 +99,25 @@ struct Overview {
   std::uint64_t slow_watches = 0;
   std::uint64_t pending_events = 0;
   std::uint64_t leases = 0;
-  std::uint64_t leases_expired = 0;  ///< lately
+  std::uint64_t leases_expired = 0;  ///< in the last 30 minutes
 
-  std::string log_dir{};  ///< holds the write-ahead log
+  std::string log_dir{};  ///< directory that holds the WAL
 };
 
-/// Something to know about, and what to do.
+/// A problem that the operator should know about, with its cause and what to do.
 struct Finding {
-  enum class Weight : std::uint8_t { kStopped, kDanger, kNotice };
-  Weight weight = Weight::kNotice;
+  enum class Severity : std::uint8_t { kStopped, kDanger, kNotice };
+  Severity severity = Severity::kNotice;
   std::string what{};
   std::string why{};
-  std::string todo{};                   ///< in words
-  std::vector<std::string> commands{};  ///< to type, in order
+  std::string advice{};                 ///< advice in prose
+  std::vector<std::string> commands{};  ///< shell commands to run, in order
 };
 
-/// Worst first. Pure.
+/// Returns the findings for `now`, the most severe first. Has no side effects.
 std::vector<Finding> findings(const Overview& now);
 
-/// The whole page, as UTF-8. Everything from outside the program is text in it. Pure.
+/// Renders the whole page as UTF-8 HTML. All user-supplied data is escaped. Has no side effects.
 std::string page(const Overview& now);
 
 }  // namespace truss::ui

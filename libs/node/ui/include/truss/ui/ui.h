@@ -15,34 +15,37 @@
 namespace truss::ui {
 
 struct Options {
-  /// Asked on a thread of the page; empty: there are no peers.
+  /// Returns the metrics of the peer connections. It is called on the page's thread. Leave it empty
+  /// if there are no peers.
   std::function<std::vector<cluster::PeerMetrics>()> peer_metrics;
-  Logger* logger = nullptr;  ///< hears of failed logins; null: nobody does
+  Logger* logger = nullptr;  ///< logs failed logins; may be null
 };
 
-/// Who reaches a listener.
+/// The kind of visitor that can reach a listener.
 enum class Visitors : std::uint8_t {
-  kAnybody,  ///< as on metrics URLs: the page names keys only after a login
-  kClients,  ///< who could read the keys there anyway, unless authentication is on
+  kAnybody,  ///< a metrics listener: key prefixes are shown only after a login
+  /// A client listener: without authentication, its visitors can read all keys anyway.
+  kClients,
 };
 
-/// The page /ui: one member and its cluster at a look. Looks every few seconds and remembers half
-/// an hour; makes the page, and reads a few keys for it, on a thread of its own.
+/// Serves /ui, the status page of one member and its cluster. It samples counters every ten seconds
+/// and keeps 30 minutes of them. It renders the page, and reads a few keys for it, on its own
+/// thread.
 ///
-/// Life: construct with a started server, install() on each listener's net::Server before it
-/// starts; stop the net servers before this, and this before the server::Server.
-/// Thread: the owner's.
+/// Lifetime: construct it with a started server, and call install() on each net::Server before that
+/// starts. Stop the net servers first, then this object, then the server::Server.
+/// Thread: call all methods from the owner's thread.
 class Ui {
  public:
-  /// All references outlive it.
+  /// `server` and `runtime` must outlive this object.
   Ui(server::Server& server, Runtime& runtime, Options options);
-  ~Ui();  ///< stop()
+  ~Ui();  ///< calls stop()
   Ui(const Ui&) = delete;
   Ui& operator=(const Ui&) = delete;
 
   /// Adds `GET /ui`.
   void install(net::Server& net, Visitors visitors = Visitors::kAnybody);
-  /// Ends the thread; open requests are dropped. Idempotent.
+  /// Stops the thread and drops pending requests. Idempotent.
   void stop();
 
  private:

@@ -9,36 +9,37 @@
 
 namespace truss::proxy {
 
-/// One watch of the cluster's, and who is told.
+/// One upstream watch and the watchers that share it.
 struct Broadcast {
   WatchTerms terms;
-  /// First revision whose events haven't come; 0: not known yet, from now on.
+  /// The first revision whose events have not arrived. 0 means "from now on" and is not resolved
+  /// yet.
   std::int64_t next = 0;
-  std::shared_ptr<WatchLine> line;
-  std::int64_t id = 0;  ///< on the line, once open
+  std::shared_ptr<UpstreamWatchStream> line;
+  std::int64_t id = 0;  ///< watch ID on the stream, valid once open
   bool open = false;
-  /// History before this revision was still to come when it was opened.
+  /// The cluster's revision when the watch was created. Earlier events are historical.
   std::int64_t behind_until = 0;
-  bool live = false;          ///< it has caught up: events come as they happen
-  bool mid_fragment = false;  ///< the rest of a revision is to come
+  bool live = false;          ///< the watch has caught up with the current revision
+  bool mid_fragment = false;  ///< more fragments of a revision will follow
   bool closed = false;
-  std::map<std::uint64_t, std::shared_ptr<Watcher>> watchers;  ///< by when they came
+  std::map<std::uint64_t, std::shared_ptr<Watcher>> watchers;  ///< in order of attachment
 };
 
-/// One stream of watches to the cluster.
+/// One Watch stream to the cluster.
 ///
 /// Lives on: the proxy's thread.
-class WatchLine final : public net::ClientStreamHandler,
-                        public std::enable_shared_from_this<WatchLine> {
+class UpstreamWatchStream final : public net::ClientStreamHandler,
+                                  public std::enable_shared_from_this<UpstreamWatchStream> {
  public:
-  WatchLine(SharedWatches& shared_watches, net::Metadata metadata)
+  UpstreamWatchStream(SharedWatches& shared_watches, net::Metadata metadata)
       : shared_watches_(shared_watches), metadata_(std::move(metadata)) {}
 
   void open();
   void create(const std::shared_ptr<Broadcast>& source);
   void cancel(const std::shared_ptr<Broadcast>& source);
   void ask_progress(SharedWatches::Progress progress);
-  /// Nobody is told anything more.
+  /// Cancels the stream without notifying any watcher.
   void close();
   const net::Metadata& metadata() const { return metadata_; }
 
@@ -47,7 +48,7 @@ class WatchLine final : public net::ClientStreamHandler,
 
  private:
   void send(const etcdserverpb::WatchRequest& request);
-  void acknowledged(const WatchNews& news);
+  void acknowledged(const WatchUpdate& update);
   void cancel_id(std::int64_t id);
   void close_if_idle();
   void broke(const Error& why);
@@ -55,7 +56,7 @@ class WatchLine final : public net::ClientStreamHandler,
   SharedWatches& shared_watches_;
   const net::Metadata metadata_;
   net::ClientStream stream_;
-  std::vector<SharedBytes> unsent_;                 ///< until the stream is there
+  std::vector<SharedBytes> unsent_;                 ///< queued until the stream is open
   std::deque<std::shared_ptr<Broadcast>> created_;  ///< not acknowledged yet, in order
   std::map<std::int64_t, std::shared_ptr<Broadcast>> sources_;
   std::vector<SharedWatches::Progress> progress_;

@@ -1,4 +1,4 @@
-#include "watch_line.h"
+#include "upstream_watch_stream.h"
 
 #include <utility>
 
@@ -10,7 +10,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr std::size_t kMostProgressWaiting = 1000;
+constexpr std::size_t kMaxProgressWaiting = 1000;
 
 pb::WatchRequest create_request(const Broadcast& source) {
   pb::WatchRequest request;
@@ -29,7 +29,7 @@ pb::WatchRequest create_request(const Broadcast& source) {
 
 }  // namespace
 
-void WatchLine::open() {
+void UpstreamWatchStream::open() {
   shared_watches_.upstream_.open("/etcdserverpb.Watch/Watch", shared_from_this(), metadata_,
                                  [self = shared_from_this()](Result<net::ClientStream> stream) {
                                    if (!stream) return self->broke(stream.error());
@@ -41,95 +41,96 @@ void WatchLine::open() {
                                  });
 }
 
-void WatchLine::send(const pb::WatchRequest& request) {
+void UpstreamWatchStream::send(const pb::WatchRequest& request) {
   SharedBytes message = serialize(request);
   if (!stream_) return unsent_.push_back(std::move(message));
   stream_.send(std::move(message));
 }
 
-void WatchLine::create(const std::shared_ptr<Broadcast>& source) {
+void UpstreamWatchStream::create(const std::shared_ptr<Broadcast>& source) {
   created_.push_back(source);
   send(create_request(*source));
 }
 
-void WatchLine::cancel(const std::shared_ptr<Broadcast>& source) {
-  if (!source->open) return;  // when it is acknowledged
+void UpstreamWatchStream::cancel(const std::shared_ptr<Broadcast>& source) {
+  if (!source->open) return;  // acknowledged() cancels it later
   sources_.erase(source->id);
   cancel_id(source->id);
   close_if_idle();
 }
 
-void WatchLine::cancel_id(std::int64_t id) {
+void UpstreamWatchStream::cancel_id(std::int64_t id) {
   pb::WatchRequest request;
   request.mutable_cancel_request()->set_watch_id(id);
   send(request);
 }
 
-void WatchLine::ask_progress(SharedWatches::Progress progress) {
-  if (progress_.size() >= kMostProgressWaiting) progress_.erase(progress_.begin());
+void UpstreamWatchStream::ask_progress(SharedWatches::Progress progress) {
+  if (progress_.size() >= kMaxProgressWaiting) progress_.erase(progress_.begin());
   progress_.push_back(std::move(progress));
   pb::WatchRequest request;
   request.mutable_progress_request();
   send(request);
 }
 
-void WatchLine::on_message(SharedBytes message) {
-  WatchNews news;
-  if (closing_ || !read_news(std::move(message), news)) return;
-  if (news.created) return acknowledged(news);
-  if (news.id == -1) {
+void UpstreamWatchStream::on_message(SharedBytes message) {
+  WatchUpdate update;
+  if (closing_ || !read_update(std::move(message), update)) return;
+  if (update.created) return acknowledged(update);
+  if (update.id == -1) {
     for (const SharedWatches::Progress& progress : std::exchange(progress_, {}))
-      progress(news.bytes);
+      progress(update.bytes);
     return close_if_idle();
   }
-  const auto it = sources_.find(news.id);
-  if (it == sources_.end()) return;  // canceled by us
+  const auto it = sources_.find(update.id);
+  if (it == sources_.end()) return;  // the proxy has canceled this watch
   const std::shared_ptr<Broadcast> source = it->second;
-  if (!news.canceled) return shared_watches_.told(source, news);
+  if (!update.canceled) return shared_watches_.on_update(source, update);
   sources_.erase(it);
-  if (news.compact_revision > 0) cancel_id(news.id);  // until then the line hears of no progress
-  shared_watches_.canceled(source, news);
+  // Or the stream gets no more progress notifications.
+  if (update.compact_revision > 0) cancel_id(update.id);
+  shared_watches_.canceled(source, update);
   close_if_idle();
 }
 
-/// Watches are acknowledged in the order in which they were asked for.
-void WatchLine::acknowledged(const WatchNews& news) {
+/// The cluster acknowledges watches in the order in which they were requested.
+void UpstreamWatchStream::acknowledged(const WatchUpdate& update) {
   if (created_.empty()) return;
   const std::shared_ptr<Broadcast> source = created_.front();
   created_.pop_front();
-  if (news.canceled) {
-    shared_watches_.refused(source, news);
+  if (update.canceled) {
+    shared_watches_.refused(source, update);
   } else if (source->closed) {
-    cancel_id(news.id);
+    cancel_id(update.id);
   } else {
-    source->id = news.id;
+    source->id = update.id;
     source->open = true;
-    sources_.emplace(news.id, source);
-    shared_watches_.created(source, news);
+    sources_.emplace(update.id, source);
+    shared_watches_.created(source, update);
   }
   close_if_idle();
 }
 
-void WatchLine::close_if_idle() {
+void UpstreamWatchStream::close_if_idle() {
   if (closing_ || !created_.empty() || !sources_.empty() || !progress_.empty()) return;
   close();
   shared_watches_.lines_.erase(metadata_);
 }
 
-void WatchLine::close() {
+void UpstreamWatchStream::close() {
   closing_ = true;
   created_.clear();
   sources_.clear();
   progress_.clear();
-  if (stream_) std::exchange(stream_, {}).cancel();  // each keeps the other
+  if (stream_) std::exchange(stream_, {}).cancel();  // breaks the reference cycle
 }
 
-void WatchLine::on_done(const Error& status, const net::Metadata&) {
+void UpstreamWatchStream::on_done(const Error& status, const net::Metadata&) {
   shared_watches_.upstream_.note_end(status);
   broke(status);
 }
 
-void WatchLine::broke(const Error& why) {
+void UpstreamWatchStream::broke(const Error& why) {
   if (std::exchange(closing_, true)) return;
   const auto self = shared_from_this();
   std::vector<std::shared_ptr<Broadcast>> sources(created_.begin(), created_.end());
