@@ -1,5 +1,5 @@
-# Target archive: build/archives/truss-VERSION-linux-ARCH.tar.gz. A static preset packs its own programs; any other builds
-# both static presets.
+# The `archive` target creates build/archives/truss-VERSION-linux-ARCH.tar.gz. In a static preset, it packs that
+# preset's programs. In any other preset, it builds and packs both static presets.
 if(TRUSS_STATIC)
   add_custom_target(archive
     COMMAND ${PROJECT_SOURCE_DIR}/packaging/pack-archive ${CMAKE_BINARY_DIR}

@@ -1,11 +1,11 @@
-# cmake --build build/release --target package: Debian packages, in build/release/packages.
-#   truss-libs     the layers' shared libraries, for the two others
-#   truss-member   the member, its systemd unit and settings
-#   truss-tools    walctl, snapctl, boltctl, peerbench
-#   truss-dev      headers and CMake files of the libraries that other projects may link
+# `cmake --build build/release --target package` creates these Debian packages in build/release/packages:
+#   truss-libs     the shared libraries that the other packages depend on
+#   truss-member   the member, with its systemd unit and settings
+#   truss-tools    walctl, snapctl, boltctl and peerbench
+#   truss-dev      headers and CMake files for the libraries that other projects can link
 set(TRUSS_PACKAGE_VERSION ${PROJECT_VERSION})
 
-# What only packages have: a plain `cmake --install` starts no service.
+# These files are installed only by the packages. A plain `cmake --install` does not set up any service.
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(FILES ${packaging}/truss-member.service DESTINATION lib/systemd/system
   COMPONENT member EXCLUDE_FROM_ALL)
@@ -14,12 +14,14 @@ install(FILES ${packaging}/etcd-by-truss.conf DESTINATION ${CMAKE_INSTALL_DATADI
 install(FILES ${packaging}/truss-member.default DESTINATION /etc/default RENAME truss-member
   PERMISSIONS OWNER_READ OWNER_WRITE
   COMPONENT member EXCLUDE_FROM_ALL)
-install(FILES docs/quick-starts.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs COMPONENT member EXCLUDE_FROM_ALL)
+install(FILES docs/guides/run-a-cluster.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/guides
+  COMPONENT member EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/truss-archive.service ${packaging}/truss-drill.service ${packaging}/truss-drill.timer
   DESTINATION lib/systemd/system COMPONENT tools EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/truss-archive.default DESTINATION /etc/default RENAME truss-archive
-  PERMISSIONS OWNER_READ OWNER_WRITE COMPONENT tools EXCLUDE_FROM_ALL)  # passwords go there
-install(FILES docs/backups.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs COMPONENT tools EXCLUDE_FROM_ALL)
+  PERMISSIONS OWNER_READ OWNER_WRITE COMPONENT tools EXCLUDE_FROM_ALL)  # The file may contain passwords.
+install(FILES docs/guides/continuous-backup.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/guides
+  COMPONENT tools EXCLUDE_FROM_ALL)
 foreach(component_package libraries:libs member:member tools:tools development:dev)
   string(REPLACE ":" ";" both ${component_package})
   list(GET both 0 component)
@@ -33,7 +35,7 @@ set(CPACK_COMPONENTS_ALL libraries member tools development)
 set(CPACK_PACKAGE_NAME truss)
 set(CPACK_PACKAGE_CONTACT "The Truss developers")
 set(CPACK_PACKAGE_DIRECTORY ${CMAKE_BINARY_DIR}/packages)
-set(CPACK_SET_DESTDIR ON)  # for /etc
+set(CPACK_SET_DESTDIR ON)  # Required to install files under /etc.
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
@@ -48,8 +50,8 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_DEBIAN_LIBRARIES_PACKAGE_NAME truss-libs)
 set(CPACK_DEBIAN_LIBRARIES_PACKAGE_SECTION libs)
-set(CPACK_COMPONENT_LIBRARIES_DESCRIPTION "libraries of Truss
-What truss-member and truss-tools share.")
+set(CPACK_COMPONENT_LIBRARIES_DESCRIPTION "shared libraries for Truss
+Libraries that truss-member and truss-tools both use.")
 
 set(same_libraries "truss-libs (= ${TRUSS_PACKAGE_VERSION})")
 set(CPACK_DEBIAN_MEMBER_PACKAGE_NAME truss-member)
@@ -60,36 +62,36 @@ set(CPACK_DEBIAN_MEMBER_PACKAGE_SUGGESTS truss-tools)
 set(CPACK_DEBIAN_MEMBER_PACKAGE_CONTROL_EXTRA
   ${packaging}/debian/postinst ${packaging}/debian/prerm ${packaging}/debian/postrm
   ${packaging}/debian/conffiles)
-set(CPACK_COMPONENT_MEMBER_DESCRIPTION "member of an etcd cluster
-Serves etcd's v3 API on etcd's data directory, alone or in a cluster with
-members of etcd 3.4 to 3.7.")
+set(CPACK_COMPONENT_MEMBER_DESCRIPTION "etcd-compatible server
+Serves etcd's v3 API and uses etcd's data directory format. It runs alone or
+in a cluster, which may include members that run etcd 3.4 to 3.7.")
 
 set(CPACK_DEBIAN_TOOLS_PACKAGE_NAME truss-tools)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "${same_libraries}")
-if(NOT TRUSS_STATIC)  # loaded when a bucket is named, so dpkg-shlibdeps doesn't see it
+if(NOT TRUSS_STATIC)  # libcurl is loaded at run time for S3 access, so dpkg-shlibdeps does not detect it.
   string(APPEND CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS ", libcurl4")
 endif()
 set(CPACK_DEBIAN_TOOLS_PACKAGE_CONTROL_EXTRA
   ${packaging}/debian/tools/postinst ${packaging}/debian/tools/prerm ${packaging}/debian/tools/postrm
   ${packaging}/debian/tools/conffiles)
-set(CPACK_COMPONENT_TOOLS_DESCRIPTION "tools for the logs, databases and snapshots of etcd
-walctl, boltctl, snapctl and peerbench look into the files and channels of a
-member, judge and mend them, and measure what holds a cluster back.")
+set(CPACK_COMPONENT_TOOLS_DESCRIPTION "tools for etcd's write-ahead logs, databases and snapshots
+walctl, boltctl and snapctl inspect, check and repair a member's files.
+peerbench measures the peer channels and finds a cluster's bottleneck.")
 
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME truss-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "${same_libraries}, libabsl-dev, libexpected-dev")
-set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION "raft, write-ahead log, bolt file and client of Truss for C++
-Headers and CMake files: find_package(Truss).")
+set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION "Truss's raft, write-ahead log, bolt and client libraries for C++
+Headers and CMake files for use with find_package(Truss).")
 
-if(TRUSS_STATIC)  # also for another processor; truss-libs then has the licences alone
+if(TRUSS_STATIC)  # A static build may be cross-compiled. Its truss-libs package contains only the licences.
   set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${TRUSS_ARCH})
   set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS OFF)
   list(REMOVE_ITEM CPACK_COMPONENTS_ALL development)
 endif()
 
-# CPack's own target of this name would build every test first.
+# Define the `package` target here, because CPack's built-in target would build all the tests first.
 set(CPACK_OUTPUT_CONFIG_FILE ${CMAKE_BINARY_DIR}/packaging.cmake)
 set(CPACK_SOURCE_OUTPUT_CONFIG_FILE ${CMAKE_BINARY_DIR}/packaging-source.cmake)
 include(CPack)
@@ -99,9 +101,9 @@ if(TRUSS_SHLIBDEPS AND TRUSS_FILE)
   add_custom_target(package
     COMMAND ${CMAKE_CPACK_COMMAND} --config ${CPACK_OUTPUT_CONFIG_FILE} -B ${CPACK_PACKAGE_DIRECTORY}
     DEPENDS programs USES_TERMINAL VERBATIM)
-else()  # CPack would leave the dependencies out without a word
+else()  # Without these tools, CPack would silently omit the package dependencies.
   add_custom_target(package
-    COMMAND ${CMAKE_COMMAND} -E echo "packages need Debian's dpkg-dev and file: install them, then run cmake again"
+    COMMAND ${CMAKE_COMMAND} -E echo "building packages requires the Debian packages dpkg-dev and file: install them, then run cmake again"
     COMMAND ${CMAKE_COMMAND} -E false VERBATIM)
 endif()
 

@@ -1,4 +1,5 @@
-# The presets static-amd64 and static-arm64: GCC for TRUSS_STATIC, the processor by Debian's name.
+# Toolchain for the presets static-amd64 and static-arm64. It selects GCC for the Debian architecture named in
+# TRUSS_STATIC.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TRUSS_STATIC)
 set(CMAKE_SYSTEM_NAME Linux)
 if(TRUSS_STATIC STREQUAL "arm64")

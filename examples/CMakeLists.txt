@@ -1,6 +1,7 @@
-# A project of its own that links Truss, in one of two ways:
-#   cmake -S examples -B build/examples                                                  the installed packages
-#   cmake -S examples -B build/examples -DTRUSS_GIT=file:///path/to/truss -DTRUSS_TAG=main    their sources
+# A standalone project that links Truss. To build it against the installed packages:
+#   cmake -S examples -B build/examples
+# To build Truss from source as part of this project:
+#   cmake -S examples -B build/examples -DTRUSS_GIT=file:///path/to/truss -DTRUSS_TAG=main
 cmake_minimum_required(VERSION 3.25)
 project(truss_examples LANGUAGES CXX)
 
@@ -13,7 +14,7 @@ else()
 endif()
 
 foreach(name raft wal bolt client)
-  if(TARGET truss::${name})  # the client isn't there with TRUSS_CLIENT=OFF
+  if(TARGET truss::${name})  # truss::client does not exist with TRUSS_CLIENT=OFF.
     add_executable(example-${name} ${name}.cc)
     target_link_libraries(example-${name} PRIVATE truss::${name})
   endif()

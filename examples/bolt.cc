@@ -1,4 +1,5 @@
-// A database in one file, as bbolt writes it: buckets of ordered pairs.
+// Writes and reads a key in a bolt database: a single file in bbolt's format that holds buckets of
+// sorted keys and values.
 #include "truss/bolt/bolt.h"
 
 #include <iostream>

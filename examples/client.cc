@@ -1,4 +1,4 @@
-// client ENDPOINT: writes and reads a key of a running member, ours or etcd's.
+// Writes and reads a key on a running Truss or etcd member. Usage: example-client [ENDPOINT]
 #include "truss/client/client.h"
 
 #include <iostream>

@@ -1,5 +1,6 @@
-// One raft voter. Its owner does the work that ready() names; with peers it would also carry the
-// messages, and put entries and hard state on a disk.
+// Runs a raft cluster with a single voter. The application performs the work that ready() returns.
+// A real application would also send the messages to its peers, and write the entries and hard
+// state to disk.
 #include <iostream>
 
 #include "truss/raft/codec.h"

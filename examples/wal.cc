@@ -1,4 +1,5 @@
-// A write-ahead log in etcd's format: what save() returns from is on the disk.
+// Writes an entry to a write-ahead log in etcd's format and reads it back. The entry is durable
+// when save() returns.
 #include "truss/wal/wal.h"
 
 #include <iostream>
@@ -8,7 +9,7 @@ using namespace truss;
 Result<> run() {
   PosixFileSystem files;
   SystemProcess process;
-  TRUSS_ASSIGN(const auto log, wal::Wal::create(files, process, "example.wal", "whose it is", {}));
+  TRUSS_ASSIGN(const auto log, wal::Wal::create(files, process, "example.wal", "metadata", {}));
   const raft::Entry entry{raft::Term(1), raft::Index(1), raft::EntryType::kNormal,
                           SharedBytes::copy("hello")};
   log->save({.term = raft::Term(1)}, {&entry, 1});

@@ -1,6 +1,6 @@
 """layout.py FILE VERSION UNIX_TIME ARCH=LAYER.tar...: writes an OCI image layout as one tar file.
 
-Each layer is the whole root of one processor's image; one index names them all.
+Each layer is the complete root file system for one CPU architecture. A single index lists all the images.
 """
 import gzip
 import hashlib
@@ -13,7 +13,7 @@ import time
 
 MEDIA = "application/vnd.oci.image."
 
-# As etcd's image, it has no entry point: manifests name the program in their command.
+# Like etcd's image, this image has no entry point, because manifests name the program in their command.
 CONFIG = {
     "Cmd": ["/usr/local/bin/etcd"],
     "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
@@ -33,7 +33,7 @@ def add_file(tar, name, data):
 
 
 def add_blob(tar, kind, data):
-    """Returns the descriptor by which others refer to it."""
+    """Adds a blob to the tar file and returns its OCI descriptor."""
     name = digest(data)
     add_file(tar, "blobs/" + name.replace(":", "/"), data)
     return {"mediaType": MEDIA + kind, "digest": name, "size": len(data)}

@@ -1,24 +1,27 @@
-# Sourced after common.sh: packages of Debian 12 for any processor, on any system that has apt, without root. Lists and downloads
-# stay in a folder of their own; nothing is installed. TRUSS_DEBIAN_MIRROR names another mirror. Bash.
+# Bash functions that download and unpack Debian 12 packages for any architecture. Source this file after common.sh.
+# They work without root on any system that has apt, keep package lists and downloads in a separate directory, and
+# install nothing. Set TRUSS_DEBIAN_MIRROR to use another mirror.
 
-# use_debian FOLDER ARCH: reads the signed lists; `debian_get` is apt-get with them from now on
+# use_debian DIR ARCH: downloads the signed package lists into DIR. Afterwards, debian_get runs apt-get with those
+# lists.
 use_debian() {
-  local folder=$1 mirror=${TRUSS_DEBIAN_MIRROR:-http://deb.debian.org/debian}
+  local dir=$1 mirror=${TRUSS_DEBIAN_MIRROR:-http://deb.debian.org/debian}
   local keys=/usr/share/keyrings/debian-archive-keyring.gpg
-  [ -r "$keys" ] || { say "Debian's packages can't be verified without $keys: apt install debian-archive-keyring"; return 1; }
-  mkdir -p "$folder"/{lists/partial,none}
-  : >"$folder/status"
+  [ -r "$keys" ] || { say "cannot verify Debian packages because $keys is missing; run: apt install debian-archive-keyring"; return 1; }
+  mkdir -p "$dir"/{lists/partial,none}
+  : >"$dir/status"
   printf "%s [signed-by=$keys] %s main\n" deb "$mirror bookworm" deb-src "$mirror bookworm" \
-    deb "$mirror-security bookworm-security" deb-src "$mirror-security bookworm-security" >"$folder/sources.list"
-  DEBIAN_OPTIONS=(-qq -o "Dir::Etc::SourceList=$folder/sources.list" -o "Dir::Etc::SourceParts=$folder/none"
-    -o "Dir::State::Lists=$folder/lists" -o "Dir::State::Status=$folder/status" -o "Dir::Cache=$folder"
+    deb "$mirror-security bookworm-security" deb-src "$mirror-security bookworm-security" >"$dir/sources.list"
+  DEBIAN_OPTIONS=(-qq -o "Dir::Etc::SourceList=$dir/sources.list" -o "Dir::Etc::SourceParts=$dir/none"
+    -o "Dir::State::Lists=$dir/lists" -o "Dir::State::Status=$dir/status" -o "Dir::Cache=$dir"
     -o "APT::Architecture=$2" -o "APT::Architectures=$2" -o Acquire::Languages=none -o "APT::Sandbox::User=$(id -un)")
   debian_get update --error-on=any
 }
 
 debian_get() { apt-get "${DEBIAN_OPTIONS[@]}" "$@"; }
 
-# unpack_debian DOWNLOADS ROOT PACKAGE...: these alone, without what they depend on
+# unpack_debian DOWNLOADS ROOT PACKAGE...: downloads the packages, without their dependencies, and unpacks them into
+# ROOT.
 unpack_debian() {
   local deb
   mkdir -p "$1" "$2"

@@ -34,7 +34,7 @@ for proxy in gateway grpc-proxy; do
   check "the example of $proxy" soon says hello bash -c "$(block proxies $proxy | tail -n 1)"
 done
 type_hints kill
-check "a member's end is told" soon grep "t1 ended" "$screen"
+check "a member's end is told" soon grep "t1 exited" "$screen"
 stop_server
 check "the others are stopped" all_stopped
 
