@@ -23,7 +23,8 @@ struct CompareArguments {
   ArchiveOptions place;
 };
 
-constexpr const char* kSkipHelp = "don't compare with the SHA-256 behind the images";
+constexpr const char* kSkipHelp =
+    "do not verify the SHA-256 trailer of snapshot files; corruption may go undetected";
 
 const char* kind_name(Difference::Kind kind) {
   switch (kind) {
@@ -285,7 +286,7 @@ Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args
                                   tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
   if (args.value_only && args.range.key.empty()) {
-    return fail(Code::kInvalidArgument, "--value-only needs --only");
+    return fail(Code::kInvalidArgument, "--value-only requires --only KEY");
   }
   TRUSS_ASSIGN(snaptool::DbFile file,
                open_file(session, args, args.file, args.at, args.revision, console));
@@ -302,33 +303,51 @@ int extract(Session& session, const CompareArguments& args, tool::Console& conso
 
 void add_diff(tool::Command& root, Session& session,
               const std::shared_ptr<CompareArguments>& args) {
-  tool::Command& command = root.command("diff", "show the keys whose values differ");
+  tool::Command& command =
+      root.command("diff", "show the keys that differ between two snapshots or members");
   command
       .describe(
-          "Compares the keys alive in A and B, exactly, in key order: + only in B, - only in A, ~ "
-          "other value. Each side is a snapshot, a db file, a data directory, or a member's end "
-          "point (host:port or URL), read at one revision.")
-      .argument("A", "snapshot, db file, data directory, archive or end point", &args->a,
-                tool::Hint::kFile)
-      .argument("B", "likewise", &args->b, tool::Hint::kFile);
+          "Compares the live keys of A and B and prints the differences in key order. A line "
+          "starts with + if "
+          "the key is only in B, - if it is only in A, and ~ if the values differ. Each side is a "
+          "snapshot, "
+          "a database file, a data directory, a backup archive or a member's endpoint (host:port "
+          "or URL), and is read at a single revision.")
+      .argument("A",
+                "old side: a snapshot, database file, data directory, backup archive or endpoint",
+                &args->a, tool::Hint::kFile)
+      .argument("B",
+                "new side: a snapshot, database file, data directory, backup archive or endpoint",
+                &args->b, tool::Hint::kFile);
   args->range.add_to(command);
-  command.option("--rev-a", "REVISION", "of A; 0: the newest", &args->revision_a)
-      .option("--rev-b", "REVISION", "of B; 0: the newest", &args->revision_b)
-      .option("--at-a", "TIME", kAtHelp, &args->at_a)
-      .option("--at-b", "TIME", "likewise for B", &args->at_b)
-      .flag("--touched", "also keys of equal value but other revision, version or lease (=)",
+  command
+      .option("--rev-a", "REVISION", "read A at this revision; 0 means the newest",
+              &args->revision_a)
+      .option("--rev-b", "REVISION", "read B at this revision; 0 means the newest",
+              &args->revision_b)
+      .option("--at-a", "TIME",
+              "if A is a backup archive, read it as of this time, such as '1h ago' or an RFC 3339 "
+              "timestamp",
+              &args->at_a)
+      .option("--at-b", "TIME",
+              "if B is a backup archive, read it as of this time, such as '1h ago' or an RFC 3339 "
+              "timestamp",
+              &args->at_b)
+      .flag("--touched",
+            "also show keys that have the same value but a different revision, version or lease, "
+            "marked with =",
             &args->touched)
-      .flag("--values", "show the values", &args->values)
+      .flag("--values", "print the old and new values, not only their sizes", &args->values)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check);
   args->place.add_to(command);
   session.member.add_to(command);
-  command
-      .example("What changed overnight:", "snapctl diff monday.db tuesday.db --prefix /registry/")
-      .example("Since the backup:", "snapctl diff backup.db 127.0.0.1:2379 -o json")
-      .example("In the last hour:", "snapctl diff /mnt/backup/etcd 127.0.0.1:2379 --at-a '1h ago'")
-      .example("Between two revisions of one file:",
+  command.example("Compare two backups:", "snapctl diff monday.db tuesday.db --prefix /registry/")
+      .example("Show what changed since a backup:", "snapctl diff backup.db 127.0.0.1:2379 -o json")
+      .example("Show what changed in the last hour:",
+               "snapctl diff /mnt/backup/etcd 127.0.0.1:2379 --at-a '1h ago'")
+      .example("Compare two revisions of one file:",
                "snapctl diff backup.db backup.db --rev-a 4000 --rev-b 4711")
-      .exit_code(tool::kFoundWrong, "diff: there are differences; extract: there is no such key")
+      .exit_code(tool::kFoundWrong, "diff found differences, or extract found no matching key")
       .run([&session, args](tool::Console& c) { return diff(session, *args, c); });
 }
 
@@ -337,17 +356,21 @@ void add_diff(tool::Command& root, Session& session,
 Holder add_compare_commands(tool::Command& root, Session& session) {
   auto args = std::make_shared<CompareArguments>();
   add_diff(root, session, args);
-  tool::Command& command = root.command("extract", "print keys and values of a snapshot");
-  command.argument("FILE", "snapshot, db file, data directory or archive", &args->file,
+  tool::Command& command = root.command("extract", "print the keys and values in a snapshot");
+  command.argument("FILE", "snapshot, database file, data directory or backup archive", &args->file,
                    tool::Hint::kFile);
   args->range.add_to(command);
-  command.option("--rev", "REVISION", "as of this revision; 0: the newest", &args->revision)
+  command
+      .option("--rev", "REVISION", "read the keys at this revision; 0 means the newest",
+              &args->revision)
       .option("--at", "TIME", kAtHelp, &args->at)
-      .flag("--keys-only", "print keys alone", &args->keys_only)
-      .flag("--value-only", "with --only: the value's bytes as they are", &args->value_only)
+      .flag("--keys-only", "print only the keys, without their values", &args->keys_only)
+      .flag("--value-only", "print only the raw bytes of the value; requires --only",
+            &args->value_only)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
-      .example("One object a line:", "snapctl extract backup.db --prefix /registry/pods/ -o json")
-      .example("One value, as it was two revisions ago:",
+      .example("Print one JSON object per key:",
+               "snapctl extract backup.db --prefix /registry/pods/ -o json")
+      .example("Print one value as it was at an earlier revision:",
                "snapctl extract backup.db --only config --rev 4709 --value-only")
       .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
   args->place.add_to(command);

@@ -41,7 +41,7 @@ std::string status_text(const snaptool::Status& s) {
       .add("live keys", "liveKeys", s.live_keys)
       .add("total size", "totalSize", si_bytes(s.total_bytes))
       .add("storage version", "version", s.version.empty() ? "before 3.6" : s.version)
-      .add("sha256", "sha256", s.hashed ? "right" : "not checked");
+      .add("sha256", "sha256", s.hashed ? "verified" : "not checked");
   return record.text();
 }
 
@@ -160,7 +160,7 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
   tool::Record record;
   record.add("verdict", "sound", found.faults == 0 ? "sound" : bad_verdict)
       .add("faults", "faults", found.faults)
-      .add("sha256", "hashChecked", found.hashed ? "right" : "not checked, wrong or missing")
+      .add("sha256", "hashChecked", found.hashed ? "verified" : "not checked, wrong or missing")
       .add("image", "imageBytes", tool::human_bytes(found.image_bytes))
       .add("records", "records", found.records)
       .add("tombstones", "tombstones", found.tombstones)
@@ -177,7 +177,7 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
   auto file = snaptool::DbFile::open(session.files, path);
   if (!file) return tool::other_file(session.files, path);
   if (!snaptool::is_another_programs(*file)) return std::nullopt;
-  return tool::OtherFile{"is another program's bolt file, not a db of etcd",
+  return tool::OtherFile{"is another program's bolt file, not an etcd database",
                          tool::command_line({"boltctl", "check", path})};
 }
 
@@ -214,49 +214,61 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   return found->faults == 0 ? tool::kFine : tool::kFoundWrong;
 }
 
-constexpr const char* kFileHelp = "snapshot, db file or data directory";
-constexpr const char* kFileOrArchiveHelp = "snapshot, db file, data directory or archive";
-constexpr const char* kSkipImageHelp = "don't compare with the SHA-256 behind the image";
+constexpr const char* kFileHelp = "snapshot, database file or data directory";
+constexpr const char* kFileOrArchiveHelp =
+    "snapshot, database file, data directory or backup archive";
+constexpr const char* kSkipImageHelp =
+    "do not verify the snapshot's SHA-256 trailer; corruption may go undetected";
 
 }  // namespace
 
 Holder add_inspect_commands(tool::Command& root, Session& session) {
   auto args = std::make_shared<InspectArguments>();
-  root.command("status", "show hash, revision, number of keys and size")
+  root.command("status", "show a snapshot's hash, revision, key count and size")
       .describe(
-          "The numbers are those of `etcdctl snapshot status`: totalKey counts the entries of all "
-          "buckets, as etcdctl 3.4 and 3.5 do; liveKeys the keys that have a value, as etcdutl "
-          "3.6. The page structure is checked on the way; the SHA-256 behind the image only if "
-          "asked "
-          "for, as etcd's tools do it: `snapctl verify` always does.")
-      .describe("Of an archive: what can be restored, from when to when, and how old its end is.")
+          "The numbers match those of `etcdctl snapshot status`. totalKey counts the entries in "
+          "all "
+          "buckets, as etcdctl 3.4 and 3.5 do. liveKeys counts the keys that currently exist, as "
+          "etcdutl "
+          "3.6 does. The command always checks the page structure. Like etcd's tools, it does not "
+          "verify the "
+          "SHA-256 trailer by default; use --check-hash or `snapctl verify` for that.")
+      .describe(
+          "For a backup archive, status shows the period that can be restored and the age of the "
+          "newest data.")
       .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
-      .flag("--check-hash", "compare with the SHA-256 behind the image", &args->check_hash)
-      .flag("--skip-hash-check", "read a file that was cut off or appended to, too",
+      .flag("--check-hash", "also verify the snapshot's SHA-256 trailer", &args->check_hash)
+      .flag("--skip-hash-check",
+            "read the file even if its size shows that it was truncated or appended to",
             &args->skip_hash_check)
-      .example("As a box:", "snapctl status backup.db -o table")
-      .example("For scripts:", "snapctl status backup.db -o json | jq .revision")
+      .example("Print the status as a table:", "snapctl status backup.db -o table")
+      .example("Get the revision in a script:", "snapctl status backup.db -o json | jq .revision")
       .run([&session, args](tool::Console& c) { return status(session, *args, c); });
-  root.command("hashkv", "compute what a member serving this db would answer to HashKV")
+  root.command("hashkv", "compute the HashKV result that a member with this database would return")
       .argument("FILE", kFileHelp, &args->file, tool::Hint::kFile)
-      .option("--rev", "REVISION", "as of this revision; 0: the newest", &args->revision)
+      .option("--rev", "REVISION", "hash the keys up to this revision; 0 means the newest",
+              &args->revision)
       .flag("--skip-hash-check", kSkipImageHelp, &args->skip_hash_check)
       .example("Compare with `etcdctl endpoint hashkv`:", "snapctl hashkv backup.db --rev 4711")
       .run([&session, args](tool::Console& c) { return hash_kv(session, *args, c); });
-  root.command("verify", "prove that a restore from this file would work")
+  root.command("verify", "check that a snapshot or backup archive is intact and can be restored")
       .describe(
-          "Checks the SHA-256, reaches every page once, decodes every key of every bucket, holds "
-          "revisions, versions and leases against each other, and rebuilds the key index. A file "
-          "without SHA-256 fails unless it is the db of a member's directory, which never has one, "
-          "or --skip-hash-check says that it need not have one.")
+          "Verifies the SHA-256 trailer, checks that every page is reachable exactly once, decodes "
+          "every key "
+          "in every bucket, checks that revisions, versions and leases are consistent, and "
+          "rebuilds the key index. "
+          "A file without a trailer fails the check unless you pass --skip-hash-check. The "
+          "exception is the "
+          "database in a member's data directory, which never has a trailer.")
       .describe(
-          "Of an archive: reads every object and names each that is damaged or missing; needs no "
-          "key.")
+          "For a backup archive, verify reads every object and reports each one that is corrupt or "
+          "missing. "
+          "It does not need the encryption key.")
       .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
       .flag("--skip-hash-check", kSkipImageHelp, &args->skip_hash_check)
-      .example("After every backup:", "snapctl verify backup.db || alert")
-      .example("A stopped member's db:", "snapctl verify /var/lib/etcd/default")
-      .exit_code(tool::kFoundWrong, "verify: the file is damaged")
+      .example("Check each backup after saving it:", "snapctl verify backup.db || alert")
+      .example("Check a stopped member's database:", "snapctl verify /var/lib/etcd/default")
+      .exit_code(tool::kFoundWrong, "verify found corruption")
       .run([&session, args](tool::Console& c) { return verify(session, *args, c); });
   return args;
 }

@@ -15,26 +15,36 @@ using tool::Hint;
 Result<Duration> flag_time(const std::string& flag, const std::string& text) {
   const auto time = parse_go_duration(text);
   if (time && *time > Duration(0)) return *time;
-  return fail(Code::kInvalidArgument, flag + " " + text + ": want a time like 5s, 1m30s or 500ms");
+  return fail(Code::kInvalidArgument,
+              flag + " " + text + ": expected a positive duration such as 5s, 1m30s or 500ms");
 }
 
 void MemberOptions::add_to(tool::Command& command) {
   command
       .option("--cacert", "FILE",
-              "authorities (PEM) that a member's certificate must come from; without: the system's",
+              "verify member certificates with the CA certificates in this PEM file instead of the "
+              "system's CAs",
               &tls_.ca_file, Hint::kFile)
-      .option("--cert", "FILE", "certificate (PEM) to show to members that want one",
+      .option("--cert", "FILE", "client certificate (PEM) to present to members that require one",
               &tls_.cert_file, Hint::kFile)
-      .option("--key", "FILE", "its key (PEM)", &tls_.key_file, Hint::kFile)
-      .flag("--insecure-skip-tls-verify", "take any certificate: who answers isn't checked",
+      .option("--key", "FILE", "private key (PEM) for --cert", &tls_.key_file, Hint::kFile)
+      .flag("--insecure-skip-tls-verify",
+            "do not verify the member's certificate; insecure, because any server can then "
+            "impersonate the member",
             &tls_.skip_verify)
       .flag("--insecure-transport",
-            "HOST:PORT without https:// is plain, unless a file of TLS is given",
+            "connect to HOST:PORT endpoints without encryption, unless a TLS file is given; "
+            "https:// endpoints always use TLS",
             &insecure_transport_)
-      .option("--user", "NAME[:PASSWORD]", "log in; without a password it is asked for", &user_)
-      .option("--password", "PASSWORD", "of --user, which is then the name alone", &password_)
-      .option("--dial-timeout", "TIME", "to reach an end point", &dial_timeout_)
-      .option("--command-timeout", "TIME", "of one call; the stream of a snapshot has none",
+      .option("--user", "NAME[:PASSWORD]",
+              "log in as this user; snapctl prompts for the password if none is given", &user_)
+      .option("--password", "PASSWORD",
+              "password for --user, which is then read as a name only; other local users can see "
+              "command lines, so prefer ETCDCTL_PASSWORD",
+              &password_)
+      .option("--dial-timeout", "TIME", "timeout for connecting to an endpoint", &dial_timeout_)
+      .option("--command-timeout", "TIME",
+              "timeout for each request; it does not apply to a snapshot transfer",
               &command_timeout_);
 }
 
@@ -63,7 +73,7 @@ void MemberOptions::take(const Variables& variables) {
     const std::string value = variables(name);
     if (value.empty()) continue;
     const auto on = parse_go_bool(value);
-    if (!on) trouble_ = std::string(name) + "=" + value + ": want true or false";
+    if (!on) trouble_ = std::string(name) + "=" + value + ": expected true or false";
     *to = on.value_or(*to);
   }
 }
@@ -88,7 +98,9 @@ Result<> MemberOptions::log_in_as(snaptool::Endpoint& out) const {
   if (user_.empty() || colon != std::string::npos || !password_.empty()) return {};
   const char* typed = ::getpass("Password: ");
   if (typed == nullptr || *typed == '\0') {
-    return fail(Code::kInvalidArgument, "--user " + user_ + " has no password");
+    return fail(Code::kInvalidArgument,
+                "--user " + user_ +
+                    ": no password was given; enter one at the prompt or set ETCDCTL_PASSWORD");
   }
   out.password = typed;
   return {};

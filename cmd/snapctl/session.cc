@@ -32,8 +32,8 @@ void warn_of_lost_meta(Session& session, tool::Console& console, const std::stri
   const auto choice = bolt::choose_meta(bolt::read_head(**file).value_or(""), db);
   if (!choice || choice->other_valid) return;
   console.err << "snapctl: " << db << ": meta page " << 1 - choice->slot
-              << " is damaged: what was read is the state of transaction " << choice->meta.txid
-              << ", perhaps not the last\n";
+              << " is corrupt, so snapctl read transaction " << choice->meta.txid
+              << ", which may not be the latest\n";
 }
 
 int report(tool::Console& console, Error error, const std::string& path) {
@@ -54,13 +54,13 @@ snaptool::Progress Bar::sink() {
 }
 
 void RangeOptions::add_to(tool::Command& command) {
-  command.option("--prefix", "PREFIX", "only keys that begin with it", &prefix)
-      .option("--only", "KEY", "only this key", &key);
+  command.option("--prefix", "PREFIX", "include only keys that start with PREFIX", &prefix)
+      .option("--only", "KEY", "include only the key KEY", &key);
 }
 
 Result<snaptool::KeyRange> RangeOptions::range() const {
   if (!key.empty() && !prefix.empty()) {
-    return fail(Code::kInvalidArgument, "--prefix and --only exclude each other");
+    return fail(Code::kInvalidArgument, "--prefix and --only cannot be used together");
   }
   return key.empty() ? snaptool::prefix_range(prefix) : snaptool::single_key(key);
 }

@@ -32,8 +32,8 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   options.drop_free_pages = !args.keep_free_pages;
   options.before_retry = [&](const Error& why, std::uint64_t left) {
     bar.reset();
-    console.err << "snapctl: the transfer broke off (" << why.message << "); starting over, "
-                << left << " more tries\n";
+    console.err << "snapctl: the transfer was interrupted (" << why.message
+                << "); starting over, attempts left: " << left << "\n";
     session.wait(kBeforeRetry);
   };
   return snaptool::save(session.files, session.clock, options, bar.sink());
@@ -65,10 +65,11 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
     Error error = made.error();
     const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
     if (error.code == Code::kUnavailable && !args.in_use)
-      error.message += tool::held_by(db) +
-                       ": `snapctl save` asks the member that serves it; --in-use copies it from "
-                       "under its owner if nothing is committed meanwhile" +
-                       tool::next_line(tool::typed_with({"--in-use"}));
+      error.message +=
+          tool::held_by(db) +
+          ": use `snapctl save` to back up a running member, or pass --in-use to copy the "
+          "file between two commits" +
+          tool::next_line(tool::typed_with({"--in-use"}));
     return report(console, error, error.code == Code::kUnavailable ? "" : db);
   }
   warn_of_lost_meta(session, console, args.source);
@@ -91,37 +92,46 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
   tool::Command& save_command = root.command("save", "save a snapshot of a running member");
   save_command
       .describe(
-          "The member's SHA-256 is compared with that of the bytes as they come; the file gets its "
-          "name when it is whole and on disk. etcd's protocol can't go on in the middle: a "
-          "transfer that breaks off starts over (--retries), and leaves no file if it never ends.")
-      .argument("FILE", "snapshot to make; an older one is replaced", &args->path,
+          "Verifies the member's SHA-256 hash against the received data. The file appears under "
+          "its final "
+          "name only when it is complete and synced to disk. etcd's protocol cannot resume a "
+          "transfer, so an "
+          "interrupted transfer starts over (see --retries). If every attempt fails, no file is "
+          "left behind.")
+      .argument("FILE", "snapshot file to write; an existing file is replaced", &args->path,
                 tool::Hint::kFile)
-      .option("--retries", "N", "start over that often when the transfer breaks off",
-              &args->retries)
+      .option("--retries", "N", "restart an interrupted transfer up to N times", &args->retries)
       .flag("--keep-free-pages",
-            "keep the file as it came, even if over a quarter of it is free pages",
+            "store the snapshot exactly as received; by default, free pages are removed if they "
+            "make up more than a quarter of the file",
             &args->keep_free_pages)
-      .example("From the member on this machine:", "snapctl save backup.db")
-      .example("From another, by TLS and with a password:",
+      .example("Back up the member on this machine:", "snapctl save backup.db")
+      .example("Back up a remote member, with TLS and a password:",
                "snapctl save backup.db --endpoints https://10.0.0.1:2379 --cacert ca.pem --user "
                "backup:secret")
       .run([&session, args](tool::Console& c) { return save(session, *args, c); });
-  session.member.add_endpoints_to(save_command, "--endpoints,--endpoint",
-                                  "member to ask; several by commas: the first one reached");
+  session.member.add_endpoints_to(
+      save_command, "--endpoints,--endpoint",
+      "comma-separated member endpoints; the snapshot comes from the first one that is reachable");
   session.member.add_to(save_command);
-  root.command("cut", "make a snapshot of a db that no member serves")
+  root.command("cut", "create a snapshot from a stopped member's database")
       .describe(
-          "Copies the newest commit and puts a SHA-256 behind it; the pages are checked first. "
-          "What "
-          "the log holds beyond the db's consistent index is not in it. A db that a process has "
-          "locked is refused, unless --in-use: then a copy is kept if no commit came while it was "
-          "made, which proves it whole.")
-      .argument("SOURCE", "data directory, or db file", &args->source, tool::Hint::kFile)
-      .argument("FILE", "snapshot to make; an older one is replaced", &args->path,
+          "Checks the database's pages, copies its newest commit and appends a SHA-256 trailer. "
+          "WAL entries "
+          "after the database's consistent index are not included. The command fails if another "
+          "process has "
+          "locked the database, unless you pass --in-use. With that flag, the copy is kept only if "
+          "no commit "
+          "happened while it was being made, which proves that it is consistent.")
+      .argument("SOURCE", "data directory or database file", &args->source, tool::Hint::kFile)
+      .argument("FILE", "snapshot file to write; an existing file is replaced", &args->path,
                 tool::Hint::kFile)
-      .flag("--in-use", "also from under a running process, if the copy can be proven whole",
+      .flag("--in-use",
+            "copy the database even if a running process has locked it; fails if the database "
+            "changes during every attempt",
             &args->in_use)
-      .example("After the quorum is lost:", "snapctl cut /var/lib/etcd/default backup.db")
+      .example("Create a snapshot after the cluster has lost its quorum:",
+               "snapctl cut /var/lib/etcd/default backup.db")
       .run([&session, args](tool::Console& c) { return cut(session, *args, c); });
   return args;
 }

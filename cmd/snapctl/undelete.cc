@@ -91,15 +91,17 @@ class Printer {
       return;
     }
     if (c.refused) {
-      out_ << c.changed << " keys have other values at the member: nothing "
+      out_ << c.changed << " keys have different values in the cluster: nothing "
            << (dry_run ? "would be" : "was")
            << " written (--if-changed=skip leaves them, --if-changed=overwrite replaces them)\n";
       return;
     }
     out_ << (dry_run ? "to restore: " : "restored: ") << c.restored
          << ", overwritten: " << c.overwritten << ", left as changed: " << c.changed
-         << ", written by others meanwhile: " << c.raced << "\n";
-    if (c.had_lease > 0) out_ << c.had_lease << " of them had a lease, and come back without it\n";
+         << ", written concurrently by other clients: " << c.raced << "\n";
+    if (c.had_lease > 0)
+      out_ << c.had_lease
+           << " of these keys had a lease; leases are not restored, so the keys do not expire\n";
   }
 
  private:
@@ -117,8 +119,9 @@ Result<snaptool::DbFile> open_source(Session& session, const UndeleteArguments& 
                                      tool::Console& console) {
   TRUSS_ASSIGN(const bool archived, is_archive(session, args.from, args.at));
   if (archived && args.at.empty() && args.revision == 0) {
-    console.err << "snapctl: taking the archive's end, which has the deletions too; --at or --rev "
-                   "name a moment before them\n";
+    console.err << "snapctl: reading the newest state in the archive, where the keys may already "
+                   "be deleted; "
+                   "use --at or --rev to choose a point before the deletion\n";
   }
   if (archived) return args.place.open_db(session, args.from, args.at, args.revision, console);
   TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
@@ -131,7 +134,7 @@ Result<snaptool::UndeleteCounts> run_undelete(Session& session, const UndeleteAr
                                               Printer& printer, tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
   if (args.range.prefix.empty() && args.range.key.empty()) {
-    return fail(Code::kInvalidArgument, "say which keys: --prefix or --only");
+    return fail(Code::kInvalidArgument, "either --prefix or --only is required to select the keys");
   }
   TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args, console));
   TRUSS_ASSIGN(const snaptool::Endpoint to, session.member.endpoint(session.member.endpoints()));
@@ -167,34 +170,42 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
 Holder add_undelete_command(tool::Command& root, Session& session) {
   auto args = std::make_shared<UndeleteArguments>();
   tool::Command& command =
-      root.command("undelete", "put keys of a snapshot back into a running cluster");
+      root.command("undelete", "restore deleted keys from a snapshot into a running cluster");
   command.describe(
-      "Keys that the member lacks are written again, in transactions that count only if the "
-      "member still lacks them. Keys with another value there are refused, all or nothing, "
-      "unless --if-changed says otherwise; an overwrite counts only if the key still has the "
-      "revision that was compared. Leases don't come back.");
+      "Writes the selected keys that are missing from the cluster, in transactions that succeed "
+      "only if the "
+      "keys are still missing. If any selected key has a different value in the cluster, nothing "
+      "is written, "
+      "unless --if-changed is skip or overwrite. An overwrite succeeds only if the key has not "
+      "changed "
+      "since it was compared. Leases are not restored.");
   args->range.add_to(command);
-  command.option("--from", "FILE", "snapshot, db file, data directory or archive", &args->from,
-                 tool::Hint::kFile);
-  session.member.add_endpoints_to(command, "--to,--endpoints", "members of the cluster");
+  command.option("--from", "FILE",
+                 "snapshot, database file, data directory or backup archive to read the keys from",
+                 &args->from, tool::Hint::kFile);
+  session.member.add_endpoints_to(command, "--to,--endpoints",
+                                  "comma-separated endpoints of the cluster to write the keys to");
   command
-      .option("--rev", "REVISION", "values as of this revision of FILE; 0: the newest",
+      .option("--rev", "REVISION",
+              "restore the values at this revision of the --from source; 0 means the newest",
               &args->revision)
       .option("--at", "TIME", kAtHelp, &args->at)
-      .choice("--if-changed", "WHAT", "about keys that have another value now", &args->if_changed,
-              {"refuse", "skip", "overwrite"})
-      .flag("--dry-run", "show what would be done", &args->dry_run);
+      .choice("--if-changed", "WHAT",
+              "action to take for keys that now have a different value in the cluster",
+              &args->if_changed, {"refuse", "skip", "overwrite"})
+      .flag("--dry-run", "list the keys that would be restored, without writing them",
+            &args->dry_run);
   args->place.add_to(command);
   session.member.add_to(command);
   command
-      .example("Look first:",
+      .example("Preview the keys to restore:",
                "snapctl undelete --prefix /registry/configmaps/ --from backup.db --dry-run")
-      .example("Then do it:",
+      .example("Restore the keys:",
                "snapctl undelete --prefix /registry/configmaps/ --from backup.db --to "
                "10.0.0.1:2379")
-      .example("From an archive:",
+      .example("Restore one key from a backup archive:",
                "snapctl undelete --only config --from /mnt/backup/etcd --at '10m ago'")
-      .exit_code(tool::kFoundWrong, "undelete: others wrote some of the keys meanwhile")
+      .exit_code(tool::kFoundWrong, "undelete skipped keys that other clients wrote concurrently")
       .run([&session, args](tool::Console& c) { return undelete(session, *args, c); });
   return args;
 }

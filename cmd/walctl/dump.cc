@@ -59,8 +59,9 @@ Result<std::vector<std::string>> parse_types(const std::string& list) {
     const std::size_t end = std::min(list.find(',', at), list.size());
     out.push_back(list.substr(at, end - at));
     if (std::ranges::find(kEntryTypes, out.back()) == std::end(kEntryTypes))
-      return fail(Code::kInvalidArgument,
-                  "--entry-type: no such type: " + truss::quoted(out.back()));
+      return fail(Code::kInvalidArgument, "--entry-type: unknown type " +
+                                              truss::quoted(out.back()) +
+                                              "; walctl dump --help lists the types");
     at = end + 1;
   }
   return out;
@@ -69,17 +70,22 @@ Result<std::vector<std::string>> parse_types(const std::string& list) {
 Result<std::uint64_t> first_index(const DumpOptions& options) {
   if (options.start_snap.empty()) return options.start_index.value_or(0);
   if (options.start_index)
-    return fail(Code::kInvalidArgument, "--start-snap and --start-index exclude each other");
+    return fail(Code::kInvalidArgument, "--start-snap and --start-index cannot be used together");
   const std::string name =
       options.start_snap + (options.start_snap.ends_with(".snap") ? "" : ".snap");
   const auto mark = snap::parse_snap_file_name(name);
-  if (!mark) return fail(Code::kInvalidArgument, "--start-snap: no snapshot's name: " + name);
+  if (!mark)
+    return fail(Code::kInvalidArgument,
+                "--start-snap: invalid snapshot file name " + name +
+                    " (expected TERM-INDEX.snap, with 16 hexadecimal digits each)");
   return mark->index.value() + 1;
 }
 
 Result<int> dump(Session& session, const DumpOptions& options, tool::Console& console) {
   if (options.redact && !options.decoder.empty())
-    return fail(Code::kInvalidArgument, "--redact hides nothing from a --stream-decoder");
+    return fail(
+        Code::kInvalidArgument,
+        "--redact cannot be used with --stream-decoder, because the decoder receives the values");
   TRUSS_ASSIGN(const auto types, parse_types(options.entry_types));
   TRUSS_ASSIGN(const std::uint64_t first, first_index(options));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
@@ -115,12 +121,12 @@ Result<int> dump_raw(Session& session, const DumpOptions& options, tool::Console
   if (!options.entry_types.empty() || !options.decoder.empty() || options.end_index ||
       options.fields || options.redact) {
     return fail(Code::kInvalidArgument,
-                "--raw prints whole records; of the filters only --start-index and --start-snap go "
-                "with it");
+                "--raw prints whole records, so it cannot be used with --entry-type, --end-index, "
+                "--fields, --redact or --stream-decoder");
   }
   TRUSS_ASSIGN(const std::uint64_t first, first_index(options));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  session.tell_holder(where, console);
+  session.report_lock_holder(where, console);
   TRUSS_ASSIGN(auto names, waltool::segments_of(session.files, where.wal));
   while (names.size() > 1 && names[1].first_index.value() <= first) names.erase(names.begin());
   RecordOutput output(session.format(), console.out);
@@ -143,28 +149,35 @@ Result<int> dump_raw(Session& session, const DumpOptions& options, tool::Console
 
 void add_dump(tool::Command& root, Session& session) {
   auto options = std::make_shared<DumpOptions>();
-  root.command("dump", "print the entries, each decoded to its operation")
-      .argument("DIR", "data directory, member folder or folder of segments", &options->dir,
+  root.command("dump", "print the WAL entries as decoded operations")
+      .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
-      .option("--start-snap", "NAME", "begin behind this .snap file's index", &options->start_snap)
-      .option("--start-index", "N", "begin with this entry", &options->start_index)
-      .option("--end-index", "N", "end before this entry", &options->end_index)
+      .option("--start-snap", "NAME", "start after the index of the .snap file with this name",
+              &options->start_snap)
+      .option("--start-index", "N", "start at the entry with index N instead of the first entry",
+              &options->start_index)
+      .option("--end-index", "N",
+              "stop before the entry with index N instead of at the end of the WAL",
+              &options->end_index)
       .option("--entry-type", "LIST",
-              "types, separated by commas: Normal, ConfigChange, Request, InternalRaftRequest, "
+              "print only these entry types, separated by commas: Normal, ConfigChange, Request, "
+              "InternalRaftRequest, "
               "IRRRange, IRRPut, IRRDeleteRange, IRRTxn, IRRCompaction, IRRLeaseGrant, "
-              "IRRLeaseRevoke, IRRLeaseCheckpoint; by default Normal,ConfigChange",
+              "IRRLeaseRevoke, IRRLeaseCheckpoint (default Normal,ConfigChange)",
               &options->entry_types)
       .option("--stream-decoder", "PROGRAM",
-              "a program that reads each entry as a line of hex and answers STATUS|DATA",
+              "decode entries with PROGRAM, which reads each entry as a line of hexadecimal digits "
+              "and prints a STATUS|DATA line",
               &options->decoder)
       .flag("--fields", "print the protobuf fields of each request, as etcd-dump-logs does",
             &options->fields)
       .flag("--redact", tool::kRedactHelp, &options->redact)
-      .flag("--raw", "print records as they lie in the files, with damaged places", &options->raw)
-      .example("Everything, as JSON lines:", "walctl dump -o json /var/lib/etcd/default")
-      .example("Membership changes only:",
+      .flag("--raw", "print every WAL record without decoding it, and show corrupt regions",
+            &options->raw)
+      .example("Print all entries as JSON lines:", "walctl dump -o json /var/lib/etcd/default")
+      .example("Print only membership changes:",
                "walctl dump --entry-type ConfigChange /var/lib/etcd/default")
-      .example("All fields of the transactions, to be shown to somebody else:",
+      .example("Print all fields of each transaction, with values hidden for a bug report:",
                "walctl dump --fields --redact --entry-type IRRTxn /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] {

@@ -159,9 +159,9 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   if (!judgement.why.empty()) out << "\n";
   for (const std::string& line : judgement.why) out << line << "\n";
   for (const LostKey& key : lost_keys(evidence, judgement))
-    out << "entry " << key.index.value() << " seems to be: " << key.operation << " "
+    out << "entry " << key.index.value() << " appears to be: " << key.operation << " "
         << truss::quoted(key.key) << "\n";
-  if (!judgement.cannot_exclude.empty()) out << "\nCan't be excluded:\n";
+  if (!judgement.cannot_exclude.empty()) out << "\nThis check cannot rule out the following:\n";
   for (const std::string& line : judgement.cannot_exclude) out << "  " << line << "\n";
   if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";
   if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
@@ -170,15 +170,16 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   if (judgement.repair.kind == waltool::RepairKind::kTrim)
     out << " the last segment at offset " << judgement.repair.trim_offset;
   if (judgement.repair.kind == waltool::RepairKind::kRebuild) {
-    out << " the log from entry " << judgement.repair.base.index.value() << " on, up to "
-        << judgement.repair.last.value();
+    out << " the WAL (snapshot index " << judgement.repair.base.index.value() << ", last index "
+        << judgement.repair.last.value() << ")";
     if (!judgement.repair.given_up.empty())
-      out << ", without " << ranges_text(judgement.repair.given_up);
+      out << ", and discard entries " << ranges_text(judgement.repair.given_up);
   }
   if (judgement.repair.kind == waltool::RepairKind::kGoBack)
-    out << " to the db's transaction before the last one";
+    out << " to the previous database transaction";
   if (judgement.repair.kind == waltool::RepairKind::kAdopt)
-    out << " the db that came with snapshot " << judgement.repair.base.index.value();
+    out << " the database received with the snapshot at entry "
+        << judgement.repair.base.index.value();
   out << "\n";
 }
 
@@ -186,39 +187,47 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
 
 void add_fsck(tool::Command& root, Session& session) {
   auto dir = std::make_shared<std::string>();
-  auto& command =
-      root.command("fsck", "judge a member's files: does etcd start on them, is anything lost?");
-  command.argument("DIR", "data directory, member folder or folder of segments", dir.get(),
+  auto& command = root.command(
+      "fsck", "check whether a member can start on its files and whether data is lost");
+  command.argument("DIR", "data directory, member directory or WAL directory", dir.get(),
                    tool::Hint::kFolder);
   command
       .describe(
-          "Judges log, .snap files and db together, as etcd opens them: reads on past damage of "
-          "the log, reads the whole db, compares the two, and prints one verdict. It rests on what "
-          "the files show: a cut that leaves no trace is CLEAN up to where it cuts.")
-      .exit_code(0, "CLEAN: no damage, nothing missing, and etcd starts on it")
+          "Checks the WAL, the .snap files and the database together, in the way that etcd opens "
+          "them. "
+          "It reads past any corruption in the WAL, reads the whole database, compares the two, "
+          "and "
+          "prints one verdict. A WAL that was truncated exactly at a record boundary is reported "
+          "as CLEAN, "
+          "unless another file shows that entries are missing.")
+      .exit_code(0, "CLEAN: nothing is corrupt or missing, and the member can start")
       .exit_code(10,
-                 "SAFE-TRIM: damaged, or etcd won't start on it, but nothing shown to be committed "
-                 "or synced is lost: walctl repair mends it")
-      .exit_code(11,
-                 "COVERED: committed entries are missing from the log, the db has them already: "
-                 "walctl repair mends it")
-      .exit_code(12, "LOST: committed or synced entries are gone")
+                 "SAFE-TRIM: a file is corrupt or the member cannot start, but no entry known to "
+                 "be committed "
+                 "or synced is lost; run walctl repair")
       .exit_code(
-          13, "UNKNOWN: the evidence does not decide, or db, log and .snap don't belong together")
-      .example("Of a member that does not start:", "walctl fsck /var/lib/etcd/default")
-      .example("The verdict for a script:", "walctl fsck -o json DIR | jq -r .verdict")
+          11,
+          "COVERED: committed entries are missing from the WAL, but the database has applied them; "
+          "run walctl repair")
+      .exit_code(12, "LOST: committed or synced entries are lost")
+      .exit_code(13,
+                 "UNKNOWN: the files do not show whether data is lost, or the database, WAL and "
+                 ".snap files do not belong together")
+      .example("Check a member that does not start:", "walctl fsck /var/lib/etcd/default")
+      .example("Get the verdict in a script:", "walctl fsck -o json DIR | jq -r .verdict")
       .run([&session, dir](tool::Console& console) {
         return session.run(console, [&]() -> Result<int> {
           TRUSS_ASSIGN(const auto where, session.locate(*dir));
-          session.tell_holder(where, console);
+          session.report_lock_holder(where, console);
           TRUSS_ASSIGN(const Evidence evidence, session.examine(*dir, console));
           Judgement judgement = waltool::judge(evidence);
           const auto next = next_after(session, *dir, evidence, judgement);
           const auto restore = restore_of(session, *dir, evidence);
           if (judgement.verdict == waltool::Verdict::kUnknown && !restore.empty() &&
               restore != next)
-            judgement.why.push_back("the db is whole; a new cluster with its keys: " +
-                                    tool::command_line(restore));
+            judgement.why.push_back(
+                "the database is intact; to create a new cluster from its keys, run: " +
+                tool::command_line(restore));
           if (session.format() == tool::Format::kJson) {
             write_json(console.out, evidence, judgement, next);
           } else {

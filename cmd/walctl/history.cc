@@ -85,7 +85,8 @@ void print_wanted(const LogOptions& options, raft::Index first, const LogEntry& 
 
 Result<int> follow(Session& session, const LogOptions& options, tool::Console& console) {
   if (session.format() == tool::Format::kTable)
-    return fail(Code::kInvalidArgument, "--follow has no end to draw a table at: use text or json");
+    return fail(Code::kInvalidArgument,
+                "--follow cannot be used with -o table: use -o text or -o json");
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const raft::Index first, first_of(session, options, where));
   const tool::InterruptFlag interrupt;
@@ -129,7 +130,7 @@ std::string value_text(const LogOptions& options, const Operation& operation) {
 
 Result<int> history(Session& session, const LogOptions& options, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  session.tell_holder(where, console);
+  session.report_lock_holder(where, console);
   TRUSS_ASSIGN(const std::uint64_t total, session.log_bytes(where));
   tool::Progress progress(console, session.clock, !session.output.no_progress, "reading", total);
   const auto touches = [&](const LogEntry& entry) {
@@ -218,7 +219,7 @@ class Totals {
 /// Counts what is appended from now on.
 Result<> watch(Session& session, const waltool::DataDir& where, const TopOptions& options,
                Totals& totals, tool::Console& console) {
-  session.tell_holder(where, console);
+  session.report_lock_holder(where, console);
   const tool::InterruptFlag interrupt;
   waltool::Follower follower(session.files, where);
   TRUSS_TRY(follower.poll([](const LogEntry&) { return true; }));  // what is there already
@@ -250,53 +251,67 @@ Result<int> top(Session& session, const TopOptions& options, tool::Console& cons
 
 void add_history(tool::Command& root, Session& session) {
   auto options = std::make_shared<LogOptions>();
-  root.command("log", "print the entries that touch keys with a prefix")
-      .argument("DIR", "data directory, member folder or folder of segments", &options->dir,
+  root.command("log", "print or follow the WAL entries that affect keys with a given prefix")
+      .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
-      .option("--key", "PREFIX", "prefix of the keys", &options->key)
-      .option("--from", "REV", "begin with the entry that made this revision (needs the db)",
+      .option("--key", "PREFIX",
+              "print only entries that affect keys starting with PREFIX (default all keys)",
+              &options->key)
+      .option("--from", "REV",
+              "start at the entry that created revision REV; requires the member's database",
               &options->from_revision)
-      .option("--from-index", "N", "begin with this entry", &options->from_index)
-      .flag("--reads", "also ranges that went through the log", &options->reads)
+      .option("--from-index", "N", "start at the entry with index N", &options->from_index)
+      .flag("--reads", "also print range requests that are recorded in the WAL", &options->reads)
       .flag("-f,--follow",
-            "go on with what is appended; begins with the newest segment unless told where",
+            "keep printing entries as they are appended; starts at the newest segment unless "
+            "--from or --from-index is set",
             &options->follow)
       .flag("--redact", tool::kRedactHelp, &options->redact)
-      .example("Who writes below a prefix:",
+      .example("Show the writes under a prefix:",
                "walctl log --key /registry/leases/ /var/lib/etcd/default")
-      .example("As it happens:", "walctl log -f --key /registry/ -o json /var/lib/etcd/default")
+      .example("Follow writes as they happen:",
+               "walctl log -f --key /registry/ -o json /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return log(session, *options, console); });
       });
   auto one = std::make_shared<LogOptions>();
   one->exact = true;
-  root.command("history", "print what happened to one key, as far as the log goes back")
+  root.command("history", "print every write to one key that the WAL still contains")
       .describe(
-          "Each entry with the value that it puts and the revision that it made. The revision is "
-          "the db's: - where the entry changed nothing, isn't applied yet, is compacted away, or "
-          "can't be told from others.")
-      .argument("DIR", "data directory, member folder or folder of segments", &one->dir,
+          "Prints each entry with the value that it wrote and the revision that it created. "
+          "Revisions "
+          "come from the database. The revision is shown as \"-\" if the entry changed nothing, is "
+          "not "
+          "applied yet, has been compacted, or cannot be matched to a single revision.")
+      .argument("DIR", "data directory, member directory or WAL directory", &one->dir,
                 tool::Hint::kFolder)
-      .argument("KEY", "the key", &one->key)
+      .argument("KEY", "the key whose history to print", &one->key)
       .flag("--redact", tool::kRedactHelp, &one->redact)
-      .example("Who deleted it:", "walctl history /var/lib/etcd/default /registry/pods/default/web")
+      .example("Find out when a key was deleted:",
+               "walctl history /var/lib/etcd/default /registry/pods/default/web")
       .run([&session, one](tool::Console& console) {
         return session.run(console, [&] { return history(session, *one, console); });
       });
   auto most = std::make_shared<TopOptions>();
-  root.command("top", "say who writes what: sum up the log's entries, or what comes now")
+  root.command("top", "summarize writes by prefix, key, operation or user, from the WAL or live")
       .describe(
-          "USERS are those that the requests name: none unless authentication is on. On a running "
-          "member --for counts only what is written from now on.")
-      .argument("DIR", "data directory, member folder or folder of segments", &most->dir,
+          "By default, top summarizes the whole WAL. With --for, it watches a running member and "
+          "counts "
+          "only new writes. The USERS column lists the users who sent the requests; it is empty "
+          "unless authentication is enabled.")
+      .argument("DIR", "data directory, member directory or WAL directory", &most->dir,
                 tool::Hint::kFolder)
-      .choice("--by", "WHAT", "what to sum up by", &most->by,
+      .choice("--by", "WHAT", "group the writes by this attribute", &most->by,
               {"prefix", "key", "operation", "user"})
-      .option("-n,--limit", "N", "lines", &most->limit)
-      .option("--for", "SECONDS", "watch a running member so long, and count what it appends",
+      .option("-n,--limit", "N", "print at most N rows", &most->limit)
+      .option("--for", "SECONDS",
+              "watch a running member for this many seconds and count only new writes; 0 "
+              "summarizes the existing WAL",
               &most->seconds)
-      .example("Ten busiest prefixes:", "walctl top -n 10 /var/lib/etcd/default")
-      .example("Who writes now:", "walctl top --for 10 --by key /var/lib/etcd/default")
+      .example("Show the ten prefixes with the most bytes written:",
+               "walctl top -n 10 /var/lib/etcd/default")
+      .example("Show which keys are written in the next ten seconds:",
+               "walctl top --for 10 --by key /var/lib/etcd/default")
       .run([&session, most](tool::Console& console) {
         return session.run(console, [&] { return top(session, *most, console); });
       });

@@ -159,18 +159,18 @@ Result<int> verify(Session& session, const std::string& dir, tool::Console& cons
 
 void add_info(tool::Command& root, Session& session) {
   auto dir = std::make_shared<std::string>();
-  root.command("info", "show segments, their entries, identity, last state, snapshots, db")
-      .argument("DIR", "data directory, member folder or folder of segments", dir.get(),
+  root.command("info", "summarize a member's IDs, Raft state, WAL segments, snapshots and database")
+      .argument("DIR", "data directory, member directory or WAL directory", dir.get(),
                 tool::Hint::kFolder)
-      .example("What a member holds:", "walctl info /var/lib/etcd/default")
+      .example("Summarize a data directory:", "walctl info /var/lib/etcd/default")
       .run([&session, dir](tool::Console& console) {
         return session.run(console, [&] { return info(session, *dir, console); });
       });
   auto where = std::make_shared<std::string>();
-  root.command("verify", "check every record of the log; exit code 1 if one is damaged")
-      .argument("DIR", "data directory, member folder or folder of segments", where.get(),
+  root.command("verify", "check every WAL record, and exit with code 1 if any is corrupt")
+      .argument("DIR", "data directory, member directory or WAL directory", where.get(),
                 tool::Hint::kFolder)
-      .example("In a script:",
+      .example("Run the full check only if the WAL is corrupt:",
                "walctl verify /var/lib/etcd/default || walctl fsck /var/lib/etcd/default")
       .run([&session, where](tool::Console& console) {
         return session.run(console, [&] { return verify(session, *where, console); });

@@ -55,19 +55,22 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
 
 }  // namespace
 
-void add_mend(tool::Command& root, Session& session) {
+void add_repair(tool::Command& root, Session& session) {
   auto options = std::make_shared<RepairOptions>();
-  root.command("repair", "mend a log as far as fsck allows it")
+  root.command("repair", "repair a data directory when that loses no committed data")
       .describe(
-          "Does nothing to a directory that fsck calls LOST or UNKNOWN. A damaged end of the log "
-          "is "
-          "cut off, after a copy of the segment; damage further in, or .snap files and a db that "
-          "etcd won't start on, make it write a new log of what is good and exchange the two. What "
-          "it replaces is kept under a name with .broken. Members that the db lists wrongly are "
-          "corrected. The member must be stopped.")
-      .argument("DIR", "data directory", &options->dir, tool::Hint::kFolder)
-      .flag("-n,--dry-run", "say what would be done, change nothing", &options->dry_run)
-      .example("Look first:", "walctl repair --dry-run /var/lib/etcd/default")
+          "Stop the member first. If only the end of the WAL is corrupt, repair copies the last "
+          "segment "
+          "and then truncates it. If the corruption is earlier in the WAL, or etcd cannot start on "
+          "the .snap "
+          "files or the database, repair replaces the WAL with a new one built from the valid "
+          "entries. It also "
+          "corrects a wrong member list in the database. Everything that it replaces is kept under "
+          "a name "
+          "that contains .broken. If the fsck verdict is LOST or UNKNOWN, repair changes nothing.")
+      .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
+      .flag("-n,--dry-run", "print the repair steps without changing any file", &options->dry_run)
+      .example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return repair(session, *options, console); });
       });

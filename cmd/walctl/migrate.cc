@@ -24,21 +24,21 @@ Result<std::string> correct_members(Session& session, const waltool::DataDir& wh
                                     const waltool::MemberDrift& drift) {
   TRUSS_ASSIGN(const auto lock, waltool::LogLock::take(session.files, where));
   const auto& env = session.environment;
-  return waltool::set_members_right(session.files, env.names, env.process, where, drift);
+  return waltool::correct_member_list(session.files, env.names, env.process, where, drift);
 }
 
 Result<int> migrate(Session& session, const MigrateOptions& options, tool::Console& console) {
   if (options.target.empty())
-    return fail(Code::kInvalidArgument, "--target-version must say the release: 3.5, 3.6 or 3.7");
+    return fail(Code::kInvalidArgument, "--target-version is required: use 3.5, 3.6 or 3.7");
   const auto minor = static_cast<unsigned>(options.target.back() - '0');
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.gather(options.dir, console));
   TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, where, evidence, minor));
   if (plan.too_new != raft::Index(0) && !options.force) {
     return fail(Code::kFailedPrecondition,
-                "entry " + std::to_string(plan.too_new.value()) +
-                    " of the log is of a release above " + release(minor) +
-                    ": let the member take a snapshot first, or use --force");
+                "WAL entry " + std::to_string(plan.too_new.value()) +
+                    " requires an etcd release newer than " + release(minor) +
+                    ": run the member until it takes a snapshot, or use --force");
   }
   const waltool::MemberDrift drift = waltool::member_drift(evidence);
   if (!drift.empty() && !options.dry_run) {
@@ -57,10 +57,10 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
       .add("changed", "changed", (needed || !drift.empty()) && !options.dry_run);
   if (!drift.empty())
     record.add(options.dry_run ? "members to correct" : "members corrected", "members",
-               "the db " + waltool::drift_text(evidence, drift));
+               "the database " + waltool::drift_text(evidence, drift));
   if (of_3_4)
     record.add("left to do", "leftToDo",
-               "start 3.5 on it, which takes a directory of 3.4 as it is");
+               "start etcd 3.5 on this directory; it reads a 3.4 directory without conversion");
   console.out << record.render(session.format());
   return tool::kFine;
 }
@@ -69,17 +69,23 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
 
 void add_migrate(tool::Command& root, Session& session) {
   auto options = std::make_shared<MigrateOptions>();
-  root.command("migrate", "make a stopped member's directory one of another release")
+  root.command("migrate", "convert a stopped member's data directory for another etcd release")
       .describe(
-          "Sets the storage version in the db, as `etcdutl migrate` does. Going back to 3.5 is "
-          "refused while the log has entries that 3.5 can't read. Corrects the members that the db "
-          "lists, which etcd believes from 3.6 on.")
-      .argument("DIR", "data directory", &options->dir, tool::Hint::kFolder)
-      .choice("--target-version", "X.Y", "release that is to start on it", &options->target,
-              {"3.5", "3.6", "3.7"})
-      .flag("--force", "also where the log has newer entries", &options->force)
-      .flag("-n,--dry-run", "say what would be done, change nothing", &options->dry_run)
-      .example("Back to 3.5:", "walctl migrate --target-version 3.5 /var/lib/etcd/default")
+          "Sets the storage version in the database, as `etcdutl migrate` does. A downgrade to 3.5 "
+          "fails while the WAL has entries that 3.5 cannot read. The command also corrects the "
+          "member list "
+          "in the database, which etcd 3.6 and later rely on.")
+      .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
+      .choice("--target-version", "X.Y", "etcd release that will run on the directory; required",
+              &options->target, {"3.5", "3.6", "3.7"})
+      .flag("--force",
+            "migrate even if the WAL has entries that the target release cannot read; that release "
+            "may then fail to start",
+            &options->force)
+      .flag("-n,--dry-run", "print the planned changes without changing any file",
+            &options->dry_run)
+      .example("Downgrade a directory to 3.5:",
+               "walctl migrate --target-version 3.5 /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return migrate(session, *options, console); });
       });

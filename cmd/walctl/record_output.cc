@@ -8,13 +8,13 @@
 namespace truss::walctl {
 namespace {
 
-constexpr std::size_t kHeldRecordBytes = 64 << 10;
+constexpr std::size_t kRecordBufferBytes = 64 << 10;
 struct RecordColumn {
   const char* title;
   const char* key;
   std::size_t width;
 };
-// As wide as they get; behind the last one nothing stands.
+// Each width fits the column's longest value. The last column needs no padding.
 constexpr std::array<RecordColumn, 5> kRecordColumns = {{{"SEGMENT", "segment", 37},
                                                          {"OFFSET", "offset", 9},
                                                          {"TYPE", "type", 8},
@@ -38,28 +38,28 @@ std::vector<tool::Cell> record_titles() {
 RecordOutput::RecordOutput(tool::Format format, std::ostream& out)
     : format_(format), out_(out), box_(record_columns()) {
   if (format_ == tool::Format::kText) add_text(record_titles());
-  if (format_ == tool::Format::kJson) held_ = "[";
+  if (format_ == tool::Format::kJson) buffer_ = "[";
 }
 
 void RecordOutput::add(std::vector<tool::Cell> row) {
   if (format_ == tool::Format::kTable) return box_.add(std::move(row));
   format_ == tool::Format::kJson ? add_json(row) : add_text(row);
-  flush_over(kHeldRecordBytes);
+  flush_over(kRecordBufferBytes);
 }
 
 void RecordOutput::add_text(const std::vector<tool::Cell>& row) {
   for (std::size_t i = 0; i < kRecordColumns.size(); ++i) {
     const std::string text = tool::cell_text(row[i]);
-    held_ += (i == 0 ? "" : "  ") + text;
-    held_.append(kRecordColumns[i].width - std::min(kRecordColumns[i].width, text.size()), ' ');
+    buffer_ += (i == 0 ? "" : "  ") + text;
+    buffer_.append(kRecordColumns[i].width - std::min(kRecordColumns[i].width, text.size()), ' ');
   }
-  held_.erase(held_.find_last_not_of(' ') + 1);
-  held_ += '\n';
+  buffer_.erase(buffer_.find_last_not_of(' ') + 1);
+  buffer_ += '\n';
 }
 
 void RecordOutput::add_json(const std::vector<tool::Cell>& row) {
-  if (!std::exchange(first_, false)) held_ += ',';
-  tool::JsonWriter json(held_);
+  if (!std::exchange(first_, false)) buffer_ += ',';
+  tool::JsonWriter json(buffer_);
   json.begin_object();
   for (std::size_t i = 0; i < kRecordColumns.size(); ++i)
     tool::write_cell(json, kRecordColumns[i].key, row[i]);
@@ -67,14 +67,14 @@ void RecordOutput::add_json(const std::vector<tool::Cell>& row) {
 }
 
 void RecordOutput::flush_over(std::size_t bytes) {
-  if (held_.size() < bytes) return;
-  out_ << held_;
+  if (buffer_.size() < bytes) return;
+  out_ << buffer_;
   out_.flush();
-  held_.clear();
+  buffer_.clear();
 }
 
 void RecordOutput::finish() {
-  if (format_ == tool::Format::kJson) held_ += "]\n";
+  if (format_ == tool::Format::kJson) buffer_ += "]\n";
   flush_over(0);
   if (format_ == tool::Format::kTable) out_ << box_.box();
 }

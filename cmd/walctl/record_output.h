@@ -8,12 +8,12 @@
 
 namespace truss::walctl {
 
-/// Prints records as they are read: a log may be larger than the memory. Only a box waits for its
-/// last row.
+/// Prints WAL records as they are read, because a WAL may not fit in memory. Only the table format
+/// buffers all rows until finish().
 class RecordOutput {
  public:
   RecordOutput(tool::Format format, std::ostream& out);
-  /// Cells for segment, offset, type, CRC and data.
+  /// Adds a record. `row` holds its segment, offset, type, CRC and data, in that order.
   void add(std::vector<tool::Cell> row);
   void finish();
 
@@ -24,7 +24,7 @@ class RecordOutput {
 
   tool::Format format_;
   std::ostream& out_;
-  std::string held_;
+  std::string buffer_;
   bool first_ = true;
   tool::Table box_;
 };

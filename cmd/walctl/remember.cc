@@ -44,13 +44,14 @@ Result<> check_url(const std::string& url) {
       host.find('/') == std::string::npos)
     return {};
   return fail(Code::kInvalidArgument,
-              "--members: " + truss::quoted(url) + " is no peer URL like http://host:2380");
+              "--members: invalid peer URL " + truss::quoted(url) + " (example: http://host:2380)");
 }
 
 Result<NewCluster> cluster_of(const RememberOptions& options, const std::string& token) {
   const auto named = cluster::parse_initial_cluster(options.members);
   if (!named || named->empty())
-    return fail(Code::kInvalidArgument, "--members takes NAME=URL, separated by commas");
+    return fail(Code::kInvalidArgument,
+                "--members: expected a comma-separated list of NAME=URL pairs");
   NewCluster out;
   std::vector<raft::NodeId> ids;
   for (const auto& [name, urls] : *named) {
@@ -59,15 +60,16 @@ Result<NewCluster> cluster_of(const RememberOptions& options, const std::string&
     std::ranges::sort(sorted);
     const raft::NodeId id = cluster::compute_member_id(sorted, token);
     if (std::ranges::find(ids, id) != ids.end())
-      return fail(Code::kInvalidArgument, "--members: two have the same URLs");
+      return fail(Code::kInvalidArgument, "--members: two members have the same peer URLs");
     ids.push_back(id);
     out.members.push_back({.id = id, .peer_urls = std::move(sorted), .name = name});
     if (name == options.name || named->size() == 1) out.self = id;
   }
   if (!options.name.empty() && !named->contains(options.name))
-    return fail(Code::kInvalidArgument, "--name " + options.name + " is not among --members");
+    return fail(Code::kInvalidArgument, "--name " + options.name + " is not listed in --members");
   if (out.self == raft::kNoNode)
-    return fail(Code::kInvalidArgument, "--name must say which of the members this becomes");
+    return fail(Code::kInvalidArgument,
+                "--name is required when --members lists more than one member");
   std::ranges::sort(out.members, {}, &cluster::Member::id);
   out.id = cluster::compute_cluster_id(ids).value();
   return out;
@@ -119,7 +121,7 @@ Result<int> undo(Session& session, const RememberOptions& options, tool::Console
 Result<int> remember(Session& session, const RememberOptions& options, tool::Console& console) {
   if (!options.undo.empty()) return undo(session, options, console);
   if (options.members.empty())
-    return fail(Code::kInvalidArgument, "--members or --undo must be given");
+    return fail(Code::kInvalidArgument, "either --members or --undo is required");
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.examine(options.dir, console));
   TRUSS_ASSIGN(const auto plan, waltool::plan_remember(evidence, waltool::judge(evidence)));
@@ -142,35 +144,53 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
 
 void add_remember(tool::Command& root, Session& session) {
   auto options = std::make_shared<RememberOptions>();
-  root.command("remember", "make a stopped member's directory one of a new cluster's, in place")
+  root.command("remember",
+               "rewrite a stopped member's cluster membership, to recover from quorum loss")
       .describe(
-          "For a cluster whose quorum is gone for good. Choose the directory that survey puts "
-          "first, copy it to each machine that is to have a member, and run this on every copy "
-          "with the same --members and its own --name; then start them all. All keys stay, and "
-          "all entries of the log, committed or not. Members of the old cluster can't join the "
-          "new one: its id and all member ids are new. Only copies of one directory get the same "
-          "cluster id; members made of different ones refuse each other: start one of them, and "
-          "add the others empty with member add.")
+          "Use this command when a cluster has permanently lost its quorum. Choose the directory "
+          "that walctl "
+          "survey ranks first, and copy it to each machine of the new cluster. Run remember on "
+          "every copy "
+          "with the same --members and that machine's --name, then start all the members. All keys "
+          "and "
+          "all WAL entries are kept, including uncommitted entries.")
       .describe(
-          "The old log is kept beside the new one, and remember.undo says how to go back, as "
-          "long as no member has started. After a crash on the way no member starts before that.")
-      .argument("DIR", "data directory", &options->dir, tool::Hint::kFolder)
-      .option("--members", "NAME=URL,...", "all members of the new cluster, with their peer URLs",
+          "The cluster ID and all member IDs change, so members of the old cluster cannot join the "
+          "new one. "
+          "Only copies of the same directory get the same cluster ID. Members created from "
+          "different "
+          "directories reject each other; in that case, start one of them and add the others as "
+          "empty "
+          "members with etcdctl member add.")
+      .describe(
+          "The old WAL is kept next to the new one. Until a member starts, you can revert the "
+          "change with "
+          "--undo and the file member/remember.undo. If the command crashes partway through, the "
+          "member "
+          "cannot start until you run --undo.")
+      .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
+      .option("--members", "NAME=URL,...", "names and peer URLs of all members of the new cluster",
               &options->members)
-      .option("--name", "NAME", "which of them this directory becomes (if there are several)",
+      .option("--name", "NAME",
+              "name of the member that this directory becomes; required if --members lists more "
+              "than one",
               &options->name)
       .option("--cluster-token", "TEXT",
-              "goes into the new ids, beside what tells this directory from others",
+              "extra text from which the new cluster and member IDs are derived; use the same "
+              "value on every copy",
               &options->token)
-      .option("--undo", "FILE", "put back what this remember.undo file tells of", &options->undo,
-              tool::Hint::kFile)
-      .flag("-n,--dry-run", "say what would be done, change nothing", &options->dry_run)
-      .example("Go on with one survivor:",
+      .option("--undo", "FILE", "revert an earlier run, using the remember.undo file that it wrote",
+              &options->undo, tool::Hint::kFile)
+      .flag("-n,--dry-run",
+            "print the steps of the membership change without changing any file; --undo "
+            "ignores this flag and does change files",
+            &options->dry_run)
+      .example("Recover as a single-member cluster:",
                "walctl remember --members s1=http://10.0.0.1:2380 /var/lib/etcd/s1")
-      .example("Three copies of it, here the second:",
+      .example("Make this copy the second of three members:",
                "walctl remember --members s1=http://a:2380,s2=http://b:2380,s3=http://c:2380 "
                "--name s2 /var/lib/etcd/s2")
-      .example("Back, before anything started:",
+      .example("Undo the change before any member has started:",
                "walctl remember --undo /var/lib/etcd/s1/member/remember.undo /var/lib/etcd/s1")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return remember(session, *options, console); });

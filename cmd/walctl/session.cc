@@ -14,7 +14,8 @@
 namespace truss::walctl {
 namespace {
 
-/// `, held by process 1234 (etcd)`, or nothing. Whoever has a log has locked its last segment.
+/// Returns `, held by process 1234 (etcd)` if a process has the WAL open, or an empty string. A
+/// running member always locks the last segment.
 std::string holder_of(FileSystem& files, const std::string& wal_dir) {
   const auto names = waltool::segments_of(files, wal_dir);
   return names ? tool::held_by(join_path(wal_dir, names->back().file_name())) : "";
@@ -55,7 +56,7 @@ Result<std::uint64_t> Session::log_bytes(const waltool::DataDir& where) {
 
 Result<> Session::each_entry(const waltool::DataDir& where, tool::Console& console,
                              const std::function<bool(const waltool::LogEntry&)>& visit) {
-  tell_holder(where, console);
+  report_lock_holder(where, console);
   TRUSS_ASSIGN(const std::uint64_t total, log_bytes(where));
   tool::Progress progress(console, clock, !output.no_progress && !console.out_is_tty, "reading",
                           2 * total);
@@ -73,7 +74,7 @@ Result<waltool::Evidence> Session::gather(const std::string& dir, tool::Console&
 Result<waltool::Evidence> Session::examine(const std::string& dir, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, locate(dir));
   TRUSS_ASSIGN(waltool::Evidence evidence, gather(dir, console));
-  tool::Progress progress(console, clock, !output.no_progress, "checking the db", 0);
+  tool::Progress progress(console, clock, !output.no_progress, "checking the database", 0);
   TRUSS_TRY(waltool::examine_db(files, where, evidence,
                                 [&](double done) { progress.update_share(done); }));
   return evidence;
@@ -81,11 +82,11 @@ Result<waltool::Evidence> Session::examine(const std::string& dir, tool::Console
 
 Result<waltool::Evidence> Session::look(const std::string& dir, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, locate(dir));
-  tell_holder(where, console);
+  report_lock_holder(where, console);
   return gather(dir, console);
 }
 
-void Session::tell_holder(const waltool::DataDir& where, tool::Console& console) {
+void Session::report_lock_holder(const waltool::DataDir& where, tool::Console& console) {
   const std::string holder = holder_of(files, where.wal);
   if (!holder.empty()) console.err << "walctl: " << where.wal << ": in use" << holder << "\n";
 }
@@ -113,12 +114,13 @@ tool::Table release_table(const waltool::Evidence& evidence) {
 
 namespace {
 
-/// Neither ids nor addresses can be relied on then, so no cluster is told anything.
+/// Suggests a command for files that do not belong together. The IDs and addresses in such files
+/// are unreliable, so the suggestion never contacts a cluster.
 std::vector<std::string> next_after_mismatch(Session& session, const std::string& dir,
                                              const waltool::Evidence& evidence,
                                              const waltool::Mismatch& first) {
   const tool::MemberFiles own = tool::member_files(session.files, dir);
-  // A restore without --wal-dir has put the right log into the directory itself.
+  // A restore that ran without --wal-dir wrote the matching WAL into the data directory.
   if (!session.wal_dir.empty() && !own.wal.empty()) return {"walctl", "fsck", dir};
   const std::string snap = join_path(own.snap, first.snap);
   if (!first.snap.empty()) return {"mv", snap, snap + ".broken"};
@@ -142,15 +144,15 @@ std::vector<std::string> next_after(Session& session, const std::string& dir,
     return session.command("log", dir);
   const auto addresses = evidence.db ? evidence.db->addresses : decltype(evidence.db->addresses)();
   const std::uint64_t self = evidence.identity ? evidence.identity->node_id.value() : 0;
-  // Those that run have what this one has lost.
+  // The other members still have the data that this member lost, so replace this member.
   for (const auto& [id, address] : addresses) {
     if (id == self || address.client_url.empty() || addresses.size() == 1) continue;
     std::vector<std::string> out = {"etcdctl", "--endpoints", address.client_url, "member"};
-    if (self == 0) return out.emplace_back("list"), out;  // which of them it was, they tell
+    if (self == 0) return out.emplace_back("list"), out;  // the list shows this member's ID
     out.insert(out.end(), {"remove", hex_id(self)});
     return out;
   }
-  // Salvage is worth it only where the db is damaged, or the log has something to add.
+  // Salvage helps only if the database is corrupt or the WAL has entries that are not applied.
   auto restore = restore_of(session, dir, evidence);
   if (!restore.empty() && evidence.entries.last().value() <= evidence.db->consistent_index)
     return restore;

@@ -16,68 +16,70 @@
 
 namespace truss::walctl {
 
-/// What every command of walctl has at hand.
+/// The state and helpers that all walctl commands share.
 struct Session : tool::Session {
   explicit Session(const Environment& with)
       : tool::Session{with.files, with.clock}, environment(with) {}
 
   Environment environment;
   std::string wal_dir;
-  std::string asked;  ///< the directory last looked for
+  std::string asked;  ///< the directory most recently passed to locate()
 
-  /// `walctl VERB DIR`, with the --wal-dir that was given.
+  /// Returns the command line `walctl VERB DIR`, including --wal-dir if the user set it.
   std::vector<std::string> command(const char* verb, const std::string& dir) const;
-  /// Runs `body` and turns its error into a line and an exit code.
+  /// Runs `body` and returns its exit code. If `body` fails, prints the error and returns the
+  /// exit code for that error.
   int run(tool::Console& console, const std::function<Result<int>()>& body);
   Result<waltool::DataDir> locate(const std::string& dir);
-  /// Of all segments.
+  /// Returns the total size of all WAL segments.
   Result<std::uint64_t> log_bytes(const waltool::DataDir& where);
-  /// gather() with a progress bar.
+  /// Calls waltool::gather() and shows a progress bar.
   Result<waltool::Evidence> gather(const std::string& dir, tool::Console& console);
-  /// The same for a command that only looks, with tell_holder().
+  /// Calls report_lock_holder() and then gather(). Read-only commands use it.
   Result<waltool::Evidence> look(const std::string& dir, tool::Console& console);
-  /// gather() and waltool::examine_db(): all that a verdict rests on.
+  /// Calls gather() and waltool::examine_db() to collect all the evidence that a verdict needs.
   Result<waltool::Evidence> examine(const std::string& dir, tool::Console& console);
-  /// waltool::each_entry() with tell_holder() and a progress bar, unless the entries themselves go
-  /// to the terminal.
+  /// Calls report_lock_holder() and then waltool::each_entry(). Shows a progress bar unless
+  /// standard output is a terminal, where the entries are printed.
   Result<> each_entry(const waltool::DataDir& where, tool::Console& console,
                       const std::function<bool(const waltool::LogEntry&)>& visit);
-  /// Says on stderr which process has locked the log, if one has: it may be writing.
-  void tell_holder(const waltool::DataDir& where, tool::Console& console);
-  /// The error; of a lock on the log, with the process that holds it.
+  /// If a process has locked the WAL, names it on standard error, because it may be writing.
+  void report_lock_holder(const waltool::DataDir& where, tool::Console& console);
+  /// If `error` reports a locked WAL, adds the process that holds the lock. Returns the error.
   Error with_holder(Error error, const waltool::DataDir& where);
 };
 
-// Each adds its commands to the root.
+// Each of these functions adds its commands to `root`.
 void add_info(tool::Command& root, Session& session);
 void add_dump(tool::Command& root, Session& session);
 void add_history(tool::Command& root, Session& session);
 void add_fsck(tool::Command& root, Session& session);
-void add_mend(tool::Command& root, Session& session);
+void add_repair(tool::Command& root, Session& session);
 void add_survey(tool::Command& root, Session& session);
 void add_remember(tool::Command& root, Session& session);
 void add_migrate(tool::Command& root, Session& session);
 
-/// The next command after a verdict on `dir`; none if nothing is to be done.
+/// Returns the command to suggest after a verdict on `dir`. It is empty if no action is needed.
 std::vector<std::string> next_after(Session& session, const std::string& dir,
                                     const waltool::Evidence& evidence,
                                     const waltool::Judgement& judgement);
-/// The command that makes a new directory of the keys in the db; none unless that is whole.
+/// Returns the command that restores a new data directory from the member's database. It is empty
+/// if the database is missing or corrupt.
 std::vector<std::string> restore_of(Session& session, const std::string& dir,
                                     const waltool::Evidence& evidence);
-/// waltool::starts_by_release()
+/// Returns the result of waltool::starts_by_release() as a table.
 tool::Table release_table(const waltool::Evidence& evidence);
-/// `next: …`, if there is one.
+/// Prints the `next:` line, unless `next` is empty.
 void print_next(tool::Console& console, const std::vector<std::string>& next);
 
-/// What was done, or would be: a line each, or a box.
+/// Prints completed or planned steps, one per line or as a table.
 void print_steps(tool::Console& console, tool::Format format,
                  const std::vector<std::string>& steps);
 
-/// `"memberIds":[…]`
+/// Writes the JSON field `"memberIds":[…]`.
 void write_ids(tool::JsonWriter& json, const waltool::MemberIds& members);
 
-/// `%x` of an id.
+/// Formats a member or cluster ID in hexadecimal, without leading zeros.
 std::string hex_id(std::uint64_t id);
 
 }  // namespace truss::walctl

@@ -59,7 +59,8 @@ Result<std::unique_ptr<StreamDecoder>> StreamDecoder::start(const std::string& c
   std::vector<std::string> words;
   std::istringstream in(command);
   for (std::string word; in >> word;) words.push_back(word);
-  if (words.empty()) return fail(Code::kInvalidArgument, "--stream-decoder names no program");
+  if (words.empty())
+    return fail(Code::kInvalidArgument, "--stream-decoder requires a program name");
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
@@ -98,7 +99,8 @@ Result<> StreamDecoder::write_all(ByteView bytes) {
   while (!bytes.empty()) {
     const ssize_t put = ::write(in_, bytes.data(), bytes.size());
     if (put < 0 && errno == EINTR) continue;
-    if (put < 0) return fail(Code::kUnavailable, command_ + ": takes no more entries");
+    if (put < 0)
+      return fail(Code::kUnavailable, command_ + ": the stream decoder stopped reading entries");
     bytes.remove_prefix(static_cast<std::size_t>(put));
   }
   return {};
@@ -114,11 +116,14 @@ Result<std::string> StreamDecoder::read_line() {
     }
     looked = held_.size();
     if (looked > kMaxLineBytes)
-      return fail(Code::kResourceExhausted, command_ + ": answers with a line without an end");
+      return fail(Code::kResourceExhausted,
+                  command_ + ": the stream decoder printed more than 64 MiB without a line ending");
     std::array<char, 16384> piece;
     const ssize_t got = ::read(out_, piece.data(), piece.size());
     if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) return fail(Code::kUnavailable, command_ + ": ended without an answer");
+    if (got <= 0)
+      return fail(Code::kUnavailable,
+                  command_ + ": the stream decoder exited without printing a response");
     held_.append(piece.data(), static_cast<std::size_t>(got));
   }
 }

@@ -52,14 +52,14 @@ std::string json_of(const std::vector<waltool::Survivor>& survivors) {
   const tool::Table table = choices(survivors);
   json.begin_array();
   for (std::size_t i = 0; i < survivors.size(); ++i) {
-    const waltool::Parting& parting = survivors[i].parting;
+    const waltool::Divergence& divergence = survivors[i].divergence;
     json.begin_object();
     table.write_row(json, i);
     write_ids(json, survivors[i].members);
-    json.field("differsFrom", parting.first.value()).field("majority", parting.majority);
-    json.field("alone", parting.alone).field("dbDiffersFrom", survivors[i].other_db);
-    write_keys(json, "wrote", parting.wrote);
-    write_keys(json, "lacks", parting.lacks);
+    json.field("differsFrom", divergence.first.value()).field("majority", divergence.majority);
+    json.field("alone", divergence.alone).field("dbDiffersFrom", survivors[i].other_db);
+    write_keys(json, "wrote", divergence.wrote);
+    write_keys(json, "lacks", divergence.lacks);
     json.end_object();
   }
   json.end_array();
@@ -79,13 +79,13 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
   std::vector<waltool::LogOfMember> logs;
   for (const std::string& dir : dirs) {
     TRUSS_ASSIGN(const auto where, session.locate(dir));
-    session.tell_holder(where, console);
+    session.report_lock_holder(where, console);
     TRUSS_ASSIGN(const auto evidence, session.examine(dir, console));
     survivors.push_back(waltool::survivor_of(dir, evidence));
     logs.push_back({where, survivors.back().commit});
   }
-  TRUSS_ASSIGN(const auto partings, waltool::compare_histories(session.files, logs));
-  for (std::size_t i = 0; i < survivors.size(); ++i) survivors[i].parting = partings[i];
+  TRUSS_ASSIGN(const auto divergences, waltool::compare_histories(session.files, logs));
+  for (std::size_t i = 0; i < survivors.size(); ++i) survivors[i].divergence = divergences[i];
   std::vector<waltool::DataDir> places;
   for (const waltool::LogOfMember& log : logs) places.push_back(log.dir);
   TRUSS_TRY(waltool::compare_dbs(session.files, places, survivors));
@@ -100,16 +100,23 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
 
 void add_survey(tool::Command& root, Session& session) {
   auto dirs = std::make_shared<std::vector<std::string>>();
-  root.command("survey", "compare members' directories after a lost quorum; the best comes first")
+  root.command("survey",
+               "rank members' data directories to choose one for recovery after quorum loss")
       .describe(
-          "Compares the logs entry by entry. Where two hold different ones, as after "
-          "--force-new-cluster on one of them, those come first that a majority committed; else "
-          "the term of the last entry counts, then how far the log goes. Of each it says what "
-          "choosing it loses, by key where logs differ. The dbs are compared too: members that "
-          "were restored from different backups have equal logs.")
-      .arguments("DIR", "data directories of one cluster's members", dirs.get(), 1,
+          "Compares the WALs entry by entry and lists the best directory first. If the WALs "
+          "diverge, "
+          "for example after --force-new-cluster on one member, those whose entries a majority "
+          "committed "
+          "rank first. Otherwise the term of the last entry decides, followed by its index. For "
+          "each "
+          "directory, survey reports what you lose by choosing it, and names the affected keys if "
+          "the WALs "
+          "diverge. It also compares the databases, because members that were restored from "
+          "different "
+          "backups can have identical WALs.")
+      .arguments("DIR", "data directories of members of the same cluster", dirs.get(), 1,
                  tool::Hint::kFolder)
-      .example("Two of three are gone for good, one more has an old copy:",
+      .example("Compare a surviving member with a directory rescued from another machine:",
                "walctl survey /var/lib/etcd/s1 /mnt/rescued/s2")
       .run([&session, dirs](tool::Console& console) {
         return session.run(console, [&] { return survey(session, *dirs, console); });

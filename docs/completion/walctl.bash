@@ -1,4 +1,4 @@
-# bash completion of walctl(1); made from the description of the commands.
+# bash completion of walctl(1); generated from the command definitions.
 _walctl() {
   local word=${COMP_WORDS[COMP_CWORD]} last=${COMP_WORDS[COMP_CWORD-1]}
   local path=walctl i

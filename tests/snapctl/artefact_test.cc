@@ -94,5 +94,5 @@ TEST_CASE("a bolt file that is not etcd's has a status, but doesn't pass as a ba
   CHECK(verify(posix, path, true, [&](std::string_view place, const std::string& what) {
           faults.push_back(std::string(place) + ": " + what);
         })->faults == 2);
-  CHECK(faults.front() == "key: there is no such bucket: not a db of etcd");
+  CHECK(faults.front() == "key: this bucket is missing, so the file is not an etcd database");
 }

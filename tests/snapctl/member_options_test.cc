@@ -89,8 +89,8 @@ TEST_CASE("what makes no sense is named") {
     return got ? "" : got.error().message;
   };
   CHECK(why({"--dial-timeout", "2"}, {}) ==
-        "--dial-timeout 2: want a time like 5s, 1m30s or 500ms");
+        "--dial-timeout 2: expected a positive duration such as 5s, 1m30s or 500ms");
   CHECK(why({"--command-timeout", "0s"}, {}).starts_with("--command-timeout 0s: "));
   CHECK(why({}, {{"ETCDCTL_INSECURE_TRANSPORT", "maybe"}}) ==
-        "ETCDCTL_INSECURE_TRANSPORT=maybe: want true or false");
+        "ETCDCTL_INSECURE_TRANSPORT=maybe: expected true or false");
 }

@@ -168,7 +168,7 @@ TEST_CASE("flags that make no cluster") {
   CHECK(refusal("n1=http://127.0.0.1:1,n1=" + url, url + ",http://127.0.0.1:1").empty());
   CHECK(refusal("n2=" + url, url).find("couldn't find local name \"n1\"") == 0);
   CHECK(refusal("n1=" + url + ",n2=" + url, url).find("twice") != std::string::npos);
-  CHECK(refusal("n1=" + url, "http://127.0.0.1:2381").find("differs") != std::string::npos);
+  CHECK(refusal("n1=" + url, "http://127.0.0.1:2381").find("does not match") != std::string::npos);
   CHECK(refusal("n1=127.0.0.1:2380", url).find("must use http") != std::string::npos);
   CHECK(refusal("n1=http://127.0.0.1", url).find("must be of the form") != std::string::npos);
   CHECK(refusal("n1=http://127.0.0.1:2380/x", url).find("path") != std::string::npos);

@@ -1,4 +1,4 @@
-// snapctl among running members, volumes, other owners and files that are no snapshots.
+// Tests snapctl with running members, mounted volumes, other owners and non-snapshot files.
 #include <doctest/doctest.h>
 
 #include <map>
@@ -18,7 +18,7 @@ using snaptool_test::posix;
 
 namespace {
 
-/// Notes whose owner each folder is given.
+/// Records, for each directory, the path whose owner it was given.
 struct NotedOwners final : tool::Names {
   Result<> exchange(const std::string&, const std::string&) override {
     return fail(Code::kUnimplemented, "exchange");
@@ -62,7 +62,7 @@ struct Surroundings {
   std::string said;
 };
 
-/// Rewrites pages of the history, and leaves what it holds as it is.
+/// Rewrites the pages of the key bucket without changing its contents.
 void rewrite_history(bolt::DB& db) {
   bolt::Tx tx = db.begin_write().value();
   bolt::Bucket keys = **tx.bucket("key");
@@ -73,7 +73,7 @@ void rewrite_history(bolt::DB& db) {
 
 }  // namespace
 
-TEST_CASE_FIXTURE(Surroundings, "who only reads a db in use is sent to a copy, not to a stop") {
+TEST_CASE_FIXTURE(Surroundings, "reading a locked database suggests a copy, not a stop") {
   const auto member = bolt::DB::open(posix, db, {.no_sync = true}).value();
   for (const Words& words : readers()) {
     CHECK(type(posix, words) == tool::kRefused);
@@ -81,7 +81,7 @@ TEST_CASE_FIXTURE(Surroundings, "who only reads a db in use is sent to a copy, n
   }
 }
 
-TEST_CASE_FIXTURE(Surroundings, "without locks, and commits at random: the answer or a refusal") {
+TEST_CASE_FIXTURE(Surroundings, "unlocked reads during commits are correct or fail") {
   const auto member = bolt::DB::open(posix, db, {.no_sync = true}).value();
   for (int i = 0; i < 8; ++i) rewrite_history(*member);  // until the file has stopped growing
   SeededRandom random(1);
@@ -98,7 +98,7 @@ TEST_CASE_FIXTURE(Surroundings, "without locks, and commits at random: the answe
       REQUIRE(remove_all(posix, dir / "cut"));
       if (type(nfs, words) != tool::kFine) {
         ++refused;
-        CHECK_MESSAGE(says("written to while it was read"), said);
+        CHECK_MESSAGE(says("changed while it was being read"), said);
         CHECK(posix.list(dir.path())->size() == 1);
       } else if (words[0] == "cut") {
         CHECK(type(posix, {"verify", dir / "cut"}) == tool::kFine);
@@ -110,7 +110,7 @@ TEST_CASE_FIXTURE(Surroundings, "without locks, and commits at random: the answe
   }
 }
 
-TEST_CASE_FIXTURE(Surroundings, "what is no snapshot is named, and not sent to salvage") {
+TEST_CASE_FIXTURE(Surroundings, "other file types are identified, not sent to salvage") {
   const std::map<std::string, std::string> files = {
       {"\x1f\x8b\x08 packed", "gzip"}, {"", "is empty"}, {"Error: no leader\r\n", "is text"}};
   for (const auto& file : files) {
@@ -135,7 +135,7 @@ TEST_CASE_FIXTURE(Surroundings, "restore stays on the volumes, and keeps their o
   CHECK(says("--data-dir " + dir / "data/new"));
 }
 
-TEST_CASE_FIXTURE(Surroundings, "restore and cut leave alone what another run is making") {
+TEST_CASE_FIXTURE(Surroundings, "restore and cut keep another run's partial output") {
   const std::string half_db = dir / "data.restoring/member/db", half_cut = dir / "cut.part";
   {
     const Claim restoring = claim_new_directory(posix, dir / "data.restoring").value();
@@ -143,7 +143,7 @@ TEST_CASE_FIXTURE(Surroundings, "restore and cut leave alone what another run is
     REQUIRE(make_dirs(posix, parent_path(half_db)));
     for (const auto& path : {half_db, half_cut}) snaptool_test::write_file(path, "half");
     CHECK(restore_with({"--data-dir", dir / "data"}) == tool::kRefused);
-    CHECK_MESSAGE(says("another process is making it"), said);
+    CHECK_MESSAGE(says("another process is creating it"), said);
     CHECK(type(posix, {"cut", db, dir / "cut"}) == tool::kRefused);
     for (const auto& path : {half_db, half_cut}) CHECK(read_file(posix, path).value() == "half");
   }
@@ -152,7 +152,7 @@ TEST_CASE_FIXTURE(Surroundings, "restore and cut leave alone what another run is
   CHECK_MESSAGE(type(posix, {"cut", db, dir / "cut"}) == 0, said);
 }
 
-TEST_CASE_FIXTURE(Surroundings, "restore hands over the folders that it makes, or names chown") {
+TEST_CASE_FIXTURE(Surroundings, "restore sets the directory owner, or suggests chown") {
   REQUIRE(restore_with({"--data-dir", dir / "a/b"}) == 0);
   CHECK(owners.given.at(dir / "a") == dir.path());
   CHECK(owners.given.size() == 5);

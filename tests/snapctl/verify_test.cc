@@ -67,26 +67,27 @@ TEST_CASE("a sound db has no faults, with or without a snapshot's hash") {
   CHECK(faults_of(dir / "s", false) == Faults{});
   const Faults missing = faults_of(dir / "db", false);
   REQUIRE(missing.size() == 1);
-  CHECK(missing[0].find("no SHA-256 behind the image") != std::string::npos);
+  CHECK(missing[0].find("it has no SHA-256 trailer") != std::string::npos);
 }
 
 TEST_CASE("histories that contradict themselves are told, with the revision") {
   CHECK(faults_with_record({13, 0}, key_value("k9", 12, 13, 2)) == Faults{});
   CHECK(faults_with_record({13, 0}, key_value("k9", 12, 13, 3)) ==
-        Faults{"key: revision 13.0: version 3 created at 12 follows version 1 created at 12"});
+        Faults{"key: revision 13.0: version 3 with create_revision 12 cannot follow version 1 with "
+               "create_revision 12"});
   CHECK(faults_with_record({13, 0}, key_value("new", 5, 13, 2)) ==
-        Faults{"key: revision 13.0: version 2 of a key that did not exist"});
+        Faults{"key: revision 13.0: the record has version 2, but the key did not exist before"});
   CHECK(faults_with_record({13, 0}, key_value("new", 12, 13, 1)) ==
-        Faults{"key: revision 13.0: version 1, but created at 12"});
+        Faults{"key: revision 13.0: the record has version 1 but a different create_revision, 12"});
   CHECK(faults_with_record({13, 0}, key_value("new", 13, 14, 1)) ==
-        Faults{"key: revision 13.0: says mod_revision 14"});
+        Faults{"key: revision 13.0: the record has the wrong mod_revision 14"});
   CHECK(faults_with_record({13, 0}, key_value("k3", 0, 0, 0), true) ==
-        Faults{"key: revision 13.0: deletes a key that does not exist"});
+        Faults{"key: revision 13.0: the record deletes a key that does not exist"});
   CHECK(faults_with_record({13, 0}, key_value("new", 13, 13, 1, 77)) ==
-        Faults{"key: the key written at revision 13 hangs on lease 77, which bucket lease does "
-               "not have"});
+        Faults{"key: the key written at revision 13 is attached to lease 77, which is missing "
+               "from the lease bucket"});
   CHECK(faults_with_record({13, 0}, key_value("", 13, 13, 1)) ==
-        Faults{"key: revision 13.0: has no key"});
+        Faults{"key: revision 13.0: the record has no key"});
 }
 
 TEST_CASE("bytes that don't decode are told with bucket and key") {
@@ -99,5 +100,5 @@ TEST_CASE("bytes that don't decode are told with bucket and key") {
         Faults{"authUsers: key \"root\": malformed protobuf"});
   CHECK(faults_with(BucketId::kLease, schema::lease_key(5),
                     schema::encode_lease({.id = 5, .ttl = 3, .remaining_ttl = 9})) ==
-        Faults{"lease: lease 5: TTL 3 s, remaining 9 s"});
+        Faults{"lease: lease 5 has invalid times: TTL 3 s, remaining 9 s"});
 }

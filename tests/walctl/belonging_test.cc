@@ -1,4 +1,4 @@
-// Db, log and .snap of several histories, put together at random.
+// Combines the databases, WALs and .snap files of different cluster histories at random.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -40,22 +40,22 @@ std::string counted(std::uint32_t field, std::size_t number) {
   return out;
 }
 
-/// A cluster of two as a model: its entries, and the revisions that they make.
-struct Past {
+/// A model of a two-member cluster: its entries and the revisions that they create.
+struct History {
   struct Write {
-    std::string key, value;  ///< no value: deleted
-    std::size_t entry = 0;   ///< 0: it came with a backup
+    std::string key, value;  ///< an empty value means a delete
+    std::size_t entry = 0;   ///< 0 if the write came from a backup
     bool operator==(const Write& other) const { return key == other.key && value == other.value; }
   };
   std::uint64_t first_id = 1;
   bool restored = false;
-  std::vector<std::string> requests = {"", ""};  ///< by index - 1; the first two add the members
-  std::vector<Write> writes{};                   ///< by revision - 2
-  /// Of each entry that step() made: whether it would change the keys of a cluster.
-  std::map<std::size_t, std::function<bool(const Past&)>> would_write{};
+  std::vector<std::string> requests = {"", ""};  ///< at index - 1; the first two add the members
+  std::vector<Write> writes{};                   ///< at revision - 2
+  /// For each entry that step() created, a test of whether it would change a cluster's keys.
+  std::map<std::size_t, std::function<bool(const History&)>> would_write{};
 
-  /// No file can tell a db from this log's own if none of the entries (after, through] changes it.
-  bool leaves_alone(const Past& db, std::size_t after, std::size_t through) const {
+  /// A foreign database is undetectable if none of the entries in (after, through] would change it.
+  bool leaves_alone(const History& db, std::size_t after, std::size_t through) const {
     return std::ranges::none_of(would_write, [&](const auto& one) {
       return one.first > after && one.first <= through && one.second(db);
     });
@@ -66,7 +66,7 @@ struct Past {
       if (writes[i].key == key) return writes[i].value.empty() ? 0 : i + 2;
     return 0;
   }
-  /// A put, a delete, or a transaction that may fail. \param guarded  only transactions
+  /// Appends a put, a delete or a conditional transaction; only transactions if `guarded` is set.
   void step(Random& random, bool guarded) {
     const std::string key = "k" + std::to_string(random.below(3)),
                       value = std::to_string(random.next());
@@ -77,15 +77,15 @@ struct Past {
     requests.push_back(kind == 0   ? nested(4, put)
                        : kind == 1 ? nested(5, nested(1, key))
                                    : nested(6, nested(1, compare) + nested(2, nested(2, put))));
-    would_write[requests.size()] = [kind, key, at = changed_at(key)](const Past& on) {
+    would_write[requests.size()] = [kind, key, at = changed_at(key)](const History& on) {
       return kind == 0 || (kind == 1 && on.changed_at(key) != 0) ||
              (kind > 2 && on.changed_at(key) == at);
     };
     if (kind == 2 || (kind == 1 && changed_at(key) == 0)) return;
     writes.push_back({key, kind == 1 ? "" : value, requests.size()});
   }
-  Past went_on(Random& random, int steps, bool guarded = false) const {
-    Past out = *this;
+  History went_on(Random& random, int steps, bool guarded = false) const {
+    History out = *this;
     for (int i = 0; i < steps; ++i) out.step(random, guarded);
     return out;
   }
@@ -94,8 +94,8 @@ struct Past {
     std::erase_if(out, [&](const Write& write) { return write.entry > entry; });
     return out;
   }
-  Past restored_from(std::size_t entry) const {
-    Past out{.first_id = first_id, .restored = true, .writes = state_at(entry)};
+  History restored_from(std::size_t entry) const {
+    History out{.first_id = first_id, .restored = true, .writes = state_at(entry)};
     for (Write& write : out.writes) write.entry = 0;
     return out;
   }
@@ -114,14 +114,14 @@ struct Past {
   }
 };
 
-/// Directories on a simulated disk, and walctl on them.
+/// Creates data directories on a simulated disk and runs walctl on them.
 struct Site {
   static waltool::DataDir place(const std::string& dir) {
     return {dir + "/wal", dir + "/snap", dir + "/snap/db"};
   }
 
-  /// \param purged  entries that only a snapshot has
-  std::unique_ptr<wal::Wal> write_log(const std::string& dir, const Past& past,
+  /// \param purged  the number of entries that only a snapshot covers
+  std::unique_ptr<wal::Wal> write_log(const std::string& dir, const History& past,
                                       std::uint64_t nth = 0, std::size_t purged = 0) {
     REQUIRE(make_dirs(disk, place(dir).snap));
     wal::Options options;
@@ -139,15 +139,15 @@ struct Site {
     }
     return log;
   }
-  static void append(wal::Wal& log, const Past& past, std::size_t index) {
+  static void append(wal::Wal& log, const History& past, std::size_t index) {
     log.save({raft::Term(1), raft::kNoNode, raft::Index(index)}, std::vector{past.entry(index)});
   }
-  raft::ConfState write_snap(const std::string& dir, const Past& past, std::size_t index) {
+  raft::ConfState write_snap(const std::string& dir, const History& past, std::size_t index) {
     return waltool::save_snapshot(disk, names, place(dir), {raft::Index(index), raft::Term(1)},
                                   past.membership())
         .value();
   }
-  void write_db(const std::string& dir, const Past& past, std::size_t applied,
+  void write_db(const std::string& dir, const History& past, std::size_t applied,
                 bool served = false) {
     const auto db = bolt::DB::open(disk, place(dir).db,
                                    {.page_size = 1024, .no_sync = true, .no_grow_sync = true})
@@ -164,7 +164,7 @@ struct Site {
     for (const auto& member : all.members)
       put("members", schema::member_key(member.id), cluster::member_json(member));
     std::int64_t revision = 1;
-    for (const Past::Write& write : past.state_at(applied))
+    for (const History::Write& write : past.state_at(applied))
       put("key", schema::RevisionKey({++revision, 0}, write.value.empty()).view(),
           nested(1, write.key) + nested(5, write.value));
     REQUIRE(tx.commit());
@@ -187,31 +187,31 @@ struct Site {
   std::string said;
 };
 
-/// One cluster, a fork of it, two restores of its backups, a restore of one of those, and a
-/// stranger.
-std::vector<Past> related_pasts(Random& random) {
+/// One cluster, a fork of it, two restores of its backups, a restore of a restore, and an
+/// unrelated cluster.
+std::vector<History> related_pasts(Random& random) {
   const bool guarded = random.below(2) == 0;
-  const Past trunk = Past().went_on(random, 8, guarded);
-  const Past main = trunk.went_on(random, 12, guarded);
-  const Past again = main.restored_from(12).went_on(random, 20, guarded);
+  const History trunk = History().went_on(random, 8, guarded);
+  const History main = trunk.went_on(random, 12, guarded);
+  const History again = main.restored_from(12).went_on(random, 20, guarded);
   return {main,
           trunk.went_on(random, 12, guarded),
           again,
           main.restored_from(22).went_on(random, 20, guarded),
           again.restored_from(15).went_on(random, 20, guarded),
-          Past{.first_id = 11}.went_on(random, 20, guarded)};
+          History{.first_id = 11}.went_on(random, 20, guarded)};
 }
 
 }  // namespace
 
-TEST_CASE("fsck: files of one history are CLEAN; those of several not, if any file can tell") {
+TEST_CASE("fsck: files of one history are CLEAN, and detectably mixed histories are not") {
   int caught = 0;
   for (std::uint64_t seed = 0; seed < 20 + test_support::usual_share(400); ++seed) {
     SeededRandom random(seed);
-    const std::vector<Past> pasts = related_pasts(random);
-    const Past& log = pasts[random.below(pasts.size())];
-    const Past& db = random.below(3) == 0 ? log : pasts[random.below(pasts.size())];
-    const Past& snap = random.below(2) == 0 ? log : pasts[random.below(pasts.size())];
+    const std::vector<History> pasts = related_pasts(random);
+    const History& log = pasts[random.below(pasts.size())];
+    const History& db = random.below(3) == 0 ? log : pasts[random.below(pasts.size())];
+    const History& snap = random.below(2) == 0 ? log : pasts[random.below(pasts.size())];
     const std::size_t purged = random.below(3) == 0 ? 4 : 0;
     const std::size_t applied = purged == 0 && random.below(3) == 0 ? 2 : 14 + random.below(9);
     Site site;
@@ -221,13 +221,13 @@ TEST_CASE("fsck: files of one history are CLEAN; those of several not, if any fi
     const int code = site.type({"fsck", "/m"});
     INFO("seed ", seed, ": ", site.said);
     const bool one_cluster = db.first_id == log.first_id && snap.first_id == log.first_id;
-    // No log says which backup its cluster began with.
+    // A WAL does not record which backup its cluster was restored from.
     const bool undecidable = log.restored && applied == 2;
     if (!undecidable && one_cluster && db.state_at(applied) == log.state_at(applied)) {
       CHECK(code == 0);
     } else if (code == 0 && one_cluster && applied > 2) {
       CHECK(log.leaves_alone(db.restored_from(applied), purged, applied));
-      CHECK(site.says("a db of another history"));
+      CHECK(site.says("may come from a different cluster history"));
     } else {
       ++caught;
       CHECK(code != 0);
@@ -236,9 +236,9 @@ TEST_CASE("fsck: files of one history are CLEAN; those of several not, if any fi
   CHECK(caught > 0);
 }
 
-TEST_CASE("fsck: a restored db beside the log of its backup, on a disk of its own") {
+TEST_CASE("fsck: detects a restored database combined with the old WAL on a separate disk") {
   SeededRandom random(1);
-  for (const Past& old : related_pasts(random)) {
+  for (const History& old : related_pasts(random)) {
     Site site;
     site.write_log("/old", old)->close();
     site.write_log("/m", old.restored_from(15))->close();
@@ -250,15 +250,15 @@ TEST_CASE("fsck: a restored db beside the log of its backup, on a disk of its ow
   }
 }
 
-TEST_CASE("survey: nothing is lost only among members restored from one backup") {
+TEST_CASE("survey: reports no loss only if the members were restored from the same backup") {
   for (std::uint64_t seed = 0; seed < 10 + test_support::usual_share(100); ++seed) {
     SeededRandom random(seed);
-    const std::vector<Past> pasts = related_pasts(random);
+    const std::vector<History> pasts = related_pasts(random);
     const auto backup = [&] {
-      const Past& of = pasts[random.below(2)];
+      const History& of = pasts[random.below(2)];
       return of.restored_from(10 + 6 * random.below(3));
     };
-    std::vector<Past> members = {backup(), backup()};
+    std::vector<History> members = {backup(), backup()};
     const bool same = members[0].writes == members[1].writes;
     Site site;
     for (std::size_t n = 0; n < 2; ++n) {
@@ -270,15 +270,15 @@ TEST_CASE("survey: nothing is lost only among members restored from one backup")
       site.write_db("/m" + std::to_string(n), members[n], 2 + random.below(4), true);
     }
     REQUIRE(site.type({"survey", "/m0", "/m1"}) == 0);
-    CHECK_MESSAGE(site.says("nothing that any of them knows") == same, "seed ", seed, ": ",
+    CHECK_MESSAGE(site.says("no entry that is known to be committed") == same, "seed ", seed, ": ",
                   site.said);
   }
 }
 
-TEST_CASE("fsck: a member that writes at random meanwhile is not damaged by that") {
+TEST_CASE("fsck: concurrent writes by a running member are not reported as corruption") {
   for (std::uint64_t seed = 0; seed < 2 + test_support::usual_share(20); ++seed) {
     SeededRandom random(seed);
-    Past past = Past().went_on(random, 10);
+    History past = History().went_on(random, 10);
     Site site;
     const auto log = site.write_log("/m", past);
     site.write_db("/m", past, 12);
@@ -294,8 +294,9 @@ TEST_CASE("fsck: a member that writes at random meanwhile is not damaged by that
 
 TEST_CASE("history: each entry has the revision that it made") {
   SeededRandom random(1);
-  for (const Past& past : {Past().went_on(random, 150),
-                           Past().went_on(random, 20).restored_from(22).went_on(random, 100)}) {
+  for (const History& past :
+       {History().went_on(random, 150),
+        History().went_on(random, 20).restored_from(22).went_on(random, 100)}) {
     Site site;
     site.write_log("/m", past)->close();
     site.write_db("/m", past, past.requests.size());
@@ -311,19 +312,20 @@ TEST_CASE("history: each entry has the revision that it made") {
   }
 }
 
-TEST_CASE("members that only the db lists are named by release, and taken out") {
+TEST_CASE("stale members in the database are reported for each release and removed") {
   for (const Words& mend :
        {Words{"repair", "/m"}, Words{"migrate", "--target-version", "3.5", "/m"}}) {
     SeededRandom random(1);
-    const Past past = Past().went_on(random, 10);
+    const History past = History().went_on(random, 10);
     Site site;
     site.write_log("/m", past, 0, 4)->close();
-    site.write_db("/m", Past{.first_id = 2}, 2);
+    site.write_db("/m", History{.first_id = 2}, 2);
     site.write_db("/m", past, 12);
     for (const char* command : {"fsck", "info"}) {
       site.type({command, "/m"});
       CHECK_MESSAGE(
-          site.says("3.6   takes the wrong members from the db, which still lists member 3"),
+          site.says(
+              "3.6   reads the wrong member list from the database, which still lists member 3"),
           site.said);
     }
     CHECK_MESSAGE(site.type(mend, true) == 0, site.said);
@@ -334,10 +336,10 @@ TEST_CASE("members that only the db lists are named by release, and taken out") 
   }
 }
 
-TEST_CASE("fsck: what may not be read isn't damaged, nor is the log of another program") {
+TEST_CASE("fsck: unreadable files and another program's WAL are not reported as corrupt") {
   Site site;
-  site.write_log("/m", Past().restored_from(0))->close();
-  site.write_db("/m", Past(), 2);
+  site.write_log("/m", History().restored_from(0))->close();
+  site.write_db("/m", History(), 2);
   for (const char* closed : {"/m", "/m/wal", "/m/snap", "/m/snap/db",
                              "/m/snap/0000000000000001-0000000000000002.snap"}) {
     site.nfs.closed = closed;
@@ -351,5 +353,5 @@ TEST_CASE("fsck: what may not be read isn't damaged, nor is the log of another p
       .value()
       ->close();
   CHECK(site.type({"fsck", "/raft"}) == 0);
-  CHECK(site.says("another program's"));
+  CHECK(site.says("belongs to another program"));
 }

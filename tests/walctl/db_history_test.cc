@@ -14,7 +14,7 @@ using namespace truss;
 
 namespace {
 
-/// A directory of real etcd whose revisions end with three plain puts, 69 to 71.
+/// A data directory written by etcd, whose revisions end with three plain puts, 69 to 71.
 struct PlainPuts {
   PlainPuts() {
     std::filesystem::copy(test_support::unpacked("segments2.tar.xz") + "/seg.etcd", temp / "m",
@@ -30,7 +30,7 @@ struct PlainPuts {
     REQUIRE(tx.commit());
   }
 
-  /// As salvage does with what it can't bring back.
+  /// Marks the missing revisions as compacted, as salvage does.
   void mark_missing() {
     const auto db = bolt::DB::open(files, temp / "m/member/snap/db", {}).value();
     auto tx = db->begin_write().value();
@@ -51,8 +51,8 @@ struct PlainPuts {
 
 }  // namespace
 
-// What is left where an older page stands in the place of one that never reached the disk.
-TEST_CASE("fsck: a db whose pages are all sound may lack revisions") {
+// Simulates a page write that never reached the disk and left a stale page in its place.
+TEST_CASE("fsck: detects missing revisions in a database whose pages are all valid") {
   PlainPuts member;
   CHECK(member.examined().db_error.empty());
 
@@ -64,9 +64,9 @@ TEST_CASE("fsck: a db whose pages are all sound may lack revisions") {
     member.mark_missing();
     CHECK(member.examined().db_error.empty());
   }
-  SUBCASE("at the end, where the log alone shows it") {
+  SUBCASE("at the end, where only the WAL reveals the gap") {
     member.lose({70, 71});
-    CHECK(
-        member.examined().db_error.starts_with("it has applied entry 74, whose put is not in it"));
+    CHECK(member.examined().db_error.starts_with(
+        "the database has applied entry 74 but does not contain its put"));
   }
 }

@@ -12,7 +12,7 @@ using namespace truss::waltool;
 
 namespace {
 
-/// A logged request to put `key`.
+/// Returns the WAL payload of a request that puts `key`.
 std::string put(const std::string& key) {
   std::string body;
   PbWriter(body).put_bytes(1, key);
@@ -26,7 +26,7 @@ raft::Entry entry(std::uint64_t index, std::string data,
   return {raft::Term(2), raft::Index(index), type, SharedBytes::copy(data)};
 }
 
-/// What --force-new-cluster writes: a removal that no client asked for.
+/// Returns the member removal that --force-new-cluster writes, which has no request ID.
 raft::Entry forced_removal(std::uint64_t index) {
   return entry(
       index,
@@ -39,7 +39,7 @@ struct Cluster {
   SystemProcess process;
   std::vector<LogOfMember> logs;
 
-  /// A member with entries 1 to 5 like all others, then these.
+  /// Adds a member whose WAL has the shared entries 1 to 5, followed by the given entries.
   void add(std::vector<raft::Entry> more, std::uint64_t commit) {
     std::vector<raft::Entry> entries;
     for (std::uint64_t i = 1; i <= 5; ++i) entries.push_back(entry(i, put("common")));
@@ -58,35 +58,35 @@ struct Cluster {
 
 }  // namespace
 
-TEST_CASE("histories: logs of one cluster differ in length alone") {
+TEST_CASE("histories: WALs that differ only in length do not diverge") {
   Cluster cluster;
   cluster.add({}, 5);
   cluster.add({entry(6, put("later"))}, 6);
-  const auto partings = compare_histories(cluster.fs, cluster.logs).value();
-  for (const Parting& parting : partings) CHECK(parting.first == raft::Index(0));
+  const auto divergences = compare_histories(cluster.fs, cluster.logs).value();
+  for (const Divergence& divergence : divergences) CHECK(divergence.first == raft::Index(0));
 }
 
-TEST_CASE("histories: a member forced to go on alone is told from the majority by its entries") {
+TEST_CASE("histories: a --force-new-cluster member is distinguished from the majority") {
   Cluster cluster;
   cluster.add({forced_removal(6), entry(7, put("alone/1")), entry(8, put("alone/2"))}, 8);
   cluster.add({entry(6, put("both")), entry(7, put("majority"))}, 7);
   cluster.add({entry(6, put("both"))}, 6);
-  const auto partings = compare_histories(cluster.fs, cluster.logs).value();
-  for (const Parting& parting : partings) CHECK(parting.first == raft::Index(6));
-  CHECK(partings[0].alone);
-  CHECK_FALSE(partings[0].majority);
-  CHECK(partings[1].majority);
-  CHECK(partings[2].majority);
-  CHECK(partings[0].lacks.keys == std::vector<std::string>{"both", "majority"});
-  CHECK(partings[1].lacks.keys == std::vector<std::string>{"alone/1", "alone/2"});
+  const auto divergences = compare_histories(cluster.fs, cluster.logs).value();
+  for (const Divergence& divergence : divergences) CHECK(divergence.first == raft::Index(6));
+  CHECK(divergences[0].alone);
+  CHECK_FALSE(divergences[0].majority);
+  CHECK(divergences[1].majority);
+  CHECK(divergences[2].majority);
+  CHECK(divergences[0].lacks.keys == std::vector<std::string>{"both", "majority"});
+  CHECK(divergences[1].lacks.keys == std::vector<std::string>{"alone/1", "alone/2"});
 }
 
-TEST_CASE("histories: an old leader's entries that were never committed give way") {
+TEST_CASE("histories: an old leader's uncommitted entries rank below committed ones") {
   Cluster cluster;
   cluster.add({entry(6, put("never"))}, 5);
   cluster.add({entry(6, put("committed"))}, 6);
-  const auto partings = compare_histories(cluster.fs, cluster.logs).value();
-  CHECK_FALSE(partings[0].majority);
-  CHECK(partings[1].majority);
-  CHECK(partings[0].lacks.count == 1);
+  const auto divergences = compare_histories(cluster.fs, cluster.logs).value();
+  CHECK_FALSE(divergences[0].majority);
+  CHECK(divergences[1].majority);
+  CHECK(divergences[0].lacks.count == 1);
 }

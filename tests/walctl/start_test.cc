@@ -6,8 +6,8 @@
 
 #include "truss/waltool/judge.h"
 
-// What log, `.snap` files and db say together. The same states, made by damage to directories of
-// real etcd, are in tests/interop/damaged.sh.
+// Verdicts that depend on the WAL, the `.snap` files and the database together. The interop tests
+// produce the same states by corrupting data directories that etcd wrote.
 
 using namespace truss;
 using namespace truss::waltool;
@@ -25,7 +25,7 @@ SnapFacts snap_at(std::uint64_t index, bool readable = true) {
   return out;
 }
 
-/// Entries `first` to 100, snapshots at 30, 60 and 90, and a db that has applied 95.
+/// A member with entries `first` to 100, snapshots at 30, 60 and 90, and a database at entry 95.
 Evidence member(std::uint64_t first = 1) {
   Evidence out;
   SegmentFacts segment;
@@ -54,7 +54,7 @@ void without_db(Evidence& e) {
 
 void damaged_db(Evidence& e) { e.db_error = "page 7 is zero"; }
 
-/// The last transaction is damaged, the one before is whole and has applied `applied`.
+/// Marks the last transaction as corrupt. The previous one is intact and at entry `applied`.
 void torn_db(Evidence& e, std::uint64_t applied) {
   damaged_db(e);
   e.db_before = e.db;
@@ -68,14 +68,14 @@ bool says(const Judgement& judgement, const std::string& what) {
 
 }  // namespace
 
-TEST_CASE("start: a member as it was stopped is CLEAN") {
+TEST_CASE("start: a cleanly stopped member is CLEAN") {
   CHECK(refusal_of(member()).empty());
   CHECK(judge(member()).verdict == Verdict::kClean);
   CHECK(judge(member(61)).verdict == Verdict::kClean);
 }
 
 TEST_CASE(
-    "start: a db behind the newest snapshot is mended while the log has the entries between") {
+    "start: a database older than the newest snapshot is repairable if the WAL covers the gap") {
   Evidence e = member();
   e.db->consistent_index = 40;
   const Judgement whole = judge(e);
@@ -90,7 +90,7 @@ TEST_CASE(
   CHECK(purged.lost == std::vector<IndexRange>{{raft::Index(41), raft::Index(60)}});
 }
 
-TEST_CASE("start: without a db the log alone must go back to the first entry") {
+TEST_CASE("start: without a database, the WAL must go back to the first entry") {
   for (const bool empty : {false, true}) {
     CAPTURE(empty);
     Evidence e = member();
@@ -101,7 +101,8 @@ TEST_CASE("start: without a db the log alone must go back to the first entry") {
     CHECK(judge(e).repair.aside.size() == (empty ? 1 : 0));
     e.marks.resize(1);
     e.snaps.clear();
-    CHECK(judge(e).verdict == Verdict::kClean);  // as a member killed in its first second
+    CHECK(judge(e).verdict ==
+          Verdict::kClean);  // like a member that was killed in its first second
     Evidence later = member(61);
     without_db(later);
     CHECK(judge(later).verdict == Verdict::kLost);
@@ -109,7 +110,7 @@ TEST_CASE("start: without a db the log alone must go back to the first entry") {
   }
 }
 
-TEST_CASE("start: the keys of a snapshot that founded the cluster are lost with the db") {
+TEST_CASE("start: losing the database loses the keys that came from a restored snapshot") {
   Evidence e = member();
   e.conf_changes = {{raft::Index(1), {}}};
   e.marks = {{}, snap_at(1).mark};
@@ -117,10 +118,10 @@ TEST_CASE("start: the keys of a snapshot that founded the cluster are lost with 
   CHECK(judge(e).verdict == Verdict::kClean);
   without_db(e);
   CHECK(judge(e).verdict == Verdict::kLost);
-  CHECK(says(judge(e), "founded from a snapshot"));
+  CHECK(says(judge(e), "restored from a snapshot"));
 }
 
-TEST_CASE("start: a damaged db is made anew from a whole log, and else left to salvage") {
+TEST_CASE("start: a corrupt database is rebuilt from a complete WAL, or else left to salvage") {
   Evidence e = member();
   damaged_db(e);
   const Judgement whole = judge(e);
@@ -133,11 +134,11 @@ TEST_CASE("start: a damaged db is made anew from a whole log, and else left to s
   CHECK(judge(e).repair.kind == RepairKind::kRefused);
 }
 
-TEST_CASE("start: an unreadable .snap is named, and counts where a start needs it") {
+TEST_CASE("start: an unreadable .snap is reported, and matters only if startup needs it") {
   Evidence e = member(51);
   e.snaps = {snap_at(90, false), snap_at(60)};
   CHECK(judge(e).verdict == Verdict::kClean);
-  CHECK(says(judge(e), "90.snap is of no use: empty file"));
+  CHECK(says(judge(e), "90.snap is unusable: empty file"));
   e.snaps = {snap_at(90, false), snap_at(60, false)};
   const Judgement none = judge(e);
   CHECK(none.verdict == Verdict::kCovered);
@@ -146,27 +147,27 @@ TEST_CASE("start: an unreadable .snap is named, and counts where a start needs i
   CHECK(none.repair.aside.size() == 2);
 }
 
-TEST_CASE("start: a db that came with a snapshot counts only if a start goes over to it") {
+TEST_CASE("start: a received database is used only if startup would switch to it") {
   Evidence e = member();
   e.db->consistent_index = 40;
   e.received_dbs = {raft::Index(90)};
   CHECK(start_of(e, Bootstrap::kSnapFiles).received_db);
   CHECK(judge(e).verdict == Verdict::kClean);
-  e.received_dbs = {raft::Index(99)};  // the transfer was broken off before its snapshot was saved
+  e.received_dbs = {raft::Index(99)};  // the transfer was interrupted before its snapshot was saved
   CHECK(judge(e).verdict == Verdict::kSafeTrim);
   e.received_dbs = {raft::Index(90)};
   without_db(e);
   CHECK(judge(e).repair.kind == RepairKind::kAdopt);  // etcd itself would remove it
 }
 
-TEST_CASE("start: 3.7 can't read v2 requests behind the snapshot that it begins with") {
+TEST_CASE("start: 3.7 cannot read v2 requests after the snapshot that it starts from") {
   Evidence e = member();
   e.last_v2_request = raft::Index(4);
   CHECK(judge(e).before_3_7.empty());
   e.last_v2_request = raft::Index(95);
   CHECK(judge(e).verdict == Verdict::kClean);
   CHECK(judge(e).before_3_7.find("entry 95") != std::string::npos);
-  // Without a db the log is applied from its first entry on.
+  // Without a database, the WAL is replayed from its first entry.
   e.last_v2_request = raft::Index(4);
   without_db(e);
   e.snaps.clear();
@@ -174,18 +175,18 @@ TEST_CASE("start: 3.7 can't read v2 requests behind the snapshot that it begins 
   CHECK(judge(e).before_3_7.find("entry 4") != std::string::npos);
 }
 
-TEST_CASE("start: a db whose last transaction is damaged goes back to the one before") {
+TEST_CASE("start: a corrupt last database transaction is rolled back") {
   Evidence e = member(40);  // its log no longer has the first entries
   torn_db(e, 93);
   const Judgement judgement = judge(e);
   CHECK(judgement.verdict == Verdict::kSafeTrim);
   CHECK(judgement.repair.kind == RepairKind::kGoBack);
-  CHECK(says(judgement, "applied up to entry 93"));
-  torn_db(e, 20);  // the log doesn't go back so far
+  CHECK(says(judgement, "includes entries up to 93"));
+  torn_db(e, 20);  // the WAL does not go back to entry 20
   CHECK(judge(e).repair.kind != RepairKind::kGoBack);
 }
 
-TEST_CASE("start: a .snap or a db of another term or other members isn't this log's") {
+TEST_CASE("start: a .snap or database with another term or other members is a mismatch") {
   Evidence e = member();
   SUBCASE("the term of a .snap") { e.snaps[0].mark.term = raft::Term(3); }
   SUBCASE("the term of the db") {
@@ -195,10 +196,10 @@ TEST_CASE("start: a .snap or a db of another term or other members isn't this lo
   SUBCASE("the members of the db") { e.db->members = {{kSelf + 1, false}}; }
   CHECK(judge(e).verdict == Verdict::kUnknown);
   CHECK(judge(e).repair.kind == RepairKind::kRefused);
-  CHECK(says(judge(e), "doesn't belong to this log"));
+  CHECK(says(judge(e), "does not belong to this WAL"));
 }
 
-TEST_CASE("start: a health check of 3.4 behind the snapshot ends 3.6 too") {
+TEST_CASE("start: a 3.4 health check after the snapshot also prevents 3.6 from starting") {
   Evidence e = member();
   e.last_v2_request = raft::Index(99);
   CHECK(starts_by_release(e).at(2).does == "starts");

@@ -140,7 +140,7 @@ TEST_CASE("survey: the first choice holds every entry that any survivor knows to
     ++chosen;
     for (const Survivor& s : survivors) {
       const bool lacks = nodes[std::stoul(s.dir)].terms.size() < most->commit;
-      const bool says = s.loses.find("known to be committed") != std::string::npos;
+      const bool says = s.loses.find(", known to be committed") != std::string::npos;
       CHECK_MESSAGE((!lacks || says), "seed ", seed, ": ", s.loses);
       warned += lacks;
     }

@@ -41,7 +41,8 @@ inline void check_start(const std::vector<std::string>& words, int code, const s
   if (!promises || std::ranges::count(words, "--dry-run") > 0) return;
   for (const std::string& word : words) {
     if (!word.starts_with("/") || !tried.insert(words[0] + word).second) continue;
-    const bool not_yet = said.find("etcd 3.7 doesn't start on it yet") != std::string::npos;
+    const bool not_yet =
+        said.find("etcd 3.7 cannot start on this directory yet") != std::string::npos;
     const std::string command = truss::test_support::source_dir() + "/tests/interop/etcd-starts " +
                                 std::string(not_yet ? "--not-3.7 '" : "'") + word +
                                 "' >&2 </dev/null";

@@ -56,11 +56,10 @@ Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progr
     if (out) out->tries = i;
     if (out || out.error().code != Code::kUnavailable) return out;
   }
-  return fail(Code::kUnavailable, options.source + ": changed during each of " +
-                                      std::to_string(kTries) +
-                                      " tries to copy it; use `snapctl save` while a member "
-                                      "serves it" +
-                                      tool::next_line({"snapctl", "save", "--help"}));
+  return fail(Code::kUnavailable,
+              options.source + ": the database changed during each of " + std::to_string(kTries) +
+                  " attempts to copy it; use `snapctl save` to back up a running member" +
+                  tool::next_line({"snapctl", "save", "--help"}));
 }
 
 }  // namespace truss::snaptool

@@ -47,10 +47,10 @@ Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,
   const std::uint64_t image = hashed ? file_bytes - snap::kImageHashBytes : file_bytes;
   if (image % page_size == 0) return hashed;
   return fail(Code::kCorruption,
-              path + ": " + std::to_string(file_bytes) + " bytes are neither whole pages of " +
-                  std::to_string(page_size) + " nor such with a SHA-256 behind them (" +
-                  std::to_string(file_bytes % kSectorBytes) +
-                  " bytes over a sector): the file was cut off or appended to");
+              path + ": the file was truncated or appended to: its size, " +
+                  std::to_string(file_bytes) + " bytes, is not a whole number of " +
+                  std::to_string(page_size) + "-byte pages with or without a SHA-256 trailer (" +
+                  std::to_string(file_bytes % kSectorBytes) + " bytes past a sector boundary)");
 }
 
 Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) {
@@ -80,7 +80,7 @@ bolt::Tx& DbFile::tx() { return *impl_->tx; }
 
 Result<> DbFile::unchanged() const {
   if (!impl_->watch->moved_on()) return {};
-  return fail(Code::kUnavailable, path() + ": written to while it was read");
+  return fail(Code::kUnavailable, path() + ": the file changed while it was being read");
 }
 
 bool is_another_programs(DbFile& file) {
@@ -95,10 +95,11 @@ Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
                        const Progress& progress) {
   TRUSS_ASSIGN(const snap::ImageInfo info, snap::verify_image(fs, path, progress));
   if (info.hashed || !required) return {};
-  return fail(Code::kCorruption,
-              path +
-                  ": no SHA-256 behind the image, so nothing proves that it is whole: it was cut "
-                  "off, or is a plain db file (then pass --skip-hash-check)");
+  return fail(
+      Code::kCorruption,
+      path +
+          ": cannot verify the snapshot because it has no SHA-256 trailer: it is either truncated "
+          "or a plain database file; for a plain database file, pass --skip-hash-check");
 }
 
 Result<> check_pages(DbFile& file) {
@@ -108,7 +109,7 @@ Result<> check_pages(DbFile& file) {
   }));
   if (faults == 0) return {};
   return fail(Code::kCorruption,
-              first + (faults > 1 ? " (and " + std::to_string(faults - 1) + " more faults)" : ""));
+              first + (faults > 1 ? " (and " + std::to_string(faults - 1) + " more errors)" : ""));
 }
 
 }  // namespace truss::snaptool

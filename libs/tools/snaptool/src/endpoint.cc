@@ -71,7 +71,7 @@ Result<Member> reach(Clock& clock, const Endpoint& endpoint, const std::string& 
   if (in) return member;
   if (unreachable(in.error())) return told_of(address, in.error());
   return fail(Code::kUnauthenticated,
-              "login of " + endpoint.user + " at " + address + ": " + in.error().message);
+              "cannot log in as " + endpoint.user + " at " + address + ": " + in.error().message);
 }
 
 }  // namespace
@@ -88,7 +88,7 @@ Result<Member> connect(FileSystem& files, Clock& clock, const Endpoint& endpoint
     if (member || !unreachable(member.error())) return member;
     failures += (failures.empty() ? "" : "; ") + member.error().message;
   }
-  return fail(Code::kDeadlineExceeded, failures.empty() ? "no end point is given" : failures);
+  return fail(Code::kDeadlineExceeded, failures.empty() ? "no endpoint was given" : failures);
 }
 
 }  // namespace truss::snaptool

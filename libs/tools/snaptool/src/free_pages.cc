@@ -26,14 +26,15 @@ Result<> copy_bucket(const bolt::Bucket& from, bolt::Builder& to, MemorySparer& 
   return {};
 }
 
-/// The meta pages come first and are written last, so the image is read again.
+/// Appends the SHA-256 trailer. The image has to be read back to compute the hash, because the meta
+/// pages are at the start of the file but are written last.
 Result<snap::ImageInfo> append_trailer(File& file) {
   snap::ImageInfo info{.hashed = true};
   snap::ImageHasher hasher;
-  std::string piece(1 << 20, '\0');
-  for (std::size_t got = piece.size(); got == piece.size(); info.image_bytes += got) {
-    TRUSS_ASSIGN(got, file.pread(piece, info.image_bytes));
-    hasher.update({piece.data(), got});
+  std::string chunk(1 << 20, '\0');
+  for (std::size_t got = chunk.size(); got == chunk.size(); info.image_bytes += got) {
+    TRUSS_ASSIGN(got, file.pread(chunk, info.image_bytes));
+    hasher.update({chunk.data(), got});
   }
   info.hash = hasher.finish();
   TRUSS_TRY(file.pwrite({info.hash.data(), info.hash.size()}, info.image_bytes));
@@ -45,9 +46,10 @@ Result<snap::ImageInfo> append_trailer(File& file) {
 
 Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
                                                 const std::string& to) {
-  // No lock: on NFS it would meet the claim of the save that made the file.
+  // Open without a lock: on NFS it would conflict with the lock of the save that created the file.
   TRUSS_ASSIGN(DbFile source, DbFile::open(fs, from, DbFile::Lock::kNone));
-  TRUSS_TRY(check_pages(source));  // a copy would hide the damage, and what free pages still hold
+  TRUSS_TRY(check_pages(source));  // copying a corrupt file would hide the corruption and drop data
+                                   // that free pages still hold
   TRUSS_ASSIGN(const auto file, fs.open(to, {.write = true, .create = true, .truncate = true}));
   bolt::Builder builder(*file, to, {.page_size = source.db().page_size(), .fill = 1.0});
   MemorySparer memory(source.tx());

@@ -7,8 +7,9 @@
 
 namespace truss::snaptool {
 
-/// Writes the pairs of the snapshot `from` to a new snapshot `to` that has no free pages.
-/// *Errors:* kCorruption; I/O. *Durability:* the bytes are on disk, the name is not.
+/// Copies all keys and values of the snapshot `from` to a new snapshot `to` that has no free pages.
+/// *Errors:* kCorruption; I/O.
+/// *Durability:* the file's contents are synced on return, but its directory entry is not.
 Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
                                                 const std::string& to);
 

@@ -10,20 +10,21 @@ void IndexCheck::say(const Record& record, const std::string& what) {
 void IndexCheck::canonical(const Record& record, const schema::KeyValueView& kv) {
   std::string own(schema::key_value_size(kv), '\0');
   schema::write_key_value(own.data(), kv);
-  if (own != record.value) say(record, "not in the form that etcd writes: its HashKV would differ");
+  if (own != record.value)
+    say(record, "the record is not encoded as etcd encodes it, so HashKV would differ");
 }
 
 void IndexCheck::add(const Record& record) {
   ++out_.records;
   out_.tombstones += record.tombstone ? 1 : 0;
   if (record.value.empty()) {
-    if (record.revision.main > out_.compact_revision) say(record, "empty record");
+    if (record.revision.main > out_.compact_revision) say(record, "the record is empty");
     return;  // left by a bumped revision, marked as compacted
   }
   auto kv = decode(record);
   if (!kv) return fault_(kv.error().message);
   canonical(record, *kv);
-  if (kv->key.empty()) return say(record, "has no key");
+  if (kv->key.empty()) return say(record, "the record has no key");
   const auto [it, fresh] = keys_.try_emplace(fingerprint(kv->key));
   if (record.tombstone) {
     tombstone(record, it->second, !fresh);
@@ -34,7 +35,7 @@ void IndexCheck::add(const Record& record) {
 
 void IndexCheck::tombstone(const Record& record, State& state, bool known) {
   if ((!known || !state.live) && record.revision.main > out_.compact_revision) {
-    say(record, "deletes a key that does not exist");
+    say(record, "the record deletes a key that does not exist");
   }
   state = {};
 }
@@ -42,24 +43,28 @@ void IndexCheck::tombstone(const Record& record, State& state, bool known) {
 void IndexCheck::put(const Record& record, const schema::KeyValueView& kv, State& state,
                      bool known) {
   const std::int64_t main = record.revision.main;
-  if (kv.mod_revision != main) say(record, "says mod_revision " + std::to_string(kv.mod_revision));
-  if (kv.version < 1) say(record, "says version " + std::to_string(kv.version));
+  if (kv.mod_revision != main)
+    say(record, "the record has the wrong mod_revision " + std::to_string(kv.mod_revision));
+  if (kv.version < 1)
+    say(record, "the record has the invalid version " + std::to_string(kv.version));
   if (kv.create_revision < 1 || kv.create_revision > main) {
-    say(record, "says create_revision " + std::to_string(kv.create_revision));
+    say(record, "the record has the invalid create_revision " + std::to_string(kv.create_revision));
   }
   const bool first = kv.version == 1;
   if (first != (kv.create_revision == main) && kv.version == 1) {
-    say(record, "version 1, but created at " + std::to_string(kv.create_revision));
+    say(record, "the record has version 1 but a different create_revision, " +
+                    std::to_string(kv.create_revision));
   }
   if (known && state.live) {
     if (kv.version != state.version + 1 || kv.create_revision != state.create) {
-      say(record, "version " + std::to_string(kv.version) + " created at " +
-                      std::to_string(kv.create_revision) + " follows version " +
-                      std::to_string(state.version) + " created at " +
+      say(record, "version " + std::to_string(kv.version) + " with create_revision " +
+                      std::to_string(kv.create_revision) + " cannot follow version " +
+                      std::to_string(state.version) + " with create_revision " +
                       std::to_string(state.create));
     }
   } else if (!first && (known || main > out_.compact_revision)) {
-    say(record, "version " + std::to_string(kv.version) + " of a key that did not exist");
+    say(record, "the record has version " + std::to_string(kv.version) +
+                    ", but the key did not exist before");
   }
   state = {kv.create_revision, kv.version, kv.lease, main, true};
 }
@@ -70,8 +75,8 @@ void IndexCheck::finish() {
     if (!state.live) continue;
     ++out_.live_keys;
     if (state.lease == 0 || leases_.contains(state.lease)) continue;
-    fault_("the key written at revision " + std::to_string(state.mod) + " hangs on lease " +
-           std::to_string(state.lease) + ", which bucket lease does not have");
+    fault_("the key written at revision " + std::to_string(state.mod) + " is attached to lease " +
+           std::to_string(state.lease) + ", which is missing from the lease bucket");
   }
 }
 

@@ -132,8 +132,9 @@ Result<std::int64_t> revision_of(bolt::Tx& tx, std::int64_t wanted) {
 Result<bolt::Bucket> key_bucket(DbFile& file) {
   TRUSS_ASSIGN(auto bucket, file.tx().bucket(schema::bucket_name(schema::BucketId::kKey)));
   if (bucket) return std::move(*bucket);
-  return fail(Code::kFailedPrecondition, file.path() + ": not a db of etcd: it has no bucket key" +
-                                             tool::next_line({"boltctl", "buckets", file.path()}));
+  return fail(Code::kFailedPrecondition,
+              file.path() + ": not an etcd database: it has no bucket named \"key\"" +
+                  tool::next_line({"boltctl", "buckets", file.path()}));
 }
 
 Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, KeyRange range, std::int64_t revision,

@@ -32,7 +32,8 @@ Result<> for_each_record(bolt::Tx& tx, schema::Revision first,
     TRUSS_ASSIGN(const Record record, record_of(*pair));
     if (record.revision <= before) {
       return fail(Code::kCorruption, "bucket key: revision " + text_of(record.revision) +
-                                         " comes after " + text_of(before));
+                                         " is out of order: it follows revision " +
+                                         text_of(before));
     }
     before = record.revision;
     memory.touched(pair->key.size() + pair->value.size());
@@ -52,7 +53,8 @@ Result<schema::KeyValueView> decode(const Record& record) {
 Result<schema::KeyValueView> record_at(bolt::Bucket& keys, schema::Revision revision) {
   const schema::RevisionKey key(revision);
   TRUSS_ASSIGN(const auto value, keys.get(key.view()));
-  if (!value) return fail(Code::kNotFound, "bucket key: no revision " + text_of(revision));
+  if (!value)
+    return fail(Code::kNotFound, "bucket key: revision " + text_of(revision) + " was not found");
   return decode({revision, false, key.view(), *value});
 }
 

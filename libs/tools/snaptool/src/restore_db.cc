@@ -43,7 +43,7 @@ Result<> compare_trailer(File& source, std::uint64_t image, const snap::ImageHas
   return fail(Code::kCorruption, path + ": expected sha256 " +
                                      to_hex({expected.data(), expected.size()}) + ", got " +
                                      to_hex({own.data(), own.size()}) +
-                                     "; the snapshot is damaged: take it from another copy");
+                                     "; the snapshot is corrupt: restore from another copy");
 }
 
 /// Walks the pages of the snapshot. Nobody writes to it meanwhile, and where it has a SHA-256 the
@@ -81,8 +81,8 @@ Result<> write_membership(bolt::Tx& tx, const RestorePlan& plan) {
 /// member removes it when it compacts at its first start.
 Result<> bump(bolt::Tx& tx, std::uint64_t by, EditedDb& out) {
   if (out.revision > INT64_MAX - static_cast<std::int64_t>(by)) {
-    return fail(Code::kInvalidArgument,
-                "--bump-revision " + std::to_string(by) + ": beyond the largest revision");
+    return fail(Code::kInvalidArgument, "--bump-revision " + std::to_string(by) +
+                                            " is too large: the revision would overflow");
   }
   out.revision += static_cast<std::int64_t>(by);
   out.compact_revision = out.revision;
@@ -96,8 +96,9 @@ Result<> bump(bolt::Tx& tx, std::uint64_t by, EditedDb& out) {
 Result<> check_is_etcd(bolt::Tx& tx, const std::string& path) {
   TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
   if (keys) return {};
-  return fail(Code::kFailedPrecondition, path + ": not a db of etcd: it has no bucket key" +
-                                             tool::next_line({"boltctl", "buckets", path}));
+  return fail(Code::kFailedPrecondition,
+              path + ": not an etcd database: it has no bucket named \"key\"" +
+                  tool::next_line({"boltctl", "buckets", path}));
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ Result<Cluster> parse_cluster(const std::string& text) {
     std::sort(urls.begin(), urls.end());
     for (const std::string& url : urls) {
       if (seen.insert(url).second) continue;
-      return fail(Code::kInvalidArgument, "--initial-cluster has the URL " + url + " twice");
+      return fail(Code::kInvalidArgument, "--initial-cluster lists the URL " + url + " twice");
     }
   }
   return out;
@@ -86,7 +86,8 @@ Result<> check_advertised(const RestoreOptions& options, const std::vector<std::
   for (const std::string& url : own) want += (want.empty() ? "" : ",") + url;
   return fail(Code::kInvalidArgument,
               "--initial-advertise-peer-urls " + options.advertise_peer_urls +
-                  " differs from what --initial-cluster has for " + options.name + ": " + want);
+                  " does not match the URLs that --initial-cluster lists for " + options.name +
+                  ": " + want);
 }
 
 /// What a new volume comes with, and what a restore that was killed leaves.
@@ -102,7 +103,8 @@ Result<> check_vacant(FileSystem& fs, const std::string& flag, const std::string
     if (std::ranges::all_of(names, is_no_content)) return {};
   }
   return fail(Code::kAlreadyExists,
-              flag + " " + path + " exists and is not empty: name another, or move it away" +
+              flag + " " + path +
+                  " exists and is not empty: choose another directory, or move this one away" +
                   tool::next_line(tool::typed_with({flag, tool::beside(path, ".new")})));
 }
 
@@ -114,12 +116,13 @@ std::string without_trailing_slash(std::string path) {
 Result<> check_bump(const RestoreOptions& options) {
   if ((options.bump_revision > 0) != options.mark_compacted) {
     return fail(Code::kInvalidArgument,
-                "--bump-revision and --mark-compacted need each other: a bumped revision is only "
-                "safe for watchers if the gap counts as compacted");
+                "--bump-revision and --mark-compacted must be used together: a bumped revision is "
+                "safe for watchers only if the skipped revisions are marked as compacted");
   }
   if (options.bump_revision <= std::uint64_t{INT64_MAX} / 2) return {};
-  return fail(Code::kInvalidArgument, "--bump-revision " + std::to_string(options.bump_revision) +
-                                          " leaves no room for revisions above it");
+  return fail(Code::kInvalidArgument,
+              "--bump-revision " + std::to_string(options.bump_revision) +
+                  " is too large: it leaves too few revisions for future writes");
 }
 
 }  // namespace

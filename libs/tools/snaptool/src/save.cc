@@ -14,15 +14,16 @@ namespace {
 Result<snap::ImageHash> compare(ImageSink& sink, const std::string& from) {
   const std::string& said = sink.hasher().trailer();
   if (said.size() < snap::kImageHashBytes || !snap::has_image_hash(sink.bytes())) {
-    return fail(Code::kCorruption, "snapshot of " + from + ": " + std::to_string(sink.bytes()) +
-                                       " bytes came, which can't end with a SHA-256");
+    return fail(Code::kCorruption,
+                "snapshot from " + from + " is incomplete: the " + std::to_string(sink.bytes()) +
+                    " bytes received do not end with a SHA-256 trailer; save it again");
   }
   const snap::ImageHash own = sink.hasher().finish();
   if (ByteView(own.data(), own.size()) == said) return own;
-  return fail(Code::kCorruption, "snapshot of " + from + ": the member says sha256 " +
-                                     to_hex(said) + ", what came has " +
-                                     to_hex({own.data(), own.size()}) +
-                                     ": damaged on the way; save it again");
+  return fail(Code::kCorruption, "snapshot from " + from +
+                                     " was corrupted in transit: the member sent sha256 " +
+                                     to_hex(said) + ", but the received data has " +
+                                     to_hex({own.data(), own.size()}) + "; save it again");
 }
 
 bool has_many_free_pages(client::Client& member, std::uint64_t image_bytes) {

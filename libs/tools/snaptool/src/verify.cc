@@ -66,8 +66,8 @@ class Verifier {
     if (!hashed) return say("trailer", hashed.error().message);
     const std::uint64_t image = file.file_bytes() - (*hashed ? snap::kImageHashBytes : 0);
     if (*hashed && image != out_.image_bytes) {
-      say("trailer", "the image of " + std::to_string(image) + " bytes should have " +
-                         std::to_string(out_.image_bytes));
+      say("trailer", "the database image has " + std::to_string(image) +
+                         " bytes, but its meta page specifies " + std::to_string(out_.image_bytes));
     }
   }
 
@@ -79,7 +79,8 @@ class Verifier {
     for (const BucketId id : {BucketId::kKey, BucketId::kMeta}) {
       const auto bucket = tx.bucket(bucket_name(id));
       TRUSS_TRY(judge(bucket_name(id), bucket));
-      if (bucket && !*bucket) say(bucket_name(id), "there is no such bucket: not a db of etcd");
+      if (bucket && !*bucket)
+        say(bucket_name(id), "this bucket is missing, so the file is not an etcd database");
     }
     TRUSS_TRY(judge("meta", meta(tx)));
     TRUSS_TRY(judge("lease", leases(tx)));
@@ -101,12 +102,13 @@ class Verifier {
     const std::int64_t scheduled = meta.scheduled_compact.value_or(-1);
     const std::int64_t finished = meta.finished_compact.value_or(-1);
     if (finished > scheduled) {
-      say("meta", "a compaction at " + std::to_string(finished) +
-                      " is finished, but the last one ordered is " + std::to_string(scheduled));
+      say("meta", "the finished compaction, at revision " + std::to_string(finished) +
+                      ", is later than the last scheduled compaction, at revision " +
+                      std::to_string(scheduled));
     }
     if (revisions.compact > revisions.newest && revisions.newest > 0) {
-      say("meta", "compacted at " + std::to_string(revisions.compact) +
-                      ", beyond the newest revision " + std::to_string(revisions.newest));
+      say("meta", "the compaction revision " + std::to_string(revisions.compact) +
+                      " is higher than the newest revision " + std::to_string(revisions.newest));
     }
     return {};
   }
@@ -116,10 +118,11 @@ class Verifier {
     out_.leases = leases.size();
     for (const schema::LeaseRecord& lease : leases) {
       leases_.insert(lease.id);
-      if (lease.id <= 0) say("lease", "id " + std::to_string(lease.id) + " is not positive");
+      if (lease.id <= 0) say("lease", "lease ID " + std::to_string(lease.id) + " is not positive");
       if (lease.ttl > 0 && lease.remaining_ttl >= 0 && lease.remaining_ttl <= lease.ttl) continue;
-      say("lease", "lease " + std::to_string(lease.id) + ": TTL " + std::to_string(lease.ttl) +
-                       " s, remaining " + std::to_string(lease.remaining_ttl) + " s");
+      say("lease", "lease " + std::to_string(lease.id) + " has invalid times: TTL " +
+                       std::to_string(lease.ttl) + " s, remaining " +
+                       std::to_string(lease.remaining_ttl) + " s");
     }
     return {};
   }
@@ -129,7 +132,8 @@ class Verifier {
     out_.members = all.members.size();
     for (const cluster::Member& member : all.members) {
       if (!std::count(all.removed.begin(), all.removed.end(), member.id)) continue;
-      say("members", "member " + schema::member_key(member.id) + " is listed as removed too");
+      say("members", "member " + schema::member_key(member.id) +
+                         " is listed as both a current and a removed member");
     }
     return {};
   }

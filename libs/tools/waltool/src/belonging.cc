@@ -19,7 +19,7 @@ IdSet ids_in(const raft::ConfState& conf) {
   return out;
 }
 
-/// Every member that the log mentions.
+/// Returns the IDs of all members that the WAL mentions.
 IdSet ids_in_log(const Evidence& e) {
   IdSet out = {e.identity->node_id.value()};
   for (const ConfChangeAt& at : e.conf_changes) out.insert(at.change.node_id.value());
@@ -33,7 +33,7 @@ bool db_knows_any(const DbFacts& db, const IdSet& ids) {
   });
 }
 
-/// The term that the log knows an entry to have been committed with.
+/// Returns the term of the committed entry at `index`, if the WAL proves it.
 std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index) {
   for (const raft::SnapshotMark& mark : e.marks)
     if (mark.index == index && index > raft::Index(0)) return mark.term;
@@ -43,7 +43,8 @@ std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index) {
   return sure ? std::optional(run->term) : std::nullopt;
 }
 
-/// A restore by 3.4 leaves members and term of the old cluster in the db until it is next written.
+/// Returns true if a member has applied entries since the database was created or restored. Until
+/// then, a database restored by etcd 3.4 still holds the old cluster's members and term.
 bool db_has_run(const Evidence& e) {
   return e.db && !e.db->members.empty() && e.db->consistent_index > founded_through(e).value();
 }
@@ -51,39 +52,42 @@ bool db_has_run(const Evidence& e) {
 std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
   const raft::Index at = snap.mark.index;
   if (const auto term = committed_term(e, at); term && *term != snap.mark.term)
-    return "entry " + number(at) + " is of term " + number(*term) + " there";
+    return "the WAL has entry " + number(at) + " in term " + number(*term) +
+           ", which is not the snapshot's term";
   const IdSet ids = ids_in(snap.conf_state);
   if (const auto record = e.mark_members.find(at); record != e.mark_members.end())
-    return ids == ids_in(record->second) ? ""
-                                         : "the log's record of that snapshot has other members";
+    return ids == ids_in(record->second)
+               ? ""
+               : "the WAL's record of this snapshot lists different members";
   const bool from_start = !e.conf_changes.empty() && e.entries.good_through(raft::Index(0)) >= at;
   if (from_start && at <= e.state.commit && superseded_through(e) == raft::Index(0) &&
       !std::ranges::includes(ids_in_log(e), ids))
-    return "it has a member that the log never added";
+    return "the snapshot lists a member that the WAL never added";
   const bool agreed =
       db_has_run(e) && at.value() <= e.db->consistent_index && db_knows_any(*e.db, ids_in_log(e));
   const bool newest = !e.marks.empty() && e.marks.back() == snap.mark;
   return agreed && newest && !ids.empty() && !db_knows_any(*e.db, ids)
-             ? "the db knows none of its members"
+             ? "none of the snapshot's members appear in the database"
              : "";
 }
 
 std::string db_term_mismatch(const Evidence& e) {
-  // 3.4 leaves the term as it finds it.
+  // etcd 3.4 does not update the term in the database.
   if (!db_has_run(e) || e.db->term == 0 || e.db->cluster_version < "3.5") return {};
   const raft::Index applied(e.db->consistent_index);
   const auto term = committed_term(e, applied);
   if (!term || term->value() == e.db->term) return {};
-  return "it has applied entry " + number(applied) + " of term " + std::to_string(e.db->term) +
-         ", the log's is of term " + number(*term);
+  return "entry " + number(applied) + " has term " + std::to_string(e.db->term) +
+         " in the database but term " + number(*term) + " in the WAL";
 }
 
 std::string db_members_mismatch(const Evidence& e) {
-  // A log that is damaged may have lost the entries that tell.
+  // A corrupt WAL may have lost the membership changes that this check relies on.
   if (e.db->members.empty() || !e.faults.empty() || (!db_has_run(e) && e.db->term != 1)) return {};
   const std::uint64_t self = e.identity->node_id.value();
-  const std::string whose = "the log is that of member " + schema::member_key(self);
-  if (!db_knows_any(*e.db, ids_in_log(e))) return whose + ", of whose cluster it knows nobody";
+  const std::string whose = "the WAL belongs to member " + schema::member_key(self);
+  if (!db_knows_any(*e.db, ids_in_log(e)))
+    return whose + ", but the database lists no member of that cluster";
   const bool logged = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
     return at.change.type == raft::ConfChangeType::kRemoveNode && at.change.node_id.value() == self;
   });
@@ -91,7 +95,7 @@ std::string db_members_mismatch(const Evidence& e) {
   const bool would_tell = e.entries.last().value() >= e.db->consistent_index &&
                           superseded_through(e).value() < e.db->consistent_index;
   return removed && !logged && would_tell
-             ? whose + ", which it lists as removed, and no entry removes"
+             ? whose + ", which the database lists as removed although no WAL entry removes it"
              : "";
 }
 
@@ -111,11 +115,12 @@ std::vector<Mismatch> mismatches_of(const Evidence& e) {
   if (!e.identity) return out;
   if (e.db) {
     for (const std::string& why : {e.db_mismatch, db_term_mismatch(e), db_members_mismatch(e)})
-      if (!why.empty()) out.push_back({"the db doesn't belong to this log: " + why});
+      if (!why.empty()) out.push_back({"the database does not belong to this WAL: " + why});
   }
   for (const SnapFacts& snap : e.snaps) {
     const std::string why = snap.readable ? snap_mismatch(e, snap) : "";
-    if (!why.empty()) out.push_back({snap.name + " doesn't belong to this log: " + why, snap.name});
+    if (!why.empty())
+      out.push_back({snap.name + " does not belong to this WAL: " + why, snap.name});
   }
   return out;
 }

@@ -71,7 +71,8 @@ Result<StoredWrite> stored_write(const bolt::KeyValue& record) {
 
 Result<std::optional<StoredWrite>> first_write_of(const bolt::Bucket& keys, std::int64_t revision) {
   TRUSS_ASSIGN(const auto record, keys.cursor().seek(schema::RevisionKey({revision, 0}).view()));
-  if (!record || record->value.empty()) return std::nullopt;  // a bumped revision is empty
+  if (!record || record->value.empty())
+    return std::nullopt;  // --bump-revision writes an empty record
   TRUSS_ASSIGN(StoredWrite write, stored_write(*record));
   return write.revision == revision ? std::optional(std::move(write)) : std::nullopt;
 }
@@ -107,7 +108,8 @@ LoggedChange logged_change(const LogEntry& entry) {
 
 Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
                                    raft::Index start, raft::Index after, raft::Index through) {
-  // 3.4 stores an alarm's end without noting the entry as applied, so later ones count too.
+  // etcd 3.4 stores the removal of an alarm without advancing the consistent index, so entries
+  // after `through` must be examined too.
   constexpr std::uint64_t kLookAhead = 1024;
   LoggedChanges out{after, after};
   raft::Index last{}, last_rules{};

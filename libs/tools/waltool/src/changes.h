@@ -9,11 +9,12 @@
 #include "truss/bolt/bolt.h"
 #include "truss/waltool/entries.h"
 
-/// What entries ask for and what revisions hold, in a form that can be compared. The log numbers no
-/// revisions and the db no entries, but each revision is the work of one entry, in their order.
+/// Represents WAL entries and database revisions in a form that can be compared. The WAL stores no
+/// revision numbers and the database stores no index per revision. However, each revision is
+/// created by exactly one entry, and revisions are in the same order as their entries.
 namespace truss::waltool {
 
-/// A record of bucket `key`.
+/// A record in the database's `key` bucket.
 struct StoredWrite {
   std::string key;
   std::uint32_t value_sum = 0;
@@ -21,22 +22,25 @@ struct StoredWrite {
   bool leased = false;
   std::int64_t revision = 0;
 };
-/// *Errors:* kCorruption.
+/// Decodes a record of the `key` bucket. *Errors:* kCorruption.
 Result<StoredWrite> stored_write(const bolt::KeyValue& record);
-/// The first record of a revision; nullopt if there is none. *Errors:* kCorruption.
+/// Returns the first record of `revision`, or nullopt if there is none. *Errors:* kCorruption.
 Result<std::optional<StoredWrite>> first_write_of(const bolt::Bucket& keys, std::int64_t revision);
 
-/// What an entry may have done to keys.
+/// The changes to keys that a WAL entry may have made.
 struct LoggedChange {
   struct Put {
     std::string key;
-    std::optional<std::uint32_t> value_sum;  ///< nullopt: the value stays
+    std::optional<std::uint32_t>
+        value_sum;  ///< CRC of the value; nullopt if the put keeps the value
   };
-  /// A transaction that puts if a key was last changed at this revision, as Kubernetes writes; or
-  /// the delete of one key.
+  /// The condition under which the entry changes a key. Two kinds of entry have a guard: a
+  /// transaction that puts if a key has a given mod revision (as Kubernetes does), and the delete
+  /// of a single key.
   struct Guard {
     std::string key;
-    std::int64_t revision = 0;  ///< 0: the key isn't there; kAny: it is
+    std::int64_t revision =
+        0;  ///< the expected mod revision; 0: the key is absent; kAny: it exists
     static constexpr std::int64_t kAny = INT64_MIN;
     bool holds(std::int64_t changed_at) const {
       return revision == kAny ? changed_at != 0 : revision == changed_at;
@@ -44,29 +48,30 @@ struct LoggedChange {
   };
 
   raft::Index index;
-  std::vector<Put> puts{};                                     ///< of all branches
-  std::vector<std::pair<std::string, std::string>> deletes{};  ///< key and end
+  std::vector<Put> puts{};                                     ///< from all transaction branches
+  std::vector<std::pair<std::string, std::string>> deletes{};  ///< key and range end
   std::optional<Guard> guard{};
-  bool conditional = false;  ///< a transaction with comparisons
-  bool sure = false;         ///< it makes a revision, unless an alarm or a permission refuses it
-  bool revokes = false;      ///< a lease, and so any key
-  bool sets_rules = false;   ///< alarms, users or roles
+  bool conditional = false;  ///< the entry is a transaction with comparisons
+  bool sure = false;         ///< the entry creates a revision, unless an alarm or auth rejects it
+  bool revokes = false;      ///< the entry revokes a lease, so it may delete any key
+  bool sets_rules = false;   ///< the entry changes alarms, users or roles
 
   bool writes() const { return !puts.empty() || !deletes.empty() || revokes; }
   bool may_have_made(const StoredWrite& write) const;
 };
 LoggedChange logged_change(const LogEntry& entry);
 
-/// The entries (after, through] of a log, as far back as they follow each other without a gap.
+/// The changes made by the contiguous WAL entries with indexes in (after, through].
 struct LoggedChanges {
   raft::Index after;
   raft::Index through;
-  std::vector<LoggedChange> changes{};  ///< of those that write
+  std::vector<LoggedChange> changes{};  ///< one for each entry that writes keys
 };
 
-/// Reads as much of the entries (after, through] as is there, from the segment of entry `start` on.
-/// No change counts as sure that `tx` or a later entry shows may have been refused.
-/// *Errors:* kCorruption of the db. Damage of the log only ends the reading.
+/// Reads the available entries in (after, through], beginning at the segment that holds entry
+/// `start`. A change is not marked `sure` if `tx` or a later entry shows that an alarm or
+/// authentication may have rejected it.
+/// *Errors:* kCorruption if the database is corrupt. A corrupt WAL yields no changes, not an error.
 Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
                                    raft::Index start, raft::Index after, raft::Index through);
 

@@ -21,7 +21,7 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
     const auto info = fs.stat(path);
     if (info && info->directory)
       return fail(Code::kFailedPrecondition,
-                  path + ": is a folder, and a file belongs there: move it away" +
+                  path + ": expected a file but found a directory: move the directory away" +
                       tool::next_line({"mv", path, path + ".broken"}));
   }
   return {};
@@ -47,14 +47,16 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   if (!there) return Unexpected(there.error());
   if (const auto other = there->directory ? std::nullopt : tool::other_file(fs, dir))
     return fail(Code::kNotFound,
-                dir + ": a log is a folder; this file " + other->what + "\nnext: " + other->next);
+                dir + ": expected a data directory or WAL directory, but this file " + other->what +
+                    "\nnext: " + other->next);
   if (!there->directory)
-    return fail(Code::kNotFound, dir + ": is a file; a log is a folder" +
-                                     tool::next_line({"snapctl", "verify", dir}));
-  std::string what = dir + ": no write-ahead log here, nor in member/wal or wal";
+    return fail(Code::kNotFound,
+                dir + ": expected a data directory or WAL directory, but this is a file" +
+                    tool::next_line({"snapctl", "verify", dir}));
+  std::string what = dir + ": no write-ahead log found in this directory, in member/wal or in wal";
   const std::string inner = join_path(dir, "member");
   if (wal::has_wal(fs, join_path(inner, "member/wal")))
-    return fail(Code::kNotFound, what + ", but one deeper: the data directory is " + inner +
+    return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +
                                      tool::next_line({"walctl", "fsck", inner}));
   // What the db holds can be had without one.
   if (!out.db.empty()) {

@@ -14,13 +14,13 @@
 namespace truss::waltool {
 namespace {
 
-/// So many entries and revisions are laid side by side.
+/// The number of recent entries and revisions to compare.
 constexpr std::uint64_t kCompared = 256;
 
-/// The end of a db's history.
+/// The most recent revisions in a database.
 struct NewestWrites {
   std::int64_t revision = 1;
-  std::vector<StoredWrite> writes;  ///< one of each revision without a hole, the newest first
+  std::vector<StoredWrite> writes;  ///< the first write of each consecutive revision, newest first
 
   bool all() const { return static_cast<std::int64_t>(writes.size()) == revision - 1; }
 };
@@ -42,14 +42,15 @@ Result<NewestWrites> newest_writes(const bolt::Bucket& keys, const schema::Meta&
   return out;
 }
 
-/// Goes back through the changes, and keeps every way in which they may have made the writes.
+/// Walks the WAL changes from newest to oldest and tracks every way in which they could have
+/// produced the database's newest writes.
 struct Alignment {
-  /// \param any_end  the db may end with any of the changes, not only with the last
+  /// \param any_end  allow the database to end at any of the changes, not only at the last one
   Alignment(std::span<const LoggedChange> changes, const NewestWrites& db, bool any_end) {
     const std::size_t count = db.writes.size();
     std::vector<std::size_t> next;
     for (auto change = changes.rbegin(); change != changes.rend() && !made.empty(); ++change) {
-      if (made.back() == count && !db.all()) return;  // nothing is known of earlier ones
+      if (made.back() == count && !db.all()) return;  // older revisions were not read
       next.clear();
       for (const std::size_t n : made) {
         const bool idle = !change->sure || (any_end && n == 0);
@@ -62,15 +63,17 @@ struct Alignment {
   }
   std::size_t most() const { return made.empty() ? 0 : made.back(); }
 
-  std::vector<std::size_t> made = {0};  ///< how many of the newest writes, ascending; empty: no way
-  raft::Index stuck_at{};               ///< if so
+  std::vector<std::size_t> made = {
+      0};                  ///< possible counts of matched writes, ascending; empty if none fits
+  raft::Index stuck_at{};  ///< if `made` is empty, the entry that could not be matched
 };
 
-/// If none of the changes made a revision, each met the keys as the db has them now. Gives a
-/// transaction that speaks against that: its guard holds for these keys, or it is one of many that
-/// expect versions of them. A client may remember an old one, but then reads again and succeeds.
-Result<const LoggedChange*> unanswered_guard(const bolt::Bucket& keys,
-                                             std::span<const LoggedChange> changes) {
+/// If none of the changes created a revision, each of them saw the keys as the database has them
+/// now. Returns a transaction that contradicts this, or null. A transaction contradicts it if its
+/// guard holds for the current keys, or if the transactions expect many different revisions: a
+/// client may use a stale revision once, but it then reads the key again and succeeds.
+Result<const LoggedChange*> contradicting_guard(const bolt::Bucket& keys,
+                                                std::span<const LoggedChange> changes) {
   constexpr std::size_t kManyVersions = 3;
   std::set<std::int64_t> expected;
   std::map<std::string, std::int64_t> changed_at;
@@ -95,7 +98,7 @@ Result<const LoggedChange*> unanswered_guard(const bolt::Bucket& keys,
   return nullptr;
 }
 
-struct Fitting {
+struct LogComparison {
   FileSystem& fs;
   const DataDir& dir;
   const Evidence& evidence;
@@ -111,77 +114,82 @@ struct Fitting {
     const raft::Index near(applied.value() - std::min(applied.value(), kCompared));
     TRUSS_ASSIGN(LoggedChanges log,
                  read_changes(fs, dir, tx, applied, std::max(floor, near), applied));
-    if (log.through != applied) return LogFit();  // what is wrong with the log is said by itself
+    if (log.through != applied) return LogFit();  // a corrupt WAL is reported separately
     const bool more = log.after > floor && log.after >= evidence.entries.first();
     if (more && !db.writes.empty() && Alignment(log.changes, db, false).most() == 0) {
       TRUSS_ASSIGN(LoggedChanges all, read_changes(fs, dir, tx, raft::Index(1), floor, applied));
       if (all.through == applied) log = std::move(all);
     }
-    return judge_changes(log);
+    return check_changes(log);
   }
 
-  /// A member notes its client URLs in the db when it starts; a restore writes none.
+  /// Returns true if a member has started on this database. A member stores its client URLs at
+  /// startup, whereas a restore stores none.
   bool has_served() const {
     return std::ranges::any_of(evidence.db->addresses, [](const auto& member) {
       return !member.second.client_url.empty();
     });
   }
 
-  /// A db that has applied nothing since a restore can't hold what later entries write.
+  /// Checks a database that has applied no entry since it was restored. Such a database must not
+  /// contain the writes of later entries.
   Result<LogFit> as_restored() const {
     if (evidence.state.commit <= applied) return LogFit();
     TRUSS_ASSIGN(const LoggedChanges later,
                  read_changes(fs, dir, tx, applied, applied, evidence.state.commit));
     const auto made = std::span(db.writes).first(Alignment(later.changes, db, true).most());
-    // Deleting again what is gone, as the end of any lease may, shows nothing.
+    // Matching deletes prove nothing, because any lease revocation could explain them.
     if (!std::ranges::all_of(made, &StoredWrite::tombstone))
-      return LogFit{"it is freshly restored, and already holds what the entries behind " +
-                    number(applied) + " write: a start would apply them a second time"};
+      return LogFit{
+          "the database is freshly restored but already contains the writes of the entries after " +
+          number(applied) + ", so the member would apply them a second time"};
     if (later.changes.empty() || has_served()) return LogFit{.unproved = !later.changes.empty()};
     return LogFit{
-        "it is freshly restored, and the log has writes of a member that ran: unless that ended "
-        "right after its first start on this db, a start would apply them to other keys"};
+        "the database is freshly restored but the WAL already has writes; unless the member "
+        "stopped "
+        "right after its first start on this database, it would apply them to the wrong data"};
   }
 
-  /// A cluster that began empty has no revision but those that its entries made.
+  /// Returns false if the cluster started empty but has revisions that its entries cannot explain.
   bool accounts_for_all(const LoggedChanges& log, const Alignment& found) const {
     if (log.after > raft::Index(0) || founded_through(evidence) > raft::Index(0)) return true;
     return found.most() == db.writes.size() &&
            db.revision - 1 <= static_cast<std::int64_t>(log.changes.size());
   }
 
-  Result<LogFit> judge_changes(const LoggedChanges& log) const {
+  Result<LogFit> check_changes(const LoggedChanges& log) const {
     const std::string revision = "revision " + std::to_string(db.revision);
     const Alignment found(log.changes, db, false);
     if (found.made.empty()) {
-      const std::string lacks =
-          "it has applied entry " + number(found.stuck_at) + ", whose put is not in it";
+      const std::string lacks = "the database has applied entry " + number(found.stuck_at) +
+                                " but does not contain its put";
       const Alignment earlier(log.changes, db, true);
       if (db.revision > 1 && (earlier.most() == 0 || !accounts_for_all(log, earlier)))
-        return LogFit{lacks + ", and has other writes instead"};
-      return fail(Code::kCorruption, lacks + ": what came after " + revision + " is missing");
+        return LogFit{lacks + ", and it contains other writes instead"};
+      return fail(Code::kCorruption, lacks + ": the changes after " + revision + " are missing");
     }
     if (!accounts_for_all(log, found))
-      return LogFit{
-          "it has " + revision + " at entry " + number(applied) +
-          ", which the entries up to there can't have made, as after a restore beside an old log"};
+      return LogFit{"the database is at " + revision + " after entry " + number(applied) +
+                    ", which the WAL's entries cannot have produced; a restored database may have "
+                    "been combined with an old WAL"};
     if (found.most() > 0 || db.writes.empty()) return LogFit();
-    TRUSS_ASSIGN(const LoggedChange* unanswered, unanswered_guard(keys, log.changes));
-    if (unanswered == nullptr) return LogFit{.unproved = !log.changes.empty()};
-    return LogFit{"no entry made its " + revision + ", and entry " + number(unanswered->index) +
-                  " met other keys than it has"};
+    TRUSS_ASSIGN(const LoggedChange* contradiction, contradicting_guard(keys, log.changes));
+    if (contradiction == nullptr) return LogFit{.unproved = !log.changes.empty()};
+    return LogFit{"no WAL entry created the database's " + revision + ", and entry " +
+                  number(contradiction->index) +
+                  " was applied to different data than the database holds"};
   }
 };
 
 }  // namespace
 
-Result<LogFit> hold_against_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+Result<LogFit> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                 bolt::Tx& tx) {
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
   TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
   if (!keys || meta.consistent_index == 0) return LogFit();
   TRUSS_ASSIGN(const NewestWrites db, newest_writes(*keys, meta));
-  return Fitting{fs, dir, evidence, tx, *keys, db, raft::Index(meta.consistent_index)}.run();
+  return LogComparison{fs, dir, evidence, tx, *keys, db, raft::Index(meta.consistent_index)}.run();
 }
 
 }  // namespace truss::waltool

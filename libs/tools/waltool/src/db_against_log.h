@@ -7,16 +7,18 @@
 
 namespace truss::waltool {
 
-/// What the revisions of a db say of the log beside it; see the same fields of Evidence.
+/// The result of comparing a database with its WAL. See `db_mismatch` and `db_unproved` in
+/// Evidence.
 struct LogFit {
   std::string mismatch{};
   bool unproved = false;
 };
 
-/// Lays the newest revisions beside the last entries that the db has applied. Reads the segment
-/// that has those; the whole log only if none of them made the newest revision.
-/// *Errors:* kCorruption if the db is this log's but lacks its last revisions; I/O.
-Result<LogFit> hold_against_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+/// Compares the database's newest revisions with the last entries that it has applied. Normally
+/// reads only the segment that holds those entries. Reads the whole WAL if none of them created
+/// the newest revision.
+/// *Errors:* kCorruption if the database matches this WAL but lacks its last revisions; I/O.
+Result<LogFit> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                 bolt::Tx& tx);
 
 }  // namespace truss::waltool

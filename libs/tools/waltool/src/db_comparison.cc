@@ -39,8 +39,9 @@ struct ComparedDb {
   }
 };
 
-/// Goes back through the revisions that both have reached, over `count` records at most. Gives one
-/// that differs, or 0. What a compaction may have taken from one of them is no difference.
+/// Compares at most `count` records, newest first, among the revisions that both databases have
+/// reached. Returns a revision that differs, or 0. Ignores records that compaction may have removed
+/// from one database.
 Result<std::int64_t> differing_revision(ComparedDb& a, ComparedDb& b, std::uint64_t count) {
   bolt::Cursor in_a = a.keys->cursor(), in_b = b.keys->cursor();
   TRUSS_ASSIGN(auto x, in_a.last());
@@ -64,7 +65,7 @@ Result<std::int64_t> differing_revision(ComparedDb& a, ComparedDb& b, std::uint6
   return 0;
 }
 
-/// Whether the entries that only one has applied can have made the revisions that only it has.
+/// Returns true if the entries that only `ahead` has applied can explain its additional revisions.
 Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb& ahead) {
   const std::int64_t more = ahead.revision - behind.revision;
   if (more < 0 || static_cast<std::uint64_t>(more) > ahead.applied.value() - behind.applied.value())
@@ -72,7 +73,8 @@ Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb
   if (ahead.applied == behind.applied) return true;
   TRUSS_ASSIGN(const auto log, read_changes(fs, ahead.dir, *ahead.tx, behind.applied + 1,
                                             behind.applied, ahead.applied));
-  if (log.after != behind.applied || log.through != ahead.applied) return true;  // it can't tell
+  if (log.after != behind.applied || log.through != ahead.applied)
+    return true;  // entries are missing
   if (more < std::ranges::count_if(log.changes, &LoggedChange::sure) ||
       more > std::ssize(log.changes))
     return false;
@@ -81,7 +83,8 @@ Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb
          std::ranges::any_of(log.changes, [&](const auto& c) { return c.may_have_made(*first); });
 }
 
-/// \param all  not only the newest records
+/// Describes how two members' databases differ, or returns an empty string if they match.
+/// \param all  compare all records instead of only the newest
 Result<std::string> difference_of(FileSystem& fs, const DataDir& one, const DataDir& other,
                                   bool all) {
   constexpr std::uint64_t kNewest = 4096;
@@ -90,12 +93,14 @@ Result<std::string> difference_of(FileSystem& fs, const DataDir& one, const Data
   TRUSS_TRY(b.open(fs));
   if (!a.keys || !b.keys || std::min(a.applied, b.applied) == raft::Index(0)) return "";
   TRUSS_ASSIGN(const std::int64_t differing, differing_revision(a, b, all ? UINT64_MAX : kNewest));
-  if (differing != 0) return "revision " + std::to_string(differing) + " is another in each";
+  if (differing != 0)
+    return "revision " + std::to_string(differing) + " differs between the two databases";
   TRUSS_ASSIGN(const bool bridged,
                a.applied < b.applied ? entries_bridge(fs, a, b) : entries_bridge(fs, b, a));
   if (bridged) return "";
-  return "one has revision " + std::to_string(a.revision) + " at entry " + number(a.applied) +
-         ", the other " + std::to_string(b.revision) + " at entry " + number(b.applied);
+  return "one database is at revision " + std::to_string(a.revision) + " after entry " +
+         number(a.applied) + " and the other at revision " + std::to_string(b.revision) +
+         " after entry " + number(b.applied);
 }
 
 Result<std::string> settled_difference(FileSystem& fs, const DataDir& one, const DataDir& other,
@@ -110,12 +115,14 @@ Result<std::string> settled_difference(FileSystem& fs, const DataDir& one, const
     if ((found && found->empty()) || (!a.moved_on() && !b.moved_on())) return found;
   }
   return fail(Code::kUnavailable,
-              one.db + " or " + other.db + ": written to each time it was read");
+              one.db + " or " + other.db +
+                  " changed during every attempt to read it: stop the members and try again");
 }
 
-/// Its db has applied entries that others have differently: survey says that by itself.
-bool has_parted(const Survivor& s) {
-  return s.parting.first > raft::Index(0) && s.parting.first.value() <= s.consistent_index;
+/// Returns true if the member's database has applied entries that diverge from another member's.
+/// The WAL comparison already reports that case.
+bool has_diverged(const Survivor& s) {
+  return s.divergence.first > raft::Index(0) && s.divergence.first.value() <= s.consistent_index;
 }
 
 }  // namespace
@@ -127,7 +134,7 @@ Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
     for (std::size_t n = 0; n < i; ++n) {
       Survivor& a = survivors[n];
       Survivor& b = survivors[i];
-      if (!a.db_whole || !b.db_whole || (has_parted(a) && has_parted(b))) continue;
+      if (!a.db_whole || !b.db_whole || (has_diverged(a) && has_diverged(b))) continue;
       TRUSS_ASSIGN(const std::string how,
                    settled_difference(files, dirs[n], dirs[i], a.founded || b.founded));
       if (how.empty()) continue;

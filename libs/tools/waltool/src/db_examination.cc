@@ -14,7 +14,7 @@
 namespace truss::waltool {
 namespace {
 
-// Beside a writer, pages may change under a reader; the next look is at a newer root.
+// A running member may reuse pages while they are being read. Each retry uses the newest root.
 constexpr int kExaminations = 5;
 
 Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
@@ -26,12 +26,12 @@ Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
   for (const std::uint64_t id : list.ids)
     if (reached.contains(id))
       return fail(Code::kCorruption,
-                  "page " + std::to_string(id) + " is in use, and listed as free");
+                  "page " + std::to_string(id) + " is in use but is also on the freelist");
   return {};
 }
 
-Result<LogFit> look(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                    const std::function<void(double)>& progress) {
+Result<LogFit> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                        const std::function<void(double)>& progress) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_TRY(read_pages(tx, progress));
@@ -39,7 +39,7 @@ Result<LogFit> look(FileSystem& fs, const DataDir& dir, const Evidence& evidence
   TRUSS_TRY(schema::read_leases(tx));
   TRUSS_TRY(schema::read_alarms(tx));
   TRUSS_TRY(schema::read_membership(tx));
-  return hold_against_log(fs, dir, evidence, tx);
+  return compare_with_log(fs, dir, evidence, tx);
 }
 
 Result<std::uint64_t> newest_transaction(FileSystem& fs, const std::string& path) {
@@ -48,13 +48,14 @@ Result<std::uint64_t> newest_transaction(FileSystem& fs, const std::string& path
   return tx.id().value();
 }
 
-/// Pages of the last transaction that never reached the disk can look sound by themselves.
-void look_before(FileSystem& files, const std::string& path, Evidence& evidence) {
+/// Records the previous transaction as a fallback if the last one is corrupt. If some pages of the
+/// last transaction never reached the disk, each page can still look valid on its own.
+void check_previous_transaction(FileSystem& files, const std::string& path, Evidence& evidence) {
   const auto newest = newest_transaction(files, path);
   const auto root = bolt::find_sound_root(files, path);
   if (!root || !root->older) return;
   auto before = read_db(files, path, root->meta.txid);
-  if (!before || newest != newest_transaction(files, path)) return;  // somebody writes to it
+  if (!before || newest != newest_transaction(files, path)) return;  // another process is writing
   evidence.db_before = *std::move(before);
   if (evidence.db_error.empty()) evidence.db_error = schema::with_revisions(root->damage);
 }
@@ -64,7 +65,7 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
   for (int i = 1; i <= kExaminations; ++i) {
     TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
-    const auto fit = look(files, dir, evidence, progress);
+    const auto fit = check_db(files, dir, evidence, progress);
     if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
     if ((!fit || !fit->mismatch.empty()) && watch.moved_on()) continue;
     if (fit) {
@@ -86,7 +87,7 @@ Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
   if (!evidence.has_db || evidence.db_empty) return {};
   tool::UnlockedFiles files(fs);
   if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress));
-  if (!evidence.db_unsettled) look_before(files, dir.db, evidence);
+  if (!evidence.db_unsettled) check_previous_transaction(files, dir.db, evidence);
   return {};
 }
 

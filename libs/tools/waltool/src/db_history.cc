@@ -28,8 +28,9 @@ Result<> read_records(bolt::Tx& tx, std::int64_t compacted) {
     TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
     TRUSS_TRY(schema::decode_key_value(pair->value));
     if (at.revision.main > next)
-      return fail(Code::kCorruption, revisions(next, at.revision.main - 1) +
-                                         ": an older page stands where theirs belongs");
+      return fail(Code::kCorruption,
+                  revisions(next, at.revision.main - 1) +
+                      ": a stale page occupies the place of the missing records");
     next = std::max(next, at.revision.main + 1);
     TRUSS_ASSIGN(pair, cursor.next());
   }

@@ -4,9 +4,9 @@
 
 namespace truss::waltool {
 
-/// Reads every record of bucket `key`, and looks for what a db may lack though each of its pages is
-/// sound: a page that never reached the disk leaves an older one in its place. Behind the last
-/// compaction each revision has a record.
+/// Reads every record in the `key` bucket and checks that each revision after the last compaction
+/// has a record. This detects a page write that never reached the disk, which leaves a stale but
+/// valid page in its place.
 /// *Errors:* kCorruption; I/O.
 Result<> check_history(bolt::Tx& tx);
 

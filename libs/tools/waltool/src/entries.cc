@@ -119,8 +119,8 @@ Result<bool> Follower::read_on(const wal::SegmentName& name, bool finished, cons
   }
   // A finished segment is as long as its records.
   if (!finished || offset_ >= size) return true;
-  return fail(Code::kCorruption, "wal " + name.file_name() + ": damaged at offset " +
-                                     std::to_string(offset_) + ", and the log goes on behind it");
+  return fail(Code::kCorruption, "wal " + name.file_name() + ": corrupt record at offset " +
+                                     std::to_string(offset_) + ", before the end of the WAL");
 }
 
 bool Follower::follows(const wal::Record& record) const {

@@ -291,7 +291,7 @@ Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   }
   if (db.error().code == Code::kPermissionDenied) return Unexpected(db.error());
   if (!out.db_empty) out.db_other = tool::other_file(fs, dir.db);
-  out.db_error = out.db_other ? "it " + out.db_other->what : db.error().message;
+  out.db_error = out.db_other ? "the file " + out.db_other->what : db.error().message;
   return {};
 }
 
@@ -371,8 +371,10 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                               : segments_of(fs, dir.wal).value_or(names) != names;
     if (!moved_on) return out;
   }
-  return fail(Code::kUnavailable, dir.wal + ": written to each time it was read" +
-                                      tool::next_line(tool::typed_with({})));
+  return fail(
+      Code::kUnavailable,
+      dir.wal + ": the WAL changed during every attempt to read it: try again, or stop the member" +
+          tool::next_line(tool::typed_with({})));
 }
 
 }  // namespace truss::waltool

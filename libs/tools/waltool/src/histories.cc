@@ -14,7 +14,7 @@ namespace {
 
 using raft::Index;
 
-/// A checksum of each entry of a log, 0 where there is none.
+/// Holds a checksum for each entry of a WAL. The checksum of a missing entry is 0.
 struct EntrySums {
   Index first{};
   std::vector<std::uint32_t> sums;
@@ -23,7 +23,7 @@ struct EntrySums {
     if (sums.empty()) first = entry.index;
     const char type = entry.type == raft::EntryType::kNormal ? 0 : 1;
     const std::string head = std::to_string(entry.term.value()) + type;
-    sums.resize(entry.index.value() - first.value());  // a gap is none
+    sums.resize(entry.index.value() - first.value());  // fills a gap with zeros
     sums.push_back(std::max(crc32c(entry.data, crc32c(head)), 1U));
   }
   Index end() const { return first + sums.size(); }
@@ -36,41 +36,44 @@ std::optional<Index> first_difference(const EntrySums& a, const EntrySums& b) {
   return std::nullopt;
 }
 
-/// A member is removed by the request of a client, which has a number, but for this way.
+/// Returns true for a member removal written by --force-new-cluster. Unlike a removal that a client
+/// requested, it has no request ID.
 bool is_forced_removal(const LogEntry& entry) {
   if (entry.type != raft::EntryType::kConfChange) return false;
   const auto change = raft::decode_conf_change(entry.data);
   return change && change->type == raft::ConfChangeType::kRemoveNode && change->id == 0;
 }
 
-Result<> read_on(FileSystem& fs, const DataDir& dir, Parting& parting) {
+Result<> read_divergent_entries(FileSystem& fs, const DataDir& dir, Divergence& divergence) {
   std::set<std::string, std::less<>> keys;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index < parting.first) return true;
-    parting.last = entry.index;
-    parting.alone |= is_forced_removal(entry);
+    if (entry.index < divergence.first) return true;
+    divergence.last = entry.index;
+    divergence.alone |= is_forced_removal(entry);
     for (const Touch& touch : decode_operation(entry.type, entry.data).touches)
       if (touch.kind != OperationKind::kRange && !keys.contains(touch.key)) keys.emplace(touch.key);
     return true;
   }));
-  parting.wrote.count = keys.size();
+  divergence.wrote.count = keys.size();
   for (const std::string& key : keys)
-    if (parting.wrote.keys.size() < WrittenKeys::kMaxListed) parting.wrote.keys.push_back(key);
+    if (divergence.wrote.keys.size() < WrittenKeys::kMaxListed)
+      divergence.wrote.keys.push_back(key);
   return {};
 }
 
-/// Entries that two members committed under one index can't both have had a majority.
-void find_majority(std::vector<Parting>& partings) {
-  for (Parting& p : partings) p.majority = p.first > Index(0) && p.committed && !p.alone;
+/// Sets `majority`. If two members committed different entries at one index, only one of the
+/// entries can have had a majority.
+void find_majority(std::vector<Divergence>& divergences) {
+  for (Divergence& p : divergences) p.majority = p.first > Index(0) && p.committed && !p.alone;
 }
 
-/// How much is lost with a log: what a majority committed first of all.
-int weight(const Parting& p) { return p.majority ? 2 : p.committed ? 1 : 0; }
+/// Ranks the cost of discarding divergent entries. Entries committed by a majority rank highest.
+int weight(const Divergence& p) { return p.majority ? 2 : p.committed ? 1 : 0; }
 
 }  // namespace
 
-Result<std::vector<Parting>> compare_histories(FileSystem& fs,
-                                               const std::vector<LogOfMember>& logs) {
+Result<std::vector<Divergence>> compare_histories(FileSystem& fs,
+                                                  const std::vector<LogOfMember>& logs) {
   std::vector<EntrySums> sums(logs.size());
   for (std::size_t i = 0; i < logs.size(); ++i) {
     TRUSS_TRY(each_entry(fs, logs[i].dir, [&](const LogEntry& entry) {
@@ -78,7 +81,7 @@ Result<std::vector<Parting>> compare_histories(FileSystem& fs,
       return true;
     }));
   }
-  std::vector<Parting> out(logs.size());
+  std::vector<Divergence> out(logs.size());
   std::vector<std::vector<std::size_t>> others(logs.size());
   for (std::size_t i = 0; i < logs.size(); ++i) {
     for (std::size_t n = 0; n < logs.size(); ++n) {
@@ -89,7 +92,7 @@ Result<std::vector<Parting>> compare_histories(FileSystem& fs,
     }
     if (others[i].empty()) continue;
     out[i].committed = logs[i].commit >= out[i].first;
-    TRUSS_TRY(read_on(fs, logs[i].dir, out[i]));
+    TRUSS_TRY(read_divergent_entries(fs, logs[i].dir, out[i]));
   }
   find_majority(out);
   for (std::size_t i = 0; i < logs.size(); ++i) {

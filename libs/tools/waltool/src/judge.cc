@@ -123,7 +123,9 @@ class Judge {
     const Index founded = founded_through(e_);
     if (e_.has_snap_dir && applied_ == Index(0) && founded > Index(0)) {
       out_.lost.push_back({Index(1), founded});
-      out_.why.emplace_back("the cluster was founded from a snapshot, whose keys only the db had");
+      out_.why.emplace_back(
+          "the cluster was restored from a snapshot, and the keys of that snapshot were stored "
+          "only in the database");
     }
     for (const IndexRange& range : e_.entries.not_good({low + 1, out_.needed}, brought))
       split(range, members_known);
@@ -138,9 +140,9 @@ class Judge {
     const IndexRange lost{std::max(range.first, through + 1), range.last};
     out_.lost.push_back(lost);
     if (lost.first <= applied_ && has_state() && !members_known) {
-      out_.why.push_back(
-          text({lost.first, std::min(lost.last, applied_)}) +
-          ": the db has applied them, but it doesn't list all members, and no .snap covers them");
+      out_.why.push_back(text({lost.first, std::min(lost.last, applied_)}) +
+                         ": applied to the database, but the database's member list is incomplete "
+                         "and no .snap file covers this range");
     }
   }
 
@@ -154,16 +156,20 @@ class Judge {
     } else if (!out_.mismatches.empty()) {
       for (const Mismatch& mismatch : out_.mismatches) unknown(mismatch.why);
     } else if (!e_.identity && (!e_.other_programs || e_.has_db)) {
-      unknown("no METADATA record is readable: whose log it is can't be told");
+      unknown(
+          "no METADATA record is readable, so the member and cluster that own this WAL are "
+          "unknown");
     } else if (last_segment_headless()) {
       unknown(
-          "the last segment has lost its head, which had been synced: what else it held can't "
-          "be told");
+          "the last segment has lost its header, which had been synced, so it may also have lost "
+          "entries");
     } else if (gave_up) {
-      unknown("the search for records behind the damage was given up");
+      unknown(
+          "the search for valid records after the corruption reached its limit, so more records "
+          "may exist");
     } else if (missing && e_.db_lost()) {
-      unknown(std::string(e_.db_other ? "the db can't be read" : "the db is damaged") +
-              ", and the log doesn't go back to the first entry: " + e_.db_error);
+      unknown(std::string(e_.db_other ? "the database is unreadable" : "the database is corrupt") +
+              ", and the WAL is not complete enough to rebuild it: " + e_.db_error);
     } else if (!out_.lost.empty()) {
       out_.verdict = Verdict::kLost;
     } else if (!out_.covered.empty()) {
@@ -183,20 +189,23 @@ class Judge {
   void explain() {
     if (e_.other_programs)
       out_.why.emplace_back(
-          "the log is another program's, in etcd's format: only its records are judged");
+          "this WAL uses etcd's format but belongs to another program, so only its records were "
+          "checked");
     if (e_.faults.empty() && !out_.refusal.empty())
-      out_.why.push_back("etcd doesn't start on it: " + out_.refusal);
+      out_.why.push_back("etcd cannot start on this directory: " + out_.refusal);
     for (const SnapFacts& snap : e_.snaps)
-      if (!snap.readable) out_.why.push_back(snap.name + " is of no use: " + snap.error);
+      if (!snap.readable) out_.why.push_back(snap.name + " is unusable: " + snap.error);
     if (out_.committed > Index(0))
-      out_.why.push_back("committed up to entry " + number(out_.committed) + ", by the " +
-                         out_.committed_by);
+      out_.why.push_back("entries up to " + number(out_.committed) +
+                         " are committed, according to the " + out_.committed_by);
     if (e_.synced_through > out_.committed)
-      out_.why.push_back("synced up to entry " + number(e_.synced_through) +
-                         ": a later save follows the damage");
+      out_.why.push_back("entries up to " + number(e_.synced_through) +
+                         " had been synced to disk, because a later write follows the corruption");
     for (const IndexRange& range : out_.covered)
-      out_.why.push_back(text(range) + ": not in the log, but in the db, which has applied up to " +
-                         number(applied_));
+      out_.why.push_back(
+          text(range) +
+          ": missing from the WAL but present in the database, which has applied entries up to " +
+          number(applied_));
     for (const IndexRange& range : out_.lost) out_.why.push_back(text(range) + ": lost");
   }
 
@@ -223,7 +232,7 @@ class Judge {
     if (plan.kind == RepairKind::kRefused) return;
     plan.members = member_drift(e_);
     if (plan.members.empty()) return;
-    out_.why.push_back("the db " + drift_text(e_, plan.members));
+    out_.why.push_back("the database " + drift_text(e_, plan.members));
     if (plan.kind == RepairKind::kNone) plan.kind = RepairKind::kMembers;
   }
 
@@ -242,8 +251,8 @@ class Judge {
     RepairPlan& plan = out_.repair;
     const auto base = rebuild_base();
     if (!base) {
-      out_.why.push_back("no repair: the term of entry " + number(applied_) +
-                         ", from which a new log would have to go on, can't be told");
+      out_.why.push_back("cannot repair: a new WAL would have to start after entry " +
+                         number(applied_) + ", but the term of that entry is unknown");
       return;
     }
     plan.kind = RepairKind::kRebuild;
@@ -309,26 +318,30 @@ class Judge {
   void note_exclusions() {
     for (const Fault& fault : e_.faults) {
       if (fault.segment + 1 != e_.segments.size() || fault.resumed) continue;
-      out_.cannot_exclude.push_back(
-          "entries above " + number(e_.entries.last()) +
-          ", a vote or a term may have stood in the damaged end of the log: if it was synced "
-          "before "
-          "it was damaged, this member has promised what it no longer knows");
+      out_.cannot_exclude.push_back("the corrupt end of the WAL may have held entries after " +
+                                    number(e_.entries.last()) +
+                                    ", a vote or a term; if that data had been synced, this member "
+                                    "has lost state that it acknowledged");
     }
     if (e_.faults.empty())
-      out_.cannot_exclude.push_back("records cut off exactly behind the last one leave no trace");
+      out_.cannot_exclude.push_back(
+          "the WAL may have been truncated exactly at a record boundary, which leaves no trace");
     for (const IndexRange& range : e_.entries.not_good({e_.entries.first(), e_.entries.last()})) {
       if (range.last <= out_.needed) continue;
-      out_.cannot_exclude.push_back(text({std::max(range.first, out_.needed + 1), range.last}) +
-                                    " may have been committed: they are damaged, and nothing shows "
-                                    "that they were");
+      out_.cannot_exclude.push_back(
+          text({std::max(range.first, out_.needed + 1), range.last}) +
+          ": corrupt, and possibly committed, although no file shows a commit");
     }
     if (!e_.has_snap_dir)
-      out_.cannot_exclude.push_back("no db lies beside the log to compare with");
+      out_.cannot_exclude.push_back(
+          "the WAL may not match its database: no database was found to compare it with");
     if (e_.db_unproved)
-      out_.cannot_exclude.push_back("a db of another history: it holds none of the log's writes");
+      out_.cannot_exclude.push_back(
+          "the database may come from a different cluster history: it contains none of the WAL's "
+          "writes");
     if (e_.db_unsettled)
-      out_.cannot_exclude.push_back("damage of the db: it was written to each time it was read");
+      out_.cannot_exclude.push_back(
+          "the database may be corrupt: it changed during every attempt to check it");
   }
 
   const Evidence& e_;
@@ -363,12 +376,13 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
   out.verdict = Verdict::kSafeTrim;
   out.refusal = refusal_of(evidence);
   out.repair.kind = RepairKind::kGoBack;
-  out.why.insert(out.why.begin(),
-                 {"the last transaction of the db is damaged: " + evidence.db_error,
-                  "the one before it is whole and has applied up to entry " +
-                      std::to_string(evidence.db_before->consistent_index) +
-                      ", and the log has the rest: `member` goes back to it by itself when it "
-                      "starts, etcd needs the repair"});
+  out.why.insert(
+      out.why.begin(),
+      {"the last database transaction is corrupt: " + evidence.db_error,
+       "the previous transaction is intact and includes entries up to " +
+           std::to_string(evidence.db_before->consistent_index) +
+           ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
+           "but etcd needs walctl repair"});
   return out;
 }
 

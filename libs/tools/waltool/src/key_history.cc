@@ -16,7 +16,7 @@
 namespace truss::waltool {
 namespace {
 
-/// The records of a key among the last `revisions` up to `newest`, ascending.
+/// Returns the records of `key` in the last `revisions` revisions up to `newest`, oldest first.
 Result<std::vector<StoredWrite>> writes_of_key(const bolt::Bucket& keys, ByteView key,
                                                std::int64_t newest, std::uint64_t revisions) {
   std::vector<StoredWrite> out;
@@ -35,14 +35,15 @@ Result<std::vector<StoredWrite>> writes_of_key(const bolt::Bucket& keys, ByteVie
   return out;
 }
 
-/// Gives applied entries the revisions of the records that they made.
+/// Assigns to each applied entry the revision of the database record that it created.
 class Numbering {
  public:
   explicit Numbering(std::span<KeyEvent> events) : events_(events), left_(events.size()) {
     for (const KeyEvent& event : events) changes_.push_back(logged_change(event.entry()));
   }
 
-  /// From the newest back, by runs of one value: only inside those can entries be mixed up.
+  /// Matches puts, newest first, one run of equal values at a time. Entries can be confused with
+  /// each other only within such a run.
   void puts(std::vector<StoredWrite> writes) {
     std::erase_if(writes, [](const StoredWrite& write) { return write.tombstone; });
     for (std::size_t end = writes.size(), begin = end; end > 0; end = begin) {
@@ -59,7 +60,8 @@ class Numbering {
     }
   }
 
-  /// After puts(). The first delete behind the put before it made a tombstone, unless a lease did.
+  /// Matches deletes; call it after puts(). A tombstone was created by the first delete after the
+  /// preceding put, unless that put had a lease, whose revocation may have deleted the key.
   void deletes(const std::vector<StoredWrite>& writes) {
     std::size_t from = 0;
     for (std::size_t n = 0; n < writes.size(); ++n) {
@@ -77,7 +79,7 @@ class Numbering {
   }
 
  private:
-  /// The entries, newest first, that may have made `count` records like `write`.
+  /// Returns the entries, newest first, that may have created `count` records equal to `write`.
   std::vector<std::size_t> take_makers(const StoredWrite& write, const StoredWrite* before,
                                        std::size_t count) {
     std::vector<std::size_t> out;
@@ -91,10 +93,11 @@ class Numbering {
 
   std::span<KeyEvent> events_;
   std::vector<LoggedChange> changes_;
-  std::size_t left_;  ///< entries that puts() hasn't passed
+  std::size_t left_;  ///< the number of entries that puts() has not examined yet
 };
 
-/// \param then  the db as it was before the log was read
+/// Sets the revision of each applied event.
+/// \param then  the state of the database before the WAL was read
 Result<> number_events(FileSystem& fs, const DataDir& dir, ByteView key, const DbFacts& then,
                        std::vector<KeyEvent>& events) {
   tool::UnlockedFiles files(fs);
@@ -105,7 +108,7 @@ Result<> number_events(FileSystem& fs, const DataDir& dir, ByteView key, const D
   const raft::Index applied(then.consistent_index);
   const auto end = std::ranges::upper_bound(events, applied, {}, &KeyEvent::index);
   if (!keys || end == events.begin()) return {};
-  // An entry makes one revision at most.
+  // Each entry creates at most one revision.
   TRUSS_ASSIGN(
       const auto writes,
       writes_of_key(*keys, key, then.revision, applied.value() - events.front().index.value() + 1));
@@ -118,7 +121,7 @@ Result<> number_events(FileSystem& fs, const DataDir& dir, ByteView key, const D
 }  // namespace
 
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,
-                                          const std::function<bool(const LogEntry&)>& wanted,
+                                          const std::function<bool(const LogEntry&)>& filter,
                                           const std::function<void(std::uint64_t)>& progress) {
   std::vector<KeyEvent> out;
   raft::Index commit{}, last{};
@@ -132,8 +135,8 @@ Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, By
                            : std::nullopt;
     if (!entry) return;
     last = entry->head.index;
-    while (!out.empty() && out.back().index >= last) out.pop_back();  // replaced
-    if (wanted({last, entry->head.term, entry->head.type, entry->data}))
+    while (!out.empty() && out.back().index >= last) out.pop_back();  // overwritten by this entry
+    if (filter({last, entry->head.term, entry->head.type, entry->data}))
       out.push_back({last, entry->head.term, std::string(entry->data)});
   };
   const auto then = read_db(fs, dir.db);

@@ -16,9 +16,9 @@
 namespace truss::waltool {
 namespace {
 
-/// Who may be a member by the snapshot and the changes behind it. An addition may have been
-/// refused, and 3.4 stores one before it counts as applied: so all of them count, and only applied
-/// removals.
+/// Returns the IDs that may be members, according to the snapshot and the changes after it. The
+/// result includes every addition, although some may have been rejected, because etcd 3.4 stores
+/// an addition before it marks the entry as applied. Only applied removals are subtracted.
 std::set<std::uint64_t> possible_members(const Evidence& e, const SnapFacts& snap) {
   std::set<std::uint64_t> out;
   for (const raft::NodeId id : snap.conf_state.voters) out.insert(id.value());
@@ -34,7 +34,8 @@ std::set<std::uint64_t> possible_members(const Evidence& e, const SnapFacts& sna
   return out;
 }
 
-/// Of the snapshot's members that no later entry changes.
+/// Finds snapshot members that the database omits or wrongly lists as learners. Skips members that
+/// a later entry changes.
 void find_unlisted(const Evidence& e, const SnapFacts& snap,
                    const std::set<std::uint64_t>& possible, MemberDrift& out) {
   for (const cluster::Member& member : snap.described) {
@@ -71,8 +72,8 @@ DbMembers corrected(DbMembers stored, std::vector<cluster::Member> members,
   return stored;
 }
 
-Result<std::string> keep_list(FileSystem& fs, tool::Names& names, const DataDir& dir,
-                              const std::vector<cluster::Member>& members) {
+Result<std::string> back_up_member_list(FileSystem& fs, tool::Names& names, const DataDir& dir,
+                                        const std::vector<cluster::Member>& members) {
   std::string path = free_name(fs, join_path(parent_path(dir.snap), "members.broken"));
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true, .create = true, .exclusive = true}));
   TRUSS_TRY(file->pwrite(cluster::members_json(members), 0));
@@ -111,20 +112,22 @@ std::string drift_text(const Evidence& evidence, const MemberDrift& drift) {
       out += " (" + tool::printable(evidence.db->addresses.at(id).peer_url) + ")";
     out += behind;
   };
-  for (const std::uint64_t id : drift.gone) add("still lists", id, ", which is gone");
-  for (const cluster::Member& member : drift.missing) add("lacks", member.id.value(), "");
-  for (const std::uint64_t id : drift.promoted) add("has", id, " as a learner, though it votes");
+  for (const std::uint64_t id : drift.gone)
+    add("still lists", id, ", which is no longer in the cluster");
+  for (const cluster::Member& member : drift.missing) add("does not list", member.id.value(), "");
+  for (const std::uint64_t id : drift.promoted)
+    add("lists", id, " as a learner, although it is a voter");
   return out;
 }
 
-Result<std::string> set_members_right(FileSystem& fs, tool::Names& names, Process& process,
-                                      const DataDir& dir, const MemberDrift& drift) {
+Result<std::string> correct_member_list(FileSystem& fs, tool::Names& names, Process& process,
+                                        const DataDir& dir, const MemberDrift& drift) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.low_memory = true},
                                              [&](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_ASSIGN(const DbMembers stored, read_db_members(tx));
   TRUSS_ASSIGN(const schema::Membership listed, schema::read_membership(tx));
-  TRUSS_ASSIGN(std::string kept, keep_list(fs, names, dir, listed.members));
+  TRUSS_ASSIGN(std::string kept, back_up_member_list(fs, names, dir, listed.members));
   TRUSS_TRY(write_db_members(tx, corrected(stored, listed.members, drift)));
   TRUSS_TRY(tx.commit());
   return kept;

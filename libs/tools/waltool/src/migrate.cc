@@ -22,7 +22,8 @@ Result<unsigned> stored_minor(const DbFacts& db) {
   const auto [end, bad] = std::from_chars(text.data() + std::min<std::size_t>(2, text.size()),
                                           text.data() + text.size(), minor);
   if (!text.starts_with("3.") || bad != std::errc())
-    return fail(Code::kCorruption, "the db has the storage version " + truss::quoted(text));
+    return fail(Code::kCorruption,
+                "the database has an invalid storage version: " + truss::quoted(text));
   return minor;
 }
 
@@ -48,14 +49,16 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
   if (!evidence.db)
     return fail(Code::kFailedPrecondition,
                 evidence.has_db && !evidence.db_empty
-                    ? "the db can't be read: " + evidence.db_error
-                    : "there is no db yet: start the release that wrote the log on it once" +
+                    ? "cannot read the database: " + evidence.db_error
+                    : "the data directory has no database yet: start the member once with the "
+                      "release that wrote the WAL" +
                           tool::next_line({"walctl", "info", dir.wal}));
   Migration out{.to_minor = to_minor};
   TRUSS_ASSIGN(out.from_minor, stored_minor(*evidence.db));
   if (out.from_minor < kFirstStored - 1 && to_minor >= kFirstStored) {
     return fail(Code::kFailedPrecondition,
-                "the db is of etcd 3.4, or 3.5 has written too little to it: start 3.5 on it once" +
+                "the database is still in the etcd 3.4 format: run the member with etcd 3.5 once "
+                "before you migrate it" +
                     tool::next_line(tool::typed_with({"--target-version", "3.5"})));
   }
   if (to_minor < kFirstStored) {

@@ -103,8 +103,8 @@ Result<> NewLog::copy(const Evidence& evidence, Index last, bool drop_conf_chang
   TRUSS_TRY(each_entry_of(impl_->fs, impl_->dir, names, take));
   if (!batch.empty()) impl_->wal->save({}, batch);
   if (next == last + 1 || last <= impl_->base.index) return {};
-  return fail(Code::kCorruption, "the log changed while it was read: entry " +
-                                     std::to_string(next.value()) + " is no longer there");
+  return fail(Code::kCorruption, "the WAL changed while it was being read: entry " +
+                                     std::to_string(next.value()) + " is now missing");
 }
 
 Result<> NewLog::finish(const raft::HardState& state) {
@@ -142,7 +142,8 @@ Result<snap::V2Membership> membership_from_db(FileSystem& fs, const DataDir& dir
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_ASSIGN(const auto membership, schema::read_membership(tx));
   if (membership.members.empty())
-    return fail(Code::kFailedPrecondition, dir.db + ": lists no members to make a snapshot of");
+    return fail(Code::kFailedPrecondition,
+                dir.db + ": cannot create a .snap file because the database lists no members");
   snap::V2Membership out;
   out.members = membership.members;
   std::ranges::sort(out.members, {}, &cluster::Member::id);

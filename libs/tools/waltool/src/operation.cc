@@ -106,7 +106,7 @@ class Decoder {
     if (legacy()) return std::move(out_);
     out_ = {};
     out_.internal = whole;
-    out_.text = std::to_string(data_.size()) + " B that do not decode";
+    out_.text = "undecodable entry of " + std::to_string(data_.size()) + " B";
     return std::move(out_);
   }
 
@@ -160,7 +160,8 @@ class Decoder {
     std::size_t count = 0;
     while (inner.next()) count += inner.field() == 1;
     out_.kind = OperationKind::kLeaseCheckpoint;
-    out_.text = "lease checkpoint of " + std::to_string(count);
+    out_.text =
+        "lease checkpoint for " + std::to_string(count) + (count == 1 ? " lease" : " leases");
   }
 
   void header(FieldReader& in) {
@@ -254,7 +255,7 @@ class Decoder {
 Operation conf_change(ByteView data) {
   Operation out;
   const auto change = raft::decode_conf_change(data);
-  out.text = "a membership change that does not decode";
+  out.text = "undecodable membership change";
   if (!change) return out;
   constexpr std::array kMethods = {"ConfChangeAddNode", "ConfChangeRemoveNode",
                                    "ConfChangeUpdateNode", "ConfChangeAddLearnerNode"};

@@ -21,9 +21,9 @@
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
 
-// The log doesn't number revisions. Where the db has records missing, a put that is in both tells
-// which entry made which revision: from the last such pair before the gap the log is applied anew,
-// and what the db had behind the gap proves that it was done right.
+// The WAL stores no revision numbers. A put that appears in both the WAL and the database links an
+// entry to its revision. If database records are missing, replay starts at the last such link
+// before the gap. The records that the database had after the gap then verify the result.
 namespace truss::waltool {
 namespace {
 
@@ -37,17 +37,18 @@ std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
   return std::uint64_t{crc32c(key)} << 32 | low;
 }
 
-/// What the log is good for, without the part before its last gap.
+/// A summary of the WAL entries after the last gap, which are the only ones that can be replayed.
 struct LogSurvey {
   Index first{};
   Index last{};
-  bool founded = false;  ///< from a snapshot, whose keys are not in the log
+  bool founded =
+      false;  ///< the cluster was restored from a snapshot, whose keys are not in the WAL
   bool auth = false;
-  /// The entry of each put, 0 where two are alike.
+  /// Maps the checksum of each put to its entry's index, or to 0 if two puts are identical.
   std::unordered_map<std::uint64_t, Index> puts{};
-  std::vector<Index> sure{};  ///< entries that are puts: each made a revision
-  Beforehand before{};
-  std::set<std::int64_t> granted{};  ///< leases, by the log or before it
+  std::vector<Index> sure{};  ///< the entries that are plain puts; each created a revision
+  ReplayPreconditions before{};
+  std::set<std::int64_t> granted{};  ///< the leases granted in these entries or before them
   bool alarm_seen = false;
 
   void add(const LogEntry& entry) {
@@ -74,7 +75,7 @@ struct LogSurvey {
   void need_lease(std::int64_t id) {
     if (id != 0 && granted.insert(id).second) before.leases.push_back(id);
   }
-  /// A put of (from, to].
+  /// Returns true if an entry in (from, to] is a plain put.
   bool puts_within(Index from, Index to) const {
     const auto next = std::ranges::upper_bound(sure, from);
     return next != sure.end() && *next <= to;
@@ -90,13 +91,13 @@ Result<LogSurvey> survey_log(FileSystem& fs, const DataDir& dir) {
   return out;
 }
 
-/// Which entry made which revision.
+/// Links an entry to the revision that it created.
 struct Anchor {
   Index index{};
   std::int64_t revision = 0;
 };
 
-/// What the db has, and where it and the log agree.
+/// A summary of the database, with the points at which it matches the WAL.
 struct DbSurvey {
   std::uint64_t consistent_index = 0;
   std::int64_t newest = 0;
@@ -108,7 +109,7 @@ struct DbSurvey {
 
 using Visit = std::function<Result<>(const schema::DecodedRevision&, const bolt::KeyValue&)>;
 
-/// Visits the records from `from` on.
+/// Calls `visit` for each record whose revision is `from` or later.
 Result<> each_record(bolt::Tx& tx, std::int64_t from, const Visit& visit) {
   TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
   if (!keys) return {};
@@ -122,7 +123,8 @@ Result<> each_record(bolt::Tx& tx, std::int64_t from, const Visit& visit) {
   return {};
 }
 
-/// Of the pairs found, ascending by revision, those that keep the order of the log.
+/// Returns the anchors whose order agrees with the WAL, newest first. `found` is sorted by
+/// revision.
 std::vector<Anchor> in_order(const std::vector<Anchor>& found) {
   std::vector<Anchor> out;
   for (auto it = found.rbegin(); it != found.rend(); ++it)
@@ -150,19 +152,19 @@ Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSur
     const auto put = log.puts.find(sum);
     if (put == log.puts.end() || put->second == Index(0)) return {};
     const auto [it, fresh] = met.emplace(sum, found.size());
-    if (!fresh) found[it->second].index = Index(0);  // one of two is older than the log
+    if (!fresh) found[it->second].index = Index(0);  // ambiguous: one of the two predates the WAL
     found.push_back({fresh ? put->second : Index(0), at.revision.main});
     return {};
   }));
   out.anchors = in_order(found);
-  // Behind the newest record nothing shows a gap, but for the log.
+  // Only the WAL can reveal that records are missing after the newest one.
   const Index newest = out.anchors.empty() ? Index(0) : out.anchors.front().index;
   if (!out.first_missing && log.puts_within(newest, Index(out.consistent_index)))
     out.first_missing = out.newest + 1;
   return out;
 }
 
-/// Where to begin: the db as it was after `index` is whole.
+/// Chooses where replay starts: the database is complete up to and including the returned anchor.
 std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db) {
   if (!db.first_missing && db.consistent_index > 0)
     return Anchor{Index(db.consistent_index), db.newest};
@@ -175,8 +177,8 @@ std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db) {
   return std::nullopt;
 }
 
-/// Takes all behind `base` out of the db.
-Result<> cut_back(FileSystem& fs, const std::string& path, const Anchor& base) {
+/// Removes all revisions after `base` from the database and resets its consistent index.
+Result<> roll_back(FileSystem& fs, const std::string& path, const Anchor& base) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(schema::create_buckets(tx));
@@ -196,10 +198,11 @@ Result<> cut_back(FileSystem& fs, const std::string& path, const Anchor& base) {
   return tx.commit();
 }
 
-/// Whether `path` has every record that `old` has behind `revision`, but for those that a
-/// compaction may have taken. Gives the first revision that it hasn't.
-Result<std::optional<std::int64_t>> first_unlike(FileSystem& fs, const std::string& old,
-                                                 const std::string& path, std::int64_t revision) {
+/// Returns the first revision after `revision` at which a record of the database `old` is missing
+/// or different in the database `path`. Ignores records that compaction may have removed.
+Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::string& old,
+                                                     const std::string& path,
+                                                     std::int64_t revision) {
   TRUSS_ASSIGN(const auto old_db, bolt::DB::open(fs, old, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx before, old_db->begin_read());
   TRUSS_ASSIGN(const auto new_db, bolt::DB::open(fs, path, {.read_only = true}));
@@ -218,21 +221,21 @@ Result<std::optional<std::int64_t>> first_unlike(FileSystem& fs, const std::stri
 }
 
 Result<> copy(FileSystem& fs, const std::string& from, const std::string& to) {
-  constexpr std::size_t kPiece = 1 << 20;
+  constexpr std::size_t kChunkBytes = 1 << 20;
   TRUSS_ASSIGN(const auto in, fs.open(from, {}));
   TRUSS_ASSIGN(const auto out, fs.open(to, {.write = true, .create = true, .truncate = true}));
-  std::string piece(kPiece, '\0');
+  std::string chunk(kChunkBytes, '\0');
   for (std::uint64_t at = 0;;) {
-    TRUSS_ASSIGN(const std::size_t got, in->pread(piece, at));
+    TRUSS_ASSIGN(const std::size_t got, in->pread(chunk, at));
     if (got == 0) return out->sync();
-    TRUSS_TRY(out->pwrite(ByteView(piece).substr(0, got), at));
+    TRUSS_TRY(out->pwrite(ByteView(chunk).substr(0, got), at));
     at += got;
   }
 }
 
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const LogSurvey& log,
                    const Anchor& base) {
-  Beforehand before = log.before;
+  ReplayPreconditions before = log.before;
   if (base.index == Index(0)) before = {};
   TRUSS_ASSIGN(Replay replay, Replay::begin(fs, db, before));
   Result<> done;
@@ -247,8 +250,8 @@ Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, co
 std::string why_no_base(const LogSurvey& log, const DbSurvey& db) {
   const std::string gap = "revision " + std::to_string(db.first_missing.value_or(db.newest + 1));
   if (db.first_missing && *db.first_missing <= db.compacted)
-    return gap + " is missing from before the last compaction";
-  return gap + " was made before entry " + number(log.first) + ", with which the log begins";
+    return gap + " is missing and predates the last compaction";
+  return gap + " is missing and predates the first WAL entry, " + number(log.first);
 }
 
 }  // namespace
@@ -266,24 +269,27 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db)
   }
   if (base->index >= log.last) return out;
   if (base->index + 1 < log.first) {
-    out.why_not = "the log begins with entry " + number(log.first) + ", the db ends with " +
-                  number(base->index);
+    out.why_not = "the WAL starts at entry " + number(log.first) +
+                  ", but the database ends at entry " + number(base->index);
     return out;
   }
   if (log.auth || found.auth) {
-    out.why_not = "authentication is on: what the log's entries changed depends on who asked";
+    out.why_not =
+        "authentication is in use, so the effect of each WAL entry depends on the user's "
+        "permissions";
     return out;
   }
   const std::string work = db + ".refilled";
   TRUSS_TRY(copy(fs, db, work));
-  Result<> done = cut_back(fs, work, *base);
+  Result<> done = roll_back(fs, work, *base);
   if (done) done = apply_log(fs, dir, work, log, *base);
-  auto unlike = done ? first_unlike(fs, db, work, base->revision)
-                     : Result<std::optional<std::int64_t>>(Unexpected(done.error()));
-  if (!unlike || *unlike) {
+  auto difference = done ? first_difference(fs, db, work, base->revision)
+                         : Result<std::optional<std::int64_t>>(Unexpected(done.error()));
+  if (!difference || *difference) {
     (void)fs.remove(work);
-    if (!unlike) return Unexpected(unlike.error());
-    out.why_not = "the log doesn't lead to what the db has at revision " + std::to_string(**unlike);
+    if (!difference) return Unexpected(difference.error());
+    out.why_not = "replaying the WAL does not reproduce the database's revision " +
+                  std::to_string(**difference);
     return out;
   }
   TRUSS_TRY(fs.rename(work, db));

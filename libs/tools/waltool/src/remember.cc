@@ -71,15 +71,17 @@ std::string another_token() {
 Result<> check_new(const wal::Identity& was, const NewCluster& cluster,
                    const schema::Membership& old) {
   if (was.cluster_id == cluster.id)
-    return fail(Code::kInvalidArgument, "the directory belongs to cluster " + hex_id(cluster.id) +
-                                            " already: give another token" + another_token());
+    return fail(Code::kInvalidArgument,
+                "the directory already belongs to cluster " + hex_id(cluster.id) +
+                    ": choose a different --cluster-token" + another_token());
   for (const cluster::Member& member : cluster.members) {
     const auto same = [&](const auto& m) { return m.id == member.id; };
     if (std::ranges::any_of(old.members, same) ||
         std::ranges::find(old.removed, member.id) != old.removed.end())
-      return fail(Code::kInvalidArgument, "member " + hex_id(member.id.value()) +
-                                              " is of the old cluster: give another token" +
-                                              another_token());
+      return fail(Code::kInvalidArgument,
+                  "member ID " + hex_id(member.id.value()) +
+                      " was used in the old cluster: choose a different --cluster-token" +
+                      another_token());
   }
   return {};
 }
@@ -234,17 +236,20 @@ std::string undo_path(const DataDir& dir) {
 
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement) {
   if (judgement.repair.kind == RepairKind::kRefused)
-    return fail(Code::kFailedPrecondition,
-                "the log is " + verdict_name(judgement.verdict) + ": walctl fsck says why");
+    return fail(Code::kFailedPrecondition, "cannot use this directory because its verdict is " +
+                                               verdict_name(judgement.verdict) +
+                                               ": run walctl fsck for details");
   if (!evidence.db || evidence.db_lost() || evidence.db->consistent_index == 0)
     return fail(Code::kFailedPrecondition,
-                "there is no db that has applied anything: nothing to go on with");
+                "cannot use this directory because its database is missing, corrupt or has applied "
+                "no entries");
   const Index applied(evidence.db->consistent_index);
   for (const Index received : evidence.received_dbs) {
     if (received > applied)
-      return fail(Code::kFailedPrecondition,
-                  "a db received for entry " + number(received) +
-                      " is yet to take the place of the present one: start the member once");
+      return fail(Code::kFailedPrecondition, "a database received from the leader at entry " +
+                                                 number(received) +
+                                                 " has not replaced the current database yet: "
+                                                 "start the member once, stop it and try again");
   }
   RememberPlan plan;
   if (judgement.applied) {
@@ -253,15 +258,15 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
     const auto snap = std::ranges::find_if(
         evidence.snaps, [&](const SnapFacts& s) { return s.readable && s.mark.index <= applied; });
     if (snap == evidence.snaps.end() || snap->mark.index == Index(0))
-      return fail(Code::kFailedPrecondition, "the term of entry " + number(applied) +
-                                                 ", the last that the db has applied, can't be "
-                                                 "told, and there is no .snap to go on from");
+      return fail(Code::kFailedPrecondition,
+                  "cannot start a new WAL: the term of the last applied entry, " + number(applied) +
+                      ", is unknown, and there is no usable .snap file");
     plan.base = snap->mark;
   }
   plan.last = evidence.entries.good_through(plan.base.index);
   if (plan.last < judgement.needed && plan.base.index < judgement.needed)
     return fail(Code::kFailedPrecondition,
-                "entry " + number(plan.last + 1) + " is committed, but not to be had any more");
+                "entry " + number(plan.last + 1) + " is committed but is missing from the WAL");
   const auto* last = evidence.entries.find(plan.last);
   plan.state.term =
       std::max({evidence.state.term, plan.base.term, last ? last->term : raft::Term()});
@@ -280,18 +285,19 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
   std::string members;
   for (const cluster::Member& member : cluster.members)
     members += (members.empty() ? "" : ", ") + member.name + " (" + hex_id(member.id.value()) + ")";
-  out.push_back("this becomes member " + hex_id(cluster.self.value()) + " of cluster " +
-                hex_id(cluster.id) + ", with " + members);
+  out.push_back("this directory becomes member " + hex_id(cluster.self.value()) +
+                " of the new cluster " + hex_id(cluster.id) + ", whose members are: " + members);
   if (evidence.identity)
-    out.push_back("cluster " + hex_id(evidence.identity->cluster_id) +
-                  " is left: its members can't talk to the new one");
+    out.push_back("members of the old cluster " + hex_id(evidence.identity->cluster_id) +
+                  " cannot communicate with the new cluster");
   out.push_back("write " + undo_path(dir));
-  out.push_back("write a new log from entry " + number(plan.base.index) + " on, up to entry " +
-                number(plan.last) + ", and put the old one aside as " + dir.wal + ".remembered.N");
+  out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
+                number(plan.last) + "), and keep the old WAL as " + dir.wal + ".remembered.N");
   for (const Index index : plan.dropped_changes)
-    out.push_back("entry " + number(index) + ", a membership change, becomes an empty one");
+    out.push_back("replace the membership change in entry " + number(index) +
+                  " with an empty entry");
   out.push_back("write " + snap_path(dir, plan.base));
-  out.push_back("put the new members into " + dir.db);
+  out.push_back("write the new member list to " + dir.db);
   return out;
 }
 
@@ -300,7 +306,8 @@ Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Pr
                                           const RememberPlan& plan, const NewCluster& cluster) {
   if (exists(fs, undo_path(dir)))
     return fail(Code::kAlreadyExists,
-                undo_path(dir) + " is there: undo that first, or move it away" +
+                undo_path(dir) +
+                    " exists from an earlier run: undo that run, or move the file away" +
                     tool::next_line({"walctl", "remember", "--undo", undo_path(dir),
                                      parent_path(undo_path(dir))}));
   TRUSS_CHECK(evidence.identity.has_value(), "a plan was made of this evidence");
@@ -308,7 +315,9 @@ Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Pr
                (Work{fs, names, process, dir, evidence, plan, cluster}.run()));
   auto steps = remember_steps(dir, evidence, plan, cluster);
   steps.push_back("kept: " + kept);
-  steps.push_back("to undo it before a member starts: walctl remember --undo " + undo_path(dir));
+  steps.push_back("to undo this before a member starts, run: " +
+                  tool::command_line({"walctl", "remember", "--undo", undo_path(dir),
+                                      parent_path(undo_path(dir))}));
   return steps;
 }
 
@@ -325,8 +334,9 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
       if (facts.end_crc != undo.end_crc)
         return fail(Code::kFailedPrecondition,
                     dir.wal +
-                        ": a member has run on it since: what it did would be lost; the old "
-                        "log is in " +
+                        ": cannot undo because a member has run on this directory and its changes "
+                        "would be lost; the old "
+                        "WAL is in " +
                         kept);
       TRUSS_TRY(rename_first(fs, dir.wal, kOpen, kSealed));
     }
@@ -335,13 +345,14 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
     TRUSS_TRY(restore_log(fs, names, dir, kept));
   } else if (facts.identity != undo.was) {
     return fail(Code::kFailedPrecondition,
-                dir.wal + ": belongs to neither of the clusters that " + undo_file + " tells of");
+                dir.wal + ": this WAL belongs to neither the old nor the new cluster recorded in " +
+                    undo_file);
   }
   TRUSS_TRY(remove_new_log(fs, kept, undo.now));
   TRUSS_TRY(remove_new_log(fs, NewLog::path_of(dir), undo.now));
   TRUSS_TRY(fs.remove(undo_file));
   TRUSS_TRY(fs.sync_dir(parent_path(undo_file)));
-  return std::vector<std::string>{"this is member " + hex_id(undo.was.node_id.value()) +
+  return std::vector<std::string>{"this directory is member " + hex_id(undo.was.node_id.value()) +
                                   " of cluster " + hex_id(undo.was.cluster_id) + " again"};
 }
 

@@ -94,7 +94,9 @@ Result<> put_aside(FileSystem& fs, const DataDir& dir, const std::vector<std::st
 /// What only the last transaction has stays under another name.
 Result<std::string> go_back(FileSystem& fs, tool::Names& names, const DataDir& dir) {
   TRUSS_ASSIGN(const auto root, bolt::find_sound_root(fs, dir.db));
-  if (!root.older) return fail(Code::kFailedPrecondition, dir.db + ": it has changed meanwhile");
+  if (!root.older)
+    return fail(Code::kFailedPrecondition,
+                dir.db + ": the database changed after it was checked: run the command again");
   std::string kept = broken_name(fs, dir.db);
   TRUSS_TRY(bolt::go_back_to(root, fs, dir.db, kept));
   TRUSS_TRY(names.keep_owner(dir.db, kept));
@@ -119,36 +121,37 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
       out.emplace_back("nothing to do");
       break;
     case RepairKind::kRefused:
-      out.push_back("refused: the verdict is " + verdict_name(judgement.verdict));
+      out.push_back("cannot repair: the verdict is " + verdict_name(judgement.verdict));
       break;
     case RepairKind::kTrim:
       out.push_back("copy " + evidence.segments.back().path + " to a name ending in .broken");
-      out.push_back("cut it at offset " + std::to_string(plan.trim_offset) + ", behind entry " +
-                    number(plan.last));
+      out.push_back("truncate the segment at offset " + std::to_string(plan.trim_offset) +
+                    ", after entry " + number(plan.last));
       break;
     case RepairKind::kRebuild:
       if (plan.new_snapshot) {
         out.push_back("write " + join_path(dir.snap, snap::snap_file_name(plan.base)) +
-                      " with the members that the db lists");
+                      " with the member list from the database");
       }
-      out.push_back("write a new log from entry " + number(plan.base.index) + " on, up to entry " +
-                    number(std::max(plan.last, plan.base.index)));
-      out.push_back("exchange it with " + dir.wal + ", which is kept as " + dir.wal + ".broken.N");
+      out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
+                    number(std::max(plan.last, plan.base.index)) + ")");
+      out.push_back("replace " + dir.wal + " with the new WAL, and keep the old one as " + dir.wal +
+                    ".broken.N");
       for (const std::string& name : plan.aside)
-        out.push_back("give " + join_path(dir.snap, name) + " a name ending in .broken");
+        out.push_back("rename " + join_path(dir.snap, name) + " to a name ending in .broken");
       break;
     case RepairKind::kGoBack:
-      out.push_back("go back to the transaction of " + dir.db + " before the last one");
+      out.push_back("roll back the last transaction of " + dir.db);
       break;
     case RepairKind::kAdopt:
-      out.push_back("give " + join_path(dir.snap, snap::snap_db_file_name(plan.base.index)) +
-                    " the name db: it came with the newest snapshot");
+      out.push_back("rename " + join_path(dir.snap, snap::snap_db_file_name(plan.base.index)) +
+                    ", the database received with the newest snapshot, to db");
       break;
     case RepairKind::kMembers:
       break;
   }
   if (!plan.members.empty())
-    out.push_back("correct the members in " + dir.db + ", which " +
+    out.push_back("correct the member list in " + dir.db + ", which " +
                   drift_text(evidence, plan.members));
   return out;
 }
@@ -176,7 +179,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
   }
   if (!kept.empty()) steps.push_back("kept: " + kept);
   if (!plan.members.empty()) {
-    TRUSS_ASSIGN(kept, set_members_right(fs, names, process, dir, plan.members));
+    TRUSS_ASSIGN(kept, correct_member_list(fs, names, process, dir, plan.members));
     steps.push_back("kept: " + kept);
   }
   if (!judgement.before_3_7.empty()) steps.push_back(judgement.before_3_7);

@@ -14,7 +14,7 @@
 namespace truss::waltool {
 namespace {
 
-// Of a lease whose record is lost: long enough for its owner to come back.
+// The TTL, in seconds, for a lease whose record was lost. It gives the owner time to reconnect.
 constexpr std::int64_t kLostTtl = 24 * 60 * 60;
 
 }  // namespace
@@ -28,7 +28,8 @@ struct Replay::Impl {
   std::unique_ptr<mvcc::Backend> backend;
   std::unique_ptr<lease::Lessor> lessor;
   std::unique_ptr<mvcc::Store> store;
-  std::set<std::int64_t> without_space;  ///< members, by their alarms
+  std::set<std::int64_t>
+      without_space;  ///< the members with a NOSPACE alarm; 0 is an unknown member
 
   ~Impl() { close(); }
 
@@ -41,7 +42,7 @@ struct Replay::Impl {
     backend.reset();
   }
 
-  Result<> open(FileSystem& fs, const std::string& db, const Beforehand& before) {
+  Result<> open(FileSystem& fs, const std::string& db, const ReplayPreconditions& before) {
     mvcc::BackendOptions options;
     options.path = db;
     TRUSS_ASSIGN(backend, mvcc::Backend::open(fs, *backend_executor, runtime.clock(), process,
@@ -56,9 +57,10 @@ struct Replay::Impl {
     return {};
   }
 
-  /// A request that is refused changes nothing, then as now.
+  /// Drops every error except corruption. A rejected request changed nothing when the member
+  /// applied it, and changes nothing during replay.
   template <class T>
-  static Result<> damage_only(const Result<T>& done) {
+  static Result<> corruption_only(const Result<T>& done) {
     if (done || done.error().code != Code::kCorruption) return {};
     return Unexpected(done.error());
   }
@@ -66,24 +68,24 @@ struct Replay::Impl {
   Result<> run(const std::monostate&) { return {}; }
   Result<> run(const AuthChange&) { return {}; }
   Result<> run(const mvcc::PutRequest& request) {
-    return without_space.empty() ? damage_only(mvcc::apply_put(*store, request)) : Result<>();
+    return without_space.empty() ? corruption_only(mvcc::apply_put(*store, request)) : Result<>();
   }
   Result<> run(const mvcc::DeleteRangeRequest& request) {
-    return damage_only(mvcc::apply_delete_range(*store, request));
+    return corruption_only(mvcc::apply_delete_range(*store, request));
   }
   Result<> run(const mvcc::TxnRequest& request) {
     if (!without_space.empty() && mvcc::txn_cost(request, false) > 0) return {};
-    return damage_only(mvcc::apply_txn(*store, request));
+    return corruption_only(mvcc::apply_txn(*store, request));
   }
   Result<> run(const CompactRequest& request) {
-    return damage_only(store->compact(request.revision));
+    return corruption_only(store->compact(request.revision));
   }
   Result<> run(const GrantRequest& request) {
     if (!without_space.empty()) return {};
-    return damage_only(lessor->grant(lease::LeaseId{request.id}, request.ttl));
+    return corruption_only(lessor->grant(lease::LeaseId{request.id}, request.ttl));
   }
   Result<> run(const RevokeRequest& request) {
-    return damage_only(lessor->revoke(lease::LeaseId{request.id}, *store));
+    return corruption_only(lessor->revoke(lease::LeaseId{request.id}, *store));
   }
   Result<> run(const AlarmChange& change) {
     constexpr std::int64_t kOn = 1;
@@ -102,7 +104,8 @@ Replay::Replay(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Replay::Replay(Replay&&) noexcept = default;
 Replay::~Replay() = default;
 
-Result<Replay> Replay::begin(FileSystem& fs, const std::string& db, const Beforehand& before) {
+Result<Replay> Replay::begin(FileSystem& fs, const std::string& db,
+                             const ReplayPreconditions& before) {
   auto impl = std::make_unique<Impl>();
   TRUSS_TRY(impl->open(fs, db, before));
   return Replay(std::move(impl));

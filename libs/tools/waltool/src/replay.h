@@ -11,22 +11,23 @@
 
 namespace truss::waltool {
 
-/// What the entries to be applied take for granted of the time before them.
-struct Beforehand {
-  std::vector<std::int64_t> leases;  ///< that some of them revoke or use, but none grants
-  bool no_space = false;             ///< the alarm that refuses puts was on
+/// The state that must exist before the first replayed entry.
+struct ReplayPreconditions {
+  std::vector<std::int64_t> leases;  ///< leases that the entries use or revoke but do not grant
+  bool no_space = false;             ///< the NOSPACE alarm, which rejects puts, was active
 };
 
-/// Applies entries to a db as a member does: keys, leases and alarms. *Thread:* one.
+/// Applies WAL entries to a database's keys, leases and alarms, as a member does. *Thread:* one.
 class Replay {
  public:
-  /// *Errors:* those of opening the db.
-  static Result<Replay> begin(FileSystem& fs, const std::string& db, const Beforehand& before);
+  /// Opens the database at `db` for replay. *Errors:* those of opening the database.
+  static Result<Replay> begin(FileSystem& fs, const std::string& db,
+                              const ReplayPreconditions& before);
   Replay(Replay&&) noexcept;
   ~Replay();
-  /// In the order of the log. *Errors:* kCorruption of the db.
+  /// Applies one entry. Call it in WAL order. *Errors:* kCorruption if the database is corrupt.
   Result<> apply(const LogEntry& entry);
-  /// *Durability:* all is on disk.
+  /// Closes the database. *Durability:* all applied entries are on disk when it returns.
   void finish();
 
  private:

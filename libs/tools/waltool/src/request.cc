@@ -8,7 +8,7 @@
 namespace truss::waltool {
 namespace {
 
-/// Fields 1 to 3 of a small message.
+/// Reads integer fields 1 to 3 of a nested message. The result is indexed by field number.
 std::array<std::int64_t, 4> small_numbers(FieldReader& in) {
   std::array<std::int64_t, 4> out{};
   FieldReader inner(in.bytes(), in);
@@ -26,7 +26,7 @@ T keyed_request(FieldReader& in) {
 
 LoggedRequest request_of(FieldReader& in) {
   constexpr std::uint32_t kFirstAuth = 1000;
-  constexpr std::uint32_t kBehindAuth = 1300;
+  constexpr std::uint32_t kAuthEnd = 1300;
   switch (in.field()) {
     case 4:
       return keyed_request<mvcc::PutRequest>(in);
@@ -47,8 +47,8 @@ LoggedRequest request_of(FieldReader& in) {
       return AlarmChange{numbers[1], numbers[2], numbers[3]};
     }
     default:
-      return in.field() >= kFirstAuth && in.field() < kBehindAuth ? LoggedRequest(AuthChange())
-                                                                  : LoggedRequest();
+      return in.field() >= kFirstAuth && in.field() < kAuthEnd ? LoggedRequest(AuthChange())
+                                                               : LoggedRequest();
   }
 }
 

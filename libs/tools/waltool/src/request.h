@@ -6,7 +6,7 @@
 #include "truss/common/bytes.h"
 #include "truss/mvcc/requests.h"
 
-/// The requests of log entries that change keys, leases or alarms.
+/// Decodes the requests in WAL entries that change keys, leases or alarms.
 namespace truss::waltool {
 
 struct CompactRequest {
@@ -24,14 +24,16 @@ struct AlarmChange {
   std::int64_t member = 0;
   std::int64_t alarm = 0;  ///< 1: NOSPACE
 };
-/// Users, roles, and whether they count: what is applied then depends on who asked.
+/// A change to users, roles or the authentication switch. After such a change, the effect of an
+/// entry depends on the user who sent it.
 struct AuthChange {};
 
 using LoggedRequest =
     std::variant<std::monostate, mvcc::PutRequest, mvcc::DeleteRangeRequest, mvcc::TxnRequest,
                  CompactRequest, GrantRequest, RevokeRequest, AlarmChange, AuthChange>;
 
-/// monostate for all that changes none of these. Views point into `data`.
+/// Decodes an entry's payload. Returns monostate for any other kind of request and for invalid
+/// data. Views in the result point into `data`.
 LoggedRequest decode_request(ByteView data);
 
 }  // namespace truss::waltool

@@ -57,11 +57,14 @@ Result<std::optional<std::string>> key_of(const bolt::Bucket& keys, std::int64_t
 }  // namespace
 
 Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::int64_t revision) {
-  if (dir.db.empty()) return fail(Code::kNotFound, "--from needs the db, and there is none");
+  if (dir.db.empty())
+    return fail(Code::kNotFound,
+                "--from requires the member's database, but none was found: use --from-index");
   TRUSS_ASSIGN(const DbFacts facts, read_db(fs, dir.db));
   if (revision > facts.revision) {
     return fail(Code::kOutOfRange, "revision " + std::to_string(revision) +
-                                       " lies above the db's, " + std::to_string(facts.revision));
+                                       " is newer than the database's latest revision, " +
+                                       std::to_string(facts.revision));
   }
   std::deque<Change> changes;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
@@ -84,8 +87,8 @@ Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::i
     if (!it->surely && !key) {
       return fail(Code::kFailedPrecondition,
                   "revision " + std::to_string(now) +
-                      " is compacted, so it can't be told whether entry " +
-                      std::to_string(it->index.value()) + " made it: use --from-index" +
+                      " is compacted, so walctl cannot determine whether entry " +
+                      std::to_string(it->index.value()) + " created it: use --from-index" +
                       tool::next_line({"walctl", "log", "--from-index",
                                        std::to_string(it->index.value()), dir.wal}));
     }
@@ -95,9 +98,9 @@ Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::i
     if (now == revision) return it->index;
     --now;
   }
-  return fail(Code::kOutOfRange, "the log does not go back to revision " +
+  return fail(Code::kOutOfRange, "the WAL does not go back to revision " +
                                      std::to_string(revision) +
-                                     "; its first entry made one above " + std::to_string(now));
+                                     ": it covers only revisions after " + std::to_string(now));
 }
 
 }  // namespace truss::waltool

@@ -49,9 +49,10 @@ void check_joint(std::size_t segment, const SegmentFacts& before, const SegmentF
   if (!now.has_head) return;  // its own fault comes
   sense.hole();
   Fault fault = at_head(FaultKind::kBrokenChain, segment,
-                        "the segment does not go on where the one before ends");
+                        "the segment's CRC chain does not continue from the previous segment");
   if (ended_early) {
-    fault = at_head(FaultKind::kZeroFill, segment - 1, "the finished segment ends early, in zeros");
+    fault = at_head(FaultKind::kZeroFill, segment - 1,
+                    "the end of a completed segment is overwritten with zeros");
     fault.begin = before.used_bytes;
     fault.end = before.file_bytes;
     fault.resumed = false;

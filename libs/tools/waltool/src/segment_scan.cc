@@ -28,18 +28,18 @@ std::string hex32(std::uint32_t value) {
 
 std::string detail_of(const FrameOrNot& at, std::uint32_t computed) {
   if (at.frame) {
-    return "a record of type " + wal::type_name(at.frame->record.type) + " has CRC " +
-           hex32(at.frame->record.crc) + ", its bytes give " + hex32(computed);
+    return "CRC mismatch in a record of type " + wal::type_name(at.frame->record.type) +
+           ": stored " + hex32(at.frame->record.crc) + ", computed " + hex32(computed);
   }
   switch (at.why) {
     case NoFrame::kZeroLength:
-      return "zeros, though records follow";
+      return "a run of zeros is followed by more data";
     case NoFrame::kCutShort:
       return "the file ends inside a record";
     case NoFrame::kTooLong:
-      return "a record is longer than what is left of the file";
+      return "a record's length extends past the end of the file";
     default:
-      return "no record";
+      return "the bytes are not a valid record";
   }
 }
 
@@ -111,7 +111,7 @@ void SegmentScan::take(const Frame& frame) {
   const std::string wrong = sense_.take(frame.record, position_);
   if (!wrong.empty()) {
     Fault fault{.kind = FaultKind::kBadType, .begin = frame.offset, .end = frame.end};
-    fault.detail = wrong + ", though its CRC is right";
+    fault.detail = wrong + ", although the record's CRC is valid";
     fault.resumed = true;
     add_suspect(frame.record, fault);
     sense_.hole();
@@ -180,7 +180,7 @@ Result<bool> SegmentScan::at_zero_length() {
 
 void SegmentScan::report_no_head(FaultKind kind, const char* what) {
   Fault fault{.kind = kind, .begin = 0, .end = facts_.file_bytes};
-  fault.detail = std::string(what) + ", though its head had been synced";
+  fault.detail = std::string(what) + ", although its header had been synced";
   report(std::move(fault));
   sense_.hole();
 }
@@ -220,7 +220,7 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
     TRUSS_ASSIGN(fault.kind, kind_of(shape, fault));
   }
   if (resume && resume->damaged_is_good) {
-    fault.detail += "; the next record proves the bytes, so it is the stored CRC that is wrong";
+    fault.detail += "; the next record confirms the data, so only the stored CRC is wrong";
     fault.suspects.clear();
   }
   report(fault);
@@ -283,7 +283,7 @@ Result<std::optional<SegmentScan::Resume>> SegmentScan::search(Fault& fault) {
       return Resume{at, 0, false, false};
     }
     if (budget < 2 * (first.end - at)) {
-      fault.detail += "; gave up looking for records behind it";
+      fault.detail += "; the search for later records reached its limit";
       fault.gave_up = true;
       return std::nullopt;
     }

@@ -18,9 +18,9 @@ constexpr raft::Term kMaxSaneTerm{std::uint64_t{1} << 48};
 std::string Sense::take(const wal::Record& record, std::uint64_t position) {
   using wal::RecordType;
   if (position == 0 && record.type != RecordType::kCrc)
-    return "a segment must begin with a CRC record";
+    return "the segment does not begin with a CRC record";
   if (position == 1 && record.type != RecordType::kMetadata && !hole_)
-    return "a segment's second record must be METADATA";
+    return "the segment's second record is not METADATA";
   switch (record.type) {
     case RecordType::kMetadata:
       return take_metadata(record.data, position == 1);
@@ -31,19 +31,20 @@ std::string Sense::take(const wal::Record& record, std::uint64_t position) {
     case RecordType::kSnapshot:
       return take_snapshot(record.data);
     case RecordType::kCrc:
-      return record.data.empty() ? "" : "a CRC record with data";
+      return record.data.empty() ? "" : "a CRC record unexpectedly contains data";
   }
   return "unknown record type " + std::to_string(static_cast<std::int64_t>(record.type));
 }
 
 std::string Sense::take_entry(ByteView data) {
   const auto entry = peek_entry(data);
-  if (!entry) return "an entry that does not decode";
+  if (!entry) return "an entry cannot be decoded";
   const auto& head = entry->head;
   if (head.index == raft::Index(0) || head.term == raft::Term(0) || head.term > kMaxSaneTerm)
-    return "an entry of index " + number(head.index) + " and term " + number(head.term);
+    return "an entry has an impossible index or term (index " + number(head.index) + ", term " +
+           number(head.term) + ")";
   if (!hole_ && head.index <= state_.commit)
-    return "entry " + number(head.index) + " again, though committed up to " +
+    return "entry " + number(head.index) + " is rewritten after the commit index reached " +
            number(state_.commit);
   if (!hole_ && head.index == last_ + 1 && head.term < last_term_)
     return "entry " + number(head.index) + " goes back to term " + number(head.term);
@@ -55,18 +56,18 @@ std::string Sense::take_entry(ByteView data) {
 
 std::string Sense::take_state(ByteView data) {
   const auto state = raft::decode_hard_state(data);
-  if (!state) return "a hard state that does not decode";
+  if (!state) return "a hard state cannot be decoded";
   if (state->term == raft::Term(0) || state->term > kMaxSaneTerm)
-    return "a hard state of term " + number(state->term);
+    return "a hard state has the impossible term " + number(state->term);
   if (state->term < state_.term || state->commit < state_.commit)
-    return "a hard state that goes back, to term " + number(state->term) + " and commit " +
+    return "a hard state moves backward to term " + number(state->term) + " and commit index " +
            number(state->commit);
   if (!hole_ && state->commit > last_)
-    return "a hard state that commits " + number(state->commit) + ", beyond the last entry " +
+    return "a hard state commits entry " + number(state->commit) + ", but the last entry is " +
            number(last_);
   if (!hole_ && state->term == state_.term && state_.vote != raft::kNoNode &&
       state->vote != state_.vote)
-    return "a second vote in term " + number(state->term);
+    return "a hard state casts a second vote in term " + number(state->term);
   state_ = *state;
   return {};
 }
@@ -74,18 +75,18 @@ std::string Sense::take_state(ByteView data) {
 std::string Sense::take_metadata(ByteView data, bool at_head) {
   if (!metadata_) {
     // Other programs keep logs of this format, with metadata of their own.
-    if (!at_head && !wal::decode_identity(data)) return "metadata that does not decode";
+    if (!at_head && !wal::decode_identity(data)) return "a METADATA record cannot be decoded";
     metadata_ = std::string(data);
     return {};
   }
-  return *metadata_ == data ? "" : "metadata that differs from before";
+  return *metadata_ == data ? "" : "a METADATA record differs from the earlier ones";
 }
 
 std::string Sense::take_snapshot(ByteView data) {
   const auto snapshot = wal::decode_snapshot_record(data);
-  if (!snapshot) return "a snapshot record that does not decode";
+  if (!snapshot) return "a snapshot record cannot be decoded";
   if (snapshot->mark.term > kMaxSaneTerm)
-    return "a snapshot of term " + number(snapshot->mark.term);
+    return "a snapshot record has the impossible term " + number(snapshot->mark.term);
   if (snapshot->mark.index > last_) {
     last_ = snapshot->mark.index;
     last_term_ = snapshot->mark.term;

@@ -14,7 +14,7 @@ Result<> read_into(FileSystem& fs, const std::string& path, SnapFacts& facts) {
   TRUSS_ASSIGN(const raft::Snapshot snapshot, snap::decode_snap_file(bytes));
   const auto& metadata = snapshot.metadata;
   if (metadata.index != facts.mark.index || metadata.term != facts.mark.term)
-    return fail(Code::kCorruption, "holds another index or term than its name says");
+    return fail(Code::kCorruption, "the snapshot's index or term does not match its file name");
   facts.conf_state = metadata.conf_state;
   TRUSS_ASSIGN(const auto membership, snap::parse_v2_store(snapshot.data.view()));
   for (const auto& member : membership.members)

@@ -33,20 +33,21 @@ std::string keys_text(const WrittenKeys& written) {
   constexpr std::size_t kNamed = 3;
   std::string out = std::to_string(written.count) + (written.count == 1 ? " key" : " keys");
   for (std::size_t i = 0; i < std::min(kNamed, written.keys.size()); ++i)
-    out += (i == 0 ? ", among them " : ", ") + tool::printable(written.keys[i]);
+    out += (i == 0 ? ", including " : ", ") + tool::printable(written.keys[i]);
   return out;
 }
 
 /// What is lost of the entries that another member has in the place of this one's.
 std::string other_side(const Survivor& s, const Survivor& other) {
-  if (s.parting.first == Index(0)) return {};
-  const Parting& there = other.parting;
-  const std::string what = "what " + other.dir + " has from entry " + number(s.parting.first) +
-                           " on (" + keys_text(s.parting.lacks) + ")";
+  if (s.divergence.first == Index(0)) return {};
+  const Divergence& there = other.divergence;
+  const std::string what = "the entries of " + other.dir + " from index " +
+                           number(s.divergence.first) + " onward (" +
+                           keys_text(s.divergence.lacks) + ")";
   if (there.majority) return what + ", which a majority committed";
-  if (there.alone) return what + ", written alone after --force-new-cluster";
-  if (there.committed) return what + ", which it takes for committed";
-  return what + ", which nobody knows to be committed";
+  if (there.alone) return what + ", which that member wrote alone after --force-new-cluster";
+  if (there.committed) return what + ", which that member considers committed";
+  return what + ", which are not known to be committed";
 }
 
 std::vector<std::string> names_of(const std::vector<Survivor>& survivors) {
@@ -64,7 +65,8 @@ struct Reach {
 Reach reach_of(const std::vector<Survivor>& survivors) {
   Reach out{.longest = survivors.front().usable_last};
   for (const Survivor& s : survivors)
-    if (s.parting.majority || s.parting.first == Index(0) || !survivors.front().parting.majority)
+    if (s.divergence.majority || s.divergence.first == Index(0) ||
+        !survivors.front().divergence.majority)
       out.committed = std::max(out.committed, s.commit);
   return out;
 }
@@ -75,7 +77,8 @@ std::string further_entries(const Survivor& s, const Reach& reach) {
     out = entries_text(s.usable_last, reach.committed) + ", known to be committed";
   const Index from = std::max(s.usable_last, reach.committed);
   if (reach.longest > from)
-    out += (out.empty() ? "" : "; ") + entries_text(from, reach.longest) + ", which may have been";
+    out += (out.empty() ? "" : "; ") + entries_text(from, reach.longest) +
+           ", which may have been committed";
   return out;
 }
 
@@ -121,32 +124,37 @@ Result<> rank(std::vector<Survivor>& survivors) {
   for (const Survivor& s : survivors) {
     if (s.cluster_id != survivors.front().cluster_id)
       return fail(Code::kInvalidArgument,
-                  s.dir + " and " + survivors.front().dir + " are of different clusters");
+                  s.dir + " and " + survivors.front().dir +
+                      " belong to different clusters: pass directories from one cluster only");
     for (const Survivor& other : survivors) {
       if (&other != &s && other.node_id == s.node_id)
-        return fail(Code::kInvalidArgument, s.dir + " and " + other.dir + " are of one member");
+        return fail(Code::kInvalidArgument,
+                    s.dir + " and " + other.dir +
+                        " belong to the same member: pass only one directory per member");
     }
   }
   const auto dirs = names_of(survivors);
   std::ranges::sort(survivors, [](const Survivor& a, const Survivor& b) {
     if (a.unusable != b.unusable) return b.unusable;
-    return std::tie(a.parting.majority, a.last_term, a.usable_last, a.consistent_index,
-                    a.revision) >
-           std::tie(b.parting.majority, b.last_term, b.usable_last, b.consistent_index, b.revision);
+    return std::tie(a.divergence.majority, a.last_term, a.usable_last, a.consistent_index,
+                    a.revision) > std::tie(b.divergence.majority, b.last_term, b.usable_last,
+                                           b.consistent_index, b.revision);
   });
   const Reach reach = reach_of(survivors);
   for (Survivor& s : survivors) {
-    const auto other = std::ranges::find(survivors, dirs.at(s.parting.other), &Survivor::dir);
+    const auto other = std::ranges::find(survivors, dirs.at(s.divergence.other), &Survivor::dir);
     s.loses = other_side(s, *other);
-    if (s.parting.first == Index(0) || s.parting.majority) {
+    if (s.divergence.first == Index(0) || s.divergence.majority) {
       const std::string more = further_entries(s, reach);
       if (!more.empty()) s.loses += (s.loses.empty() ? "" : "; ") + more;
     }
     if (!s.other_db.empty())
-      s.loses += (s.loses.empty() ? "" : "; ") + ("what only the db of " + s.other_db) +
-                 " holds: " + s.db_difference + ", as after restores from different backups";
-    if (s.unusable) s.loses = "perhaps anything: walctl fsck says what is wrong with its files";
-    if (s.loses.empty()) s.loses = "nothing that any of them knows to be committed";
+      s.loses += (s.loses.empty() ? "" : "; ") + ("data that only the database of " + s.other_db) +
+                 " holds: " + s.db_difference +
+                 " (the members may have been restored from different backups)";
+    if (s.unusable)
+      s.loses = "possibly any data: run walctl fsck to see what is wrong with this directory";
+    if (s.loses.empty()) s.loses = "no entry that is known to be committed";
   }
   return {};
 }

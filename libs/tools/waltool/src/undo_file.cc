@@ -21,7 +21,7 @@ std::string hex(std::uint64_t value) {
 std::string bytes(ByteView value) { return value.empty() ? "-" : base64_encode(value); }
 
 Unexpected damaged(const std::string& what) {
-  return fail(Code::kCorruption, "the undo file is damaged: " + what);
+  return fail(Code::kCorruption, "the undo file is corrupt: " + what);
 }
 
 /// The words of one line.
@@ -40,7 +40,7 @@ class Words {
     std::uint64_t out = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out, base);
     if (error != std::errc() || end != text.data() + text.size() || text.empty())
-      return damaged("no number: " + truss::quoted(text.substr(0, 40)));
+      return damaged("invalid number " + truss::quoted(text.substr(0, 40)));
     return out;
   }
   Result<std::string> bytes() {
@@ -124,12 +124,12 @@ std::string encode_undo(const UndoFile& undo) {
 }
 
 Result<UndoFile> decode_undo(ByteView text) {
-  if (!text.starts_with(kFirstLine)) return damaged("it does not begin as one");
+  if (!text.starts_with(kFirstLine)) return damaged("it does not start with the undo file header");
   const std::size_t last = text.rfind("\ncrc ");
-  if (last == ByteView::npos) return damaged("it is cut short");
+  if (last == ByteView::npos) return damaged("it is truncated");
   const ByteView checked = text.substr(0, last + 1);
   if (text.substr(last + 1) != "crc " + hex(crc32c(checked)) + "\n")
-    return damaged("its bytes don't fit its CRC");
+    return damaged("its contents do not match its CRC");
   UndoFile out;
   for (std::size_t at = kFirstLine.size(); at < checked.size();) {
     const std::size_t end = checked.find('\n', at);
@@ -137,7 +137,7 @@ Result<UndoFile> decode_undo(ByteView text) {
     at = end + 1;
   }
   if (out.kept.empty() || out.kept.find('/') != std::string::npos)
-    return damaged("it names no folder of the old log");
+    return damaged("it does not name the directory of the old WAL");
   return out;
 }
 

@@ -5,20 +5,23 @@
 
 #include "truss/waltool/evidence.h"
 
-/// Whether a db, a log and the `.snap` files are of one history. Each may be sound and a member
-/// start on them, only to serve what no other member has. Pure.
+/// Checks that the database, the WAL and the `.snap` files come from the same cluster history. If
+/// they do not, each file may be valid and the member may start, but it would serve data that no
+/// other member has. These functions do no I/O.
 namespace truss::waltool {
 
 struct Mismatch {
   std::string why;
-  std::string snap{};  ///< name of the `.snap` that isn't this log's; empty: it is the db
+  std::string
+      snap{};  ///< the `.snap` file that does not match the WAL; empty if the database does not
 };
 
-/// Holds terms, members and what examine_db() found against each other. Empty if nothing differs.
+/// Compares terms, members and the findings of examine_db(). The result is empty if they all match.
 std::vector<Mismatch> mismatches_of(const Evidence& evidence);
 
-/// The last snapshot that the log's own entries don't lead to: it came from the leader, and entries
-/// up to it may never have been committed. 0: none.
+/// Returns the index of the last snapshot that does not follow from the WAL's own entries, or 0 if
+/// there is none. Such a snapshot came from the leader, so the local entries up to that index may
+/// never have been committed.
 raft::Index superseded_through(const Evidence& evidence);
 
 }  // namespace truss::waltool

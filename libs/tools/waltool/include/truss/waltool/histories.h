@@ -9,39 +9,41 @@
 #include "truss/raft/types.h"
 #include "truss/waltool/data_dir.h"
 
-/// Whether the members of a cluster hold the same entries. Equal index and term don't prove it: a
-/// member that --force-new-cluster made go on alone takes the next term, as the others do.
+/// Checks whether the members of a cluster hold the same entries. Equal indexes and terms do not
+/// prove that: a member restarted with --force-new-cluster moves to the next term, and so do the
+/// remaining members when they elect a leader.
 namespace truss::waltool {
 
-/// Keys that some entries write.
+/// The keys that a range of entries writes.
 struct WrittenKeys {
   static constexpr std::size_t kMaxListed = 1000;
-  std::vector<std::string> keys;  ///< the first of them, ascending
-  std::uint64_t count = 0;        ///< of all
+  std::vector<std::string> keys;  ///< the first kMaxListed keys, in ascending order
+  std::uint64_t count = 0;        ///< the total number of keys
 };
 
-/// How a member's log goes on where another has different entries.
-struct Parting {
-  raft::Index first;       ///< the first entry that another has differently
-  raft::Index last;        ///< the last one here
-  bool committed = false;  ///< this member knows its own ones to be committed
-  bool alone = false;      ///< --force-new-cluster made it commit them by itself
-  bool majority = false;   ///< so a majority committed them
-  WrittenKeys wrote;       ///< by the entries from `first` on
-  WrittenKeys lacks;       ///< what the best of the others wrote there
-  std::size_t other = 0;   ///< that one
+/// Describes the part of a member's WAL that diverges from another member's WAL.
+struct Divergence {
+  raft::Index first;       ///< the first index at which another WAL has a different entry
+  raft::Index last;        ///< the index of the last entry in this WAL
+  bool committed = false;  ///< this member considers its entry at `first` committed
+  bool alone = false;      ///< this member committed the entries alone, after --force-new-cluster
+  bool majority = false;   ///< a majority committed the entries: `committed` and not `alone`
+  WrittenKeys wrote;       ///< the keys that this member's entries write, starting at `first`
+  WrittenKeys lacks;       ///< the keys that the divergent entries of WAL `other` write
+  std::size_t other =
+      0;  ///< the position, in the input, of the best WAL that differs from this one
 };
 
 struct LogOfMember {
   DataDir dir;
-  raft::Index commit;  ///< highest entry that it knows to be committed
+  raft::Index commit;  ///< the highest index that the member knows to be committed
 };
 
-/// Compares the logs entry by entry, by type, term and payload. One result for each log, with
-/// `first` 0 where no other has different entries. Takes 4 bytes of memory an entry, and three
-/// times as long as reading the logs where they differ.
+/// Compares the WALs entry by entry, by type, term and payload. Returns one result per WAL; its
+/// `first` is 0 if no other WAL diverges from it. Uses 4 bytes of memory per entry. If the WALs
+/// diverge, the comparison takes three times as long as reading them once.
 /// *Errors:* those of each_entry().
-Result<std::vector<Parting>> compare_histories(FileSystem& fs,
-                                               const std::vector<LogOfMember>& logs);
+Result<std::vector<Divergence>> compare_histories(FileSystem& fs,
+                                                  const std::vector<LogOfMember>& logs);
 
 }  // namespace truss::waltool

@@ -9,25 +9,26 @@
 
 namespace truss::waltool {
 
-/// An entry that asks to write a key.
+/// A WAL entry that requests a write to a key.
 struct KeyEvent {
   raft::Index index;
   raft::Term term;
   std::string data;
   bool committed = false;
-  /// At which it changed the key. 0 if it didn't, or the db doesn't tell: the entry isn't applied
-  /// yet, the revision is compacted, or several entries may have made it.
+  /// The revision at which the entry changed the key. It is 0 if the entry changed nothing, is not
+  /// applied yet, has a compacted revision, or is one of several that could have made the change.
   std::int64_t revision = 0;
 
   LogEntry entry() const { return {index, term, raft::EntryType::kNormal, data, committed}; }
 };
 
-/// The entries that `wanted` takes, in order and held in memory, with the revisions that the db has
-/// of `key`. Reads the log once, and of the db what is not older than the first of them.
-/// \param progress  told of the bytes of the log read
-/// *Errors:* as each_entry(). A db that can't be read only leaves the revisions out.
+/// Returns the entries that `filter` accepts, in order, each with the revision of `key` that it
+/// created. The result is held in memory. Reads the WAL once, and reads only the database records
+/// that are at least as new as the first accepted entry.
+/// \param progress  called with the number of WAL bytes read so far
+/// *Errors:* those of each_entry(). If the database is unreadable, the revisions are left at 0.
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,
-                                          const std::function<bool(const LogEntry&)>& wanted,
+                                          const std::function<bool(const LogEntry&)>& filter,
                                           const std::function<void(std::uint64_t)>& progress = {});
 
 }  // namespace truss::waltool

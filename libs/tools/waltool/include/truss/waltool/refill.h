@@ -9,19 +9,20 @@
 
 namespace truss::waltool {
 
-/// What a member's log gave back to a db.
+/// The result of replaying a member's WAL into a salvaged database.
 struct Refill {
-  raft::Index first{};  ///< of the entries applied again; 0: none
+  raft::Index first{};  ///< the first entry that was replayed; 0 if none was
   raft::Index last{};
-  std::string why_not{};  ///< one line, if the db lacks something that the log can't give back
+  std::string why_not{};  ///< if the WAL cannot restore the missing data, one line that says why
 };
 
-/// Applies entries of a member's log to a db that was salvaged from that member's: all behind the
-/// last one whose changes the db has whole. Where records are missing, the db is cut back to before
-/// them; what it had behind that place must come out of the log just the same, or nothing is done.
-/// \param db  a file that nobody else uses; the log itself is only read
-/// *Errors:* kCorruption of the db; I/O.
-/// *Durability:* the bytes are on disk when it returns, not the name.
+/// Replays a member's WAL into a database that was salvaged from the same member. Replay starts
+/// after the last entry whose changes are complete in the database. If records are missing, the
+/// database is first rolled back to before the gap. Replay must then reproduce every record that
+/// the database had after the gap; otherwise the database is left unchanged.
+/// \param db  a database file that no other process uses; the WAL is only read
+/// *Errors:* kCorruption if the database is corrupt; I/O.
+/// *Durability:* the file's contents are synced on return, but its directory entry is not.
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db);
 
 }  // namespace truss::waltool

@@ -24,8 +24,8 @@ struct Survivor {
   std::int64_t revision = 0;
   MemberIds members;  ///< as its db has them, else its newest .snap
   MemberAddress address{};
-  Parting parting{};    ///< as compare_histories() has it
-  std::string loses{};  ///< filled by rank()
+  Divergence divergence{};  ///< as compare_histories() has it
+  std::string loses{};      ///< filled by rank()
   /// Its files don't belong together, or its db is damaged beyond repair.
   bool unusable = false;
   bool db_whole = false;
@@ -38,7 +38,7 @@ struct Survivor {
 Survivor survivor_of(std::string dir, const Evidence& evidence);
 
 /// Equal logs don't prove equal keys: members restored from different backups have the same ids and
-/// entries. Compares the dbs with each other, after `parting` is filled.
+/// entries. Compares the dbs with each other, after `divergence` is filled.
 /// \param dirs  of the survivors, in their order
 /// *Errors:* kUnavailable if a db was written to each time; I/O.
 Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
