@@ -241,11 +241,11 @@ TEST_CASE("what TLS can't be served with is refused by the name of its file") {
   CHECK(trouble("empty", "server.key") ==
         "empty: tls: failed to find any PEM data in certificate input: the file is empty");
   CHECK(trouble("server.key", "server.key") ==
-        "server.key: tls: failed to find any PEM data in certificate input: it has a PRIVATE KEY, "
-        "no certificate");
+        "server.key: tls: failed to find any PEM data in certificate input: the file contains a "
+        "PRIVATE KEY block instead of a certificate");
   CHECK(trouble("server.pem", "server.pem") ==
-        "server.pem: tls: failed to find any PEM data in key input: it has a CERTIFICATE, no "
-        "private key");
+        "server.pem: tls: failed to find any PEM data in key input: the file contains a "
+        "CERTIFICATE block instead of a private key");
   CHECK(TlsContext::load(
       files.disk, {.cert_file = files.dir / "bom.pem", .key_file = files.dir / "server.key"}));
 }

@@ -79,7 +79,7 @@ TEST_CASE("a document of little more than the members is enough") {
 TEST_CASE("bad documents are refused with a place") {
   CHECK(refusal("").find("document: ") != std::string::npos);
   CHECK(refusal("[]").find("not an object") != std::string::npos);
-  CHECK(refusal("{}").find("no Root") != std::string::npos);
+  CHECK(refusal("{}").find("the Root field is missing") != std::string::npos);
   CHECK(refusal(R"({"Root":{)").find("at byte") != std::string::npos);
   CHECK(refusal(R"({"Root":{"Children":null}})").find("root is not a directory") !=
         std::string::npos);
