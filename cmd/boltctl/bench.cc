@@ -44,7 +44,7 @@ tool::Table churn_table() {
                       {"file bytes", "fileBytes"},
                       {"free pages", "freePages"},
                       {"pending pages", "pendingPages"},
-                      {"pages a commit", "pagesPerCommit"},
+                      {"pages per commit", "pagesPerCommit"},
                       {"p50 ms", "p50Ms"},
                       {"p99 ms", "p99Ms"}});
 }
@@ -53,7 +53,7 @@ std::string draw(const std::vector<ChurnWindow>& windows, const std::string& tit
   std::vector<double> x;
   std::vector<Curve> curves = {{"file size, MiB", "#2e86de", {}},
                                {"free and pending pages", "#e67e22", {}},
-                               {"pages written a commit", "#8e44ad", {}},
+                               {"pages written per commit", "#8e44ad", {}},
                                {"commit p99, ms", "#c0392b", {}}};
   for (const ChurnWindow& w : windows) {
     x.push_back(static_cast<double>(w.commits));
@@ -110,8 +110,8 @@ Result<int> populate(Session& session, const BenchWanted& wanted, tool::Console&
                      {"open ms", "openMs"},
                      {"first read p50 us", "firstP50Us"},
                      {"first read p99 us", "firstP99Us"},
-                     {"again p50 us", "againP50Us"},
-                     {"again p99 us", "againP99Us"},
+                     {"second read p50 us", "againP50Us"},
+                     {"second read p99 us", "againP99Us"},
                      {"resident", "resident"}});
   for (const bool on : {false, true}) {
     const bool both = wanted.map_populate == "both";
@@ -141,7 +141,7 @@ Result<int> plain(Session& session, const BenchWanted& wanted, tool::Console& co
                      {"mode", "mode"},
                      {"keys", "keys"},
                      {"seconds", "seconds"},
-                     {"ns a key", "nsPerKey"},
+                     {"ns per key", "nsPerKey"},
                      {"keys/s", "keysPerSecond"},
                      {"file bytes", "fileBytes"}});
   const auto add = [&](const char* what, bool random, double seconds) {
@@ -166,50 +166,66 @@ Result<> check_numbers(const BenchWanted& w) {
   if (w.churn.keys > 0 && w.churn.value_bytes > 0 && w.churn.commits > 0 && w.churn.batch > 0)
     return {};
   return fail(Code::kInvalidArgument,
-              "--keys, --value-bytes, --commits and --batch must be above 0");
+              "--keys, --value-bytes, --commits and --batch must be greater than 0");
 }
 
 }  // namespace
 
 void add_bench(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<BenchWanted>();
-  tool::Command& command = root.command("bench", "measure the engine where its options matter");
+  tool::Command& command =
+      root.command("bench", "benchmark the bolt storage engine and its options");
   command
       .describe(
-          "With --no-freelist-sync: rewrites random keys of a small database while long readers "
-          "pin its old pages, and shows file size, free pages and commit latency over time, with "
-          "the "
-          "list of free pages kept out of the file (on) or written at each commit (off). With "
-          "--map-populate: what that flag does to opening, first reads and resident memory. With "
-          "--write-mode or --read-mode: plain puts and reads, as `bbolt bench`.")
-      .optional_argument("DIR", "where the file of the run is made, and removed", &wanted->folder,
-                         tool::Hint::kFolder)
-      .choice("--no-freelist-sync", "WHICH", "run with this form", &wanted->no_freelist_sync,
-              {"on", "off", "both"})
-      .choice("--map-populate", "WHICH", "show the effect of MAP_POPULATE instead",
+          "With --no-freelist-sync, the benchmark rewrites random keys of a small database while "
+          "long-running readers pin its old pages. It reports file size, free pages and commit "
+          "latency over time. With --map-populate, it measures how MAP_POPULATE affects open time, "
+          "first reads and resident memory. With --write-mode or --read-mode, it measures plain "
+          "puts and reads, like `bbolt bench`.")
+      .optional_argument("DIR",
+                         "directory for the temporary database file, which is deleted afterwards",
+                         &wanted->folder, tool::Hint::kFolder)
+      .choice("--no-freelist-sync", "WHICH",
+              "run the rewrite benchmark with the freelist kept out of the file (on), written at "
+              "each commit (off), or both ways",
+              &wanted->no_freelist_sync, {"on", "off", "both"})
+      .choice("--map-populate", "WHICH",
+              "benchmark opening and reading a file that is mapped with MAP_POPULATE (on), without "
+              "it (off), or both ways",
               &wanted->map_populate, {"on", "off", "both"})
-      .choice("--write-mode", "MODE", "put keys in order or scattered, then read them",
+      .choice("--write-mode", "MODE",
+              "benchmark puts in sequential or random key order, then read the keys back",
               &wanted->write_mode, {"seq", "rnd"})
-      .choice("--read-mode", "MODE", "read all keys in order, or look them up at random",
+      .choice("--read-mode", "MODE", "benchmark reading all keys sequentially or by random lookups",
               &wanted->read_mode, {"seq", "rnd"})
-      .choice("--freelist-type", "TYPE", "how free pages are found", &wanted->freelist_type,
-              {"hashmap", "array"})
-      .option("--keys", "N", "keys in the database", &wanted->churn.keys)
-      .option("--value-bytes", "N", "size of a value", &wanted->churn.value_bytes)
-      .option("--commits", "N", "commits of the run", &wanted->churn.commits)
-      .option("--batch", "N", "keys rewritten in a commit", &wanted->churn.batch)
-      .option("--readers", "N", "readers open at any time", &wanted->churn.readers)
-      .option("--hold", "N", "commits that each reader stays open for", &wanted->churn.hold)
-      .option("--windows", "N", "rows to show", &wanted->churn.windows)
-      .option("--reads", "N", "reads with --map-populate", &wanted->reads)
-      .flag("--sync", "sync each commit, as a member does", &wanted->sync)
-      .option("--svg", "FILE", "draw the growth over the run", &wanted->svg, tool::Hint::kFile)
+      .choice("--freelist-type", "TYPE", "data structure that tracks free pages in memory",
+              &wanted->freelist_type, {"hashmap", "array"})
+      .option("--keys", "N", "number of keys in the benchmark database", &wanted->churn.keys)
+      .option("--value-bytes", "N", "size of each value, in bytes", &wanted->churn.value_bytes)
+      .option("--commits", "N", "number of commits in the rewrite benchmark",
+              &wanted->churn.commits)
+      .option("--batch", "N", "number of keys written per commit", &wanted->churn.batch)
+      .option("--readers", "N",
+              "number of read transactions kept open during the rewrite benchmark",
+              &wanted->churn.readers)
+      .option("--hold", "N", "number of commits for which each read transaction stays open",
+              &wanted->churn.hold)
+      .option("--windows", "N",
+              "number of rows in the rewrite benchmark's report; each row summarizes an equal "
+              "share of the commits",
+              &wanted->churn.windows)
+      .option("--reads", "N", "number of random reads in the --map-populate benchmark",
+              &wanted->reads)
+      .flag("--sync", "sync each commit to disk, as a member does", &wanted->sync)
+      .option("--svg", "FILE",
+              "write a chart of the rewrite benchmark's file growth and latency to this SVG file",
+              &wanted->svg, tool::Hint::kFile)
       .example(
-          "The story of NoFreelistSync:",
+          "Compare file growth and commit latency with and without NoFreelistSync:",
           "boltctl bench /tmp --no-freelist-sync=both --commits 5000 --hold 2000 --svg growth.svg")
-      .example("What MAP_POPULATE does to a 1 GiB file:",
+      .example("Measure the effect of MAP_POPULATE on a 1 GiB file:",
                "boltctl bench /tmp --map-populate=both --keys 1400000")
-      .example("Plain puts and reads:",
+      .example("Measure random puts and reads:",
                "boltctl bench /tmp --write-mode rnd --read-mode rnd --keys 100000 --batch 1000")
       .run([&session, wanted](tool::Console& console) {
         auto checked = check_numbers(*wanted);

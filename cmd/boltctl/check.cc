@@ -36,7 +36,7 @@ void check_metas(const Image& image, const bolt::FaultReport& report) {
     }
     const char* page = image.page_bytes(i);
     if (load_le<std::uint64_t>(page) != i || load_le<std::uint16_t>(page + 8) != bolt::kMetaFlag) {
-      report(place + "its header is not that of a meta page");
+      report(place + "the page header has the wrong page number or type for a meta page");
     }
   }
 }
@@ -45,7 +45,8 @@ Result<> check_part(const Image& image, std::uint64_t page, const bolt::FaultRep
   const std::uint64_t end = image.view().page_limit;
   if (page < bolt::kFirstDataPage || page >= end) {
     return fail(Code::kInvalidArgument, "bolt " + image.path() + ": page " + std::to_string(page) +
-                                            " is outside [2, " + std::to_string(end) + ")");
+                                            " is outside the range of data pages [2, " +
+                                            std::to_string(end) + ")");
   }
   bolt::check_below(image.view(), image.meta(), page, report);
   return {};
@@ -75,8 +76,8 @@ Result<Faults> check_still(Session& session, tool::Console& console, const Check
     TRUSS_ASSIGN(const Image image,
                  Image::open(session.files, wanted.file, {.slot = static_cast<int>(wanted.slot)}));
     if (image.live() && attempt == 1) {
-      console.err << "boltctl: " << image.path() << ": being written" << image.holders()
-                  << ": checking the newest state without a lock\n";
+      console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
+                  << "; checking the newest state without a lock\n";
     }
     Faults faults;
     const bolt::FaultReport report = [&](const std::string& fault) {
@@ -116,7 +117,7 @@ void show(const Faults& faults, const std::vector<std::string>& next, tool::Form
   if (faults.count == 0) {
     console.out << "OK\n";
   } else {
-    console.out << faults.count << (faults.count == 1 ? " fault\n" : " faults\n");
+    console.out << faults.count << (faults.count == 1 ? " error\n" : " errors\n");
     console.out << "next: " << tool::command_line(next) << "\n";
   }
 }
@@ -125,19 +126,23 @@ void show(const Faults& faults, const std::vector<std::string>& next, tool::Form
 
 void add_check(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<CheckWanted>();
-  tool::Command& command = root.command("check", "check the whole file: exit code 0 or 1");
+  tool::Command& command = root.command("check", "check a file for corruption");
   command
       .describe(
-          "Checks both meta pages, that every page is reachable exactly once or free, page types, "
-          "bounds, and the order of keys. Names page and offset of each fault, the way to it, and "
-          "which keys are out of reach. Takes two bits of memory a page.")
+          "Checks both meta pages, page types, bounds and key order, and that every page is either "
+          "free or reachable exactly once. For each error, it prints the page, the offset, the "
+          "path from the root and the keys that are unreachable. Exits with 0 if the file is "
+          "intact and with 1 if it has errors. Uses two bits of memory per page.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .option("--from-page", "PAGE", "check only this page and all below it", &wanted->from_page)
-      .option("--threads", "N", "threads that walk the file; 0: one a processor", &wanted->threads)
-      .option("--show", "N", "faults to list at most", &wanted->show)
-      .example("Of a stopped member:", "boltctl check /var/lib/etcd/default")
-      .example("Of a snapshot without its hash:", "boltctl check backup.db")
-      .example("Of one part of the tree:", "boltctl check db --from-page 17")
+      .option("--from-page", "PAGE", "check only the subtree whose root is this page",
+              &wanted->from_page)
+      .option("--threads", "N", "number of threads that check the file; 0 uses one per CPU",
+              &wanted->threads)
+      .option("--show", "N", "maximum number of errors to list", &wanted->show)
+      .example("Check the database of a stopped member:", "boltctl check /var/lib/etcd/default")
+      .example("Check the database in a snapshot (this does not verify the snapshot's hash):",
+               "boltctl check backup.db")
+      .example("Check one subtree:", "boltctl check db --from-page 17")
       .run([&session, wanted](tool::Console& console) -> int {
         auto faults = check_still(session, console, *wanted);
         if (!faults) {

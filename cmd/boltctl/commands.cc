@@ -8,27 +8,28 @@ struct Commands::Impl {
   explicit Impl(const Environment& environment) : session(environment) {}
   Session session;
   tool::Command root{"boltctl",
-                     "look into, check, compact and mend bolt files, etcd's databases above all"};
+                     "inspect, check, compact and repair bolt files, such as etcd's database"};
 };
 
 Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl>(environment)) {
   tool::Command& root = impl_->root;
   Session& session = impl_->session;
   root.describe(
-      "FILE is a bolt file (bbolt's format, pages of 1 KiB to 16 MiB), or a data directory of etcd "
-      "or "
-      "of our member. Commands that only read never write a byte: they take a shared lock if "
-      "nobody "
-      "writes the file, none otherwise, and say who writes it. If the file was written to "
-      "meanwhile, a command reads it again or says so.");
+      "FILE is a bolt file (bbolt's format, with pages of 1 KiB to 16 MiB) or the data directory "
+      "of an etcd or Truss member. Read-only commands never modify the file. They take a shared "
+      "lock, unless another process is writing the file; in that case they name the process and "
+      "read without a lock. If the file changes during the read, the command retries or prints a "
+      "warning.");
   root.describe(
-      "Commands that write make a new file (--to), or replace the old one (--in-place) in one "
-      "step: "
-      "whatever happens, either the old file is there or the new one.");
+      "Commands that write either create a new file (--to) or replace the original atomically "
+      "(--in-place). After a crash, you have either the complete old file or the complete new "
+      "one.");
   tool::add_output_options(root, session.output);
-  root.exit_code(tool::kFoundWrong, "a check found faults, or the file changed while being read");
-  root.example("Is this db whole, and what fills it?", "boltctl check db && boltctl top db")
-      .example("Shrink the db of a member that is stopped:",
+  root.exit_code(tool::kFoundWrong,
+                 "a check found errors, or the file changed while it was being read");
+  root.example("Check a database for corruption, then see what uses its space:",
+               "boltctl check db && boltctl top db")
+      .example("Shrink the database of a stopped member:",
                "boltctl compact /var/lib/etcd/default --in-place");
   add_check(root, session);
   add_info(root, session);

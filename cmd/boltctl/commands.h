@@ -10,19 +10,21 @@
 
 namespace truss::boltctl {
 
-/// What the outside gives boltctl. Everything is borrowed.
+/// The operating system services that boltctl uses. References are borrowed and must outlive the
+/// commands.
 struct Environment {
   FileSystem& files;
   Clock& clock;
-  unsigned threads = 1;  ///< that walk a file at once
-  /// Gives the new file the owner and mode of the old one.
+  unsigned threads = 1;  ///< number of threads that walk a file in parallel
+  /// Gives the file `to` the owner and mode of the file `from`.
   std::function<Result<>(const std::string& from, const std::string& to)> keep_owner{};
-  /// Bytes of anonymous and file-backed memory in use, for `bench`.
+  /// Describes the anonymous and file-backed memory that the process uses, for `bench`.
   std::function<std::string()> resident{};
-  std::function<void(Duration)> sleep{};  ///< for `plot --follow`
-  /// A second name for a file. Errors: kUnimplemented where there can be none.
+  std::function<void(Duration)> sleep{};  ///< waits between the samples of `plot --follow`
+  /// Creates the hard link `to` for the file `from`. Errors: kUnimplemented if the link cannot be
+  /// created.
   std::function<Result<>(const std::string& from, const std::string& to)> link{};
-  /// Whether two names are those of one file.
+  /// Returns true if both paths refer to the same file.
   std::function<bool(const std::string& a, const std::string& b)> same_file{};
 };
 

@@ -32,10 +32,10 @@ struct CompactWanted {
 Result<> check_numbers(const CompactWanted& wanted) {
   if (wanted.page_size != 0 && !bolt::valid_page_size(wanted.page_size)) {
     return fail(Code::kInvalidArgument, "--page-size " + std::to_string(wanted.page_size) +
-                                            " is not a power of two in [1024, 65536]");
+                                            " is invalid: use a power of two from 1024 to 65536");
   }
   if (wanted.fill >= 0.1 && wanted.fill <= 1.0) return {};
-  return fail(Code::kInvalidArgument, "--fill must lie in [0.1, 1.0]");
+  return fail(Code::kInvalidArgument, "--fill must be between 0.1 and 1.0");
 }
 
 /// What the result will be about: all that is used, at the fill asked for.
@@ -47,10 +47,10 @@ void show_plan(Session& session, const Image& image, const CompactWanted& wanted
   tool::Record record;
   record.add("would compact", "file", image.path())
       .add("bytes now", "oldBytes", image.file_bytes())
-      .add("bytes then, about", "newBytes",
+      .add("estimated bytes after", "newBytes",
            static_cast<std::uint64_t>(static_cast<double>(used) / wanted.fill) +
                4 * image.page_size())
-      .add("free pages given back", "freePages", census.free_pages);
+      .add("free pages to reclaim", "freePages", census.free_pages);
   console.out << record.render(session.output.format());
 }
 
@@ -69,7 +69,8 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
     doubt = doubt_about_state(image);
     if (!doubt.empty() && wanted.out.in_place && wanted.out.discard) {
       return fail(Code::kFailedPrecondition,
-                  "bolt " + path + ": " + doubt + ": keep the original" +
+                  "bolt " + path + ": " + doubt +
+                      "; rerun without --discard-original to keep the original file" +
                       tool::next_line({"boltctl", "compact", wanted.file, "--in-place"}));
     }
     CompactOptions options = wanted.options(session);
@@ -98,24 +99,27 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
 void add_compact(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<CompactWanted>();
   tool::Command& command =
-      root.command("compact", "write a file anew, without free pages and with full ones");
+      root.command("compact", "shrink a file by rewriting it with full pages and no free pages");
   command
       .describe(
-          "The result is filled under a temporary name beside its place, checked, compared with "
-          "the "
-          "original, synced and moved to its name: a kill or power failure at any instant leaves "
-          "the old file or the new one. It keeps owner and mode.")
+          "Writes the result to a temporary file in the target directory, checks it, compares it "
+          "with the original, syncs it and renames it into place. A crash or power failure at any "
+          "point leaves either the old file or the new one. The owner and mode are preserved.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile);
   wanted->out.add_to(command);
-  command.option("--page-size", "BYTES", "of the result; 0: as it was", &wanted->page_size)
-      .option("--fill", "SHARE", "share of each page that is filled", &wanted->fill)
+  command
+      .option("--page-size", "BYTES",
+              "page size of the new file, in bytes; 0 keeps the current page size",
+              &wanted->page_size)
+      .option("--fill", "SHARE", "fraction of each page to fill, from 0.1 to 1.0", &wanted->fill)
       .choice("--freelist", "FORM",
-              "whether the result stores its free pages; as it was if not said", &wanted->freelist,
-              {"synced", "unsynced"})
-      .flag("--no-verify", "don't read the result back", &wanted->no_verify)
-      .example("A stopped member's db, the old one kept as db.original:",
+              "store the freelist in the new file (synced) or omit it (unsynced); by default, the "
+              "new file matches the original",
+              &wanted->freelist, {"synced", "unsynced"})
+      .flag("--no-verify", "skip reading the new file back to verify it", &wanted->no_verify)
+      .example("Compact a stopped member's database, and keep the old file as db.original:",
                "boltctl compact --in-place /var/lib/etcd/default")
-      .example("A small copy of a snapshot:", "boltctl compact backup.db --to small.db")
+      .example("Write a compacted copy of a snapshot:", "boltctl compact backup.db --to small.db")
       .run([&session, wanted](tool::Console& console) {
         auto code = run_compact(session, *wanted, console);
         return code ? *code : failed(session, console, code.error(), wanted->file);

@@ -54,8 +54,8 @@ Result<int> show(Session& session, const Image& image, const FreelistWanted& wan
   const bool stored = image.meta().freelist != bolt::kNoFreelist;
   tool::Record record;
   record.add("stored in the file", "stored", stored)
-      .add("page of the list", "page", stored ? image.meta().freelist : std::uint64_t{0})
-      .add("pages of the list", "pages", census.freelist_pages)
+      .add("first freelist page", "page", stored ? image.meta().freelist : std::uint64_t{0})
+      .add("freelist pages", "pages", census.freelist_pages)
       .add("free pages", "freePages", census.free_pages)
       .add("free bytes", "freeBytes", census.free_pages * image.page_size())
       .add("runs", "runs", std::uint64_t{census.free_runs.size()});
@@ -84,7 +84,7 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
     tool::Record plan;
     plan.add("would convert", "file", image.path())
         .add("freelist", "freelist", wanted.form)
-        .add("as it is already", "already", stored == synced);
+        .add("already in this form", "already", stored == synced);
     console.out << plan.render(session.output.format());
     return tool::kFine;
   }
@@ -114,15 +114,16 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
 }  // namespace
 
 void add_freelist(tool::Command& root, Session& session) {
-  tool::Command& freelist =
-      root.command("freelist", "the free pages: show them, store them or not");
-  freelist.example("How fragmented the free space is:", "boltctl freelist show db");
+  tool::Command& freelist = root.command(
+      "freelist", "show the free pages, or change whether the file stores its freelist");
+  freelist.example("See how fragmented the free space is:", "boltctl freelist show db");
   auto list = std::make_shared<FreelistWanted>();
   tool::Command& show_command =
-      freelist.command("show", "how many free pages, in runs of which length");
+      freelist.command("show", "count the free pages and the runs of consecutive free pages");
   show_command.argument("FILE", "bolt file or data directory", &list->file, tool::Hint::kFile)
-      .flag("--runs", "list every run", &list->runs)
-      .example("How fragmented the free space is:", "boltctl freelist show db")
+      .flag("--runs", "list every run of consecutive free pages instead of a histogram",
+            &list->runs)
+      .example("See how fragmented the free space is:", "boltctl freelist show db")
       .run([&session, list](tool::Console& console) {
         return with_image(session, console, list->file,
                           [&](const Image& image) { return show(session, image, *list, console); },
@@ -132,17 +133,19 @@ void add_freelist(tool::Command& root, Session& session) {
 
   auto wanted = std::make_shared<FreelistWanted>();
   wanted->form = "unsynced";
-  tool::Command& command =
-      freelist.command("convert", "store the list of free pages in the file, or leave it out");
+  tool::Command& command = freelist.command("convert", "add the freelist to a file, or remove it");
   command
       .describe(
-          "synced: opening is quick, each commit writes the list. unsynced: the opposite. etcd "
-          "leaves it out and takes either form; either way round nothing is lost.")
+          "A file with a stored (synced) freelist opens quickly, but every commit must write the "
+          "list. A file without one (unsynced) commits faster, but must be scanned when it is "
+          "opened. etcd does not store the freelist and accepts both forms. Conversion loses no "
+          "data in either direction.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .choice("--form", "FORM", "of the result", &wanted->form, {"synced", "unsynced"});
+      .choice("--form", "FORM", "store the freelist in the new file (synced) or omit it (unsynced)",
+              &wanted->form, {"synced", "unsynced"});
   wanted->out.add_to(command);
   command
-      .example("For programs that open the file often:",
+      .example("Store the freelist, so that the file opens faster:",
                "boltctl freelist convert db --form synced --in-place")
       .run([&session, wanted](tool::Console& console) {
         auto code = convert(session, *wanted, console);

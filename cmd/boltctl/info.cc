@@ -14,7 +14,7 @@ std::string freelist_text(std::uint64_t id) {
 }
 
 std::string meta_text(const MetaPage& page) {
-  if (!page.meta) return "damaged: " + page.fault;
+  if (!page.meta) return "corrupt: " + page.fault;
   const bolt::Meta& m = *page.meta;
   return "transaction " + std::to_string(m.txid) + ", root " + std::to_string(m.root) +
          ", freelist " + freelist_text(m.freelist) + ", high-water mark " +
@@ -97,10 +97,10 @@ void show_json(const Image& image, const std::optional<EtcdSummary>& summary,
 
 void add_info(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<InfoWanted>();
-  tool::Command& command =
-      root.command("info", "page size, both meta pages, and what an etcd db says of itself");
+  tool::Command& command = root.command(
+      "info", "show the page size, both meta pages, and etcd's revision, index and members");
   command.argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .example("Revision and consistent index of a stopped member:",
+      .example("Show the revision and consistent index of a stopped member:",
                "boltctl info /var/lib/etcd/default")
       .run([&session, wanted](tool::Console& console) {
         return with_image(session, console, wanted->file,

@@ -25,7 +25,7 @@ Result<> keep_owner(const std::string& from, const std::string& to) {
 
 Result<> second_name(const std::string& from, const std::string& to) {
   if (::link(from.c_str(), to.c_str()) == 0) return {};
-  return fail(Code::kUnimplemented, "no second name for " + from);
+  return fail(Code::kUnimplemented, "cannot create a hard link to " + from);
 }
 
 bool same_file(const std::string& a, const std::string& b) {

@@ -45,7 +45,8 @@ void print_elements(const ShownPage& page, std::ostream& out) {
     out << "  " << i << "  " << element_text(page, page.element(i)) << "\n";
   }
   if (page.header.count > page.count()) {
-    out << "  ... its header counts " << page.header.count << " elements, more than fit\n";
+    out << "  ... the page header claims " << page.header.count
+        << " elements, more than fit in the page\n";
   }
 }
 
@@ -71,11 +72,11 @@ void print_text(const ShownPage& page, bool hex, std::ostream& out) {
   const std::uint64_t offset = page.id * page.image.page_size();
   out << "page " << page.id << " at offset " << offset << ": " << type_name(header.flags) << ", "
       << header.count << " elements, " << header.overflow
-      << " overflow pages; in this state: " << page.use << "\n";
+      << " overflow pages; current use: " << page.use << "\n";
   if (page.id < bolt::kFirstDataPage) {
     out << "  " << meta_line(page.image.metas()[page.id]) << "\n";
   } else if (header.id != page.id) {
-    out << "  its header names page " << header.id << "\n";
+    out << "  the page header has a different page number: " << header.id << "\n";
   }
   if (page.has_freelist()) print_freelist(page.image, page.id, out);
   if (page.has_elements()) print_elements(page, out);
@@ -164,7 +165,7 @@ Result<std::vector<std::uint64_t>> wanted_ids(const Image& image, Places& places
 Result<int> show_pages(Session& session, const Image& image, const PageWanted& wanted,
                        tool::Console& console) {
   if (wanted.ids.empty() != wanted.all)
-    return fail(Code::kInvalidArgument, "say either page numbers or --all");
+    return fail(Code::kInvalidArgument, "specify either page numbers or --all, but not both");
   const tool::Format format = session.output.format();
   Places places(image, [&] { return census_of(session, console, image); });
   TRUSS_ASSIGN(const std::vector<std::uint64_t> ids, wanted_ids(image, places, wanted));
@@ -187,14 +188,15 @@ Result<int> show_pages(Session& session, const Image& image, const PageWanted& w
 
 void add_page(tool::Command& root, Session& session) {
   auto one = std::make_shared<PageWanted>();
-  tool::Command& page = root.command("page", "show what is in some pages, reachable or not");
+  tool::Command& page =
+      root.command("page", "show the contents of pages, including unreachable ones");
   page.argument("FILE", "bolt file or data directory", &one->file, tool::Hint::kFile)
-      .arguments("PAGE", "page numbers", &one->ids, 0)
-      .flag("--all", "all pages of this state, free ones too", &one->all)
-      .flag("--hex", "and the bytes", &one->hex)
-      .describe("With -o json one object a line.")
-      .example("A page that check complains about:", "boltctl page db 17 --hex")
-      .example("Everything, for other programs:", "boltctl page db --all -o json")
+      .arguments("PAGE", "numbers of the pages to show", &one->ids, 0)
+      .flag("--all", "show every page below the high-water mark, including free pages", &one->all)
+      .flag("--hex", "also print a hex dump of each page", &one->hex)
+      .describe("With -o json, prints one object per line.")
+      .example("Inspect a page that `boltctl check` reported:", "boltctl page db 17 --hex")
+      .example("Export all pages as JSON:", "boltctl page db --all -o json")
       .run([&session, one](tool::Console& console) {
         return with_image(
             session, console, one->file,

@@ -18,19 +18,20 @@ struct ItemWanted {
 
 Result<> check_words(const ItemWanted& w) {
   if (w.key_only && w.value_only)
-    return fail(Code::kInvalidArgument, "--key-only and --value-only exclude each other");
+    return fail(Code::kInvalidArgument, "--key-only and --value-only cannot be used together");
   if (w.raw && !w.key_only && !w.value_only)
-    return fail(Code::kInvalidArgument, "--raw needs --key-only or --value-only");
+    return fail(Code::kInvalidArgument, "--raw requires --key-only or --value-only");
   return {};
 }
 
 Result<PageElement> find_element(const ShownPage& page, const std::string& item) {
-  TRUSS_ASSIGN(const std::uint64_t index, parse_count(item, "the number of an element"));
+  TRUSS_ASSIGN(const std::uint64_t index, parse_count(item, "element index"));
   const std::uint64_t count = page.has_elements() ? page.count() : 0;
   if (index >= count) {
     return fail(Code::kInvalidArgument, "bolt " + page.image.path() + ": page " +
-                                            std::to_string(page.id) + " has elements [0, " +
-                                            std::to_string(count) + "), not " + item);
+                                            std::to_string(page.id) + " has no element " + item +
+                                            " (it has " + std::to_string(count) +
+                                            " elements, numbered from 0)");
   }
   const PageElement e = page.element(static_cast<std::uint32_t>(index));
   if (!e.readable) return Unexpected(page.explain(e));
@@ -70,7 +71,9 @@ Result<int> show_item(Session& session, const Image& image, const ItemWanted& wa
   const ShownPage page(image, places.of(id), id);
   TRUSS_ASSIGN(const PageElement e, find_element(page, wanted.item));
   if (wanted.raw && wanted.value_only && !page.leaf())
-    return fail(Code::kInvalidArgument, "elements of a branch page have no value");
+    return fail(
+        Code::kInvalidArgument,
+        "--raw --value-only requires a leaf page: the elements of a branch page have no value");
   if (wanted.raw) {
     console.out << (wanted.key_only ? e.kv.key : e.kv.value);
   } else {
@@ -84,15 +87,20 @@ Result<int> show_item(Session& session, const Image& image, const ItemWanted& wa
 void add_page_item(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<ItemWanted>();
   tool::Command& command =
-      root.command("page-item", "show one element of a page, reachable or not");
+      root.command("page-item", "show one element of a page, even if the page is unreachable");
   command.argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .argument("PAGE", "page number", &wanted->page)
-      .argument("ITEM", "number of the element, from 0", &wanted->item)
-      .flag("--key-only", "only its key", &wanted->key_only)
-      .flag("--value-only", "only its value; of a branch, the page below", &wanted->value_only)
-      .flag("--raw", "write the bytes of the key or value, nothing else", &wanted->raw)
-      .example("The third element of page 17:", "boltctl page-item db 17 2")
-      .example("A value of a page that nothing refers to, into a file:",
+      .argument("ITEM", "index of the element in the page, starting at 0", &wanted->item)
+      .flag("--key-only", "print only the element's key", &wanted->key_only)
+      .flag("--value-only",
+            "print only the element's value, or its child page number on a branch page",
+            &wanted->value_only)
+      .flag(
+          "--raw",
+          "write the raw bytes of the key or value to stdout; requires --key-only or --value-only",
+          &wanted->raw)
+      .example("Show the third element of page 17:", "boltctl page-item db 17 2")
+      .example("Save a value from an unreachable page to a file:",
                "boltctl page-item db 40 0 --value-only --raw >value")
       .run([&session, wanted](tool::Console& console) {
         return with_image(

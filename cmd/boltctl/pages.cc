@@ -87,12 +87,14 @@ Result<int> list_pages(Session& session, const Image& image, const PagesWanted& 
 
 void add_pages(tool::Command& root, Session& session) {
   auto list = std::make_shared<PagesWanted>();
-  tool::Command& pages = root.command("pages", "list all pages: type, elements, bucket");
+  tool::Command& pages =
+      root.command("pages", "list all pages with their type, element count and bucket");
   pages.argument("FILE", "bolt file or data directory", &list->file, tool::Hint::kFile)
-      .choice("--type", "TYPE", "only pages of this type", &list->type,
+      .choice("--type", "TYPE", "list only pages of this type", &list->type,
               {"free", "meta", "freelist", "leaf", "branch", "overflow", "lost"})
-      .describe("With -o json one object a line.")
-      .example("Pages that nothing refers to:", "boltctl pages db --type lost")
+      .describe("With -o json, prints one object per line.")
+      .example("List the pages that are neither reachable nor free:",
+               "boltctl pages db --type lost")
       .run([&session, list](tool::Console& console) {
         return with_image(
             session, console, list->file,

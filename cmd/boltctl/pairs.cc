@@ -165,7 +165,8 @@ Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::For
 Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Format format,
                       tool::Console& console) {
   if (wanted.words.size() < 2)
-    return fail(Code::kInvalidArgument, "say a bucket and a key, as in: get FILE key 12");
+    return fail(Code::kInvalidArgument,
+                "specify a bucket and a key, for example: boltctl get FILE key 12");
   const std::vector<std::string> words(wanted.words.begin(), wanted.words.end() - 1);
   TRUSS_ASSIGN(const auto names, resolve_bucket(image, words));
   const auto path = is_db_of_etcd(image) ? views(names) : std::vector<ByteView>();
@@ -176,7 +177,7 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
                                          : resolve_pair(image, bucket, path, word));
   if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // a wrong escape may be why
   if (!kv || kv->is_bucket) {
-    console.err << "boltctl: " << (kv ? "a bucket, not a value: " : "no such key: ")
+    console.err << "boltctl: " << (kv ? "the key names a bucket, not a value: " : "no such key: ")
                 << wanted.words.back() << "\n";
     return tool::kFoundWrong;
   }
@@ -219,11 +220,14 @@ void finish(tool::Command& command, Session& session, const std::shared_ptr<Pair
 
 void add_walk(tool::Command& command, PairsWanted& wanted, std::size_t at_least) {
   command.argument("FILE", "bolt file or data directory", &wanted.file, tool::Hint::kFile)
-      .arguments("BUCKET", "bucket, then those inside it", &wanted.words, at_least)
-      .option("--limit", "N", "stop after so many; 0: all", &wanted.limit)
-      .option("--prefix", "TEXT", "only keys that begin so", &wanted.prefix)
-      .flag("--reverse", "last key first", &wanted.reverse)
-      .flag("--raw", "decode nothing, show quoted bytes", &wanted.raw);
+      .arguments("BUCKET", "bucket name, followed by the names of nested buckets", &wanted.words,
+                 at_least)
+      .option("--limit", "N", "maximum number of keys to print; 0 prints all", &wanted.limit)
+      .option("--prefix", "TEXT", "print only keys that start with this prefix", &wanted.prefix)
+      .flag("--reverse", "print keys in descending order", &wanted.reverse)
+      .flag("--raw",
+            "print quoted bytes instead of decoding etcd's records; this reveals password hashes",
+            &wanted.raw);
 }
 
 }  // namespace
@@ -232,8 +236,8 @@ void add_pairs(tool::Command& root, Session& session) {
   auto keys = std::make_shared<PairsWanted>();
   tool::Command& keys_command = root.command("keys", "list the keys of a bucket");
   add_walk(keys_command, *keys, 0);
-  keys_command.example("Buckets of a file:", "boltctl keys db")
-      .example("The ten newest revisions of an etcd db:",
+  keys_command.example("List the top-level buckets:", "boltctl keys db")
+      .example("List the ten newest revisions of an etcd database:",
                "boltctl keys db key --reverse --limit 10");
   finish(keys_command, session, keys,
          [&session](const Image& image, const PairsWanted& w, tool::Console& c) {
@@ -243,16 +247,18 @@ void add_pairs(tool::Command& root, Session& session) {
   auto get = std::make_shared<PairsWanted>();
   tool::Command& get_command = root.command("get", "show the value of one key");
   get_command.argument("FILE", "bolt file or data directory", &get->file, tool::Hint::kFile)
-      .arguments("WORD", "bucket, those inside it, and last the key", &get->words)
-      .flag("--hex", "the key is written in hex digits", &get->hex)
-      .flag("--raw", "write the bytes of the value, nothing else", &get->raw)
+      .arguments("WORD", "bucket name, then the names of any nested buckets, then the key",
+                 &get->words)
+      .flag("--hex", "interpret the key argument as hexadecimal digits", &get->hex)
+      .flag("--raw", "write the raw bytes of the value to stdout; this reveals password hashes",
+            &get->raw)
       .describe(
-          "Buckets and keys are typed as they are printed: \\xNN stands for a byte, a/b for bucket "
-          "b inside a; put -- before a word that begins with a dash. In etcd's bucket key a "
-          "revision will do (12, "
-          "12_3, 12_3t), in lease the id in hex. Hashes of passwords come with --raw only.")
-      .example("What revision 12 wrote:", "boltctl get db key 12")
-      .example("The consistent index:", "boltctl get db meta consistent_index");
+          "Type bucket names and keys as boltctl prints them: \\xNN is one byte, and a/b is bucket "
+          "b inside bucket a. Put -- before an argument that starts with a dash. In etcd's `key` "
+          "bucket, you can give a revision as the key (12, 12_3, 12_3t). In the `lease` bucket, "
+          "you can give the lease ID in hexadecimal. Password hashes are shown only with --raw.")
+      .example("Show what revision 12 wrote:", "boltctl get db key 12")
+      .example("Show the consistent index:", "boltctl get db meta consistent_index");
   finish(get_command, session, get,
          [&session](const Image& image, const PairsWanted& w, tool::Console& c) {
            return print_one(image, w, session.output.format(), c);
@@ -260,15 +266,16 @@ void add_pairs(tool::Command& root, Session& session) {
 
   auto dump = std::make_shared<PairsWanted>();
   tool::Command& dump_command =
-      root.command("dump", "show the pairs of a bucket, or of the whole file, decoded");
+      root.command("dump", "print the decoded keys and values of a bucket or of the entire file");
   add_walk(dump_command, *dump, 0);
   dump_command.flag("--redact", tool::kRedactHelp, &dump->redact)
       .describe(
-          "With -o json one object a line. Users of etcd show with their roles and whether a "
-          "password is set; its hash comes with --raw only.")
-      .example("The newest change of an etcd db:", "boltctl dump db key --reverse --limit 1")
-      .example("Who may do what:", "boltctl dump db authRoles")
-      .example("Everything, for other programs:", "boltctl dump db -o json");
+          "With -o json, prints one object per line. For each etcd user, the output shows the "
+          "roles and whether a password is set. Password hashes are shown only with --raw.")
+      .example("Show the newest change in an etcd database:",
+               "boltctl dump db key --reverse --limit 1")
+      .example("Show the permissions of each role:", "boltctl dump db authRoles")
+      .example("Export the entire file as JSON:", "boltctl dump db -o json");
   finish(dump_command, session, dump,
          [&session](const Image& image, const PairsWanted& w, tool::Console& c) {
            return print_pairs(image, w, session.output.format(), true, c);

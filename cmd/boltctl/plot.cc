@@ -115,7 +115,7 @@ std::string draw_map(const Image& image, const Census& census) {
           static_cast<int>(static_cast<double>(rows) * kCell + 70));
   svg.text(10, 20,
            std::to_string(kinds.size()) + " pages of " + std::to_string(image.page_size()) +
-               " bytes, " + std::to_string(group) + " a cell");
+               " bytes, " + std::to_string(group) + " per cell");
   draw_legend(svg, kinds, image, 32);
   for (std::size_t cell = 0; cell < cells;) {
     const auto kind_at = [&](std::size_t c) {
@@ -158,16 +158,17 @@ Result<int> plot_growth(Session& session, const PlotWanted& wanted, tool::Consol
   const auto unknown = std::ranges::count_if(samples, [](const auto& s) { return !s.free_pages; });
   if (unknown > 0) {
     console.err << "boltctl: free pages not counted in " << unknown << " of " << samples.size()
-                << " looks: the file was written faster than it can be read\n";
+                << " samples: the file changed faster than it could be read\n";
   }
   return deliver(session, wanted, draw_growth(samples, wanted.file), console);
 }
 
 int run_plot(Session& session, const PlotWanted& wanted, tool::Console& console) {
   if (!wanted.to.empty() && !wanted.force && exists(session.files, wanted.to)) {
-    return failed(session, console,
-                  {Code::kFailedPrecondition, wanted.to + " is there already: --force replaces it"},
-                  wanted.file);
+    return failed(
+        session, console,
+        {Code::kFailedPrecondition, wanted.to + " already exists: use --force to overwrite it"},
+        wanted.file);
   }
   if (wanted.follow > 0) {
     const auto code = plot_growth(session, wanted, console);
@@ -192,16 +193,18 @@ void add_plot(tool::Command& root, Session& session) {
   command
       .describe(
           "An SVG picture, page by page from the top left. With --follow it shows how file size, "
-          "pages in use and free pages change instead, also of a file that a member writes, and "
-          "takes no lock. For a made-up run see bench --svg.")
+          "Draws the pages of the file as an SVG image, in order from the top left. With --follow, "
+          "it instead charts file size, used pages and free pages over time. That mode takes no "
+          "lock, so it works on a running member. To chart a synthetic workload, use `boltctl "
+          "bench --svg`.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .option("--to", "FILE", "write the picture there; otherwise to standard output", &wanted->to,
+      .option("--to", "FILE", "write the SVG image to this file instead of stdout", &wanted->to,
               tool::Hint::kFile)
-      .option("--follow", "SECONDS", "watch the file for so long and draw its growth",
+      .option("--follow", "SECONDS", "sample the file for this many seconds and chart its growth",
               &wanted->follow)
-      .flag("--force", "with --to: replace a file that is there", &wanted->force)
-      .example("Where the free space lies:", "boltctl plot db --to db.svg")
-      .example("How a member's file grows in ten minutes:",
+      .flag("--force", "overwrite the --to file if it already exists", &wanted->force)
+      .example("See where the free space is:", "boltctl plot db --to db.svg")
+      .example("Chart the growth of a member's database over ten minutes:",
                "boltctl plot /var/lib/etcd/default --follow 600 --to growth.svg")
       .run([&session, wanted](tool::Console& console) {
         return run_plot(session, *wanted, console);

@@ -11,7 +11,7 @@
 namespace truss::boltctl {
 namespace {
 
-struct SalvageWanted {
+struct SalvageArguments {
   std::string file;
   OutputFile out;
   bool no_stale = false;
@@ -21,10 +21,10 @@ struct SalvageWanted {
 struct Salvaged {
   SalvageReport report;
   Refilled refilled;
-  std::optional<schema::MissingHistory> missing;  ///< of an etcd db, refilled or not
-  std::string made;                               ///< the result; empty after a dry run
+  std::optional<schema::MissingHistory> missing;  ///< set for every etcd database
+  std::string made;                               ///< path of the result; empty after a dry run
 
-  /// Nothing tells how far the revisions went.
+  /// Returns true if the last revision of the original database cannot be determined.
   bool end_unknown() const {
     return !refilled.why_not.empty() || (report.end_unknown && !refilled.has_log);
   }
@@ -51,25 +51,26 @@ std::string keys_text(const schema::MissingHistory& missing) {
   return missing.key_count > kNamed ? out + " ..." : out;
 }
 
-/// What the log gave back, and what is missing all the same.
+/// Adds the replayed WAL entries, and the revisions that are still missing, to the report.
 void add_history(tool::Record& record, const Salvaged& salvaged) {
   if (!salvaged.missing) return;
   const Refilled& refilled = salvaged.refilled;
   if (refilled.first_entry > 0)
-    record.add("from the log, entries", "refilled",
+    record.add("entries replayed from the WAL", "refilled",
                std::to_string(refilled.first_entry) + " to " + std::to_string(refilled.last_entry));
   if (!refilled.why_not.empty())
-    record.add("nothing from the log, since", "notRefilled", refilled.why_not);
+    record.add("reason the WAL was not replayed", "notRefilled", refilled.why_not);
   std::string missing = revisions_text(salvaged.missing->revisions);
   const std::int64_t last = salvaged.missing->last;
   if (salvaged.end_unknown()) {
-    if (salvaged.missing->revisions.empty()) missing += " before the cut";
-    missing += "; what came after " + std::to_string(last) + " is not known";
+    if (salvaged.missing->revisions.empty()) missing += " in the recovered range";
+    missing += "; any revisions after " + std::to_string(last) + " are unknown";
     if (salvaged.report.named_revision > last)
-      missing += ", and went on to " + std::to_string(salvaged.report.named_revision) + " at least";
+      missing += " (the database reached at least revision " +
+                 std::to_string(salvaged.report.named_revision) + ")";
   }
   record.add("revisions missing", "missing", missing)
-      .add("keys that lack a version", "lacking", keys_text(*salvaged.missing));
+      .add("keys with a missing version", "lacking", keys_text(*salvaged.missing));
 }
 
 void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
@@ -88,7 +89,8 @@ void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
   json.end_array().field("keyCount", salvaged.missing->key_count);
 }
 
-/// What of its history the db at `path` lacks; nullopt for one that is not etcd's.
+/// Returns the history that is missing from the database at `path`, or nullopt if the file is not a
+/// readable etcd database.
 std::optional<schema::MissingHistory> missing_of(FileSystem& fs, const std::string& path) {
   const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
   if (!db) return std::nullopt;
@@ -104,19 +106,20 @@ tool::Record summary(const SalvageReport& r) {
   tool::Record record;
   record.add("pairs written", "pairs", r.pairs)
       .add("buckets written", "buckets", r.buckets)
-      .add("sound pages", "soundPages", r.sound_pages)
-      .add("damaged pages read in part", "mendedPages", r.mended_pages)
-      .add("elements lost in them", "lostElements", r.lost_elements)
-      .add("gaps that nothing filled", "openGaps", r.open_gaps)
-      .add("pages that nothing refers to, used", "orphanPages", r.orphan_pages)
-      .add("pairs from them, perhaps old", "orphanPairs", r.orphan_pairs)
-      .add("keys of them with several values", "conflicts", r.conflicts)
-      .add("such pages not used", "unusedOrphans", r.unused_orphans)
-      .add("whole", "whole", r.whole());
+      .add("intact pages", "soundPages", r.sound_pages)
+      .add("corrupt pages partly read", "mendedPages", r.mended_pages)
+      .add("elements lost in corrupt pages", "lostElements", r.lost_elements)
+      .add("gaps left unfilled", "openGaps", r.open_gaps)
+      .add("orphan pages used", "orphanPages", r.orphan_pages)
+      .add("pairs from orphan pages (may be stale)", "orphanPairs", r.orphan_pairs)
+      .add("orphan keys with conflicting values", "conflicts", r.conflicts)
+      .add("orphan pages not used", "unusedOrphans", r.unused_orphans)
+      .add("intact", "whole", r.whole());
   return record;
 }
 
-/// How a bucket of the result gets its right name, which only its owner knows.
+/// Returns the command that renames a recovered bucket, whose real name only the user knows.
+/// Returns an empty string if no bucket needs renaming.
 std::string rename_command(const Salvaged& salvaged) {
   const SalvageReport& r = salvaged.report;
   if (r.apart.empty() && (r.guessed.empty() || salvaged.missing)) return {};
@@ -130,17 +133,18 @@ std::string rename_command(const Salvaged& salvaged) {
 void print_guesses(const Salvaged& salvaged, std::ostream& out) {
   const SalvageReport& r = salvaged.report;
   if (r.homeless) {
-    out << "no top level was found" << (r.guessed.empty() ? "" : ": buckets are guessed:");
+    out << "no valid root bucket was found"
+        << (r.guessed.empty() ? "" : "; these top-level buckets are guesses:");
     for (const std::string& name : r.guessed) out << " " << tool::printable(name);
     out << "\n";
   }
   for (const auto& apart : r.apart) {
-    out << "bucket " << apart.bucket << ": " << apart.pairs << " pairs stand apart"
-        << (apart.by_page ? ", a bucket for each page" : "")
-        << ": nothing proves where they belonged, and they may have been deleted\n";
+    out << "bucket " << apart.bucket << ": " << apart.pairs << " pairs of unknown origin"
+        << (apart.by_page ? ", in one nested bucket per page" : "")
+        << "; their original bucket cannot be determined, and they may be deleted data\n";
   }
   const std::string rename = rename_command(salvaged);
-  if (!rename.empty()) out << "to give a bucket its name: " << rename << "\n";
+  if (!rename.empty()) out << "to rename a recovered bucket: " << rename << "\n";
 }
 
 void write_guesses(tool::JsonWriter& json, const Salvaged& salvaged) {
@@ -195,7 +199,8 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
   console.out << text << "\n";
 }
 
-/// Nobody is to take what is left of a range of revisions for all of it.
+/// Marks the missing revisions as compacted, so that no client mistakes a partial history for a
+/// complete one.
 Result<> mark_missing(FileSystem& fs, const std::string& path,
                       const schema::MissingHistory& missing) {
   if (missing.revisions.empty()) return {};
@@ -205,7 +210,8 @@ Result<> mark_missing(FileSystem& fs, const std::string& path,
   return tx.commit();
 }
 
-/// Completes an etcd db by the log, looks at what is missing then, and makes a snapshot of it.
+/// Replays the WAL into a salvaged etcd database and records which revisions are still missing.
+/// With `with_seal`, it also appends the hash that makes the file a snapshot.
 Result<> complete(Session& session, const std::string& source, bool with_seal, Replacement& result,
                   Salvaged& salvaged) {
   TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
@@ -220,8 +226,8 @@ Result<> complete(Session& session, const std::string& source, bool with_seal, R
   return with_seal && salvaged.missing ? seal(result.file()) : Result<>();
 }
 
-/// What to do with the result.
-std::vector<std::string> next_of(Session& session, const SalvageWanted& wanted,
+/// Returns the command to suggest after a salvage, or an empty list if there is none.
+std::vector<std::string> next_of(Session& session, const SalvageArguments& arguments,
                                  const Salvaged& salvaged) {
   const std::string& made = salvaged.made;
   if (made.empty()) return {};
@@ -229,14 +235,15 @@ std::vector<std::string> next_of(Session& session, const SalvageWanted& wanted,
     if (rename_command(salvaged).empty()) return {};
     return {"boltctl", "buckets", made};
   }
-  if (wanted.out.in_place) return {"walctl", "fsck", wanted.file};
-  const auto source = session.files.stat(wanted.file);
-  const std::string& near = source && source->directory ? wanted.file : made;
+  if (arguments.out.in_place) return {"walctl", "fsck", arguments.file};
+  const auto source = session.files.stat(arguments.file);
+  const std::string& near = source && source->directory ? arguments.file : made;
   return {"snapctl", "restore", made, "--data-dir", tool::beside(near, ".restored")};
 }
 
-Result<int> run_salvage(Session& session, const SalvageWanted& wanted, tool::Console& console) {
-  if (wanted.page_size != 0 && !bolt::readable_page_size(wanted.page_size))
+Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
+                        tool::Console& console) {
+  if (arguments.page_size != 0 && !bolt::readable_page_size(arguments.page_size))
     return fail(Code::kInvalidArgument, "--page-size must be a power of two from 1 KiB to 16 MiB");
   Salvaged salvaged;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
@@ -245,55 +252,61 @@ Result<int> run_salvage(Session& session, const SalvageWanted& wanted, tool::Con
       TRUSS_ASSIGN(const Image image,
                    Image::open(session.files, path,
                                {.pages_only = true,
-                                .page_size = static_cast<std::uint32_t>(wanted.page_size)}));
+                                .page_size = static_cast<std::uint32_t>(arguments.page_size)}));
       tool::Progress progress(console, session.clock, !session.output.no_progress, "salvaging",
                               image.file_bytes());
       SalvageOptions options;
-      options.stale = !wanted.no_stale;
+      options.stale = !arguments.no_stale;
       options.progress = [&](std::uint64_t pages) { progress.update(pages * image.page_size()); };
       TRUSS_ASSIGN(salvaged.report, salvage(image, result.file(), result.path(), options));
       if (image.moved_on()) return Unexpected(moved_on(path));
     }
-    return complete(session, path, !wanted.out.in_place, result, salvaged);
+    return complete(session, path, !arguments.out.in_place, result, salvaged);
   };
-  if (wanted.out.dry_run) {
-    TRUSS_TRY(write_scratch(session, console, wanted.file, wanted.out, write));
+  if (arguments.out.dry_run) {
+    TRUSS_TRY(write_scratch(session, console, arguments.file, arguments.out, write));
   } else {
     TRUSS_ASSIGN(const Written written,
-                 write_output(session, console, wanted.file, wanted.out, write));
-    console.err << "boltctl: written " << written.path << "\n";
+                 write_output(session, console, arguments.file, arguments.out, write));
+    console.err << "boltctl: wrote " << written.path << "\n";
     salvaged.made = written.path;
   }
-  show(salvaged, next_of(session, wanted, salvaged), session.output.format(), console);
+  show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
   return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;
 }
 
 }  // namespace
 
 void add_salvage(tool::Command& root, Session& session) {
-  auto wanted = std::make_shared<SalvageWanted>();
+  auto arguments = std::make_shared<SalvageArguments>();
   tool::Command& command =
-      root.command("salvage", "gather all that can be read of a damaged file into a fresh one");
+      root.command("salvage", "recover the readable data of a corrupt file into a new file");
   command
       .describe(
-          "Walks the tree as far as it goes, reads damaged leaf pages element by element, and "
-          "fills the gaps below lost pages with leaf pages that are proved to be of that bucket. "
-          "Those may be of an older state. Pages that only might belong into a gap stand apart, in "
-          "the buckets lost+found and lost+found-trees: see surgery rename-bucket. Exit code 0 if "
-          "nothing was wrong, 1 if the report has losses.")
+          "Walks the readable part of the tree and reads corrupt leaf pages element by element. "
+          "Where a lost page leaves a gap, it fills the gap from orphan pages (leaf pages that the "
+          "tree no longer references) that provably belong to the same bucket. Orphan pages may "
+          "hold stale data. Pages whose bucket is uncertain go into the buckets lost+found and "
+          "lost+found-trees; see `boltctl surgery rename-bucket`. Exits with 0 if the file was "
+          "intact and with 1 if the report lists corruption or losses.")
       .describe(
-          "An etcd db in its member's directory gets back what the log still holds, and the report "
-          "names the revisions that are missing all the same. With --to the result is a snapshot, "
-          "ready for snapctl restore.")
-      .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile);
-  wanted->out.add_to(command);
-  command.flag("--no-stale", "fill no gaps with pages that nothing refers to", &wanted->no_stale)
-      .option("--page-size", "BYTES", "if both meta pages are lost; 0: guess", &wanted->page_size)
-      .example("What is left of a db that etcd panics on:",
+          "If FILE is an etcd database in its member's data directory, salvage also replays the "
+          "entries that are still in the WAL, and reports the revisions that remain missing. With "
+          "--to, a salvaged etcd database is written as a snapshot that `snapctl restore` accepts.")
+      .argument("FILE", "bolt file or data directory", &arguments->file, tool::Hint::kFile);
+  arguments->out.add_to(command);
+  command
+      .flag("--no-stale", "do not fill gaps from orphan pages, which may hold stale data",
+            &arguments->no_stale)
+      .option("--page-size", "BYTES",
+              "page size, in bytes, to assume if both meta pages are corrupt; 0 detects it from "
+              "the file",
+              &arguments->page_size)
+      .example("Recover data from a database that makes etcd panic:",
                "boltctl salvage member/snap/db --to salvaged.db")
-      .run([&session, wanted](tool::Console& console) {
-        auto code = run_salvage(session, *wanted, console);
-        return code ? *code : failed(session, console, code.error(), wanted->file);
+      .run([&session, arguments](tool::Console& console) {
+        auto code = run_salvage(session, *arguments, console);
+        return code ? *code : failed(session, console, code.error(), arguments->file);
       });
 }
 

@@ -95,18 +95,20 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
 
 void add_scan(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<ScanWanted>();
-  root.command("scan", "show the pairs of every leaf page, reachable or not")
+  root.command("scan", "print the keys and values of every leaf page, including unreachable pages")
       .describe(
-          "Goes through the file page by page and asks no tree and no meta page, so it finds keys "
-          "where everything else gives up, and older revisions that nothing has overwritten yet: "
-          "those of free pages. With -o json one object a line.")
+          "Reads the file page by page, without using the tree or the meta pages. It therefore "
+          "finds keys in files that other commands cannot read, and old revisions in free pages "
+          "that have not been overwritten yet. With -o json, prints one object per line.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .option("--from", "REV", "only etcd's revisions from this one on", &wanted->from)
-      .option("--key", "PREFIX", "only revisions of etcd keys that begin so", &wanted->key)
+      .option("--from", "REV", "show only etcd revisions at or after this revision", &wanted->from)
+      .option("--key", "PREFIX", "show only revisions of etcd keys that start with this prefix",
+              &wanted->key)
       .flag("--redact", tool::kRedactHelp, &wanted->redact)
-      .example("Is a deleted key still somewhere in the file?",
+      .example("Find out whether a deleted key is still in the file:",
                "boltctl scan db --key /registry/secrets/default/")
-      .example("The last revisions of a db that etcd panics on:", "boltctl scan db --from 4700")
+      .example("Show the last revisions of a database that makes etcd panic:",
+               "boltctl scan db --from 4700")
       .run([&session, wanted](tool::Console& console) {
         return with_image(
             session, console, wanted->file,

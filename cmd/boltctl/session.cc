@@ -11,7 +11,8 @@
 namespace truss::boltctl {
 
 void add_state_option(tool::Command& command, std::int64_t* slot) {
-  command.option("--state", "PAGE", "read the state of meta page 0 or 1, not the newest", slot);
+  command.option("--state", "PAGE",
+                 "read the state in this meta page (0 or 1) instead of the newest state", slot);
 }
 
 std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path) {
@@ -30,7 +31,7 @@ std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& pat
 int failed(Session& session, tool::Console& console, Error error, const std::string& path) {
   error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
   const auto typed = tool::typed_with({});
-  const bool salvaged = std::ranges::count(typed, "salvage") > 0;  // nothing goes beyond that
+  const bool salvaged = std::ranges::count(typed, "salvage") > 0;  // do not suggest salvage again
   if (tool::exit_code_of(error) == tool::kCorruptInput && tool::next_after(error).empty())
     error.message += tool::next_line(salvaged ? next_for_nothing(session.files, path)
                                               : next_for_damage(session.files, path));
@@ -40,9 +41,10 @@ int failed(Session& session, tool::Console& console, Error error, const std::str
 
 Error moved_on(const std::string& path) {
   return {Code::kUnavailable,
-          "bolt " + path + ": written to each time it was read" + tool::held_by(path) +
-              ": nothing is known of it, and nothing was made. Take a copy first, or its program's "
-              "own backup" +
+          "bolt " + path + ": the file changed during every attempt to read it" +
+              tool::held_by(path) +
+              "; no result was produced. Work on a copy, or on a backup made by the program that "
+              "writes it" +
               tool::next_line({"snapctl", "cut", "--in-use", path, tool::beside(path, ".copy")})};
 }
 
@@ -50,9 +52,9 @@ std::string doubt_about_state(const Image& image) {
   const int other = 1 - image.slot();
   const MetaPage& page = image.metas()[static_cast<std::size_t>(other)];
   if (page.meta) return {};
-  return "meta page " + std::to_string(other) + " is damaged (" + page.fault +
-         "): what was read is the state of transaction " + std::to_string(image.meta().txid) +
-         ", perhaps not the last";
+  return "meta page " + std::to_string(other) + " is corrupt (" + page.fault +
+         "), so boltctl read the state of transaction " + std::to_string(image.meta().txid) +
+         ", which may not be the latest";
 }
 
 int with_image(Session& session, tool::Console& console, const std::string& path,
@@ -61,8 +63,8 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   auto image = Image::open(session.files, path, options);
   if (!image) return failed(session, console, image.error(), path);
   if (image->live()) {
-    console.err << "boltctl: " << image->path() << ": being written" << image->holders()
-                << ": reading the state of transaction " << image->meta().txid
+    console.err << "boltctl: " << image->path() << ": the file is being written" << image->holders()
+                << "; reading the state of transaction " << image->meta().txid
                 << " without a lock\n";
   }
   if (image->meta().page_size == 0) {
@@ -73,11 +75,12 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   }
   auto code = body(*image);
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
-  console.err << "boltctl: " << image->path()
-              << ": written to meanwhile, so the output may mix two states\nnext: "
-              << tool::command_line({"snapctl", "cut", "--in-use", image->path(),
-                                     tool::beside(image->path(), ".copy")})
-              << "\n";
+  console.err
+      << "boltctl: " << image->path()
+      << ": the file changed while it was being read, so the output may mix two states\nnext: "
+      << tool::command_line(
+             {"snapctl", "cut", "--in-use", image->path(), tool::beside(image->path(), ".copy")})
+      << "\n";
   return tool::kFoundWrong;
 }
 
@@ -90,9 +93,10 @@ Census census_of(Session& session, tool::Console& console, const Image& image) {
 
 int verdict(Session& session, tool::Console& console, const Census& census, const Image& image) {
   if (census.faults == 0) return tool::kFine;
-  if (image.moved_on()) return tool::kFoundWrong;  // no damage; with_image() says what it is
-  console.err << "boltctl: " << census.faults << (census.faults == 1 ? " fault" : " faults")
-              << ", what lies behind is not counted: " << census.first_fault
+  // Not corruption; with_image() reports the write.
+  if (image.moved_on()) return tool::kFoundWrong;
+  console.err << "boltctl: " << census.faults << (census.faults == 1 ? " error" : " errors")
+              << " found, so the output omits unreadable pages; first error: " << census.first_fault
               << "\nnext: " << tool::command_line(next_for_damage(session.files, image.path()))
               << "\n";
   return tool::kFoundWrong;

@@ -16,18 +16,18 @@
 
 namespace truss::boltctl {
 
-using namespace bolttool;  // what the commands are about
+using namespace bolttool;  // the library that implements the commands
 
-/// What every command of boltctl has at hand.
+/// State that all boltctl commands share.
 struct Session : tool::Session {
   explicit Session(const Environment& with)
       : tool::Session{with.files, with.clock}, environment(with) {}
 
   Environment environment;
-  tool::PrivateFiles temporaries{files};  ///< for a result that has no name yet
+  tool::PrivateFiles temporaries{files};  ///< holds results until they are renamed into place
 };
 
-// Each adds one command, or a few of a kind, to the root.
+// Each function registers one command, or a group of related commands, under `root`.
 void add_check(tool::Command& root, Session& session);
 void add_info(tool::Command& root, Session& session);
 void add_stats(tool::Command& root, Session& session);
@@ -44,42 +44,45 @@ void add_salvage(tool::Command& root, Session& session);
 void add_bench(tool::Command& root, Session& session);
 void add_plot(tool::Command& root, Session& session);
 
-/// The option `--state 0|1` of commands that read.
+/// Adds the option `--state 0|1`, which selects a meta page, to a read-only command.
 void add_state_option(tool::Command& command, std::int64_t* slot);
 
-/// What to do about a damaged file: the member's log may have it all, else what is left is
-/// gathered.
+/// Returns the command to suggest for a corrupt file: `walctl fsck` if the file belongs to a member
+/// with a WAL, which may still hold all the data, and `boltctl salvage` otherwise.
 std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path);
-/// What to do where nothing can be gathered: the log of its member may still say what was written;
-/// of a lone file only a backup is left.
+/// Returns the command to suggest when salvage recovered nothing: `walctl log` if the file belongs
+/// to a member with a WAL, and restoring a backup otherwise.
 std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& path);
 
-/// Says on stderr what went wrong, and what to do then; the exit code for it.
-/// \param path  the file that was asked for
+/// Prints the error and a suggested next command to stderr, and returns the exit code.
+/// \param path  the file or data directory that the user named
 int failed(Session& session, tool::Console& console, Error error, const std::string& path);
 
-/// The refusal for a file that was written to each time it was read.
+/// Returns the error for a file that another process modified during every attempt to read it.
 Error moved_on(const std::string& path);
 
-/// Why the state that is read may not be the last one that was committed; empty if it is.
+/// Returns a warning if the other meta page is corrupt, because the state being read may then not
+/// be the last committed one. Returns an empty string otherwise.
 std::string doubt_about_state(const Image& image);
 
-/// Opens the file, runs `body`, and says so if the file is or was being written meanwhile.
-/// Exit code kFoundWrong if what was shown may mix two states.
+/// Opens the file and runs `body`. Warns on stderr if another process is writing the file. Returns
+/// the exit code of `body`, or kFoundWrong if the file changed so that the output may mix two
+/// states.
 int with_image(Session& session, tool::Console& console, const std::string& path,
                const std::function<Result<int>(const Image&)>& body,
                const Image::Options& options = {});
 
-/// take_census() with a progress bar.
+/// Runs take_census() with a progress bar.
 Census census_of(Session& session, tool::Console& console, const Image& image);
 
-/// Says on stderr what the census met with, and what to do about it. Returns the exit code.
+/// Prints the errors that the census found, and a suggested next command, to stderr. Returns the
+/// exit code.
 int verdict(Session& session, tool::Console& console, const Census& census, const Image& image);
 
-/// Name of a page's type by its flags.
+/// Returns the name of the page type that the flags of a page header indicate.
 const char* type_name(std::uint16_t flags);
 
-/// What a file holds beyond bolt's own: see etcd.h.
+/// Formats the names of nested buckets as a printable path, such as `a/b`.
 std::string shown_path(const std::vector<ByteView>& buckets);
 
 }  // namespace truss::boltctl

@@ -12,7 +12,7 @@ Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::st
   Refilled out;
   const auto own = tool::db_of(fs, source);
   const auto where = waltool::locate(fs, source);
-  if (!own || !where || where->db != *own) return out;  // a copy: the log beside it is another's
+  if (!own || !where || where->db != *own) return out;  // a nearby WAL does not belong to a copy
   TRUSS_ASSIGN(waltool::Refill given, waltool::refill(fs, *where, db));
   out.has_log = true;
   out.first_entry = given.first.value();
@@ -22,14 +22,16 @@ Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::st
 }
 
 Result<> seal(File& image) {
-  constexpr std::size_t kPiece = 1 << 20;
+  constexpr std::size_t kChunkBytes = 1 << 20;
   TRUSS_ASSIGN(const std::uint64_t size, image.size());
   snap::ImageHasher hasher;
-  std::string piece(kPiece, '\0');
+  std::string chunk(kChunkBytes, '\0');
   for (std::uint64_t at = 0; at < size;) {
-    TRUSS_ASSIGN(const std::size_t got, image.pread(piece, at));
-    if (got == 0) return fail(Code::kCorruption, "the file shrank while being read");
-    hasher.update(ByteView(piece).substr(0, got));
+    TRUSS_ASSIGN(const std::size_t got, image.pread(chunk, at));
+    if (got == 0)
+      return fail(Code::kCorruption,
+                  "the salvaged file shrank while its SHA-256 hash was being computed");
+    hasher.update(ByteView(chunk).substr(0, got));
     at += got;
   }
   const snap::ImageHash hash = hasher.finish();

@@ -4,21 +4,21 @@
 
 #include "truss/common/file_system.h"
 
-/// What makes a snapshot of a salvaged db: what the member's log still holds, and a SHA-256.
+/// Turns a salvaged database into a snapshot: replays the member's WAL and appends a SHA-256 hash.
 namespace truss::boltctl {
 
-/// What a member's log gave back to a salvaged db.
+/// The result of replaying a member's WAL into a salvaged database.
 struct Refilled {
-  std::uint64_t first_entry = 0;  ///< applied again; 0: none
+  std::uint64_t first_entry = 0;  ///< index of the first replayed entry; 0 if none
   std::uint64_t last_entry = 0;
-  std::string why_not{};  ///< if the log can't give back what is missing
+  std::string why_not{};  ///< why the WAL cannot restore the missing data, if so
   bool has_log = false;
 };
 
-/// Gives `db`, salvaged from `source`, what the log beside that still holds; nothing if there is
-/// none.
+/// Replays into `db`, which was salvaged from `source`, the entries that are still in the WAL of
+/// the member that owns `source`. Does nothing if `source` is not a member's database.
 Result<Refilled> refill(FileSystem& files, const std::string& source, const std::string& db);
-/// Puts the SHA-256 behind an image that makes a snapshot of it.
+/// Appends the SHA-256 hash that turns a database file into a snapshot.
 Result<> seal(File& image);
 
 }  // namespace truss::boltctl

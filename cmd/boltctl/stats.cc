@@ -94,7 +94,7 @@ tool::Record totals(const Image& image, const Census& census) {
       .add("leaf bytes used", "leafUsedBytes", t.leaf_used)
       .add("branch bytes used", "branchUsedBytes", t.branch_used)
       .add("tree pages filled", "fillPercent", percent(t.leaf_used + t.branch_used, room))
-      .add("file that is tree", "treePercent",
+      .add("share of file used by trees", "treePercent",
            percent(census.reachable_pages * image.page_size(), image.file_bytes()))
       .also("fillShare", share(t.leaf_used + t.branch_used, room))
       .also("treeShare", share(census.reachable_pages * image.page_size(), image.file_bytes()));
@@ -121,13 +121,15 @@ void add(tool::Command& command, Session& session, const Show& show) {
 }  // namespace
 
 void add_stats(tool::Command& root, Session& session) {
-  add(root.command("stats", "pages, fill, free space of the whole file")
-          .example("How much a compaction would give back:", "boltctl stats db"),
+  add(root.command("stats", "show page counts, page fill and free space for the entire file")
+          .example("See how much space `boltctl compact` would reclaim:", "boltctl stats db"),
       session, [&session](const Image& image, const Census& census) {
         return totals(image, census).render(session.output.format());
       });
-  add(root.command("buckets", "every bucket with its pairs, pages and bytes, nested ones too")
-          .example("Of an etcd db:", "boltctl buckets -o table member/snap/db"),
+  add(root.command("buckets",
+                   "list all buckets, including nested ones, with their key counts and sizes")
+          .example("List the buckets of an etcd database:",
+                   "boltctl buckets -o table member/snap/db"),
       session, [&session](const Image&, const Census& census) {
         return bucket_table(census).render(session.output.format());
       });

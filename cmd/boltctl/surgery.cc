@@ -13,7 +13,7 @@
 namespace truss::boltctl {
 namespace {
 
-struct SurgeryWanted {
+struct SurgeryArguments {
   std::string file;
   OutputFile out;
   std::uint64_t from = 0, to = 0, page = 0, first = 0, last = 0, slot = 0;
@@ -21,12 +21,14 @@ struct SurgeryWanted {
   bool no_freelist = false;
   std::string bucket, new_name;
   bool flatten = false;
-  std::uint64_t stayed = 0;  ///< pairs that a renaming left where they were
+  std::uint64_t stayed = 0;  ///< pairs that rename-bucket did not move
 };
 
-using Cut = std::function<Result<>(Session&, const Image&, const SurgeryWanted&, Replacement&)>;
+using Operation =
+    std::function<Result<>(Session&, const Image&, const SurgeryArguments&, Replacement&)>;
 
-/// Says what check finds in the result: surgery is seldom the last step.
+/// Checks the file at `path` and adds the remaining errors to the report, because one surgery
+/// operation rarely repairs everything.
 void add_state(tool::Record& record, Session& session, const std::string& path) {
   std::string first;
   std::uint64_t faults = 1;
@@ -40,53 +42,53 @@ void add_state(tool::Record& record, Session& session, const std::string& path) 
   } else {
     first = image.error().message;
   }
-  record.add("faults left", "faults", faults);
-  if (!first.empty()) record.add("first of them", "firstFault", first);
+  record.add("errors remaining", "faults", faults);
+  if (!first.empty()) record.add("first error", "firstFault", first);
 }
 
-Result<int> operate(Session& session, const SurgeryWanted& wanted, const Cut& cut,
+Result<int> operate(Session& session, const SurgeryArguments& arguments, const Operation& operation,
                     tool::Console& console) {
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     TRUSS_TRY(copy_file(session.files, path, result.file()));
-    return cut(session, image, wanted, result);
+    return operation(session, image, arguments, result);
   };
   tool::Record record;
-  if (wanted.out.dry_run) {
-    // The same work, and its result thrown away.
-    const std::string path = db_path(session.files, wanted.file);
-    const std::string target = wanted.out.to.empty() ? path : wanted.out.to;
+  if (arguments.out.dry_run) {
+    // A dry run performs the operation on a temporary copy and then deletes the copy.
+    const std::string path = db_path(session.files, arguments.file);
+    const std::string target = arguments.out.to.empty() ? path : arguments.out.to;
     TRUSS_ASSIGN(Replacement scratch,
-                 write_scratch(session, console, wanted.file, wanted.out, write));
+                 write_scratch(session, console, arguments.file, arguments.out, write));
     record.add("would write", "file", target);
     add_state(record, session, scratch.path());
   } else {
     TRUSS_ASSIGN(const Written written,
-                 write_output(session, console, wanted.file, wanted.out, write));
+                 write_output(session, console, arguments.file, arguments.out, write));
     record.add("written", "file", written.path);
     if (!written.original.empty()) record.add("original", "original", written.original);
     add_state(record, session, written.path);
   }
-  if (wanted.stayed > 0)
-    record.add("pairs not moved, their keys being taken", "stayed", wanted.stayed);
+  if (arguments.stayed > 0)
+    record.add("pairs not moved because of key conflicts", "stayed", arguments.stayed);
   console.out << record.render(session.output.format());
   return tool::kFine;
 }
 
 tool::Command& add(tool::Command& surgery, Session& session, const char* name, const char* summary,
-                   const std::shared_ptr<SurgeryWanted>& wanted, const Cut& cut) {
+                   const std::shared_ptr<SurgeryArguments>& arguments, const Operation& operation) {
   tool::Command& command = surgery.command(name, summary);
-  command.argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile);
-  wanted->out.add_to(command);
-  command.run([&session, wanted, cut](tool::Console& console) {
-    auto code = operate(session, *wanted, cut, console);
-    return code ? *code : failed(session, console, code.error(), wanted->file);
+  command.argument("FILE", "bolt file or data directory", &arguments->file, tool::Hint::kFile);
+  arguments->out.add_to(command);
+  command.run([&session, arguments, operation](tool::Console& console) {
+    auto code = operate(session, *arguments, operation, console);
+    return code ? *code : failed(session, console, code.error(), arguments->file);
   });
   return command;
 }
 
-Result<> update_meta(const Image& image, const SurgeryWanted& w, File& file) {
-  if (w.slot > 1) return fail(Code::kInvalidArgument, "there are meta pages 0 and 1 only");
+Result<> update_meta(const Image& image, const SurgeryArguments& w, File& file) {
+  if (w.slot > 1) return fail(Code::kInvalidArgument, "--meta must be 0 or 1");
   const MetaPage& page = image.metas()[w.slot];
   bolt::Meta meta = page.meta ? *page.meta : image.meta();
   meta.root = w.root.value_or(meta.root);
@@ -104,88 +106,96 @@ Result<> rebuild(Session& session, const Image& image, Replacement& result) {
   });
 }
 
-void add_page_cuts(tool::Command& surgery, Session& session) {
-  auto copy = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "copy-page", "write one page, and its overflow pages, over another", copy,
-      [](Session&, const Image& image, const SurgeryWanted& w, Replacement& result) -> Result<> {
+void add_page_operations(tool::Command& surgery, Session& session) {
+  auto copy = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "copy-page", "copy a page and its overflow pages over another page", copy,
+      [](Session&, const Image& image, const SurgeryArguments& w, Replacement& result) -> Result<> {
         if (w.from == 0 || w.to == 0)
-          return fail(Code::kInvalidArgument, "say which pages: --from and --onto");
+          return fail(Code::kInvalidArgument,
+                      "copy-page requires --from and --onto, each with a page number of 2 or more");
         return copy_page(image, result.file(), w.from, w.to);
       })
-      .option("--from", "PAGE", "page to copy", &copy->from)
-      .option("--onto", "PAGE", "page to write over", &copy->to)
-      .example("An older copy of a damaged page:",
-               "boltctl surgery copy-page db --from 40 --onto 17 --to mended.db");
+      .option("--from", "PAGE", "number of the page to copy", &copy->from)
+      .option("--onto", "PAGE", "number of the page to overwrite", &copy->to)
+      .example("Replace a corrupt page with an older copy:",
+               "boltctl surgery copy-page db --from 40 --onto 17 --to repaired.db");
 
-  auto clear = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "clear-elements", "take elements out of a leaf or branch page", clear,
-      [](Session&, const Image& image, const SurgeryWanted& w, Replacement& result) -> Result<> {
+  auto clear = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "clear-elements", "remove a range of elements from a leaf or branch page",
+      clear,
+      [](Session&, const Image& image, const SurgeryArguments& w, Replacement& result) -> Result<> {
         if (w.page == 0 || w.last == 0)
-          return fail(Code::kInvalidArgument, "say which elements: --page, --first and --last");
+          return fail(Code::kInvalidArgument,
+                      "clear-elements requires --page and --last, each greater than 0");
         return clear_elements(image, result.file(), w.page, w.first, w.last);
       })
-      .option("--page", "PAGE", "page to change", &clear->page)
-      .option("--first", "N", "first element to take out, from 0", &clear->first)
-      .option("--last", "N", "one past the last of them", &clear->last)
-      .example("The third and fourth element of page 17:",
-               "boltctl surgery clear-elements db --page 17 --first 2 --last 4 --to mended.db");
+      .option("--page", "PAGE", "number of the page to remove elements from", &clear->page)
+      .option("--first", "N", "index of the first element to remove, starting at 0", &clear->first)
+      .option("--last", "N", "index at which to stop removing elements; this element is kept",
+              &clear->last)
+      .example("Remove the third and fourth elements of page 17:",
+               "boltctl surgery clear-elements db --page 17 --first 2 --last 4 --to repaired.db");
 
-  auto empty = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "clear-page", "take all elements out of a leaf page", empty,
-      [](Session&, const Image& image, const SurgeryWanted& w, Replacement& result) {
+  auto empty = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "clear-page", "remove all elements from a leaf page", empty,
+      [](Session&, const Image& image, const SurgeryArguments& w, Replacement& result) {
         return clear_page(image, result.file(), w.page);
       })
-      .option("--page", "PAGE", "page to empty", &empty->page)
-      .example("If nothing on page 17 is to be kept:",
-               "boltctl surgery clear-page db --page 17 --to mended.db");
+      .option("--page", "PAGE", "number of the leaf page to empty", &empty->page)
+      .example("Discard everything on page 17:",
+               "boltctl surgery clear-page db --page 17 --to repaired.db");
 }
 
-void add_meta_cuts(tool::Command& surgery, Session& session) {
-  auto revert = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "revert-meta", "go back to the state before the last transaction", revert,
-      [](Session&, const Image& image, const SurgeryWanted&, Replacement& result) {
+void add_meta_operations(tool::Command& surgery, Session& session) {
+  auto revert = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "revert-meta", "roll back to the state before the last transaction", revert,
+      [](Session&, const Image& image, const SurgeryArguments&, Replacement& result) {
         return revert_meta(image, result.file());
       })
-      .example("After a last transaction that did damage:",
+      .example("Undo a transaction that corrupted the file:",
                "boltctl surgery revert-meta db --to before.db");
 
-  auto update = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "update-meta", "set fields of a meta page, and its checksum", update,
-      [](Session&, const Image& image, const SurgeryWanted& w, Replacement& result) {
+  auto update = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "update-meta", "set fields of a meta page and recompute its checksum",
+      update,
+      [](Session&, const Image& image, const SurgeryArguments& w, Replacement& result) {
         return update_meta(image, w, result.file());
       })
-      .option("--meta", "PAGE", "meta page 0 or 1", &update->slot)
-      .option("--root", "PAGE", "root of the top level", &update->root)
-      .option("--freelist", "PAGE", "page of the freelist", &update->freelist)
-      .flag("--no-freelist", "no freelist is stored", &update->no_freelist)
-      .option("--high-water", "PAGE", "one past the last page", &update->high_water)
-      .option("--txid", "N", "transaction", &update->txid)
-      .example("A root found with `boltctl pages`:",
-               "boltctl surgery update-meta db --meta 0 --root 12 --to mended.db");
+      .option("--meta", "PAGE", "meta page to update: 0 or 1", &update->slot)
+      .option("--root", "PAGE", "set the page number of the root bucket", &update->root)
+      .option("--freelist", "PAGE", "set the page number of the freelist", &update->freelist)
+      .flag("--no-freelist", "record in the meta page that the file stores no freelist",
+            &update->no_freelist)
+      .option("--high-water", "PAGE",
+              "set the high-water mark, which is the number of the last allocated page plus one",
+              &update->high_water)
+      .option("--txid", "N", "set the transaction ID", &update->txid)
+      .example("Point meta page 0 at a root page found with `boltctl pages`:",
+               "boltctl surgery update-meta db --meta 0 --root 12 --to repaired.db");
 }
 
-void add_freelist_cuts(tool::Command& surgery, Session& session) {
-  auto abandon = std::make_shared<SurgeryWanted>();
+void add_freelist_operations(tool::Command& surgery, Session& session) {
+  auto abandon = std::make_shared<SurgeryArguments>();
   add(surgery, session, "abandon-freelist",
-      "forget a stored freelist; free pages are found by a scan", abandon,
-      [](Session&, const Image& image, const SurgeryWanted&, Replacement& result) {
+      "discard the stored freelist, so that the next open scans for free pages", abandon,
+      [](Session&, const Image& image, const SurgeryArguments&, Replacement& result) {
         return abandon_freelist(image, result.file());
       })
-      .example("If check complains about free pages:",
-               "boltctl surgery abandon-freelist db --to mended.db");
+      .example("Repair a file for which `boltctl check` reports freelist errors:",
+               "boltctl surgery abandon-freelist db --to repaired.db");
 
-  auto again = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "rebuild-freelist", "find the free pages by a scan and store their list",
-      again,
-      [](Session& with, const Image& image, const SurgeryWanted&, Replacement& result) {
+  auto again = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "rebuild-freelist", "scan for free pages and store a new freelist", again,
+      [](Session& with, const Image& image, const SurgeryArguments&, Replacement& result) {
         return rebuild(with, image, result);
       })
-      .example("Beside the damaged file:", "boltctl surgery rebuild-freelist db --to mended.db");
+      .example("Write a copy with a rebuilt freelist:",
+               "boltctl surgery rebuild-freelist db --to repaired.db");
 }
 
-/// The names of a bucket that need not be there yet.
+/// Parses the path of the destination bucket, which does not have to exist yet.
 Result<std::vector<std::string>> names_of_target(const Image& image, const std::string& word) {
-  if (auto there = resolve_bucket(image, {word})) return there;
+  if (auto existing = resolve_bucket(image, {word})) return existing;
   std::vector<std::string> names;
   std::istringstream parts(word);
   for (std::string part; std::getline(parts, part, '/');) {
@@ -194,13 +204,15 @@ Result<std::vector<std::string>> names_of_target(const Image& image, const std::
   return names;
 }
 
-Result<> move_in_copy(Session& session, const Image& image, SurgeryWanted& w, Replacement& result) {
-  if (w.bucket.empty()) return fail(Code::kInvalidArgument, "say which bucket: --bucket");
+Result<> move_in_copy(Session& session, const Image& image, SurgeryArguments& w,
+                      Replacement& result) {
+  if (w.bucket.empty())
+    return fail(Code::kInvalidArgument, "--bucket is required: name the bucket to change");
   BucketMove move;
   move.flatten = w.flatten;
   TRUSS_ASSIGN(move.from, resolve_bucket(image, {w.bucket}));
   TRUSS_ASSIGN(move.to, names_of_target(image, w.new_name));
-  // A snapshot's SHA-256 would no longer be right.
+  // Drop a snapshot's trailing SHA-256 hash, which the change would invalidate.
   TRUSS_TRY(result.file().truncate(image.file_pages() * image.page_size()));
   return result.lend([&](const std::string& path) -> Result<> {
     const bool unsynced = image.meta().freelist == bolt::kNoFreelist;
@@ -212,31 +224,38 @@ Result<> move_in_copy(Session& session, const Image& image, SurgeryWanted& w, Re
   });
 }
 
-void add_bucket_cuts(tool::Command& surgery, Session& session) {
-  constexpr const char* kBucketHelp = "as `boltctl buckets` prints it";
-  auto renamed = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "rename-bucket", "give a bucket another name or place", renamed,
-      [renamed](Session& with, const Image& image, const SurgeryWanted& w,
+void add_bucket_operations(tool::Command& surgery, Session& session) {
+  constexpr const char* kBucketHelp =
+      "path of the bucket to change, as `boltctl buckets` prints it";
+  auto renamed = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "rename-bucket", "rename a bucket, or move it into another bucket", renamed,
+      [renamed](Session& with, const Image& image, const SurgeryArguments& w,
                 Replacement& result) -> Result<> {
-        if (w.new_name.empty()) return fail(Code::kInvalidArgument, "say the new name: --as");
+        if (w.new_name.empty())
+          return fail(Code::kInvalidArgument, "--as is required: give the bucket's new name");
         return move_in_copy(with, image, *renamed, result);
       })
       .describe(
-          "A bucket that is there already gets the keys that it lacks. A pair whose key has "
-          "another value there stays where it was, and is counted.")
+          "If the destination bucket exists, the two buckets are merged. A key that has a "
+          "different value in the destination stays in the source bucket, and the report counts "
+          "it.")
       .option("--bucket", "NAME", kBucketHelp, &renamed->bucket)
-      .option("--as", "NAME", "the new name; a/b is b inside a", &renamed->new_name)
-      .flag("--flatten", "move what the buckets directly inside hold, not them", &renamed->flatten)
+      .option("--as", "NAME", "new path of the bucket; a/b means bucket b inside bucket a",
+              &renamed->new_name)
+      .flag("--flatten",
+            "move the contents of the directly nested buckets into the destination, instead of "
+            "moving those buckets",
+            &renamed->flatten)
       .example(
-          "What salvage has set apart, once you know where it belongs:",
+          "Move salvaged data into the bucket where it belongs:",
           "boltctl surgery rename-bucket salvaged.db --bucket lost+found --as index --in-place");
-  auto removed = std::make_shared<SurgeryWanted>();
-  add(surgery, session, "remove-bucket", "take a bucket out, with all in it", removed,
-      [removed](Session& with, const Image& image, const SurgeryWanted&, Replacement& result) {
+  auto removed = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "remove-bucket", "delete a bucket and everything in it", removed,
+      [removed](Session& with, const Image& image, const SurgeryArguments&, Replacement& result) {
         return move_in_copy(with, image, *removed, result);
       })
       .option("--bucket", "NAME", kBucketHelp, &removed->bucket)
-      .example("What salvage has set apart, if none of it is wanted:",
+      .example("Discard the salvaged data of unknown origin:",
                "boltctl surgery remove-bucket salvaged.db --bucket lost+found --to clean.db");
 }
 
@@ -244,20 +263,19 @@ void add_bucket_cuts(tool::Command& surgery, Session& session) {
 
 void add_surgery(tool::Command& root, Session& session) {
   tool::Command& surgery =
-      root.command("surgery", "change single pages or buckets, in a copy of the file");
+      root.command("surgery", "edit individual pages or buckets in a copy of the file");
   surgery
       .describe(
-          "For files that nothing else helps: salvage is nearly always the better way. Each "
-          "operation "
-          "writes a changed copy, or with --in-place changes FILE and keeps it as FILE.original, "
-          "and "
-          "then says what check finds.")
-      .example("The state before the last transaction, beside the file:",
+          "Surgery is a last resort: `boltctl salvage` is almost always the better choice. Each "
+          "operation writes a modified copy, then checks the copy and reports the remaining "
+          "errors. With --in-place, the copy replaces FILE, and the old file is kept as "
+          "FILE.original.")
+      .example("Write a copy without the last transaction:",
                "boltctl surgery revert-meta db --to before.db");
-  add_page_cuts(surgery, session);
-  add_meta_cuts(surgery, session);
-  add_freelist_cuts(surgery, session);
-  add_bucket_cuts(surgery, session);
+  add_page_operations(surgery, session);
+  add_meta_operations(surgery, session);
+  add_freelist_operations(surgery, session);
+  add_bucket_operations(surgery, session);
 }
 
 }  // namespace truss::boltctl

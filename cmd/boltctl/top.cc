@@ -282,7 +282,7 @@ Result<std::string> top_of(Session& session, const Image& image, TopWanted wante
   if (!is_db_of_etcd(image)) {
     if (wanted.by == "age" || wanted.by == "versions")
       return fail(Code::kInvalidArgument,
-                  image.path() + ": not a db of etcd, so it has no revisions" +
+                  image.path() + " is not an etcd database, so it has no revisions to group by" +
                       tool::next_line(tool::typed_with({"--by", "bucket"})));
     wanted.by = "bucket";
   }
@@ -303,7 +303,8 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     TRUSS_ASSIGN(const Image image,
                  Image::open(session.files, wanted.file, {.slot = static_cast<int>(wanted.slot)}));
     if (image.live() && look == 1)
-      console.err << "boltctl: " << image.path() << ": being written" << image.holders() << "\n";
+      console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
+                  << "\n";
     auto seen = top_of(session, image, wanted, console);
     const bool still = !image.moved_on();
     if (still && !seen) return Unexpected(seen.error());
@@ -315,7 +316,8 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
   if (text.empty()) {
     return Unexpected(moved_on(db_path(session.files, wanted.file)));
   }
-  console.err << "boltctl: written to during each look: the figures may mix two states\n";
+  console.err << "boltctl: the file changed during every attempt to read it, so the figures may "
+                 "mix two states\n";
   console.out << text;
   return tool::kFine;
 }
@@ -325,21 +327,27 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
 void add_top(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<TopWanted>();
   tool::Command& command =
-      root.command("top", "what fills the file: live data, history, free space");
+      root.command("top", "show what uses the space in a file: live data, history and free pages");
   command
       .describe(
-          "By prefix (the first parts of etcd's keys), by bucket, by age (tenths of the revisions) "
-          "or by versions (keys with most revisions in the file). Each byte of the file is in one "
-          "row: the rows add up to its size. live: what a compaction of all history would leave. "
-          "The file of another program is shown by bucket.")
+          "Groups the file's bytes by etcd key prefix, by bucket, by age (ten equal ranges of "
+          "revisions) or by versions (the keys with the most revisions in the file). Every byte is "
+          "counted in exactly one row, so the rows add up to the file size. The `live` column is "
+          "the data that would remain after compacting all history. A file that is not an etcd "
+          "database is always grouped by bucket.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .choice("--by", "WHAT", "what makes a row", &wanted->by,
+      .choice("--by", "WHAT", "how to group the data into rows", &wanted->by,
               {"prefix", "bucket", "age", "versions"})
-      .option("--depth", "N", "parts of a prefix, which end with /", &wanted->depth)
-      .option("--rows", "N", "rows at most, the rest in one; 0: all", &wanted->rows)
-      .example("Which kinds of objects fill a Kubernetes db:", "boltctl top db --depth 2")
-      .example("Keys that are written most:", "boltctl top db --by versions --rows 10")
-      .example("Of a running member:", "boltctl top /var/lib/etcd/default --by versions")
+      .option("--depth", "N",
+              "number of slash-separated key segments that form a prefix, for --by prefix",
+              &wanted->depth)
+      .option("--rows", "N",
+              "maximum number of rows, after which the rest is summed in one row; 0 shows all",
+              &wanted->rows)
+      .example("See which resource types use the most space in a Kubernetes database:",
+               "boltctl top db --depth 2")
+      .example("Find the most frequently written keys:", "boltctl top db --by versions --rows 10")
+      .example("Inspect a running member:", "boltctl top /var/lib/etcd/default --by versions")
       .run([&session, wanted](tool::Console& console) {
         auto code = run_top(session, *wanted, console);
         return code ? *code : failed(session, console, code.error(), wanted->file);

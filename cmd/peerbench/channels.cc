@@ -5,96 +5,106 @@
 namespace truss::peerbench {
 namespace {
 
-constexpr double kMostTargetRate = 50;
+constexpr double kMaxTargetRate = 50;
 
 Result<> check_channels(const Session& session) {
   const bool rig = session.self || !session.rig.program.empty();
   if (!session.target.url.empty() && (rig || session.measure_limits)) {
-    return usage("--target excludes --self, --against and --limits");
+    return usage("--target cannot be combined with --self, --against or --limits");
   }
-  if (session.measure_limits && rig) return usage("--limits excludes --self and --against");
+  if (session.measure_limits && rig)
+    return usage("--limits cannot be combined with --self or --against");
   if (session.rig.tls && (!session.target.url.empty() || session.measure_limits)) {
-    return usage("--tls excludes --target, whose URL says it, and --limits");
+    return usage(
+        "--tls cannot be combined with --target or --limits; to use TLS with --target, give an "
+        "https:// URL");
   }
   return check_rig(session);
 }
 
 int run_channels(Session& session, tool::Console& console) {
-  if (const auto fit = check_channels(session); !fit) {
-    return failed(console, fit.error());
+  if (const auto status = check_channels(session); !status) {
+    return failed(console, status.error());
   }
-  Watch watch(console, session, "channels");
+  RunMonitor monitor(console, session, "channels");
   if (session.measure_limits) {
     auto report =
-        peertool::measure_limits(session.environment.runtime, session.limits, watch.tick());
-    return finish(session, console, std::move(report), watch.interrupted());
+        peertool::measure_limits(session.environment.runtime, session.limits, monitor.tick());
+    return finish(session, console, std::move(report), monitor.interrupted());
   }
   if (!session.target.url.empty()) {
     auto tls = tls_of(session);
     if (!tls) return failed(console, tls.error());
     session.target.tls = std::move(*tls);
-    session.target.per_second = std::min(session.channels.per_second, kMostTargetRate);
+    session.target.per_second = std::min(session.channels.per_second, kMaxTargetRate);
     session.target.duration = session.channels.duration;
     auto report =
-        peertool::measure_target(session.environment.runtime, session.target, watch.tick());
+        peertool::measure_target(session.environment.runtime, session.target, monitor.tick());
     if (!report && report.error().code == Code::kUnavailable)
       report.error().message +=
           tool::next_line({"peerbench", "doctor", "--peers", session.target.url});
-    return finish(session, console, std::move(report), watch.interrupted());
+    return finish(session, console, std::move(report), monitor.interrupted());
   }
-  auto rig = make_rig(session, watch, session.channels.snapshot_bytes);
+  auto rig = make_rig(session, monitor, session.channels.snapshot_bytes);
   if (!rig) return failed(console, rig.error());
-  auto report = peertool::measure_channels(**rig, session.channels, watch.tick());
+  auto report = peertool::measure_channels(**rig, session.channels, monitor.tick());
   rig->reset();
-  return finish(session, console, std::move(report), watch.interrupted());
+  return finish(session, console, std::move(report), monitor.interrupted());
 }
 
 }  // namespace
 
 void add_channels(tool::Command& root, Session& session) {
-  tool::Command& command = root.command("channels", "measure the four channels between members");
+  tool::Command& command =
+      root.command("channels", "measure the latency and throughput of the four peer channels");
   command
       .describe(
-          "Drives the message stream, the msgapp stream, the pipeline and the snapshot channel one "
-          "after the other: rates, queue wait, drops, head-of-line time, and latencies from the "
-          "moment a message was due (no coordinated omission), with the naive closed-loop figure "
-          "of the same answers beside them.")
+          "Loads the message stream, the msgapp stream, the pipeline and the snapshot channel in "
+          "turn. Reports throughput, queue wait, dropped messages, head-of-line blocking and "
+          "latency. Latency is measured from each message's scheduled send time, which avoids "
+          "coordinated omission. The closed-loop latency of the same responses is shown for "
+          "comparison.")
       .describe(
-          "Streams are long-lived, dialled by the receiver, and carry everything small; the "
-          "pipeline is short POSTs, used only while no stream is attached; every database snapshot "
-          "has a POST of its own.")
+          "The two streams are long-lived connections that the receiver opens, and they carry all "
+          "small messages. The pipeline sends short POST requests and is used only while no stream "
+          "is connected. Each database snapshot is sent in a separate POST request.")
       .describe(
-          "With --target only what can't disturb a live member is done (probing, version, members, "
-          "metrics, connection set-up), and the channels that were not driven are named.");
+          "With --target, peerbench sends only requests that cannot disturb a running member: it "
+          "reads the probing, version, members and metrics endpoints and times connection setup. "
+          "The report lists the channels that were not tested.");
   add_rig(command, session);
-  command.parsed("--target", "URL", "a live member's peer or client URL; harmless requests only",
+  command.parsed("--target", "URL",
+                 "measure the running member at this peer or client URL, using read-only requests",
                  [&session](const std::string& text) -> Result<> {
                    TRUSS_ASSIGN(session.target.url, parse_url(text));
                    return {};
                  });
   add_tls(command, session);
   add_rate(command, "--rate",
-           "messages a second on each stream; a tenth of it through the pipeline; at most 50 "
-           "with --target",
+           "messages per second on each stream; the pipeline gets a tenth of this rate, and "
+           "--target is limited to 50 requests per second",
            &session.channels.per_second, "1000");
-  add_duration(command, "--duration", "measured time of each channel", &session.channels.duration);
-  add_duration(command, "--warm-up", "driven before that, and not counted",
+  add_duration(command, "--duration", "how long to measure each channel",
+               &session.channels.duration);
+  add_duration(command, "--warm-up", "how long to load each channel before measurement starts",
                &session.channels.warm_up);
-  add_duration(command, "--saturation", "how long each channel is tried for the most it takes",
+  add_duration(command, "--saturation",
+               "how long to saturate each channel to find its maximum throughput",
                &session.channels.saturation);
-  add_count(command, "--append-bytes", "BYTES", "payload of an append's entry",
+  add_count(command, "--append-bytes", "BYTES", "payload size of each appended entry, in bytes",
             &session.channels.append_bytes, {0, 1u << 20});
-  add_bytes(command, "--snapshot-size", "of one snapshot", &session.channels.snapshot_bytes);
-  add_count(command, "--snapshots", "NUMBER", "how many", &session.channels.snapshots,
-            {1, 100'000});
+  add_bytes(command, "--snapshot-size", "size of each test snapshot, such as 64MiB",
+            &session.channels.snapshot_bytes);
+  add_count(command, "--snapshots", "NUMBER", "number of test snapshots to send",
+            &session.channels.snapshots, {1, 100'000});
   command.flag("--limits",
-               "measure instead what the tool itself can do: its codec on one processor, its "
-               "snapshot channel beside a plain copy over loopback",
+               "measure peerbench's own limits instead of the channels: codec throughput on one "
+               "CPU, and snapshot throughput compared with a plain copy over loopback",
                &session.measure_limits);
-  command.example("Our own channels on this machine:", "peerbench channels");
-  command.example("Real etcd's, as JSON to compare later:",
+  command.example("Measure Truss's peer transport on this machine:", "peerbench channels");
+  command.example("Measure etcd, and save the report for a later comparison:",
                   "peerbench channels --against etcd -o json >etcd.json");
-  command.example("A live member, without disturbing it:",
+  command.example("Measure a running member without disturbing it:",
                   "peerbench channels --target http://10.0.0.1:2380");
   command.run([&session](tool::Console& console) { return run_channels(session, console); });
 }

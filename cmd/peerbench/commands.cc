@@ -7,7 +7,8 @@ namespace truss::peerbench {
 struct Commands::Impl {
   explicit Impl(Environment environment) : session(std::move(environment)) {}
   Session session;
-  tool::Command root{"peerbench", "measure the channels between members, and what they stand on"};
+  tool::Command root{"peerbench",
+                     "benchmark the channels between members, and diagnose disk, network and CPU"};
 };
 
 Commands::Commands(Environment environment)
@@ -15,12 +16,14 @@ Commands::Commands(Environment environment)
   tool::Command& root = impl_->root;
   Session& session = impl_->session;
   root.describe(
-          "Says which of disk, network, processor, peer channel or apply holds a cluster back, in "
-          "microseconds and without coordinated omission. Start with `peerbench doctor`. Reports "
-          "are Cereal archives (-o json) whose keys stay.")
-      .example("What holds this member back, and which intervals fit?",
+          "Finds out whether the disk, the network, the CPU, a peer channel or applying entries "
+          "limits a cluster. Latencies are measured in microseconds, without coordinated omission. "
+          "Start with `peerbench doctor`. With -o json, reports are JSON documents with stable "
+          "keys, which the Cereal library can also load.")
+      .example("Find a member's bottleneck, and get recommended timeouts:",
                "peerbench doctor --data-dir /var/lib/etcd --peers http://10.0.0.2:2380")
-      .example("Do heartbeats feel a snapshot?", "peerbench heartbeat --against etcd");
+      .example("Test whether a snapshot transfer delays heartbeats:",
+               "peerbench heartbeat --against etcd");
   tool::add_output_options(root, session.output);
   add_channels(root, session);
   add_heartbeat(root, session);

@@ -5,11 +5,11 @@
 namespace truss::peerbench {
 namespace {
 
-constexpr std::uint64_t kMostReportBytes = 256U << 20;
+constexpr std::uint64_t kMaxReportBytes = 256U << 20;
 
 int run_compare(Session& session, tool::Console& console) {
   const auto load = [&](const std::string& path) -> Result<peertool::Report> {
-    TRUSS_ASSIGN(const std::string text, read_file(session.files, path, kMostReportBytes));
+    TRUSS_ASSIGN(const std::string text, read_file(session.files, path, kMaxReportBytes));
     return peertool::from_json(text, path);
   };
   const auto earlier = load(session.earlier);
@@ -28,13 +28,16 @@ void add_compare(tool::Command& root, Session& session) {
   tool::Command& command =
       root.command("compare", "compare two reports, with confidence intervals");
   command.describe(
-      "For every distribution that both have, the ratio of its quantiles with a 95 % interval, by "
-      "resampling the batches of each run. A difference counts if the interval leaves out 1, it is "
-      "more than 5 %, and both runs were steady: else nobody can tell.");
-  command.argument("EARLIER", "a report made with -o json", &session.earlier, tool::Hint::kFile);
-  command.argument("LATER", "another one of the same kind", &session.later, tool::Hint::kFile);
-  command.example("Did the new version get slower?", "peerbench compare old.json new.json");
-  command.exit_code(1, "something got slower");
+      "For each latency distribution in both reports, prints the ratio of the quantiles with a 95% "
+      "confidence interval, computed by resampling each run's batches. A difference is significant "
+      "if the interval excludes 1 and the change exceeds 5%. If either run was not steady, the "
+      "verdict for such a difference is `can't tell`.");
+  command.argument("EARLIER", "baseline report, saved with -o json", &session.earlier,
+                   tool::Hint::kFile);
+  command.argument("LATER", "report of the same kind to compare with the baseline", &session.later,
+                   tool::Hint::kFile);
+  command.example("Check whether a new version is slower:", "peerbench compare old.json new.json");
+  command.exit_code(1, "at least one latency is significantly higher in the later report");
   command.run([&session](tool::Console& console) { return run_compare(session, console); });
 }
 

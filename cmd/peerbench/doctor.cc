@@ -5,7 +5,7 @@
 namespace truss::peerbench {
 namespace {
 
-/// The data directory, if there is a member's log in it.
+/// Returns the --data-dir value if that directory contains a member's WAL, or else an empty string.
 std::string member_dir(Session& session) {
   const std::string& dir = session.doctor.data_dir;
   return tool::member_files(session.files, dir).wal.empty() ? "" : dir;
@@ -15,9 +15,9 @@ int run_doctor(Session& session, tool::Console& console) {
   auto tls = tls_of(session);
   if (!tls) return failed(console, tls.error());
   session.doctor.tls = std::move(*tls);
-  Watch watch(console, session, "doctor");
+  RunMonitor monitor(console, session, "doctor");
   const auto findings =
-      peertool::examine(session.environment.runtime, session.doctor, watch.tick());
+      peertool::examine(session.environment.runtime, session.doctor, monitor.tick());
   if (!findings) return failed(console, findings.error());
   peertool::Diagnosis diagnosis = peertool::diagnose(*findings);
   diagnosis.next = peertool::next_after(diagnosis, *findings, member_dir(session));
@@ -30,31 +30,36 @@ int run_doctor(Session& session, tool::Console& console) {
 }  // namespace
 
 void add_doctor(tool::Command& root, Session& session) {
-  tool::Command& command =
-      root.command("doctor", "tell what holds a member back here, and which intervals to set");
+  tool::Command& command = root.command(
+      "doctor", "find a member's bottleneck and recommend heartbeat and election timeouts");
   command
       .describe(
-          "Tests fdatasync as a WAL uses it in the data directory's file system (in a file "
-          "without a name: the directory stays as it is), round trips and clocks of the peers "
-          "(GET /raft/probing), and whether the processor is there when it is wanted. From the "
-          "first peer that answers it learns the members, and of each reads /metrics before and "
-          "after: WAL sync, backend commit, what is committed and not applied, dropped messages "
-          "and late heartbeats.")
+          "Measures fdatasync latency with WAL-like writes to an unnamed temporary file, which "
+          "leaves the data directory unchanged. Also measures CPU contention, and each peer's "
+          "round-trip time and clock offset (GET /raft/probing). It gets the member list from the "
+          "first peer that responds, and reads each member's /metrics before and after the tests: "
+          "WAL sync and backend commit latency, entries committed but not applied, dropped "
+          "messages and late heartbeats.")
       .describe(
-          "Every check passes, warns or fails by the limit beside it. The bottleneck is the worst "
-          "of disk, network and processor (this first, if it is starved: all else looks slow "
-          "then); apply and the peer channels are named if none of those explains them. Last come "
-          "the heartbeat interval and the election time-out that fit.");
-  command.option("--data-dir", "DIR", "a directory in the file system of the member's WAL",
+          "Each check passes, warns or fails according to the limit printed next to it. The "
+          "bottleneck is the worst of the disk, network and CPU checks. CPU starvation takes "
+          "precedence, because it makes everything else look slow. Applying entries or the peer "
+          "channels are named only if those three checks pass. The report also recommends a "
+          "heartbeat interval and an election timeout.");
+  command.option("--data-dir", "DIR",
+                 "directory on the file system that holds the member's WAL; without it, the disk "
+                 "is not tested",
                  &session.doctor.data_dir, tool::Hint::kFolder);
-  command.parsed("--peers", "URLS", "peer URLs of the other members, separated by commas",
-                 [&session](const std::string& text) -> Result<> {
-                   TRUSS_ASSIGN(session.doctor.peers, parse_urls(text));
-                   return {};
-                 });
+  command.parsed(
+      "--peers", "URLS",
+      "comma-separated peer URLs of the other members; without them, the network is not tested",
+      [&session](const std::string& text) -> Result<> {
+        TRUSS_ASSIGN(session.doctor.peers, parse_urls(text));
+        return {};
+      });
   add_tls(command, session);
-  add_duration(command, "--duration", "of each test", &session.doctor.duration);
-  command.example("Before a member is set up, and while it runs:",
+  add_duration(command, "--duration", "how long to run each test", &session.doctor.duration);
+  command.example("Test a machine before you set up a member, or while the member runs:",
                   "peerbench doctor --data-dir /var/lib/etcd --peers "
                   "http://10.0.0.2:2380,http://10.0.0.3:2380");
   command.exit_code(1, "a check failed");

@@ -43,13 +43,15 @@ double parse(const std::string& text, const std::array<Unit, N>& units) {
 Result<Duration> parse_duration(const std::string& text) {
   const double ns = parse(text, kTimes);
   if (ns >= 1 && ns <= kDay) return Duration(static_cast<std::int64_t>(ns));
-  return fail(Code::kInvalidArgument, "`" + text + "` is no time like 250us, 10ms, 1.5s or 2m");
+  return fail(Code::kInvalidArgument,
+              "invalid duration \"" + text + "\" (examples: 250us, 10ms, 1.5s, 2m)");
 }
 
 Result<std::uint64_t> parse_bytes(const std::string& text) {
   const double bytes = parse(text, kSizes);
   if (bytes >= 1 && bytes <= kTebi) return static_cast<std::uint64_t>(bytes);
-  return fail(Code::kInvalidArgument, "`" + text + "` is no size like 4096, 64MiB or 1GiB");
+  return fail(Code::kInvalidArgument,
+              "invalid size \"" + text + "\" (examples: 4096, 64MiB, 1GiB)");
 }
 
 Result<double> parse_rate(const std::string& text) {
@@ -57,7 +59,8 @@ Result<double> parse_rate(const std::string& text) {
   const double rate = std::strtod(text.c_str(), &end);
   const bool whole = end != text.c_str() && *end == '\0';
   if (whole && rate >= 0.1 && rate <= 1e6) return rate;
-  return fail(Code::kInvalidArgument, "`" + text + "` is no rate from 0.1 to 1000000 a second");
+  return fail(Code::kInvalidArgument,
+              "invalid rate \"" + text + "\" (expected 0.1 to 1000000 per second)");
 }
 
 Result<std::uint64_t> parse_count(const std::string& text, Bounds bounds) {
@@ -67,9 +70,9 @@ Result<std::uint64_t> parse_count(const std::string& text, Bounds bounds) {
   if (error == std::errc() && stop == end && value >= bounds.least && value <= bounds.most) {
     return value;
   }
-  return fail(Code::kInvalidArgument, "`" + text + "` is no number from " +
+  return fail(Code::kInvalidArgument, "invalid number \"" + text + "\" (expected an integer from " +
                                           std::to_string(bounds.least) + " to " +
-                                          std::to_string(bounds.most));
+                                          std::to_string(bounds.most) + ")");
 }
 
 Result<std::string> parse_url(const std::string& text) {
@@ -80,8 +83,9 @@ Result<std::string> parse_url(const std::string& text) {
   const bool http = url.starts_with("http://") || url.starts_with("https://");
   const bool whole = http && url.find('/', host) == std::string::npos && colon > host;
   if (whole && parse_count(url.substr(colon + 1), {1, 65535})) return url;
-  return fail(Code::kInvalidArgument,
-              "`" + text + "` is no URL like http://10.0.0.1:2380 or https://10.0.0.1:2380");
+  return fail(
+      Code::kInvalidArgument,
+      "invalid URL \"" + text + "\" (examples: http://10.0.0.1:2380, https://10.0.0.1:2380)");
 }
 
 Result<std::vector<std::string>> parse_urls(const std::string& text) {
@@ -90,7 +94,8 @@ Result<std::vector<std::string>> parse_urls(const std::string& text) {
   for (std::string word; std::getline(in, word, ',');) {
     TRUSS_ASSIGN(out.emplace_back(), parse_url(word));
   }
-  if (out.empty()) return fail(Code::kInvalidArgument, "no URL in `" + text + "`");
+  if (out.empty())
+    return fail(Code::kInvalidArgument, "expected at least one URL, got \"" + text + "\"");
   return out;
 }
 

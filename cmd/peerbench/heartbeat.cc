@@ -10,14 +10,16 @@
 namespace truss::peerbench {
 namespace {
 
-/// Before a measurement whose result is to go there.
+/// Checks that `path` can be written, so that a bad path is rejected before the measurement starts.
 Result<> check_writable(const std::string& path) {
-  const std::string folder = parent_path(path);
-  const bool there = ::access(path.c_str(), F_OK) == 0;
+  const std::string parent = parent_path(path);
+  const bool present = ::access(path.c_str(), F_OK) == 0;
   struct stat info {};
-  const bool directory = there && ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
-  if (directory || ::access(there ? path.c_str() : folder.c_str(), W_OK) != 0) {
-    return fail(Code::kPermissionDenied, path + ": can't write a file there");
+  const bool directory = present && ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+  if (directory || ::access(present ? path.c_str() : parent.c_str(), W_OK) != 0) {
+    return fail(Code::kPermissionDenied, path +
+                                             ": cannot write the --plot file: choose a file name "
+                                             "in an existing, writable directory");
   }
   return {};
 }
@@ -26,11 +28,11 @@ Result<> save(const std::string& path, const std::string& text) {
   std::ofstream out(path, std::ios::binary);
   out << text;
   out.flush();
-  if (!out) return fail(Code::kInternal, path + ": can't write");
+  if (!out) return fail(Code::kInternal, path + ": failed to write the --plot file");
   return {};
 }
 
-/// What tells why heartbeats are late here.
+/// Returns the `peerbench doctor` command to suggest when heartbeats are late.
 std::string doctor_line(const Session& session) {
   std::vector<std::string> out = {"peerbench", "doctor"};
   if (!session.rig.temp_dir.empty()) out.insert(out.end(), {"--data-dir", session.rig.temp_dir});
@@ -38,15 +40,15 @@ std::string doctor_line(const Session& session) {
 }
 
 int run_heartbeat(Session& session, tool::Console& console) {
-  auto fit = check_rig(session);
-  if (fit && !session.plot.empty()) fit = check_writable(session.plot);
-  if (!fit) return failed(console, fit.error());
-  Watch watch(console, session, "heartbeat");
+  auto status = check_rig(session);
+  if (status && !session.plot.empty()) status = check_writable(session.plot);
+  if (!status) return failed(console, status.error());
+  RunMonitor monitor(console, session, "heartbeat");
   session.heartbeat.one_connection = !session.no_contrast;
-  auto rig = make_rig(session, watch, session.heartbeat.snapshot_bytes);
+  auto rig = make_rig(session, monitor, session.heartbeat.snapshot_bytes);
   if (!rig) return failed(console, rig.error());
   auto report = peertool::measure_heartbeats(**rig, session.environment.runtime, session.heartbeat,
-                                             watch.tick());
+                                             monitor.tick());
   rig->reset();
   if (report && !session.plot.empty()) {
     if (const auto saved = save(session.plot, peertool::svg(*report)); !saved) {
@@ -56,7 +58,7 @@ int run_heartbeat(Session& session, tool::Console& console) {
   if (report && (report->heartbeat.verdict == "at risk" || report->heartbeat.verdict == "delayed"))
     report->next = doctor_line(session);
   const bool risky = report && report->heartbeat.verdict == "at risk";
-  const int code = finish(session, console, std::move(report), watch.interrupted());
+  const int code = finish(session, console, std::move(report), monitor.interrupted());
   return code == tool::kFine && risky ? tool::kFoundWrong : code;
 }
 
@@ -64,29 +66,35 @@ int run_heartbeat(Session& session, tool::Console& console) {
 
 void add_heartbeat(tool::Command& root, Session& session) {
   tool::Command& command =
-      root.command("heartbeat", "see whether heartbeats feel a snapshot that is being sent");
+      root.command("heartbeat", "test whether snapshot transfers delay heartbeats");
   command
       .describe(
-          "Measures the gaps between heartbeats on the message stream while snapshots go through "
-          "their own channel, without one, and, for contrast, with both on one connection. The "
-          "transfer is repeated until enough gaps were seen.")
+          "Measures the gaps between heartbeats on the message stream in three cases: without a "
+          "snapshot, while snapshots use their own channel, and, for comparison, while heartbeats "
+          "and snapshots share one connection. The transfer is repeated until enough gaps have "
+          "been measured.")
       .describe(
-          "Verdicts: unaffected, delayed (99.9 % of the gaps exceed two intervals), at risk (a gap "
-          "reached the election time-out; exit code 1), unknown (interrupted before enough gaps "
-          "were seen).");
+          "The verdict is `unaffected`, `delayed` (the p99.9 gap exceeds two intervals and is "
+          "clearly longer than without a snapshot), `at risk` (a gap reached the election timeout; "
+          "exit code 1) or `unknown` (the run was interrupted before enough gaps were measured).");
   add_rig(command, session);
-  add_bytes(command, "--during-snapshot", "size of the snapshot",
+  add_bytes(command, "--during-snapshot",
+            "size of the snapshot to send while heartbeats are measured",
             &session.heartbeat.snapshot_bytes);
-  add_duration(command, "--interval", "between two heartbeats", &session.heartbeat.interval);
-  add_count(command, "--gaps", "NUMBER", "how many gaps to see at least",
+  add_duration(command, "--interval", "time between heartbeats", &session.heartbeat.interval);
+  add_count(command, "--gaps", "NUMBER", "minimum number of heartbeat gaps to measure",
             &session.heartbeat.least_gaps, {20, 10'000'000});
-  add_duration(command, "--election-timeout", "a gap of this length is an outage",
-               &session.heartbeat.election_timeout);
-  command.flag("--no-contrast", "leave out the test with both on one connection",
+  add_duration(
+      command, "--election-timeout",
+      "election timeout to test against; a heartbeat gap this long gives the verdict `at risk`",
+      &session.heartbeat.election_timeout);
+  command.flag("--no-contrast",
+               "skip the comparison run in which heartbeats and snapshots share one connection",
                &session.no_contrast);
-  command.option("--plot", "FILE", "draw the distributions into this SVG file", &session.plot,
+  command.option("--plot", "FILE",
+                 "write a chart of the heartbeat gap distributions to this SVG file", &session.plot,
                  tool::Hint::kFile);
-  command.example("Real etcd while it takes in 1 GiB, with a picture:",
+  command.example("Test etcd while it receives a 1 GiB snapshot, and chart the result:",
                   "peerbench heartbeat --against etcd --during-snapshot 1GiB --plot gaps.svg");
   command.exit_code(1, "the verdict is `at risk`");
   command.run([&session](tool::Console& console) { return run_heartbeat(session, console); });

@@ -4,21 +4,21 @@
 namespace truss::peerbench {
 namespace {
 
-constexpr std::uint64_t kMostProfileBytes = 256U << 20;
+constexpr std::uint64_t kMaxProfileBytes = 256U << 20;
 
 Result<peertool::Profile> profile_of(Session& session) {
   TRUSS_TRY(check_rig(session));
   if (session.profile != "recorded" && !session.wal_dir.empty()) {
-    return usage("--data-dir wants --profile recorded");
+    return usage("--data-dir requires --profile recorded");
   }
   if (session.profile.empty()) return peertool::Profile{.name = "256 bytes"};
   if (session.profile != "recorded") {
     TRUSS_ASSIGN(const std::string text,
-                 read_file(session.files, session.profile, kMostProfileBytes));
+                 read_file(session.files, session.profile, kMaxProfileBytes));
     return peertool::parse_profile(text, session.profile);
   }
   if (session.wal_dir.empty()) {
-    return usage("--profile recorded wants --data-dir DIR");
+    return usage("--profile recorded requires --data-dir DIR");
   }
   return peertool::record_profile(session.files, session.wal_dir);
 }
@@ -27,41 +27,46 @@ int run_mix(Session& session, tool::Console& console) {
   auto profile = profile_of(session);
   if (!profile) return failed(console, profile.error());
   session.mix.profile = std::move(*profile);
-  Watch watch(console, session, "mix");
-  auto rig = make_rig(session, watch, 0);
+  RunMonitor monitor(console, session, "mix");
+  auto rig = make_rig(session, monitor, 0);
   if (!rig) return failed(console, rig.error());
-  auto report = peertool::measure_mix(**rig, session.mix, watch.tick());
+  auto report = peertool::measure_mix(**rig, session.mix, monitor.tick());
   rig->reset();
-  return finish(session, console, std::move(report), watch.interrupted());
+  return finish(session, console, std::move(report), monitor.interrupted());
 }
 
 }  // namespace
 
 void add_mix(tool::Command& root, Session& session) {
   tool::Command& command =
-      root.command("mix", "drive all channels at once, with sizes from a profile");
+      root.command("mix", "load all channels concurrently, with message sizes from a profile");
   command
       .describe(
-          "An open loop: messages leave when they are due, whatever became of the ones before. A "
-          "profile is a JSON object; `recorded` takes the sizes from the entries of a WAL, which "
-          "is only "
-          "read and may be in use.")
+          "Generates open-loop load: each message is sent at its scheduled time, even if earlier "
+          "messages are still in flight. The profile is a JSON file. With --profile recorded, the "
+          "message sizes come from the entries of a WAL instead. The WAL is only read, so its "
+          "member may be running.")
       .describe(
-          "A profile: {\"heartbeats_per_second\": 10, \"appends_per_second\": 1000, "
-          "\"posts_per_second\": 0, "
-          "\"append_sizes\": [{\"bytes\": 256, \"weight\": 9}, {\"bytes\": 65536, \"weight\": "
-          "1}]}.")
-      .describe("The report says whether the run was steady, or still warming up.");
+          "Example profile: {\"heartbeats_per_second\": 10, \"appends_per_second\": 1000, "
+          "\"posts_per_second\": 0, \"append_sizes\": [{\"bytes\": 256, \"weight\": 9}, "
+          "{\"bytes\": 65536, \"weight\": 1}]}.")
+      .describe("The report states whether latency was steady or still warming up.");
   add_rig(command, session);
-  command.option("--profile", "FILE|recorded", "the profile (default: 256 bytes, 1000 a second)",
+  command.option("--profile", "FILE|recorded",
+                 "JSON file with message rates and sizes, or `recorded` to take the sizes from the "
+                 "WAL in --data-dir (default: 1000 appends of 256 bytes per second)",
                  &session.profile, tool::Hint::kFile);
-  command.option("--data-dir", "DIR", "with `recorded`: a data, member or wal directory",
+  command.option("--data-dir", "DIR",
+                 "data, member or WAL directory that --profile recorded reads entry sizes from",
                  &session.wal_dir, tool::Hint::kFolder);
-  add_rate(command, "--rate", "appends a second (default: the profile's)", &session.mix.rate, "");
-  add_duration(command, "--duration", "measured time", &session.mix.duration);
-  add_duration(command, "--warm-up", "driven before that, and not counted", &session.mix.warm_up);
-  command.option("--seed", "NUMBER", "of arrivals and sizes", &session.mix.seed);
-  command.example("The sizes of a member's own log, against real etcd:",
+  add_rate(command, "--rate", "appends per second (default: the rate in the profile)",
+           &session.mix.rate, "");
+  add_duration(command, "--duration", "how long to measure", &session.mix.duration);
+  add_duration(command, "--warm-up", "how long to generate load before measurement starts",
+               &session.mix.warm_up);
+  command.option("--seed", "NUMBER", "random seed for message arrival times and sizes",
+                 &session.mix.seed);
+  command.example("Load etcd with the entry sizes from a member's WAL:",
                   "peerbench mix --profile recorded --data-dir /var/lib/etcd/default --rate 2000 "
                   "--against etcd");
   command.run([&session](tool::Console& console) { return run_mix(session, console); });

@@ -14,17 +14,17 @@ int failed(tool::Console& console, const Error& error) {
 
 Result<> check_rig(const Session& session) {
   if (session.rig.program.empty()) {
-    if (session.rig.keep) return usage("--keep wants --against PROGRAM");
-    if (!session.rig.temp_dir.empty()) return usage("--temp-dir wants --against PROGRAM");
+    if (session.rig.keep) return usage("--keep requires --against PROGRAM");
+    if (!session.rig.temp_dir.empty()) return usage("--temp-dir requires --against PROGRAM");
     return {};
   }
-  if (session.self) return usage("--self and --against exclude each other");
+  if (session.self) return usage("--self and --against cannot be used together");
   return {};
 }
 
-Result<std::unique_ptr<peertool::Rig>> make_rig(Session& session, const Watch& watch,
+Result<std::unique_ptr<peertool::Rig>> make_rig(Session& session, const RunMonitor& monitor,
                                                 std::uint64_t snapshot_bytes) {
-  session.rig.go_on = [&watch] { return !watch.interrupted(); };
+  session.rig.go_on = [&monitor] { return !monitor.interrupted(); };
   if (session.rig.program.empty())
     return peertool::make_self_rig(session.environment.runtime, session.rig);
   session.rig.snapshot_bytes = snapshot_bytes;
@@ -49,27 +49,38 @@ Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session) {
 }
 
 void add_rig(tool::Command& command, Session& session) {
-  command.flag("--self", "a sink of our own on loopback, which touches no data (the default)",
+  command.flag("--self",
+               "send to a built-in receiver on loopback that stores no data (the default)",
                &session.self);
   command.option("--against", "PROGRAM",
-                 "start this server (etcd, or our member) as a throwaway member in a temporary "
-                 "directory, whose only other voter is peerbench",
+                 "start this server program (etcd or Truss's member) in a temporary directory and "
+                 "measure it; peerbench acts as the cluster's only other voter",
                  &session.rig.program, tool::Hint::kFile);
-  command.option("--temp-dir", "DIR", "where that directory is made (default: $TMPDIR or /tmp)",
+  command.option("--temp-dir", "DIR",
+                 "where to create the temporary directory for --against (default: $TMPDIR or /tmp)",
                  &session.rig.temp_dir, tool::Hint::kFolder);
-  command.flag("--keep", "leave that directory behind", &session.rig.keep);
-  command.flag("--tls", "both ends speak TLS, as members with certificates do", &session.rig.tls);
-  add_bytes(command, "--snapshot-rate", "send snapshots no quicker than this a second",
-            &session.rig.snapshot_bytes_per_second);
+  command.flag("--keep", "do not delete the temporary directory of --against after the run",
+               &session.rig.keep);
+  command.flag("--tls", "use TLS between peerbench and the receiver that it starts",
+               &session.rig.tls);
+  add_bytes(
+      command, "--snapshot-rate",
+      "maximum snapshot transfer rate, in bytes per second, such as 50MiB (default: unlimited)",
+      &session.rig.snapshot_bytes_per_second);
 }
 
 void add_tls(tool::Command& command, Session& session) {
-  command.option("--cacert", "FILE", "authorities (PEM) of https URLs; without: the system's",
-                 &session.tls.ca_file, tool::Hint::kFile);
-  command.option("--cert", "FILE", "certificate (PEM) to show there", &session.tls.cert_file,
+  command.option(
+      "--cacert", "FILE",
+      "CA certificates (PEM) used to verify https URLs (default: the system's CA certificates)",
+      &session.tls.ca_file, tool::Hint::kFile);
+  command.option("--cert", "FILE", "client certificate (PEM) to present to https URLs",
+                 &session.tls.cert_file, tool::Hint::kFile);
+  command.option("--key", "FILE", "private key (PEM) for --cert", &session.tls.key_file,
                  tool::Hint::kFile);
-  command.option("--key", "FILE", "its key (PEM)", &session.tls.key_file, tool::Hint::kFile);
-  command.flag("--insecure-skip-tls-verify", "take any certificate there",
+  command.flag("--insecure-skip-tls-verify",
+               "do not verify the certificates of https URLs; insecure, because any server can "
+               "then impersonate a member",
                &session.tls.skip_verify);
 }
 

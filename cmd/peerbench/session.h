@@ -18,14 +18,14 @@
 
 namespace truss::peerbench {
 
-/// What every command of peerbench has at hand, and what the command line fills in.
+/// State that all peerbench commands share, including the parsed command-line options.
 struct Session : tool::Session {
   explicit Session(Environment with)
       : tool::Session{with.files, with.runtime.clock()}, environment(std::move(with)) {}
 
   Environment environment;
   bool self = false;
-  peertool::MemberRigOptions rig;  ///< an empty program: our own sink
+  peertool::MemberRigOptions rig;  ///< an empty `program` selects the built-in receiver
   peertool::ChannelsOptions channels;
   peertool::HeartbeatOptions heartbeat;
   peertool::TargetOptions target;
@@ -42,17 +42,17 @@ struct Session : tool::Session {
   std::string later;
 };
 
-// Each adds its command to the root.
+// Each function registers one command under `root`.
 void add_channels(tool::Command& root, Session& session);
 void add_heartbeat(tool::Command& root, Session& session);
 void add_mix(tool::Command& root, Session& session);
 void add_doctor(tool::Command& root, Session& session);
 void add_compare(tool::Command& root, Session& session);
 
-/// Progress on a terminal, and the end of the work on Ctrl-C.
-class Watch {
+/// Shows a measurement's progress on a terminal, and stops the measurement on Ctrl-C.
+class RunMonitor {
  public:
-  Watch(tool::Console& console, const Session& session, const std::string& what)
+  RunMonitor(tool::Console& console, const Session& session, const std::string& what)
       : progress_(console, session.clock, !session.output.no_progress, what, 0) {}
   peertool::Tick tick() {
     return [this](double done) {
@@ -67,18 +67,18 @@ class Watch {
   tool::Progress progress_;
 };
 
-/// Options for whom to drive: ours, or a throwaway member.
+/// Adds the options that select the receiver: the built-in one or a temporary member.
 void add_rig(tool::Command& command, Session& session);
-/// Options for https URLs, as etcdctl's.
+/// Adds the TLS client options for https URLs. They have the same names as in etcdctl.
 void add_tls(tool::Command& command, Session& session);
 
-/// What goes together of the options for whom to drive.
+/// Checks that the options added by add_rig() do not conflict.
 Result<> check_rig(const Session& session);
-Result<std::unique_ptr<peertool::Rig>> make_rig(Session& session, const Watch& watch,
+Result<std::unique_ptr<peertool::Rig>> make_rig(Session& session, const RunMonitor& monitor,
                                                 std::uint64_t snapshot_bytes);
 Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session);
 
-/// Prints the report, or what went wrong. Returns the exit code.
+/// Prints the report or the error, and returns the exit code.
 int finish(const Session& session, tool::Console& console, Result<peertool::Report> report,
            bool interrupted);
 int failed(tool::Console& console, const Error& error);

@@ -3,7 +3,8 @@
 #include "durations.h"
 #include "truss/tool/command.h"
 
-/// Options whose values durations.h reads, with bounds. A bad one ends with exit code 2.
+/// Adds options whose values the functions in durations.h parse and range-check. An invalid value
+/// makes the program exit with code 2.
 namespace truss::peerbench {
 
 void add_duration(tool::Command& command, const std::string& names, const std::string& help,

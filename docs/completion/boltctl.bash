@@ -1,4 +1,4 @@
-# bash completion of boltctl(1); made from the description of the commands.
+# bash completion of boltctl(1); generated from the command definitions.
 _boltctl() {
   local word=${COMP_WORDS[COMP_CWORD]} last=${COMP_WORDS[COMP_CWORD-1]}
   local path=boltctl i

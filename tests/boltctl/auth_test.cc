@@ -56,7 +56,7 @@ TEST_CASE("boltctl auth: users and roles that real etcd stored") {
   CHECK(get("authUsers", "nopw") == "no roles; no password\n");
   CHECK(get("authRoles", "reader") == "READ prefix \"key/\"\n");
   CHECK(get("authRoles", "writer") == "READWRITE from \"post/\"; WRITE \"single\"\n");
-  CHECK(get("authRoles", "root") == "may do everything\n");
+  CHECK(get("authRoles", "root") == "all permissions\n");
   const std::string raw = run(fs, {"get", file, "authUsers", "root", "--raw"}).out;
   CHECK(raw.find("$2a$10$") != std::string::npos);
 }

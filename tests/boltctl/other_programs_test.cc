@@ -1,5 +1,5 @@
-// Files of programs other than etcd: buckets whose keys look alike, names of any bytes, writers
-// that go on while the file is read.
+// Tests with bolt files from programs other than etcd: buckets with similar keys, names with
+// arbitrary bytes, and writers that keep committing while the file is read.
 #include "../tool/shared_export.h"
 #include "damage.h"
 #include "truss/bolt/builder.h"
@@ -24,7 +24,8 @@ void store_file(FileSystem& fs, const std::string& path, const std::string& byte
   must(must(fs.open(path, {.write = true, .create = true, .truncate = true}))->pwrite(bytes, 0));
 }
 
-/// Accounts `a` to `d` with a log each, all of the same keys; a value begins with its account.
+/// Builds accounts `a` to `d`, each with a log bucket that has the same keys. Each value starts
+/// with the name of its account.
 struct Accounts {
   Accounts(std::uint64_t seed, bool unsynced)
       : random(seed),
@@ -73,7 +74,8 @@ Pairs salvaged_from(const std::string& image) {
   return run(fs, {"salvage", "/db", "--to", "/out"}).code <= 1 ? pairs_in(fs, "/out") : Pairs();
 }
 
-/// The first pair that is neither in the log of its own account nor apart, or "".
+/// Returns the first pair that is neither in its own account's log nor in lost+found, or "" if
+/// there is none.
 std::string misplaced(const Pairs& pairs) {
   for (const auto& [name, value] : pairs)
     if (!name.starts_with("lost+found") && !name.starts_with(value.substr(0, 1) + "/log#"))
@@ -87,7 +89,7 @@ std::string without_page(std::string image, std::uint64_t page) {
 
 }  // namespace
 
-TEST_CASE("salvage: whatever page or end is lost, no account gets another's pairs") {
+TEST_CASE("salvage never puts a pair into the wrong bucket, whichever page or file tail is lost") {
   for (std::uint64_t seed = 0; seed <= test_support::usual_share(6); ++seed) {
     Accounts accounts(seed, seed % 2 == 0);
     const std::string image = must(read_file(accounts.fs, "/db"));
@@ -103,7 +105,7 @@ TEST_CASE("salvage: whatever page or end is lost, no account gets another's pair
   }
 }
 
-TEST_CASE("salvage: a leaf that two accounts refer to goes to neither on a guess") {
+TEST_CASE("salvage does not guess the owner of a leaf that two buckets refer to") {
   Accounts accounts(1, true);
   for (const char* account : {"a", "b"}) accounts.write(account, 0, 24);
   const Image sound = must(Image::open(accounts.fs, "/db", {}));
@@ -115,7 +117,7 @@ TEST_CASE("salvage: a leaf that two accounts refer to goes to neither on a guess
   CHECK(misplaced(salvaged_from(image)) == "");
 }
 
-TEST_CASE("salvage: the freelist, or the state before, proves where pages belonged") {
+TEST_CASE("salvage uses the freelist or the older state to prove which bucket owns a page") {
   Accounts accounts(1, false);
   accounts.write("a", 0, 400);
   const Pairs before = accounts.state();
@@ -131,7 +133,7 @@ TEST_CASE("salvage: the freelist, or the state before, proves where pages belong
         before.at("a/log#1000"));
 }
 
-TEST_CASE("salvage names what stands apart, and rename-bucket puts it back") {
+TEST_CASE("salvage reports the lost+found buckets, and rename-bucket moves their pairs back") {
   SimFileSystem fs;
   const std::string image = small_image(true);
   store_file(fs, "/whole", image);
@@ -146,7 +148,7 @@ TEST_CASE("salvage names what stands apart, and rename-bucket puts it back") {
   CHECK(pairs_in(fs, "/out") == pairs_in(fs, "/whole"));
 }
 
-TEST_CASE("salvage: a file of one transaction whose root is lost still gives its pairs") {
+TEST_CASE("salvage recovers the pairs of a single-transaction file whose root is lost") {
   SimFileSystem fs;
   bolt::testing::fill(*bolt::testing::open_db(fs, "/db", {.page_size = 1024, .no_grow_sync = true}),
                       "index", 0, 70, "a value");
@@ -154,7 +156,7 @@ TEST_CASE("salvage: a file of one transaction whose root is lost still gives its
   CHECK(salvaged_from(without_page(must(read_file(fs, "/db")), root)).size() == 70);
 }
 
-TEST_CASE("rename-bucket writes over nothing; remove-bucket takes one bucket") {
+TEST_CASE("rename-bucket overwrites no value, and remove-bucket removes only one bucket") {
   Accounts accounts(2, true);
   const Pairs before = accounts.state();
   CHECK(mentions(run(accounts.fs, {"surgery", "rename-bucket", "/db", "--bucket", "a", "--flatten",
@@ -170,7 +172,8 @@ TEST_CASE("rename-bucket writes over nothing; remove-bucket takes one bucket") {
   CHECK(pairs_in(accounts.fs, "/less") == others);
 }
 
-TEST_CASE("a program commits at random while each command runs: one whole state, or it is said") {
+TEST_CASE(
+    "with a concurrent writer, each command shows one consistent state or reports the write") {
   const std::vector<Words> commands = {{"salvage", "/db", "--to", "/out"},
                                        {"compact", "/db", "--to", "/out"},
                                        {"freelist", "convert", "/db", "--to", "/out"},
@@ -203,7 +206,7 @@ TEST_CASE("a program commits at random while each command runs: one whole state,
       CHECK_FALSE(mentions(ran, "salvage /db"));
       if (code != 0) {
         ++refused;
-        CHECK(mentions(ran, "written to"));
+        CHECK(mentions(ran, "the file changed"));
       } else if (words.back() == "/out") {
         ++made;
         CHECK(states.contains(pairs_in(accounts.fs, "/out")));
@@ -216,7 +219,7 @@ TEST_CASE("a program commits at random while each command runs: one whole state,
   CHECK(refused > 0);
 }
 
-TEST_CASE("a wrong freelist page doesn't cost the last transaction; a lost meta page is said") {
+TEST_CASE("a bad freelist page keeps the last transaction, and a lost meta page is reported") {
   SimFileSystem fs;
   store_file(fs, "/db", small_image(false));
   const Pairs all = pairs_in(fs, "/db");
@@ -234,18 +237,18 @@ TEST_CASE("a wrong freelist page doesn't cost the last transaction; a lost meta 
   }
   store_file(fs, "/torn", without_page(small_image(false), 1));
   CHECK(run(fs, {"compact", "/torn", "--in-place", "--discard-original"}).code == tool::kRefused);
-  CHECK(mentions(run(fs, {"compact", "/torn", "--in-place"}), "perhaps not the last"));
+  CHECK(mentions(run(fs, {"compact", "/torn", "--in-place"}), "may not be the latest"));
 }
 
-TEST_CASE("what a file is comes before what is wrong with it") {
+TEST_CASE("a file of another format is identified before any corruption is reported") {
   const std::map<std::string, std::string> files = {
       {"", "is empty"},
       {"\x28\xb5\x2f\xfd....", "zstd -dc"},
       {"<html>403</html>\n", "is text"},
       {std::string("SQLite format 3") + std::string(5000, '\0'), "SQLite"},
       {std::string(9000, '\0'), "only zeros"},
-      {std::string(16, '\0') + "\xed\x0c\xda\xed", "other byte order"},
-      {std::string(9000, '\1'), "another program's"}};
+      {std::string(16, '\0') + "\xed\x0c\xda\xed", "big-endian"},
+      {std::string(9000, '\1'), "belong to another program"}};
   SimFileSystem fs;
   for (const auto& file : files) {
     store_file(fs, "/db", file.first);
@@ -261,10 +264,10 @@ TEST_CASE("what a file is comes before what is wrong with it") {
   tool_test::SharedExport nfs(fs);
   must(make_dirs(fs, "/dir/member/snap"));
   nfs.closed = "/dir/member";
-  CHECK(mentions(run(nfs, {"check", "/dir"}), "no permission"));
+  CHECK(mentions(run(nfs, {"check", "/dir"}), "permission denied"));
 }
 
-TEST_CASE("pages of 256 KiB are read, and names of any bytes typed back as printed") {
+TEST_CASE("256 KiB pages are readable, and printed binary names are accepted as arguments") {
   std::string every;
   for (int c = 0; c < 256; ++c) every += static_cast<char>(c);
   const std::set<std::string> names = {every,   "\xc2\x85", "a/b", "\\x41", "A",   "\"q\"",

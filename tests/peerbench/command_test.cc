@@ -167,7 +167,7 @@ TEST_CASE("a program that is no member is told with its last words, and nothing 
   test_support::TempDir dir;
   const Ran ran = run({"channels", "--against", "/bin/false", "--temp-dir", dir.path()});
   CHECK(ran.code == tool::kRefused);
-  CHECK(ran.err.find("/bin/false ended") != std::string::npos);
+  CHECK(ran.err.find("/bin/false exited unexpectedly") != std::string::npos);
   PosixFileSystem files;
   CHECK(files.list(dir.path()).value().empty());
 }

@@ -93,7 +93,7 @@ TEST_CASE("apply and channels of a member are judged, and named if no cause is f
   CHECK(check_of(found, "disk of s1").verdict == "pass");
   CHECK(found.bottleneck == "apply of s1");
   REQUIRE(found.notes.size() == 1);
-  CHECK(found.notes[0].find("s2 not looked at: https") != std::string::npos);
+  CHECK(found.notes[0].find("s2 were not checked: https") != std::string::npos);
   findings.members[0].sync.p99_ms = 12;
   CHECK(diagnose(findings).bottleneck == "disk of s1");
   findings = good();
@@ -194,4 +194,14 @@ TEST_CASE("a handshake that fails is no fault of the network") {
   CHECK(worst(found) == Verdict::kFail);
   CHECK(render(found, tool::Format::kText).find("network") == std::string::npos);
   CHECK(next_after(found, findings, "").ends_with("--cacert CA.pem"));
+}
+
+TEST_CASE("doctor: CPU measures have descriptive labels in text and keep their names in JSON") {
+  const Diagnosis diagnosis = diagnose(Findings{});
+  const std::string text = render(diagnosis, tool::Format::kText);
+  CHECK(text.find("time waiting for a CPU") != std::string::npos);
+  CHECK(text.find("hypervisor steal time") != std::string::npos);
+  const std::string json = render(diagnosis, tool::Format::kJson);
+  CHECK(json.find("\"name\": \"wanted and not got\"") != std::string::npos);
+  CHECK(json.find("\"name\": \"taken by the host\"") != std::string::npos);
 }

@@ -42,7 +42,7 @@ TEST_CASE("profiles that can't be driven are refused") {
   CHECK(parse_profile("[]", "p").error().code == Code::kCorruption);
   CHECK(parse_profile(std::string(100'000, '['), "p").error().code == Code::kCorruption);
   CHECK(parse_profile("{\"appends_per_second\": 5}", "p").error().message ==
-        "p: no profile: key `heartbeats_per_second` is missing");
+        "p: invalid profile: key `heartbeats_per_second` is missing");
   CHECK(parse_profile(R"({"heartbeats_per_second": Infinity, "appends_per_second": 1,
       "posts_per_second": 0, "append_sizes": [{"bytes": 1, "weight": 1}]})",
                       "p")

@@ -70,7 +70,7 @@ TEST_CASE("a report is read as shells and editors save it") {
     CHECK(report->kind == "channels");
   }
   CHECK(from_json("{", "r.json").error().message ==
-        "r.json: no report of peerbench: it isn't a JSON object, or was damaged");
+        "r.json: not a valid peerbench report: the file is not a JSON object, or is corrupt");
 }
 
 TEST_CASE("what is no report is said to be none") {
@@ -96,7 +96,7 @@ TEST_CASE("what is no report is said to be none") {
 
 TEST_CASE("text names channel, figures and judgement") {
   const std::string text = render(sample("channels"), tool::Format::kText);
-  for (const char* part : {"message latency", "p99.99", "95 % confidence", "steady"}) {
+  for (const char* part : {"message latency", "p99.99", "95% confidence", "steady"}) {
     CAPTURE(part);
     CHECK(text.find(part) != std::string::npos);
   }

@@ -12,7 +12,7 @@ truss_library(bolttool
     src/surgery.cc
     src/loose_leaf.cc
     src/orphans.cc
-    src/doubted_pages.cc
+    src/untrusted_pages.cc
     src/tree_marks.cc
     src/top_level.cc
     src/gap_proofs.cc

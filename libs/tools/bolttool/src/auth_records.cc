@@ -95,7 +95,7 @@ std::string role_text(const RoleRecord& role) {
     out += (out.empty() ? "" : "; ") + type_text(p.type) + " " + range_text(p);
   }
   if (!out.empty()) return out;
-  return role.name == "root" ? "may do everything" : "no permissions";
+  return role.name == "root" ? "all permissions" : "no permissions";
 }
 
 void write_user(tool::JsonWriter& json, const UserRecord& user) {

@@ -92,7 +92,9 @@ class Churn {
 Result<> fill_file(FileSystem& fs, const std::string& path, std::uint64_t keys,
                    std::uint64_t value_bytes, bolt::Options options) {
   constexpr std::uint64_t kBatch = 10000;
-  if (exists(fs, path)) return fail(Code::kAlreadyExists, path + " is there already");
+  if (exists(fs, path))
+    return fail(Code::kAlreadyExists,
+                path + " already exists: remove it, or choose another directory");
   options.no_sync = true;
   TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path, options));
   const std::string value(value_bytes, 'v');
@@ -136,7 +138,7 @@ Result<MapRun> run_map(FileSystem& fs, Clock& clock, const std::string& path, bo
   run.open_ms = milliseconds(clock.now() - start);
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
   TRUSS_ASSIGN(const auto bucket, tx.bucket(kBucket));
-  if (!bucket) return fail(Code::kNotFound, path + ": no bucket key");
+  if (!bucket) return fail(Code::kNotFound, path + ": the benchmark's bucket `key` is missing");
   for (const bool first : {true, false}) {
     SeededRandom random(2);
     std::vector<double> latencies;
@@ -145,7 +147,8 @@ Result<MapRun> run_map(FileSystem& fs, Clock& clock, const std::string& path, bo
       const std::string key = key_of(random.below(keys));
       const MonoTime before = clock.now();
       TRUSS_ASSIGN(const auto value, bucket->get(key));
-      if (!value) return fail(Code::kNotFound, path + ": a key is missing");
+      if (!value)
+        return fail(Code::kNotFound, path + ": a key that the benchmark wrote is missing");
       for (std::size_t at = 0; at < value->size(); at += 64) {
         sum += static_cast<unsigned char>((*value)[at]);
       }
@@ -181,7 +184,7 @@ Result<> write_plain(bolt::DB& db, const PlainOptions& options) {
 Result<> read_plain(bolt::DB& db, const PlainOptions& options) {
   TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
   TRUSS_ASSIGN(const auto bucket, tx.bucket(kBucket));
-  if (!bucket) return fail(Code::kNotFound, "no bucket key");
+  if (!bucket) return fail(Code::kNotFound, "the benchmark's bucket `key` is missing");
   std::uint64_t found = 0;
   if (options.random_reads) {
     SeededRandom random(2);
@@ -199,14 +202,17 @@ Result<> read_plain(bolt::DB& db, const PlainOptions& options) {
     }
   }
   if (found == options.keys) return {};
-  return fail(Code::kDataLoss, std::to_string(options.keys - found) + " keys are missing");
+  return fail(Code::kDataLoss,
+              std::to_string(options.keys - found) + " keys that the benchmark wrote are missing");
 }
 
 }  // namespace
 
 Result<PlainRun> run_plain(FileSystem& fs, Clock& clock, const std::string& path,
                            const PlainOptions& options) {
-  if (exists(fs, path)) return fail(Code::kAlreadyExists, path + " is there already");
+  if (exists(fs, path))
+    return fail(Code::kAlreadyExists,
+                path + " already exists: remove it, or choose another directory");
   TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path, options.bolt));
   PlainRun run;
   const MonoTime start = clock.now();

@@ -134,7 +134,7 @@ struct BucketOrder {
     if (!view.load(id, page)) return Unexpected(view.explain(id));
     if (depth > bolt::kMaxDepth || !seen.insert({id, std::uint64_t{page.overflow()} + 1})) {
       return Unexpected(
-          view.corrupt(page.data, "it, or an overflow page of it, is referenced twice"));
+          view.corrupt(page.data, "the page or one of its overflow pages is referenced twice"));
     }
     if (page.leaf) return leaf(page);
     for (std::uint32_t n = 0; n < page.count && !ended; ++n) {
@@ -196,21 +196,22 @@ Result<std::optional<bolt::KeyValue>> find_pair(const Image& image, const FoundB
     if (!exact) return std::nullopt;
     return kv;
   }
-  return Unexpected(view.corrupt(page.data, "the tree above it is too deep (a loop)"));
+  return Unexpected(view.corrupt(
+      page.data, "the path to this page is too deep, which indicates a cycle in the tree"));
 }
 
 Result<FoundBucket> as_bucket(const Image& image, const bolt::KeyValue& kv) {
   const bolt::View& view = image.view();
   FoundBucket out;
   if (kv.value.size() < bolt::kBucketHeaderBytes) {
-    return Unexpected(
-        view.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + ": too short"));
+    return Unexpected(view.corrupt(kv.value.data(),
+                                   "bucket " + truss::quoted(kv.key) + " has a truncated header"));
   }
   out.root = load_le<std::uint64_t>(kv.value.data());
   out.sequence = load_le<std::uint64_t>(kv.value.data() + 8);
   if (out.root == 0 && !bolt::View::load_inline(kv.value, out.inlined)) {
-    return Unexpected(view.corrupt(kv.value.data(),
-                                   "bucket " + truss::quoted(kv.key) + " has a bad inline page"));
+    return Unexpected(view.corrupt(
+        kv.value.data(), "bucket " + truss::quoted(kv.key) + " has an invalid inline page"));
   }
   return out;
 }

@@ -47,7 +47,7 @@ class Copy {
     const std::uint64_t pages = std::uint64_t{page.overflow()} + 1;
     if (depth > bolt::kMaxWalkDepth || !seen_.insert({id, pages})) {
       return Unexpected(
-          view_.corrupt(page.data, "it, or an overflow page of it, is referenced twice"));
+          view_.corrupt(page.data, "the page or one of its overflow pages is referenced twice"));
     }
     sink_.passed(pages * view_.page_size);
     if (page.leaf) return leaf(page, depth, nesting);
@@ -79,7 +79,7 @@ class Copy {
     if (!whole || nesting > bolt::kMaxNesting ||
         (root == 0 && !bolt::View::load_inline(kv.value, inlined))) {
       return Unexpected(
-          view_.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + " is damaged"));
+          view_.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + " is corrupt"));
     }
     TRUSS_TRY(sink_.begin(kv.key, load_le<std::uint64_t>(kv.value.data() + 8)));
     TRUSS_TRY(root == 0 ? leaf(inlined, depth + 1, nesting) : tree(root, depth + 1, nesting));
@@ -146,12 +146,15 @@ Result<> verify(File& file, const std::string& path, const bolt::Meta& meta,
   const auto faults = bolt::check_state(view, meta, threads, [&](const std::string& fault) {
     if (first.empty()) first = fault;
   });
-  if (faults > 0) return fail(Code::kCorruption, "the new file is damaged: " + first);
+  if (faults > 0)
+    return fail(Code::kCorruption, "verification failed: the new file is corrupt: " + first);
   ToDigest sink;
   Copy<ToDigest> read_back(view, sink);
   TRUSS_TRY(read_back.tree(meta.root, 0, 0));
   if (sink.digest.value() == report.checksum) return {};
-  return fail(Code::kCorruption, "bolt " + path + ": the new file doesn't hold what was written");
+  return fail(
+      Code::kCorruption,
+      "bolt " + path + ": verification failed: the new file's contents differ from the original's");
 }
 
 }  // namespace

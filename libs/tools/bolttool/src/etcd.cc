@@ -147,9 +147,9 @@ Result<std::string> unescape(const std::string& text) {
                   static_cast<unsigned char>(code[0]) * 256U + static_cast<unsigned char>(code[1]));
       i += 5;
     } else {
-      return fail(
-          Code::kInvalidArgument,
-          "key " + truss::quoted(text) + ": unknown escape at character " + std::to_string(i + 1));
+      return fail(Code::kInvalidArgument, "key " + truss::quoted(text) +
+                                              " has an invalid escape sequence at character " +
+                                              std::to_string(i + 1));
     }
   }
   return out;
@@ -163,7 +163,9 @@ Result<std::string> from_hex(const std::string& text) {
     out += static_cast<char>(high * 16 + low);
   }
   if (out.size() * 2 == text.size()) return out;
-  return fail(Code::kInvalidArgument, "key " + truss::quoted(text) + " is not pairs of hex digits");
+  return fail(Code::kInvalidArgument,
+              "key " + truss::quoted(text) +
+                  " is not valid with --hex: expected pairs of hexadecimal digits");
 }
 
 std::optional<std::string> parse_revision(const std::string& text) {

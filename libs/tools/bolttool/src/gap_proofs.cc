@@ -19,7 +19,7 @@ std::pair<ByteView, ByteView> pair_at(const bolt::PageRef& leaf, std::uint32_t i
 
 }  // namespace
 
-GapProofs::GapProofs(const DoubtedPages& pages, const TreeMarks& marks, Orphans& orphans)
+GapProofs::GapProofs(const UntrustedPages& pages, const TreeMarks& marks, Orphans& orphans)
     : pages_(pages), marks_(marks), orphans_(orphans) {
   const auto hides = [&](const TreeMarks::Link& link) { return marks.may_hold_buckets(link); };
   const auto nests = [&](const Orphans::Page& page) {
@@ -38,7 +38,7 @@ Orphans::Gathered GapProofs::by_elimination(const TreeMarks::Link& gap) {
     };
     return page->used || !orphans_.in_use(*page) || std::ranges::any_of(marks_.breaks(), rival);
   });
-  // They must begin where the branch says, and follow each other as the leaves of one tree do.
+  // The first page must start with the key that the branch records, and the pages must not overlap.
   std::stable_sort(found.begin(), found.end(),
                    [](const auto* a, const auto* b) { return a->leaf.first() < b->leaf.first(); });
   if (found.empty() || found.front()->leaf.first() != gap.first) return {};
@@ -49,8 +49,8 @@ Orphans::Gathered GapProofs::by_elimination(const TreeMarks::Link& gap) {
 
 void GapProofs::find_leaves(std::uint64_t id, const TreeMarks::Link& link, Search& search) const {
   bolt::PageRef page;
-  if (!bounds_meet(link.bounds, search.wanted) || link.depth > bolt::kMaxDepth) return;
-  if (!search.seen.insert(id).second || !pages_.sound(id, link.bounds, page)) return;
+  if (!bounds_meet(link.bounds, search.range) || link.depth > bolt::kMaxDepth) return;
+  if (!search.seen.insert(id).second || !pages_.load_valid(id, link.bounds, page)) return;
   if (page.count == 0 || (!link.root && key_at(page, 0) != link.first)) return;
   if (page.leaf) return search.leaves.push_back(page);
   for (std::uint32_t i = 0; i < page.count; ++i)
@@ -62,8 +62,8 @@ void GapProofs::find_leaves(std::uint64_t id, const TreeMarks::Link& link, Searc
 }
 
 std::optional<bolt::KeyValue> GapProofs::find_element(std::uint64_t root, ByteView name) const {
-  const std::string behind = std::string(name) + '\0';
-  Search search{{name, behind, true, true}};
+  const std::string successor = std::string(name) + '\0';
+  Search search{{name, successor, true, true}};
   find_leaves(root, {.root = true}, search);
   std::uint32_t i = 0;
   bool exact = false;
@@ -73,8 +73,9 @@ std::optional<bolt::KeyValue> GapProofs::find_element(std::uint64_t root, ByteVi
   return std::nullopt;
 }
 
-/// A transaction that never ended may have written over pages of the older state. What it wrote is
-/// a changed copy of a leaf that the newest state has elsewhere.
+/// Returns true if `leaf` contains the first or last pair of a leaf in the newest state. An
+/// uncommitted transaction may have overwritten pages of the older state with modified copies of
+/// such leaves, and those copies may belong to another bucket.
 bool GapProofs::is_copy_from_elsewhere(const bolt::PageRef& leaf) {
   if (!ends_) {
     ends_.emplace();

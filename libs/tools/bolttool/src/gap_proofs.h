@@ -10,24 +10,26 @@
 
 namespace truss::bolttool {
 
-/// The ways to prove that a page which the tree doesn't reach belongs into a gap of some bucket,
-/// where what it holds doesn't tell (LeafKind). Each gives no pairs if it proves nothing.
+/// Proves that unreachable pages belong in a gap of a bucket, for pages whose contents do not
+/// identify their bucket (see LeafKind). Each method returns no pairs if it finds no proof.
 class GapProofs {
  public:
-  GapProofs(const DoubtedPages& pages, const TreeMarks& marks, Orphans& orphans);
+  GapProofs(const UntrustedPages& pages, const TreeMarks& marks, Orphans& orphans);
 
-  /// Pages that the stored freelist has in use lie below some break of the tree: these fit no
-  /// other.
+  /// Returns the pairs of the orphan pages that fit `gap` and no other bucket's gap. Only pages
+  /// that are in use according to the stored freelist qualify, because each of them must belong
+  /// below some broken link.
   Orphans::Gathered by_elimination(const TreeMarks::Link& gap);
 
-  /// What the state of the other meta page has inside `bounds` in the bucket of these names.
+  /// Returns the pairs within `bounds` that the bucket at path `names` holds in the older meta
+  /// page's state.
   Orphans::Gathered by_older_state(const std::vector<ByteView>& names,
                                    const bolt::KeyBounds& bounds);
 
  private:
-  /// What an older bucket has of a range of keys.
+  /// The state of a search for the leaves of an older bucket that overlap a key range.
   struct Search {
-    bolt::KeyBounds wanted;
+    bolt::KeyBounds range;
     std::vector<bolt::PageRef> leaves{};
     std::set<std::uint64_t> seen{};
   };
@@ -37,11 +39,11 @@ class GapProofs {
                                           const bolt::KeyBounds& bounds);
   bool is_copy_from_elsewhere(const bolt::PageRef& leaf);
 
-  const DoubtedPages& pages_;
+  const UntrustedPages& pages_;
   const TreeMarks& marks_;
   Orphans& orphans_;
-  bool buckets_lost_;  ///< whole buckets may be out of reach, whose pages could fit anywhere
-  /// The first and the last pair of each leaf that the tree reaches; read when first needed.
+  bool buckets_lost_;  ///< true if entire buckets may be unreachable; their pages could fit any gap
+  /// The first and last pair of each reachable leaf. Computed on first use.
   std::optional<std::set<std::pair<ByteView, ByteView>>> ends_;
 };
 

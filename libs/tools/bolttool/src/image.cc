@@ -54,13 +54,14 @@ Result<> Image::read_metas(const Options& options) {
   metas_[1] = read_meta(head, view_.page_size);
   for (MetaPage& page : metas_) {
     if (!page.meta || page.meta->page_size == view_.page_size) continue;
-    page = {std::nullopt, "its page size is " + std::to_string(page.meta->page_size)};
+    page = {std::nullopt,
+            "it records an unexpected page size of " + std::to_string(page.meta->page_size)};
   }
   return {};
 }
 
 Result<> Image::choose(const Options& options) {
-  if (options.slot > 1) return fail(Code::kInvalidArgument, "there are meta pages 0 and 1 only");
+  if (options.slot > 1) return fail(Code::kInvalidArgument, "--state must be 0 or 1");
   older_ = options.slot >= 0 && options.slot != slot_;
   if (options.slot >= 0) slot_ = options.slot;
   const MetaPage& page = metas_[static_cast<std::size_t>(slot_)];

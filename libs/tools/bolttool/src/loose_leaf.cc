@@ -96,12 +96,12 @@ std::optional<LooseLeaf> read_loosely(const Image& image, std::uint64_t id, bool
   if (std::popcount(header.id ^ id) > 1) return std::nullopt;
   const std::uint64_t by_position = count_by_position(p, image.page_size());
   if (header.flags != bolt::kLeafFlag && by_position != header.count) return std::nullopt;
-  if (header.id != id) leaf.repair += " page number";
-  if (header.flags != bolt::kLeafFlag) leaf.repair += " type";
+  if (header.id != id) leaf.repair += " wrong page number;";
+  if (header.flags != bolt::kLeafFlag) leaf.repair += " wrong page type;";
   std::uint64_t count = header.count;
   if (by_position != 0 && by_position != count && expected) {
     count = by_position;
-    leaf.repair += " element count";
+    leaf.repair += " wrong element count;";
   }
   bolt::PageRef page;
   page.data = p;

@@ -17,14 +17,14 @@ Result<bolt::Bucket> make_buckets(bolt::Tx& tx, std::span<const std::string> nam
   return at;
 }
 
-/// Reads from the image, writes to the transaction.
+/// Copies buckets recursively from the image into the transaction.
 struct Mover {
   const Image& image;
   bolt::Tx& tx;
-  std::vector<std::string> source;  ///< of the bucket being read
+  std::vector<std::string> source;  ///< path of the bucket being read
   std::uint64_t stayed = 0;
 
-  Result<> pour(const FoundBucket& from, bolt::Bucket to, bool flatten) {
+  Result<> copy_contents(const FoundBucket& from, bolt::Bucket to, bool flatten) {
     if (from.sequence > to.sequence()) TRUSS_TRY(to.set_sequence(from.sequence));
     Result<> done;
     TRUSS_TRY(for_each_pair(image, from, false, [&](const bolt::KeyValue& kv) {
@@ -40,7 +40,7 @@ struct Mover {
       TRUSS_ASSIGN(to, to.create_bucket_if_absent(kv.key));
     }
     source.emplace_back(kv.key);
-    TRUSS_TRY(pour(inside, to, false));
+    TRUSS_TRY(copy_contents(inside, to, false));
     source.pop_back();
     return {};
   }
@@ -61,8 +61,9 @@ Result<std::uint64_t> move_bucket(const Image& image, bolt::Tx& tx, const Bucket
   const auto [from_end, to_end] = std::ranges::mismatch(move.from, move.to);
   if (from_end == move.from.end() || (!move.to.empty() && to_end == move.to.end()))
     return fail(Code::kInvalidArgument,
-                "one of the two buckets lies inside the other: go by way of a third name");
-  TRUSS_TRY(bolt::reachable_pages(image.view(), image.meta()));  // no bucket holds itself
+                "cannot move a bucket when the source or destination contains the other: move it "
+                "to a temporary name first");
+  TRUSS_TRY(bolt::reachable_pages(image.view(), image.meta()));  // rejects cyclic buckets
   TRUSS_ASSIGN(const FoundBucket from, find_bucket(image, move.from));
   TRUSS_ASSIGN(bolt::Bucket parent,
                make_buckets(tx, std::span(move.from).first(move.from.size() - 1)));
@@ -70,7 +71,7 @@ Result<std::uint64_t> move_bucket(const Image& image, bolt::Tx& tx, const Bucket
   if (move.to.empty()) return 0;
   TRUSS_ASSIGN(const bolt::Bucket to, make_buckets(tx, move.to));
   Mover mover{image, tx, move.from};
-  TRUSS_TRY(mover.pour(from, to, move.flatten));
+  TRUSS_TRY(mover.copy_contents(from, to, move.flatten));
   return mover.stayed;
 }
 

@@ -5,9 +5,9 @@
 namespace truss::bolttool {
 namespace {
 
-constexpr int kMostBuckets = 100;  // searched one by one; the census is as quick beyond
+constexpr int kMaxSearchedBuckets = 100;  // with more buckets, a census is as fast as a search
 
-/// Whether the way from `root` to `key` goes through page `id`.
+/// Returns true if a search for `key` that starts at page `root` visits page `id`.
 bool leads_to(const bolt::View& view, std::uint64_t root, ByteView key, std::uint64_t id) {
   for (int depth = 0; depth < bolt::kMaxDepth; ++depth) {
     if (root == id) return true;
@@ -19,7 +19,8 @@ bool leads_to(const bolt::View& view, std::uint64_t root, ByteView key, std::uin
   return false;
 }
 
-/// nullopt if no bucket of the top level leads there.
+/// Searches the root bucket and the top-level buckets for page `id`. Returns nullopt if the search
+/// does not reach it.
 std::optional<PagePlace> find_place(const Image& image, std::uint64_t id) {
   bolt::PageRef page;
   ByteView key;
@@ -33,7 +34,7 @@ std::optional<PagePlace> find_place(const Image& image, std::uint64_t id) {
     const auto bucket = kv.is_bucket ? as_bucket(image, kv) : Result<FoundBucket>();
     if (bucket && bucket->root != 0 && leads_to(image.view(), bucket->root, key, id))
       out = PagePlace{use, {kv.key}};
-    return !out && ++buckets < kMostBuckets;
+    return !out && ++buckets < kMaxSearchedBuckets;
   };
   const auto walked = for_each_pair(image, {root, 0, {}}, false, look);
   return walked ? out : std::nullopt;

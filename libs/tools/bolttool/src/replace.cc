@@ -15,7 +15,8 @@ Result<Replacement> Replacement::begin(FileSystem& fs, const std::string& target
   TRUSS_ASSIGN(auto file, fs.open(out.temporary_, {.write = true, .create = true}));
   if (auto locked = file->try_lock(LockKind::kFlock, true);
       !locked && !bolt::has_no_locks(locked.error())) {
-    return fail(out.temporary_ + ": in use", std::move(locked).error());
+    return fail(out.temporary_ + ": the temporary file is in use by another process",
+                std::move(locked).error());
   }
   TRUSS_TRY(file->truncate(0));
   out.file_ = std::move(file);

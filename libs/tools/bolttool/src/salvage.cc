@@ -14,21 +14,21 @@ Salvager::Salvager(const Image& image, bolt::Builder& builder, const SalvageOpti
       pages_(image),
       subtrees_(pages_),
       top_(find_top_level(pages_, subtrees_, options.stale)),
-      marks_(pages_, top_.source == TopLevel::Source::kOldOfEtcd ? 0 : top_.root),
+      marks_(pages_, top_.source == TopLevel::Source::kOldEtcdRoot ? 0 : top_.root),
       orphans_(image, marks_.reached()),
       proofs_(pages_, marks_, orphans_),
       written_(image.file_pages()) {}
 
 Result<SalvageReport> Salvager::run() {
   TRUSS_TRY(top_level());
-  if (options_.stale) TRUSS_TRY(set_apart());
+  if (options_.stale) TRUSS_TRY(write_lost_found());
   for (const auto& page : orphans_.pages())
     report_.unused_orphans += page.used || written_.contains(page.leaf.id) ? 0U : 1U;
   return std::move(report_);
 }
 
 void Salvager::note(std::uint64_t page, std::string what) {
-  if (apart_) return;  // links of old pages lead anywhere: that is no damage
+  if (in_lost_found_) return;  // links of old pages lead anywhere: that is no damage
   if (report_.notes.size() >= SalvageReport::kMaxNotes) {
     ++report_.notes_left_out;
     return;
@@ -47,7 +47,8 @@ Result<> Salvager::top_level() {
     if (!page.meta) {
       note(static_cast<std::uint64_t>(slot), "meta page: " + page.fault);
     } else if (top_.guessed() || page.meta->root != top_.root) {
-      note(page.meta->root, "root of the state of meta page " + std::to_string(slot) + " is lost");
+      note(page.meta->root,
+           "the root page that meta page " + std::to_string(slot) + " refers to is unreadable");
     } else {
       break;
     }
@@ -60,26 +61,26 @@ Result<> Salvager::top_level() {
   if (report_.buckets > 0 || report_.whole()) return {};
   report_.homeless = buckets_lost_ = true;
   ++report_.open_gaps;
-  return options_.stale ? homeless_revisions() : Result<>();
+  return options_.stale ? rootless_revisions() : Result<>();
 }
 
 Result<> Salvager::tree(std::uint64_t id, const Place& place) {
-  if (stranger(id, place)) {
-    note(id, "not proved to be the page that is meant: taken for one that nothing refers to");
+  if (is_misplaced(id, place)) {
+    note(id, "the page may not belong at this position in the tree; treated as an orphan page");
     return gap(id, place);
   }
   bolt::PageRef page;
-  if (place.depth > bolt::kMaxWalkDepth || !pages_.sound(id, place.bounds, page)) {
+  if (place.depth > bolt::kMaxWalkDepth || !pages_.load_valid(id, place.bounds, page)) {
     return damaged(id, place);
   }
 
   if (!written_.insert({id, pages_.pages_of(page)})) {
-    note(id, "referenced a second time");
+    note(id, "the page is referenced more than once; this reference was skipped");
     return gap(id, place);
   }
-  if (page.leaf && options_.stale && !apart_ && top_.source == TopLevel::Source::kNewest &&
+  if (page.leaf && options_.stale && !in_lost_found_ && top_.source == TopLevel::Source::kNewest &&
       orphans_.listed_free(id) && orphans_.misses(place.bounds, place.kind)) {
-    note(id, "referenced, but listed as free: taken for an older copy");
+    note(id, "the page is referenced but also listed as free; treated as a stale copy");
     return gap(id, place);
   }
   ++report_.sound_pages;
@@ -105,12 +106,13 @@ Result<> Salvager::leaf(const bolt::PageRef& page) {
 Result<> Salvager::element(const bolt::KeyValue& kv, std::uint64_t page) {
   const bool top = names_.empty();
   if (top ? top_names_.contains(kv.key) : kv.key <= last_.back()) {
-    note(page, "key " + truss::quoted(kv.key.substr(0, 64)) + " out of order, left out");
+    note(page, "key " + truss::quoted(kv.key.substr(0, 64)) + " is out of order and was skipped");
     return {};
   }
   if (kv.is_bucket) return bucket(kv, page);
   if (top) {
-    note(page, "pair " + truss::quoted(kv.key.substr(0, 64)) + " outside any bucket, left out");
+    note(page,
+         "pair " + truss::quoted(kv.key.substr(0, 64)) + " is outside any bucket and was skipped");
     return {};
   }
   last_.back() = kv.key;
@@ -122,7 +124,7 @@ Result<> Salvager::enter(ByteView name, std::uint64_t sequence) {
   TRUSS_TRY(builder_.begin_bucket(name, sequence));
   if (names_.empty()) {
     top_names_.insert(name);
-    if (report_.homeless && !apart_) report_.guessed.emplace_back(name);
+    if (report_.homeless && !in_lost_found_) report_.guessed.emplace_back(name);
   } else {
     last_.back() = name;
   }
@@ -140,7 +142,8 @@ Result<> Salvager::leave() {
 
 Result<> Salvager::bucket(const bolt::KeyValue& kv, std::uint64_t page) {
   if (kv.value.size() < bolt::kBucketHeaderBytes || names_.size() >= bolt::kMaxNesting) {
-    note(page, "bucket " + truss::quoted(kv.key.substr(0, 64)) + " has a bad header, left out");
+    note(page, "bucket " + truss::quoted(kv.key.substr(0, 64)) +
+                   " has an invalid header and was skipped");
     return {};
   }
   TRUSS_TRY(enter(kv.key, load_le<std::uint64_t>(kv.value.data() + 8)));
@@ -154,10 +157,10 @@ Result<> Salvager::contents(const bolt::KeyValue& kv, std::uint64_t page) {
   const Place place{{}, {}, 0, expected_kind()};
   if (root == 0) return inside(kv, page);
   // The pages that an old element leads to may be another bucket's by now.
-  if (apart_) return subtrees_.below(root).whole ? tree(root, place) : Result<>();
-  const bool old = top_.source == TopLevel::Source::kOldOfEtcd;
-  return old && !(proves_bucket(place.kind) && subtrees_.below(root).whole) ? gap(root, place)
-                                                                            : tree(root, place);
+  if (in_lost_found_) return subtrees_.below(root).intact ? tree(root, place) : Result<>();
+  const bool old = top_.source == TopLevel::Source::kOldEtcdRoot;
+  return old && !(proves_bucket(place.kind) && subtrees_.below(root).intact) ? gap(root, place)
+                                                                             : tree(root, place);
 }
 
 LeafKind Salvager::expected_kind() const {
@@ -169,7 +172,7 @@ LeafKind Salvager::expected_kind() const {
 Result<> Salvager::inside(const bolt::KeyValue& kv, std::uint64_t page) {
   bolt::PageRef inlined;
   if (!bolt::View::load_inline(kv.value, inlined)) {
-    note(page, "inline bucket can't be read");
+    note(page, "an inline bucket is unreadable");
     ++report_.open_gaps;
     return {};
   }
@@ -177,7 +180,7 @@ Result<> Salvager::inside(const bolt::KeyValue& kv, std::uint64_t page) {
     bolt::KeyValue pair;
     if (!inlined.pair(i, pair) || pair.key.empty() || pair.key.size() > bolt::kMaxKeyBytes) {
       ++report_.lost_elements;
-      note(page, "element " + std::to_string(i) + " of an inline bucket can't be read");
+      note(page, "element " + std::to_string(i) + " of an inline bucket is unreadable");
       continue;
     }
     TRUSS_TRY(element(pair, page));
@@ -199,8 +202,8 @@ Result<> Salvager::damaged(std::uint64_t id, const Place& place) {
   }
   ++report_.mended_pages;
   report_.lost_elements += loose->lost_elements;
-  note(id, "damaged leaf:" + (loose->repair.empty() ? " elements" : loose->repair) + " wrong; " +
-               std::to_string(loose->pairs.size()) + " pairs read, " +
+  note(id, "corrupt leaf page:" + (loose->repair.empty() ? " invalid elements;" : loose->repair) +
+               " " + std::to_string(loose->pairs.size()) + " pairs read, " +
                std::to_string(loose->lost_elements) + " lost");
   note_end(place);
   for (const bolt::KeyValue& kv : loose->pairs) TRUSS_TRY(element(kv, id));
@@ -212,11 +215,11 @@ Result<> Salvager::damaged(std::uint64_t id, const Place& place) {
 Result<> Salvager::damaged_branch(std::uint64_t id, const bolt::PageRef& branch,
                                   const Place& place) {
   if (place.depth > bolt::kMaxWalkDepth || !written_.insert({id, 1})) {
-    note(id, "branch referenced a second time");
+    note(id, "the branch page is referenced more than once; this reference was skipped");
     return gap(id, place);
   }
   ++report_.mended_pages;
-  note(id, "damaged branch: its children are taken by their own keys");
+  note(id, "corrupt branch page: its children were placed by their own keys");
   for (std::uint32_t i = 0; i < branch.count; ++i) {
     TRUSS_TRY(tree(branch.child(i), {place.outer, pages_.around(branch, i, place.outer),
                                      place.depth + 1, place.kind}));
@@ -234,8 +237,8 @@ void note_lost_meta(const Image& image, SalvageReport& report) {
   report.end_unknown = true;
   report.notes.push_back({other, "",
                           "meta page: " + image.metas()[other].fault +
-                              "; what was read is the state of transaction " +
-                              std::to_string(image.meta().txid) + ", perhaps not the last"});
+                              "; boltctl read the state of transaction " +
+                              std::to_string(image.meta().txid) + ", which may not be the latest"});
 }
 
 }  // namespace
@@ -248,7 +251,8 @@ Result<SalvageReport> salvage(const Image& image, File& file, const std::string&
                          .sort_top_level = true});
   TRUSS_ASSIGN(SalvageReport report, Salvager(image, builder, options).run());
   if (report.buckets == 0 && !report.whole()) {
-    return fail(Code::kCorruption, "bolt " + image.path() + ": nothing could be gathered from " +
+    return fail(Code::kCorruption, "bolt " + image.path() +
+                                       ": no data could be recovered from the file's " +
                                        std::to_string(image.file_pages()) + " pages");
   }
   note_lost_meta(image, report);

@@ -8,14 +8,15 @@ namespace truss::bolttool {
 namespace {
 
 bool one_bit_apart(ByteView a, ByteView b) {
-  if (a.size() != b.size()) return a.starts_with(b) || b.starts_with(a);  // a bit of the size
+  // A flipped bit in the length.
+  if (a.size() != b.size()) return a.starts_with(b) || b.starts_with(a);
   int bits = 0;
   for (std::size_t i = 0; i < a.size(); ++i)
     bits += std::popcount(static_cast<unsigned char>(a[i] ^ b[i]));
   return bits == 1;
 }
 
-/// With zeros before it, so that names sort as their numbers do.
+/// Pads `number` with leading zeros to the width of `largest`, so that names sort numerically.
 std::string padded(std::uint64_t number, std::uint64_t largest) {
   const std::string digits = std::to_string(number);
   return std::string(std::to_string(largest).size() - digits.size(), '0') + digits;
@@ -33,14 +34,15 @@ std::uint32_t Salvager::keys_out_of_place(const bolt::PageRef& page, const Place
   return count;
 }
 
-/// A wrong link, or a write that never reached the disk, leads to a page that is sound by itself
-/// and may be another bucket's. Whoever writes a child gives its branch the child's first key.
-bool Salvager::stranger(std::uint64_t id, const Place& place) const {
-  if (!marks_.faulty() || apart_) return false;
+/// Returns true if page `id` appears not to belong at `place`. A corrupt link or a lost write can
+/// lead to a valid page of another bucket. The main evidence is the page's first key, which bolt
+/// always copies into the parent branch.
+bool Salvager::is_misplaced(std::uint64_t id, const Place& place) const {
+  if (!marks_.has_broken_links() || in_lost_found_) return false;
   if (marks_.disputed(id, bucket_mark())) return true;
   bolt::PageRef page;
   if (!pages_.view().load(id, page) || page.count == 0) return false;
-  if (top_.source == TopLevel::Source::kOldOfEtcd && page.leaf && proves_bucket(place.kind)) {
+  if (top_.source == TopLevel::Source::kOldEtcdRoot && page.leaf && proves_bucket(place.kind)) {
     const auto found = read_loosely(image_, id, false);
     if (!found || kind_of(*found) != place.kind) return true;
   }
@@ -49,7 +51,7 @@ bool Salvager::stranger(std::uint64_t id, const Place& place) const {
   if (begins && in_bounds(first, place.bounds) &&
       in_bounds(key_at(page, page.count - 1), place.bounds))
     return false;
-  if (!pages_.sound(id, {}, page)) return false;  // damaged, and read as such
+  if (!pages_.load_valid(id, {}, page)) return false;  // the caller handles corrupt pages
   if (!begins && page.leaf && options_.stale &&
       orphans_.begins(place.first, place.bounds, place.kind))
     return true;
@@ -57,7 +59,8 @@ bool Salvager::stranger(std::uint64_t id, const Place& place) const {
   return (!begins && !one_bit_apart(first, place.first)) || keys_out_of_place(page, place) > 1;
 }
 
-/// Revisions that are lost at the end leave no hole behind to be found.
+/// Records what a lost page implies about the last revision. Revisions lost at the end of the
+/// history leave no gap that could be detected later.
 void Salvager::note_end(const Place& place) {
   if (place.kind != LeafKind::kRevisions) return;
   report_.end_unknown |= !place.bounds.has_high;
@@ -71,27 +74,29 @@ Orphans::Gathered Salvager::proved_for(const Place& place) {
     if (!found.pairs.empty() || top_.etcd) return found;
   }
   const TreeMarks::Link link{bucket_mark(), place.bounds, place.first, place.depth == 0};
-  wanted_.push_back(place.bounds);
+  open_ranges_.push_back(place.bounds);
   buckets_lost_ |= !top_.etcd && marks_.may_hold_buckets(link);
   if (top_.source != TopLevel::Source::kNewest) return {};
   auto found = proofs_.by_elimination(link);
   if (found.pairs.empty()) return proofs_.by_older_state(names_, place.bounds);
-  if (marks_.breaks().size() <= 1) wanted_.pop_back();  // all that was below it is back
+  if (marks_.breaks().size() <= 1)
+    open_ranges_.pop_back();  // the only gap is now completely filled
   return found;
 }
 
 Result<> Salvager::gap(std::uint64_t id, const Place& place) {
-  if (apart_) return {};
+  if (in_lost_found_) return {};
   note_end(place);
   const auto found = options_.stale ? proved_for(place) : Orphans::Gathered();
   if (found.pairs.empty()) {
     ++report_.open_gaps;
-    if (options_.stale) note(id, "no leaf page in the file is proved to belong into the gap");
+    if (options_.stale)
+      note(id, "no orphan page provably belongs in the gap, so the gap was left unfilled");
     return {};
   }
-  note(id, "gap filled with " + std::to_string(found.pairs.size()) + " pairs of " +
-               std::to_string(found.pages) + " pages that were this bucket's; " +
-               std::to_string(found.conflicts) + " had several values");
+  note(id, "gap filled with " + std::to_string(found.pairs.size()) + " pairs from " +
+               std::to_string(found.pages) + " pages of this bucket; " +
+               std::to_string(found.conflicts) + " keys had conflicting values");
   return fill(found, id);
 }
 
@@ -103,7 +108,8 @@ Result<> Salvager::fill(const Orphans::Gathered& found, std::uint64_t page) {
   return {};
 }
 
-/// A guessed top level may be older than the newest revisions in the file.
+/// Appends the revisions from orphan pages that are newer than the last one written. A guessed root
+/// bucket may be older than the newest revisions in the file.
 Result<> Salvager::later_revisions() {
   const ByteView last = last_.back();
   Pages later = orphans_.inside({}, LeafKind::kRevisions);
@@ -113,14 +119,14 @@ Result<> Salvager::later_revisions() {
   return fill(found, 0);
 }
 
-Result<> Salvager::homeless_revisions() {
+Result<> Salvager::rootless_revisions() {
   if (orphans_.inside({}, LeafKind::kRevisions).empty()) return {};
   TRUSS_TRY(enter("key"));
   TRUSS_TRY(later_revisions());
   return leave();
 }
 
-/// The leaves that were written nowhere, and may belong into a gap.
+/// Returns the orphan leaves that have not been written to the result and may belong in a gap.
 Salvager::Pages Salvager::unplaced(bool with_buckets) {
   Pages out;
   for (Orphans::Page& page : orphans_.pages()) {
@@ -133,7 +139,7 @@ Salvager::Pages Salvager::unplaced(bool with_buckets) {
     };
     const bool anywhere = (buckets_lost_ && (!page.listed_free || top_.guessed())) ||
                           marks_.reached().contains(page.leaf.id);
-    if (anywhere || std::ranges::any_of(wanted_, meets)) out.push_back(&page);
+    if (anywhere || std::ranges::any_of(open_ranges_, meets)) out.push_back(&page);
   }
   return out;
 }
@@ -144,15 +150,17 @@ ByteView Salvager::free_name(const std::string& name) {
   return own_names_.emplace_back(std::move(out));
 }
 
-Result<> Salvager::page_apart(std::string name, Orphans::Page& page) {
-  if (!written_.insert({page.leaf.id, 1})) return {};  // below a tree that came before
+Result<> Salvager::write_lost_page(std::string name, Orphans::Page& page) {
+  // Already written as part of an earlier tree.
+  if (!written_.insert({page.leaf.id, 1})) return {};
   TRUSS_TRY(enter(own_names_.emplace_back(std::move(name))));
   TRUSS_TRY(fill(Orphans::gather({&page}), page.leaf.id));
   return leave();
 }
 
-/// Leaves with buckets in them, each with what it still leads to; the largest first.
-Result<> Salvager::trees_apart() {
+/// Writes each unplaced leaf that contains buckets, with everything reachable from it, to
+/// lost+found-trees. Leaves in use come first, then the largest.
+Result<> Salvager::write_lost_trees() {
   Pages trees = unplaced(true);
   if (trees.empty()) return {};
   const auto weight = [&](const Orphans::Page* page) {
@@ -163,13 +171,14 @@ Result<> Salvager::trees_apart() {
   const std::uint64_t before = report_.pairs;
   TRUSS_TRY(enter(free_name("lost+found-trees")));
   for (std::size_t i = 0; i < trees.size(); ++i)
-    TRUSS_TRY(page_apart(padded(i + 1, trees.size()), *trees[i]));
+    TRUSS_TRY(write_lost_page(padded(i + 1, trees.size()), *trees[i]));
   report_.apart.push_back({std::string(names_.back()), report_.pairs - before, true});
   return leave();
 }
 
-/// Together where no two pages differ on a key; else a bucket a page, so that none hides another.
-Result<> Salvager::pairs_apart() {
+/// Writes the pairs of the unplaced leaves to lost+found. If any two pages have different values
+/// for a key, each page gets its own nested bucket, so that no value is lost.
+Result<> Salvager::write_lost_pairs() {
   Pages leaves = unplaced(false);
   if (leaves.empty()) return {};
   std::ranges::sort(leaves, {}, [](const Orphans::Page* page) { return page->leaf.id; });
@@ -181,20 +190,20 @@ Result<> Salvager::pairs_apart() {
   } else {
     report_.conflicts += together.conflicts;
     for (Orphans::Page* page : leaves)
-      TRUSS_TRY(page_apart("page-" + padded(page->leaf.id, image_.file_pages()), *page));
+      TRUSS_TRY(write_lost_page("page-" + padded(page->leaf.id, image_.file_pages()), *page));
   }
   report_.apart.push_back(
       {std::string(names_.back()), report_.pairs - before, together.conflicts > 0});
   return leave();
 }
 
-Result<> Salvager::set_apart() {
-  if (wanted_.empty() && !buckets_lost_) return {};
-  apart_ = true;
+Result<> Salvager::write_lost_found() {
+  if (open_ranges_.empty() && !buckets_lost_) return {};
+  in_lost_found_ = true;
   for (std::uint64_t id = 0; id < image_.file_pages(); ++id)
     if (marks_.reached().contains(id) && !written_.contains(id)) orphans_.add(image_, id);
-  TRUSS_TRY(trees_apart());
-  return pairs_apart();
+  TRUSS_TRY(write_lost_trees());
+  return write_lost_pairs();
 }
 
 }  // namespace truss::bolttool

@@ -12,9 +12,10 @@
 
 namespace truss::bolttool {
 
-/// Two walks of the tree. The first only marks its pages, so that what is left over is known. The
-/// second writes: sound leaves as they are, damaged ones element by element, and into each gap what
-/// is proved to belong there. What only might belong there is written apart, last.
+/// Salvages a file in two passes over the tree. The first pass marks the reachable pages, which
+/// identifies the orphan pages. The second pass writes the result: it copies valid leaves, reads
+/// corrupt leaves element by element, and fills each gap with the pages that provably belong there.
+/// Pages of uncertain origin are written last, to the lost+found buckets.
 class Salvager {
  public:
   Salvager(const Image& image, bolt::Builder& builder, const SalvageOptions& options);
@@ -22,15 +23,15 @@ class Salvager {
 
  private:
   struct Place {
-    bolt::KeyBounds bounds;  ///< by the keys of the branch above
-    bolt::KeyBounds outer;   ///< by what lies around, if those keys are the damage
+    bolt::KeyBounds bounds;  ///< key range according to the parent branch
+    bolt::KeyBounds outer;   ///< wider range, used if the parent's keys are corrupt
     int depth = 0;
     LeafKind kind = LeafKind::kOther;
-    ByteView first = {};  ///< key that its branch has it begin with; empty: no branch says
+    ByteView first = {};  ///< first key according to the parent; empty if unknown
   };
   using Pages = std::vector<Orphans::Page*>;
 
-  // salvage.cc: the walk
+  // The tree walk, defined in salvage.cc.
   void note(std::uint64_t page, std::string what);
   std::string shown() const;
   Result<> top_level();
@@ -47,26 +48,26 @@ class Salvager {
   LeafKind expected_kind() const;
   BucketMark bucket_mark() const { return names_.empty() ? nullptr : names_.back().data(); }
 
-  // salvage_gaps.cc: pages that aren't where they belong
-  bool stranger(std::uint64_t id, const Place& place) const;
+  // Handling of gaps and misplaced pages, defined in salvage_gaps.cc.
+  bool is_misplaced(std::uint64_t id, const Place& place) const;
   std::uint32_t keys_out_of_place(const bolt::PageRef& page, const Place& place) const;
   Result<> gap(std::uint64_t id, const Place& place);
   Orphans::Gathered proved_for(const Place& place);
   Result<> fill(const Orphans::Gathered& found, std::uint64_t page);
   void note_end(const Place& place);
   Result<> later_revisions();
-  Result<> homeless_revisions();
+  Result<> rootless_revisions();
   Pages unplaced(bool with_buckets);
-  Result<> set_apart();
-  Result<> trees_apart();
-  Result<> pairs_apart();
-  Result<> page_apart(std::string name, Orphans::Page& page);
+  Result<> write_lost_found();
+  Result<> write_lost_trees();
+  Result<> write_lost_pairs();
+  Result<> write_lost_page(std::string name, Orphans::Page& page);
   ByteView free_name(const std::string& name);
 
   const Image& image_;
   bolt::Builder& builder_;
   const SalvageOptions& options_;
-  const DoubtedPages pages_;
+  const UntrustedPages pages_;
   Subtrees subtrees_;
   const TopLevel top_;
   const TreeMarks marks_;
@@ -74,12 +75,14 @@ class Salvager {
   GapProofs proofs_;
   bolt::PageSet written_;
   std::vector<ByteView> names_;
-  std::vector<ByteView> last_;  ///< last key written to each of names_
+  std::vector<ByteView> last_;  ///< last key written to each bucket in names_
   std::set<ByteView> top_names_;
-  std::deque<std::string> own_names_;    ///< that aren't in the file; the builder borrows them
-  std::vector<bolt::KeyBounds> wanted_;  ///< of gaps to which more pages may belong
-  bool buckets_lost_ = false;            ///< so any page may be wanted
-  bool apart_ = false;                   ///< what is written now stands apart
+  std::deque<std::string> own_names_;  ///< generated bucket names, which the builder borrows
+  std::vector<bolt::KeyBounds>
+      open_ranges_;  ///< key ranges of the gaps that may still be missing pages
+  /// True if entire buckets may be lost, so that any page may be needed.
+  bool buckets_lost_ = false;
+  bool in_lost_found_ = false;  ///< true while writing the lost+found buckets
   SalvageReport report_;
 };
 

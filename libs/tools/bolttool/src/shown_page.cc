@@ -54,15 +54,16 @@ Result<std::uint64_t> parse_count(const std::string& word, const char* what) {
   const char* const end = word.data() + word.size();
   const auto [stop, bad] = std::from_chars(word.data(), end, number);
   if (bad == std::errc{} && stop == end) return number;
-  return fail(Code::kInvalidArgument, std::string("not ") + what + ": " + truss::quoted(word));
+  return fail(Code::kInvalidArgument, std::string("invalid ") + what + " " + truss::quoted(word) +
+                                          ": expected a non-negative integer");
 }
 
 Result<std::uint64_t> parse_page_id(const Image& image, const std::string& word) {
-  TRUSS_ASSIGN(const std::uint64_t id, parse_count(word, "a page number"));
+  TRUSS_ASSIGN(const std::uint64_t id, parse_count(word, "page number"));
   if (id < image.file_pages()) return id;
   return fail(Code::kInvalidArgument, "bolt " + image.path() + ": page " + word +
-                                          " is past the end of the file, page " +
-                                          std::to_string(image.file_pages()));
+                                          " is past the end of the file, which has " +
+                                          std::to_string(image.file_pages()) + " pages");
 }
 
 }  // namespace truss::bolttool

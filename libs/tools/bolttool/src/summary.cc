@@ -98,7 +98,7 @@ void add_summary(tool::Record& record, const EtcdSummary& s) {
   record.add("revision", "revision", s.revision);
   if (s.finished_compact) record.add("compacted at", "compactRevision", *s.finished_compact);
   if (s.scheduled_compact && s.scheduled_compact != s.finished_compact) {
-    record.add("compaction under way to", "scheduledCompactRevision", *s.scheduled_compact);
+    record.add("compaction in progress to", "scheduledCompactRevision", *s.scheduled_compact);
   }
   record.add("consistent index", "consistentIndex", s.consistent_index);
   if (s.term) record.add("term", "term", *s.term);

@@ -10,7 +10,7 @@ Unexpected refuse(const Image& image, Code code, const std::string& what) {
 Result<> inside(const Image& image, std::uint64_t page) {
   if (page >= bolt::kFirstDataPage && page < image.file_pages()) return {};
   return refuse(image, Code::kInvalidArgument,
-                "page " + std::to_string(page) + " is outside [2, " +
+                "page " + std::to_string(page) + " is outside the range of data pages [2, " +
                     std::to_string(image.file_pages()) + ")");
 }
 
@@ -77,9 +77,11 @@ Result<> copy_page(const Image& image, File& file, std::uint64_t from, std::uint
       std::uint64_t{load_le<std::uint32_t>(image.page_bytes(from) + 12)} + 1;
   const bool overlap = from < to + pages && to < from + pages;
   if (pages > image.file_pages() - std::max(from, to) || overlap) {
-    return refuse(image, Code::kInvalidArgument,
-                  "page " + std::to_string(from) + " has " + std::to_string(pages - 1) +
-                      " overflow pages, which don't fit at page " + std::to_string(to));
+    return refuse(
+        image, Code::kInvalidArgument,
+        "page " + std::to_string(from) + " has " + std::to_string(pages - 1) +
+            " overflow pages, so a copy would overlap it or pass the end of the file at page " +
+            std::to_string(to));
   }
   std::string bytes(image.page_bytes(from), pages * image.page_size());
   store_le(bytes.data(), to);
@@ -91,8 +93,9 @@ Result<> clear_elements(const Image& image, File& file, std::uint64_t id, std::u
   TRUSS_ASSIGN(const bolt::PageRef page, load_page(image, id));
   if (first >= last || last > page.count) {
     return refuse(image, Code::kInvalidArgument,
-                  "page " + std::to_string(id) + " has elements [0, " + std::to_string(page.count) +
-                      "), not [" + std::to_string(first) + ", " + std::to_string(last) + ")");
+                  "page " + std::to_string(id) + " has " + std::to_string(page.count) +
+                      " elements, so --first " + std::to_string(first) + " --last " +
+                      std::to_string(last) + " is not a valid range");
   }
   Packer packer(page, page.count - (last - first));
   for (std::uint32_t i = 0; i < page.count; ++i) {
@@ -106,7 +109,9 @@ Result<> clear_page(const Image& image, File& file, std::uint64_t id) {
   TRUSS_ASSIGN(const bolt::PageRef page, load_page(image, id));
   if (!page.leaf) {
     return refuse(image, Code::kInvalidArgument,
-                  "page " + std::to_string(id) + " is a branch, which can't be without elements");
+                  "page " + std::to_string(id) +
+                      " is a branch page, which cannot be empty: use clear-elements to remove some "
+                      "of its elements");
   }
   return page.count == 0 ? Result<>() : clear_elements(image, file, id, 0, page.count);
 }
@@ -114,9 +119,9 @@ Result<> clear_page(const Image& image, File& file, std::uint64_t id) {
 Result<> revert_meta(const Image& image, File& file) {
   const MetaPage& other = image.metas()[static_cast<std::size_t>(1 - image.slot())];
   if (!other.meta) {
-    return refuse(
-        image, Code::kFailedPrecondition,
-        "meta page " + std::to_string(1 - image.slot()) + " is damaged too: " + other.fault);
+    return refuse(image, Code::kFailedPrecondition,
+                  "cannot revert: meta page " + std::to_string(1 - image.slot()) +
+                      " is corrupt: " + other.fault);
   }
   return write_meta(file, *other.meta, image.slot());
 }

@@ -11,7 +11,7 @@
 namespace truss::bolttool {
 namespace {
 
-bool is_top_of_etcd(const DoubtedPages& pages, std::uint64_t id) {
+bool is_etcd_root(const UntrustedPages& pages, std::uint64_t id) {
   const auto leaf = read_loosely(pages.image(), id, true);
   const auto has = [&](ByteView name) {
     return std::ranges::any_of(leaf->pairs,
@@ -20,8 +20,8 @@ bool is_top_of_etcd(const DoubtedPages& pages, std::uint64_t id) {
   return leaf && has("key") && has("members_removed");
 }
 
-/// True if the first leaf below the page begins with a bucket.
-bool leads_to_buckets(const DoubtedPages& pages, std::uint64_t id) {
+/// Returns true if the leftmost leaf under page `id` starts with a bucket.
+bool leads_to_buckets(const UntrustedPages& pages, std::uint64_t id) {
   bolt::PageRef page;
   bolt::KeyValue kv;
   for (int depth = 0; depth < bolt::kMaxDepth && pages.view().load(id, page); ++depth) {
@@ -31,20 +31,20 @@ bool leads_to_buckets(const DoubtedPages& pages, std::uint64_t id) {
   return false;
 }
 
-TopLevel guess_top_level(const DoubtedPages& pages, Subtrees& subtrees, bool metas_lost) {
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> found;  // elements below it, page
+TopLevel guess_top_level(const UntrustedPages& pages, Subtrees& subtrees, bool metas_lost) {
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> found;  // (reachable elements, page ID)
   for (std::uint64_t id = bolt::kFirstDataPage; id < pages.view().page_limit; ++id)
     if (leads_to_buckets(pages, id)) found.emplace_back(subtrees.below(id).elements, id);
   std::ranges::sort(found, std::greater<>());
-  int walks = metas_lost ? 8 : 0;  // each is one of the whole file
+  int walks = metas_lost ? 8 : 0;  // limited, because each walk may read the entire file
   for (const auto& [elements, id] : found) {
-    if (elements < found.front().first / 2) break;  // a bucket inside, or a state of long ago
-    if (!subtrees.below(id).whole || walks-- <= 0) continue;
+    if (elements < found.front().first / 2) break;  // a nested bucket or a very old state
+    if (!subtrees.below(id).intact || walks-- <= 0) continue;
     if (bolt::check_below(pages.view(), {.root = id}, id, [](const std::string&) {}) == 0)
-      return {id, TopLevel::Source::kWholeTree, is_top_of_etcd(pages, id)};
+      return {id, TopLevel::Source::kIntactTree, is_etcd_root(pages, id)};
   }
   for (const auto& [elements, id] : found)
-    if (is_top_of_etcd(pages, id)) return {id, TopLevel::Source::kOldOfEtcd, true};
+    if (is_etcd_root(pages, id)) return {id, TopLevel::Source::kOldEtcdRoot, true};
   return {};
 }
 
@@ -61,34 +61,35 @@ Subtrees::Size Subtrees::below_element(const bolt::PageRef& page, std::uint32_t 
   page.pair(i, kv);
   if (root_of(kv) != 0) {
     const Size inside = below(root_of(kv), depth + 1);
-    return {inside.elements + 1, inside.whole};
+    return {inside.elements + 1, inside.intact};
   }
   const bool inlined = kv.is_bucket && bolt::View::load_inline(kv.value, child);
   return {inlined ? child.count + 1 : 1, true};
 }
 
 Subtrees::Size Subtrees::below(std::uint64_t id, int depth) {
-  // Not whole until it is done, which ends a loop.
+  // The entry counts as not intact until it is computed, which terminates cycles.
   if (const auto [at, fresh] = known_.try_emplace(id); !fresh) return at->second;
   bolt::PageRef page;
-  if (depth > bolt::kMaxWalkDepth || !pages_.sound(id, {}, page)) return {};
+  if (depth > bolt::kMaxWalkDepth || !pages_.load_valid(id, {}, page)) return {};
   Size sum{0, true};
   for (std::uint32_t i = 0; i < page.count; ++i) {
     const Size part = below_element(page, i, depth);
-    sum = {sum.elements + part.elements, sum.whole && part.whole};
+    sum = {sum.elements + part.elements, sum.intact && part.intact};
   }
   return known_[id] = sum;
 }
 
-TopLevel find_top_level(const DoubtedPages& pages, Subtrees& subtrees, bool guess) {
+TopLevel find_top_level(const UntrustedPages& pages, Subtrees& subtrees, bool guess) {
   const Image& image = pages.image();
   for (const int slot : {image.slot(), 1 - image.slot()}) {
     const auto& meta = image.metas()[static_cast<std::size_t>(slot)].meta;
     bolt::PageRef root;
-    if (!meta || (!pages.sound(meta->root, {}, root) && !read_loosely(image, meta->root, true)))
+    if (!meta ||
+        (!pages.load_valid(meta->root, {}, root) && !read_loosely(image, meta->root, true)))
       continue;
     return {meta->root, slot == image.slot() ? TopLevel::Source::kNewest : TopLevel::Source::kOlder,
-            is_top_of_etcd(pages, meta->root)};
+            is_etcd_root(pages, meta->root)};
   }
   const bool metas_lost = !image.metas()[0].meta && !image.metas()[1].meta;
   return guess ? guess_top_level(pages, subtrees, metas_lost) : TopLevel();

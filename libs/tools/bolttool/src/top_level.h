@@ -3,34 +3,35 @@
 #include <cstdint>
 #include <unordered_map>
 
-#include "doubted_pages.h"
+#include "untrusted_pages.h"
 
 namespace truss::bolttool {
 
-/// What lies below pages that no meta page vouches for. Each page is read once.
+/// Measures the subtrees under pages that no meta page references. Results are cached, so each page
+/// is read once.
 class Subtrees {
  public:
   struct Size {
-    std::uint64_t elements = 0;  ///< that can be reached, also in the buckets inside
-    bool whole = false;          ///< each link leads to a sound page that begins with its key
+    std::uint64_t elements = 0;  ///< reachable elements, including those in nested buckets
+    bool intact = false;         ///< every link leads to a valid page with the expected first key
   };
-  explicit Subtrees(const DoubtedPages& pages) : pages_(pages) {}
+  explicit Subtrees(const UntrustedPages& pages) : pages_(pages) {}
   Size below(std::uint64_t id, int depth = 0);
 
  private:
   Size below_element(const bolt::PageRef& page, std::uint32_t i, int depth);
 
-  const DoubtedPages& pages_;
+  const UntrustedPages& pages_;
   std::unordered_map<std::uint64_t, Size> known_;
 };
 
-/// The page from which a salvage walks.
+/// The root page at which a salvage starts, and how it was found.
 struct TopLevel {
   enum class Source : std::uint8_t {
-    kNewest,     ///< the newest meta page names it
-    kOlder,      ///< the other one
-    kWholeTree,  ///< both are lost: the largest tree without a fault
-    kOldOfEtcd,  ///< one of some earlier state: only pages that prove their bucket count
+    kNewest,       ///< referenced by the newest meta page
+    kOlder,        ///< referenced by the older meta page
+    kIntactTree,   ///< both meta pages are lost; this is the largest intact tree
+    kOldEtcdRoot,  ///< an old etcd root; only pages that identify their bucket are trusted
     kNone,
   };
   std::uint64_t root = 0;
@@ -40,7 +41,9 @@ struct TopLevel {
   bool guessed() const { return source > Source::kOlder; }
 };
 
-/// \param guess  search the file if no meta page leads to one
-TopLevel find_top_level(const DoubtedPages& pages, Subtrees& subtrees, bool guess);
+/// Finds the root page to salvage from.
+/// \param guess  whether to search the file for a root if neither meta page references a readable
+/// one
+TopLevel find_top_level(const UntrustedPages& pages, Subtrees& subtrees, bool guess);
 
 }  // namespace truss::bolttool

@@ -6,18 +6,19 @@
 
 namespace truss::bolttool {
 
-TreeMarks::TreeMarks(const DoubtedPages& pages, std::uint64_t root)
+TreeMarks::TreeMarks(const UntrustedPages& pages, std::uint64_t root)
     : pages_(pages), reached_(pages.view().page_limit) {
   mark(root, {.root = true});
   if (claims_.empty()) return;
-  // Once more, for who came first to the pages that were met twice.
+  // Walk again to record the first claim on each page that was reached twice.
   reached_ = bolt::PageSet(reached_.limit());
   breaks_.clear();
   mark(root, {.root = true});
 }
 
-/// A branch that knows the page's first key has the best claim; one that is wrong about it has
-/// none.
+/// Marks `run` as reached through `link`, and returns true on the first visit. For a page that is
+/// reached twice, it ranks the claims: a branch with the page's correct first key ranks highest,
+/// then a bucket's root link, then a branch with the wrong key.
 bool TreeMarks::claim(bolt::Run run, const Link& link, ByteView first) {
   const bool fresh = reached_.insert(run);
   if (fresh && !claims_.contains(run.first)) return true;
@@ -40,7 +41,7 @@ bool TreeMarks::disputed(std::uint64_t id, BucketMark bucket) const {
 void TreeMarks::mark(std::uint64_t id, const Link& link) {
   bolt::PageRef page;
   if (link.depth > bolt::kMaxWalkDepth) return;
-  if (!pages_.sound(id, link.bounds, page)) return mark_damaged(id, link);
+  if (!pages_.load_valid(id, link.bounds, page)) return mark_corrupt(id, link);
   if (!claim({id, pages_.pages_of(page)}, link, key_at(page, 0))) return;
   for (std::uint32_t i = 0; i < page.count; ++i) {
     bolt::KeyValue kv;
@@ -59,8 +60,9 @@ void TreeMarks::mark_bucket(const bolt::KeyValue& kv, const Link& around) {
     mark(root_of(kv), {.bucket = kv.key.data(), .root = true, .depth = around.depth + 1});
 }
 
-/// Pages that will be read in part are no orphans, nor are the children of a damaged branch.
-void TreeMarks::mark_damaged(std::uint64_t id, const Link& link) {
+/// Marks a corrupt page that can be partly read, and the pages that it references, so that they are
+/// not treated as orphans.
+void TreeMarks::mark_corrupt(std::uint64_t id, const Link& link) {
   breaks_.push_back(link);
   bolt::PageRef branch;
   if (pages_.as_branch(id, branch)) {

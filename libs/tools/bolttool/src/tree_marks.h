@@ -4,50 +4,52 @@
 #include <set>
 #include <vector>
 
-#include "doubted_pages.h"
+#include "untrusted_pages.h"
 
 namespace truss::bolttool {
 
-/// A bucket, by where its name lies in the mapping; null for the top level.
+/// Identifies a bucket by the address of its name in the memory-mapped file. Null is the root
+/// bucket.
 using BucketMark = const char*;
 
-/// The first walk of a salvage: what the tree reaches, and where it breaks off.
+/// The first pass of a salvage: records which pages are reachable and which links are broken.
 class TreeMarks {
  public:
-  /// Where a page is asked for.
+  /// A reference to a page, from a parent branch or a bucket header.
   struct Link {
     BucketMark bucket = nullptr;
     bolt::KeyBounds bounds{};
-    ByteView first{};   ///< key that its branch has it begin with; empty: no branch says
-    bool root = false;  ///< of its bucket
+    ByteView first{};   ///< first key according to the parent; empty if unknown
+    bool root = false;  ///< true if the page is the root of its bucket
     int depth = 0;
   };
 
-  TreeMarks(const DoubtedPages& pages, std::uint64_t root);
+  TreeMarks(const UntrustedPages& pages, std::uint64_t root);
 
   const bolt::PageSet& reached() const { return reached_; }
-  /// The tree has a damaged page, or one met twice.
-  bool faulty() const { return !breaks_.empty(); }
-  /// The links that lead to such pages.
+  /// Returns true if the tree contains a corrupt page or a page that is referenced twice.
+  bool has_broken_links() const { return !breaks_.empty(); }
+  /// Returns the links that lead to corrupt or doubly referenced pages.
   const std::vector<Link>& breaks() const { return breaks_; }
-  /// True unless the pages that are left of the bucket show that it holds only pairs.
+  /// Returns true if the subtree under `link` may contain nested buckets. Returns false only if the
+  /// bucket's surviving pages hold nothing but plain values.
   bool may_hold_buckets(const Link& link) const {
     return link.root || link.bucket == nullptr || nesting_.contains(link.bucket);
   }
-  /// True if another bucket refers to the page too, with as good a claim.
+  /// Returns true if another bucket also references page `id`, with a claim at least as strong.
   bool disputed(std::uint64_t id, BucketMark bucket) const;
 
  private:
   void mark(std::uint64_t id, const Link& link);
-  void mark_damaged(std::uint64_t id, const Link& link);
+  void mark_corrupt(std::uint64_t id, const Link& link);
   void mark_bucket(const bolt::KeyValue& kv, const Link& around);
   bool claim(bolt::Run run, const Link& link, ByteView first);
 
-  const DoubtedPages& pages_;
+  const UntrustedPages& pages_;
   bolt::PageSet reached_;
   std::vector<Link> breaks_;
   std::set<BucketMark> nesting_;
-  /// Of each page that was met twice, how good each bucket's claim is.
+  /// For each page that was reached twice, the strength of each bucket's claim to it.
   std::map<std::uint64_t, std::map<BucketMark, int>> claims_;
 };
 

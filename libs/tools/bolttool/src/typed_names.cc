@@ -8,10 +8,10 @@
 namespace truss::bolttool {
 namespace {
 
-/// Appends to `names` the way from `from` that `word` and then `more` spell. A name may have
-/// slashes of its own, so the longest is tried first.
-Result<bool> spell_out(const Image& image, const FoundBucket& from, const std::string& word,
-                       std::span<const std::string> more, std::vector<std::string>& names) {
+/// Resolves `word` and then `more` as a bucket path under `from`, and appends the bucket names to
+/// `names`. A name may itself contain slashes, so the longest match is tried first.
+Result<bool> resolve_path(const Image& image, const FoundBucket& from, const std::string& word,
+                          std::span<const std::string> more, std::vector<std::string>& names) {
   if (names.size() > bolt::kMaxNesting) return false;
   for (std::size_t end = word.size(); end != 0 && end != std::string::npos;
        end = word.rfind('/', end - 1)) {
@@ -20,9 +20,9 @@ Result<bool> spell_out(const Image& image, const FoundBucket& from, const std::s
     TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image, *kv));
     names.emplace_back(kv->key);
     if (end == word.size() && more.empty()) return true;
-    TRUSS_ASSIGN(const bool found, end < word.size()
-                                       ? spell_out(image, inside, word.substr(end + 1), more, names)
-                                       : spell_out(image, inside, more[0], more.subspan(1), names));
+    TRUSS_ASSIGN(const bool found,
+                 end < word.size() ? resolve_path(image, inside, word.substr(end + 1), more, names)
+                                   : resolve_path(image, inside, more[0], more.subspan(1), names));
     if (found) return true;
     names.pop_back();
   }
@@ -46,7 +46,8 @@ std::vector<std::string> readings_of(const std::string& word) {
   std::vector<std::string> out;
   if (auto bytes = parse_key({}, word, false); bytes && *bytes != word) out.push_back(*bytes);
   out.push_back(word);
-  if (word.size() > 2 && word.starts_with('"') && word.ends_with('"')) {  // as --raw prints it
+  // The quoted form of --raw.
+  if (word.size() > 2 && word.starts_with('"') && word.ends_with('"')) {
     if (auto bytes = parse_key({}, word.substr(1, word.size() - 2), false)) out.push_back(*bytes);
   }
   return out;
@@ -58,9 +59,9 @@ Result<std::vector<std::string>> resolve_bucket(const Image& image,
   if (words.empty()) return names;
   TRUSS_ASSIGN(const FoundBucket top, find_bucket(image, {}));
   TRUSS_ASSIGN(const bool found,
-               spell_out(image, top, words[0], std::span(words).subspan(1), names));
+               resolve_path(image, top, words[0], std::span(words).subspan(1), names));
   if (found) return names;
-  TRUSS_TRY(find_bucket(image, words));  // says which one isn't there
+  TRUSS_TRY(find_bucket(image, words));  // the error names the missing bucket
   return words;
 }
 
@@ -76,7 +77,7 @@ Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const Fou
     if (found) return found;
   }
   if (decoded.size() != 1 || decoded[0] != "alarm") return found;
-  // These few keys are printed in words.
+  // Alarm keys are printed as descriptions. There are few of them, so compare each one's text.
   TRUSS_TRY(for_each_pair(image, bucket, false, [&](const bolt::KeyValue& kv) {
     if (pair_text(decoded, kv).key == word) found = kv;
     return !found;

@@ -14,15 +14,16 @@ std::size_t window_of(Channel channel) { return channel == Channel::kPipeline ? 
 std::string note_of(Channel channel) {
   switch (channel) {
     case Channel::kMessage:
-      return "long-lived stream, dialled by the receiver: heartbeats and everything small";
+      return "long-lived stream opened by the receiver; carries heartbeats and other small "
+             "messages";
     case Channel::kMsgApp:
-      return "long-lived stream, dialled by the receiver: appends";
+      return "long-lived stream opened by the receiver; carries appends";
     case Channel::kPipeline:
-      return "a short POST each, four at a time: used only while no stream is attached";
+      return "one POST per message, up to four in parallel; used only while no stream is connected";
     case Channel::kSnapshot:
       break;
   }
-  return "a POST of its own for every database snapshot, whatever its size";
+  return "one POST per database snapshot, regardless of its size";
 }
 
 class Measurement {
@@ -35,8 +36,8 @@ class Measurement {
 
   Result<Report> run() {
     report_.notes = {"latencies are " + rig_.measured() +
-                     ", from when a message was due; closed-loop figures beside them are the naive "
-                     "reading of the same answers"};
+                     ", measured from each message's scheduled send time; the closed-loop rows "
+                     "show the same responses without correcting for coordinated omission"};
     constexpr Channel kSmall[] = {Channel::kMessage, Channel::kMsgApp, Channel::kPipeline};
     for (const Channel channel : kSmall) {
       if (stopped_) break;
@@ -72,7 +73,7 @@ class Measurement {
     const measure::OpenLoopResult result =
         std::move(drive_open(rig_, std::move(streams), part(0.2)).front());
     if (result.answered == 0 && !stopped_) {
-      return fail(Code::kUnavailable, rig_.subject() + ": no answer on the " + out.channel +
+      return fail(Code::kUnavailable, rig_.subject() + ": no response on the " + out.channel +
                                           " channel (" + std::to_string(result.started) + " sent)");
     }
     out.sent = result.started;
@@ -85,8 +86,8 @@ class Measurement {
     out.mb_per_second = out.messages_per_second * static_cast<double>(out.message_bytes) / 1e6;
     if (!stopped_ && options_.saturation > Duration::zero()) saturate(channel, payload, out);
     report_.series.push_back(series(out.channel + " latency",
-                                    rig_.measured() + ", from when it was due", result.batches,
-                                    &result.closed_loop));
+                                    rig_.measured() + ", from the scheduled send time",
+                                    result.batches, &result.closed_loop));
     report_.channels.push_back(std::move(out));
     return {};
   }
@@ -120,7 +121,7 @@ class Measurement {
     const TransferResult result =
         drive_snapshots(rig_, options_.snapshot_bytes, options_.snapshots, part(0.25));
     if (result.took.empty() && !stopped_) {
-      return fail(Code::kUnavailable, rig_.subject() + ": took no snapshot");
+      return fail(Code::kUnavailable, rig_.subject() + ": no snapshot transfer succeeded");
     }
     std::vector<measure::Histogram> each(result.took.size());
     double seconds = 0;
@@ -141,8 +142,9 @@ class Measurement {
       out.most_messages_per_second = 1 / quickest;
       out.most_mb_per_second = bytes / quickest / 1e6;
     }
-    report_.series.push_back(
-        series("snapshot transfer", "from the start to the receiver's 204", each, nullptr));
+    report_.series.push_back(series(
+        "snapshot transfer", "from the start of the transfer to the receiver's HTTP 204 response",
+        each, nullptr));
     report_.channels.push_back(std::move(out));
     return {};
   }

@@ -89,25 +89,28 @@ double rounded(double value) { return std::round(value * 1000) / 1000; }
 
 Result<Comparison> compare(const Report& earlier, const Report& later) {
   if (earlier.kind != later.kind) {
-    return fail(Code::kFailedPrecondition, "can't compare a report of `" + earlier.kind +
-                                               "` with one of `" + later.kind + "`");
+    return fail(Code::kFailedPrecondition, "cannot compare a `" + earlier.kind +
+                                               "` report with a `" + later.kind +
+                                               "` report: both must be of the same kind");
   }
   Comparison out;
   out.earlier = earlier.subject + ", " + earlier.date;
   out.later = later.subject + ", " + later.date;
-  if (earlier.machine != later.machine) out.notes.push_back("the machines differ");
+  if (earlier.machine != later.machine)
+    out.notes.push_back("the reports come from different machines");
   for (const Series& before : earlier.series) {
     const auto after = std::find_if(later.series.begin(), later.series.end(),
                                     [&](const Series& s) { return s.name == before.name; });
     if (after == later.series.end() || before.latency.count == 0) continue;
     if (!before.steady || !after->steady) {
-      out.notes.push_back(before.name +
-                          ": not steady in both runs: measure longer, or when less else runs");
+      out.notes.push_back(
+          before.name +
+          ": at least one run was not steady; measure for longer, or on a less busy machine");
     }
     for (const Quantile& q : kQuantiles) out.differences.push_back(difference(before, *after, q));
   }
   if (out.differences.empty()) {
-    return fail(Code::kFailedPrecondition, "the reports have no distribution in common");
+    return fail(Code::kFailedPrecondition, "the reports have no latency distribution in common");
   }
   out.verdict = overall(out.differences);
   if (out.verdict == "can't tell" || out.verdict == "slower") out.next = later.command;
@@ -126,8 +129,8 @@ std::string render(const Comparison& comparison, tool::Format format) {
                      {"earlier us", "earlierUs"},
                      {"later us", "laterUs"},
                      {"ratio", "ratio"},
-                     {"from", "low"},
-                     {"to (95 %)", "high"},
+                     {"95% CI low", "low"},
+                     {"95% CI high", "high"},
                      {"verdict", "verdict"}});
   for (const Difference& d : comparison.differences) {
     table.add({d.name, d.quantile, rounded(d.earlier_us), rounded(d.later_us), rounded(d.ratio),

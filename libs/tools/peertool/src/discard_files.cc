@@ -30,7 +30,8 @@ class DiscardFile final : public File {
   }
   Result<> try_lock(LockKind, bool) override { return {}; }
   Result<std::unique_ptr<Mapping>> map(std::uint64_t, MapOptions) override {
-    return fail(Code::kUnimplemented, "nothing is kept here to be mapped");
+    return fail(Code::kUnimplemented,
+                "the built-in receiver discards all data, so its files cannot be mapped");
   }
 
  private:
@@ -40,11 +41,13 @@ class DiscardFile final : public File {
 }  // namespace
 
 Result<std::unique_ptr<File>> DiscardFiles::open(const std::string& path, OpenOptions options) {
-  if (!options.create) return fail(Code::kNotFound, path + ": nothing is kept here");
+  if (!options.create)
+    return fail(Code::kNotFound,
+                path + ": not found, because the built-in receiver stores no files");
   return std::make_unique<DiscardFile>();
 }
 Result<FileInfo> DiscardFiles::stat(const std::string& path) {
-  return fail(Code::kNotFound, path + ": nothing is kept here");
+  return fail(Code::kNotFound, path + ": not found, because the built-in receiver stores no files");
 }
 Result<std::vector<std::string>> DiscardFiles::list(const std::string&) {
   return std::vector<std::string>{};

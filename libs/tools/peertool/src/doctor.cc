@@ -78,6 +78,14 @@ std::string bound(double value, const std::string& unit) {
   return unit == "us" ? text("%.4g ms", value / kMs) : amount(value, unit);
 }
 
+/// Returns the label of a measure in the text output. The names in JSON are part of the interface.
+std::string label(const Measure& measure) {
+  if (measure.name == "wanted and not got") return "time waiting for a CPU";
+  if (measure.name == "taken by the host") return "hypervisor steal time";
+  if (measure.name == "slow") return "slow applies";
+  return measure.name;
+}
+
 /// The check's limit is that of the measure that is worst.
 Check judge(std::string name, std::vector<Measure> measures, const std::string& advice) {
   const auto severity = [](const Measure& m) { return m.value / m.warn; };
@@ -85,9 +93,9 @@ Check judge(std::string name, std::vector<Measure> measures, const std::string& 
   const Measure* worst = &measures.front();
   for (const Measure& m : measures) {
     if (severity(m) > severity(*worst)) worst = &m;
-    out.value += (out.value.empty() ? "" : ", ") + m.name + " " + amount(m.value, m.unit);
+    out.value += (out.value.empty() ? "" : ", ") + label(m) + " " + amount(m.value, m.unit);
   }
-  out.limit = worst->name + ": warn above " + bound(worst->warn, worst->unit) + ", fail above " +
+  out.limit = label(*worst) + ": warn above " + bound(worst->warn, worst->unit) + ", fail above " +
               bound(worst->fail, worst->unit);
   out.severity = severity(*worst);
   const Verdict verdict = worst->value > worst->fail   ? Verdict::kFail
@@ -100,7 +108,7 @@ Check judge(std::string name, std::vector<Measure> measures, const std::string& 
 }
 
 constexpr const char* kDiskAdvice =
-    "every write waits for this: give the WAL a disk of its own, or a quicker one";
+    "every write waits for a WAL sync: put the WAL on a dedicated or faster disk";
 
 Check judge_disk(const DiskFindings& disk) {
   Check out =
@@ -123,9 +131,9 @@ bool fails_at_tls(const PeerFindings& peer) {
 
 Check judge_tls(const PeerFindings& peer) {
   return judge("tls " + peer.url, {measure_of("handshakes failed", 100, "%", kLossPercent)},
-               "it can be reached, but nothing was measured: for TLS use https, name its authority "
-               "with --cacert, and "
-               "with --cert and --key a certificate that it takes; " +
+               "the peer is reachable, but the TLS handshake failed: use an https:// URL, give the "
+               "CA certificate with --cacert, and give a client certificate that the peer trusts "
+               "with --cert and --key; " +
                    peer.error);
 }
 
@@ -153,9 +161,9 @@ Check judge_network(const PeerFindings& peer) {
     measures.push_back(measure_of("round trip p99", p99, "us", kRoundTrip));
     measures.push_back(measure_of("jitter p99-p50", p99 - p50, "us", kJitter));
   }
-  Check out =
-      judge("network " + peer.url, std::move(measures),
-            "heartbeats and appends cross this link: look for loss, a full link or distance");
+  Check out = judge("network " + peer.url, std::move(measures),
+                    "heartbeats and appends use this link: check it for packet loss, saturation or "
+                    "long distance");
   if (!peer.error.empty()) out.advice += (out.advice.empty() ? "" : "; ") + peer.error;
   return out;
 }
@@ -163,7 +171,7 @@ Check judge_network(const PeerFindings& peer) {
 Check judge_clock(const PeerFindings& peer) {
   return judge("clock " + peer.url,
                {measure_of("difference", std::abs(us(*peer.clock_ahead)), "us", kClock)},
-               "keep both clocks by NTP");
+               "synchronize both machines' clocks with NTP");
 }
 
 Check judge_processor(const ProcessorFindings& processor) {
@@ -172,13 +180,13 @@ Check judge_processor(const ProcessorFindings& processor) {
       {measure_of("wanted and not got", processor.stolen * 100, "%", kStolenPercent),
        measure_of("wake-up p99", us(processor.wake_up.quantile(0.99)), "us", kWakeUp),
        measure_of("taken by the host", processor.hypervisor * 100, "%", kHypervisorPercent)},
-      "other work takes the processor: give the member processors of its own");
+      "other workloads compete for the CPU: give the member dedicated cores");
 }
 
 /// What a member says of its own disk, of what it applies and of what it sends.
 void judge_member(const MemberFindings& member, Diagnosis& out) {
   const auto add = [&](Check check, const SelfReported& from) {
-    if (from.count > 0 && from.since_start) check.value += " (since its start)";
+    if (from.count > 0 && from.since_start) check.value += " (since the member started)";
     out.checks.push_back(std::move(check));
   };
   const double seconds = std::max(member.seconds, 1e-3);
@@ -196,16 +204,16 @@ void judge_member(const MemberFindings& member, Diagnosis& out) {
     apply.push_back(measure_of("backend commit p99", member.commit.p99_ms * kMs, "us", kCommit));
   }
   add(judge("apply of " + member.name, std::move(apply),
-            "what is committed waits to be applied: look for large ranges and transactions, a "
-            "large database, or a slow disk below it"),
+            "committed entries are applied slowly: check for large range requests or transactions, "
+            "a large database, or a slow database disk"),
       member.commit);
   add(judge("channels of " + member.name,
             {measure_of("dropped", member.dropped / seconds, "/s", kDroppedPerSecond),
              measure_of("late heartbeats", member.late_heartbeats / seconds, "/s",
                         kLateHeartbeatsPerSecond),
              measure_of("leader changes", member.leader_changes, "", kLeaderChanges)},
-            "messages to its peers don't leave in time: a peer is gone, or this member is "
-            "overloaded"),
+            "the member's messages to its peers are late or dropped: a peer is down, or the member "
+            "is overloaded"),
       {});
 }
 
@@ -253,20 +261,23 @@ void set_intervals(const Findings& findings, Diagnosis& out) {
     return known ? time_text(value * kMs) : std::string("not measured");
   };
   out.reason = "round trip p99 " + shown(round_trip > 0, round_trip) + ", fdatasync p99.9 " +
-               shown(findings.disk.has_value(), sync) + "; the same on every member";
+               shown(findings.disk.has_value(), sync) + "; use the same values on every member";
 }
 
 std::vector<std::string> left_out(const Findings& findings) {
   std::vector<std::string> out;
-  if (!findings.disk) out.push_back("disk not tested: --data-dir names a directory on it");
+  if (!findings.disk)
+    out.push_back("the disk was not tested: use --data-dir to name a directory on it");
   if (findings.peers.empty()) {
-    out.push_back("network, clocks, apply and channels not looked at: --peers names the others");
+    out.push_back(
+        "network, clocks, apply and channels were not checked: use --peers to list the other "
+        "members");
   } else if (findings.members.empty()) {
-    out.push_back("apply and channels not looked at: no peer names the members");
+    out.push_back("apply and channels were not checked: no peer returned the member list");
   }
   for (const MemberFindings& member : findings.members) {
     if (member.error.empty()) continue;
-    out.push_back("apply and channels of " + member.name + " not looked at: " + member.error);
+    out.push_back("apply and channels of " + member.name + " were not checked: " + member.error);
   }
   return out;
 }

@@ -59,7 +59,7 @@ std::string file_system_name(const std::string& dir) {
     case BTRFS_SUPER_MAGIC:
       return "btrfs";
     case TMPFS_MAGIC:
-      return "tmpfs (memory: it keeps nothing)";
+      return "tmpfs (in memory, not durable)";
     case OVERLAYFS_SUPER_MAGIC:
       return "overlayfs";
     case NFS_SUPER_MAGIC:
@@ -77,13 +77,13 @@ Result<int> open_scratch(const std::string& dir) {
   const int fd = ::open(dir.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
   if (fd >= 0) return fd;
   if (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL) {
-    return fail_errno("make a file in " + dir, errno);
+    return fail_errno("create a test file in " + dir, errno);
   }
   struct stat before {};
   if (::stat(dir.c_str(), &before) != 0) return fail_errno("stat " + dir, errno);
   std::string name = dir + "/.peerbench-XXXXXX";
   const int named = ::mkostemp(name.data(), O_CLOEXEC);
-  if (named < 0) return fail_errno("make a file in " + dir, errno);
+  if (named < 0) return fail_errno("create a test file in " + dir, errno);
   ::unlink(name.c_str());
   const std::array<timespec, 2> times = {before.st_atim, before.st_mtim};
   ::utimensat(AT_FDCWD, dir.c_str(), times.data(), 0);
@@ -156,7 +156,8 @@ Result<DiskFindings> probe_disk(Clock& clock, const std::string& dir, Duration d
   DiskFindings out{.file_system = file_system_name(dir)};
   out.free_bytes = std::uint64_t{space.f_bavail} * space.f_frsize;
   if (out.free_bytes < 4 * static_cast<std::uint64_t>(kFileBytes)) {
-    return fail(Code::kResourceExhausted, dir + ": too little room left for a test (64 MiB)");
+    return fail(Code::kResourceExhausted,
+                dir + ": not enough free space for the disk test, which needs 64 MiB");
   }
   TRUSS_ASSIGN(const int opened, open_scratch(dir));
   const Descriptor file(opened);
@@ -249,13 +250,15 @@ class PeerProbe {
   void take(std::uint64_t index, MonoTime sent, const Result<net::HttpResponse>& got) {
     const MonoTime now = clock_.now();
     if (!got || got->status != 200) {
-      findings_.error =
-          got ? "answered " + std::to_string(got->status) + ": no peer URL?" : got.error().message;
+      findings_.error = got ? "the server responded with HTTP status " +
+                                  std::to_string(got->status) + ": check that this is a peer URL"
+                            : got.error().message;
       return loop_->fail(index);
     }
     const auto answer = peer::parse_probe_json(got->body);
     if (!answer || !answer->ok) {
-      findings_.error = "no answer of a member: no peer URL?";
+      findings_.error =
+          "the response is not a member's probe response: check that this is a peer URL";
       return loop_->fail(index);
     }
     const Duration half = (now - sent) / 2;

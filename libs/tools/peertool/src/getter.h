@@ -46,7 +46,8 @@ class Getter {
     });
     auto got = future.get();
     if (got && got->status != 200) {
-      return fail(Code::kUnavailable, url + ": answered " + std::to_string(got->status));
+      return fail(Code::kUnavailable,
+                  url + ": the server responded with HTTP status " + std::to_string(got->status));
     }
     return got;
   }

@@ -113,10 +113,10 @@ Result<bool> wait_for_gaps(Rig& rig, const std::shared_ptr<Experiment>& experime
                     experiment->silence()};
     });
     if (now.silence > kPatience) {
-      return fail(Code::kUnavailable, rig.subject() + ": no heartbeat for 10 s");
+      return fail(Code::kUnavailable, rig.subject() + ": no heartbeat arrived for 10 s");
     }
     if (now.failures >= 3) {
-      return fail(Code::kUnavailable, rig.subject() + ": took no snapshot in three attempts");
+      return fail(Code::kUnavailable, rig.subject() + ": three snapshot transfers failed");
     }
     if (now.gaps >= gaps && (!during || !now.in_transfer)) return true;
     const double done = static_cast<double>(now.gaps) / static_cast<double>(gaps);
@@ -130,17 +130,19 @@ void judge(const HeartbeatOptions& options, HeartbeatReport& out) {
       out.gap_p999_ms > 2 * interval && out.gap_p999_ms > out.quiet_gap_p999_ms + interval / 2;
   if (out.gap_max_ms >= ms(options.election_timeout)) {
     out.verdict = "at risk";
-    out.explanation = "a gap reached the election time-out: a snapshot can cost the leader";
+    out.explanation =
+        "a heartbeat gap reached the election timeout, so a snapshot transfer can trigger a leader "
+        "election";
   } else if (out.gaps < options.least_gaps) {
     out.verdict = "unknown";
     out.explanation = "stopped after " + std::to_string(out.gaps) + " of " +
                       std::to_string(options.least_gaps) + " gaps";
   } else if (late) {
     out.verdict = "delayed";
-    out.explanation = "heartbeats come late while a snapshot is on its way, but in time";
+    out.explanation = "snapshot transfers delay heartbeats, but by less than the election timeout";
   } else {
     out.verdict = "unaffected";
-    out.explanation = "heartbeats don't feel the snapshot";
+    out.explanation = "snapshot transfers do not delay heartbeats";
   }
 }
 
@@ -172,9 +174,10 @@ Result<> contrast(Runtime& runtime, const HeartbeatOptions& options, Report& rep
   const measure::Histogram all = gaps->all();
   report.heartbeat.shared_gap_p999_ms = ms(all.quantile(0.999));
   report.heartbeat.shared_gap_max_ms = ms(static_cast<double>(all.greatest()));
-  report.series.push_back(series("heartbeat gap on one connection with the snapshot",
-                                 "for contrast, over loopback: no etcd does this", gaps->batches(),
-                                 nullptr));
+  report.series.push_back(
+      series("heartbeat gap on one connection with the snapshot",
+             "for comparison only, over loopback; etcd never shares the connection",
+             gaps->batches(), nullptr));
   return {};
 }
 
@@ -199,8 +202,8 @@ Result<Report> measure_heartbeats(Rig& rig, Runtime& runtime, const HeartbeatOpt
     return true;
   });
   if (!going) return Unexpected(going.error());
-  const std::string what =
-      rig.measured() == "one way" ? "between two arrivals" : "between two answers";
+  const std::string what = rig.measured() == "one way" ? "time between consecutive arrivals"
+                                                       : "time between consecutive responses";
   report.series.push_back(
       series("heartbeat gap without a snapshot", what, experiment->quiet().batches(), nullptr));
   report.series.push_back(
@@ -211,8 +214,8 @@ Result<Report> measure_heartbeats(Rig& rig, Runtime& runtime, const HeartbeatOpt
   }
   judge(options, report.heartbeat);
   report.notes = {
-      "streams are long-lived and carry everything small; the pipeline is short POSTs, used only "
-      "while no stream is attached; a database snapshot has a POST of its own"};
+      "long-lived streams carry all small messages; the pipeline sends short POSTs while no stream "
+      "is connected; each database snapshot uses a separate POST"};
   return report;
 }
 

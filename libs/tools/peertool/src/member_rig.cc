@@ -137,7 +137,7 @@ class MemberRig final : public DrivingRig {
     return fail(Code::kResourceExhausted,
                 folder_.path() + ": " + std::to_string(free >> 20) + " MiB free, " +
                     std::to_string(wanted >> 20) +
-                    " MiB wanted; choose a smaller snapshot or another --temp-dir");
+                    " MiB needed; choose a smaller snapshot or another --temp-dir");
   }
 
   Result<> start_member() {
@@ -179,7 +179,9 @@ class MemberRig final : public DrivingRig {
     }
   }
   Unexpected died() const {
-    return fail(Code::kUnavailable, options_.program + " ended: " + last_words(log()));
+    return fail(
+        Code::kUnavailable,
+        options_.program + " exited unexpectedly; its last output was: " + last_words(log()));
   }
 
   /// A member that is about to found its cluster may answer with an empty list.
@@ -187,7 +189,8 @@ class MemberRig final : public DrivingRig {
     using Members = cluster::PeerMembers;
     return ask<Members>([this](auto done) {
       queries_.members(target_url_, 1s, [done](Result<Members> got) {
-        if (got && got->members.size() < 2) got = fail(Code::kUnavailable, "no members yet");
+        if (got && got->members.size() < 2)
+          got = fail(Code::kUnavailable, "the member list is not complete yet");
         done(std::move(got));
       });
     });
@@ -203,7 +206,9 @@ class MemberRig final : public DrivingRig {
       if (member.peer_urls == std::vector<std::string>{target_url_}) target_ = member.id;
     }
     if (self_ != raft::kNoNode && target_ != raft::kNoNode) return {};
-    return fail(Code::kUnavailable, options_.program + ": its cluster has other members than told");
+    return fail(Code::kUnavailable,
+                options_.program +
+                    ": the member list does not match the --initial-cluster that peerbench passed");
   }
 
   void start_transports(cluster::ClusterId cluster) {
@@ -243,8 +248,10 @@ class MemberRig final : public DrivingRig {
     }
     if (stopped()) return won.set_value(fail(Code::kCanceled, "interrupted"));
     if (clock_.now() > until) {
-      return won.set_value(fail(Code::kUnavailable, options_.program + " at " + target_url_ +
-                                                        " doesn't follow: no vote or no stream"));
+      return won.set_value(
+          fail(Code::kUnavailable, options_.program + " at " + target_url_ +
+                                       " did not accept peerbench as its leader in time: it "
+                                       "granted no vote or opened no stream"));
     }
     if (!leader_->leads() && clock_.now() >= next_campaign_) {
       next_campaign_ = clock_.now() + 1s;

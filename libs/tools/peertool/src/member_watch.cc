@@ -87,7 +87,7 @@ void MemberWatch::begin() {
   meet_members();
   for (Subject& subject : subjects_) {
     if (subject.findings.url.empty()) {
-      subject.findings.error = "it has published no client URL";
+      subject.findings.error = "the member has not published a client URL";
     } else {
       read(subject);
     }

@@ -66,7 +66,7 @@ ChannelReport channel_report(Rig& rig, const Part& part, const measure::OpenLoop
   ChannelReport out;
   out.channel = channel_name(part.channel);
   out.driven = true;
-  out.note = "open loop, together with the other channels";
+  out.note = "open-loop load, concurrent with the other channels";
   out.message_bytes = rig.wire_bytes(part.channel, static_cast<std::size_t>(mean_payload));
   out.asked_per_second = part.per_second;
   out.sent = result.started;
@@ -108,10 +108,10 @@ Result<Report> measure_mix(Rig& rig, const MixOptions& options, const Tick& tick
     report.channels.push_back(
         channel_report(rig, parts[i], results[i], append ? sizes->mean() : 0));
     report.series.push_back(series(report.channels.back().channel + " latency",
-                                   rig.measured() + ", from when it was due", results[i].batches,
-                                   &results[i].closed_loop));
+                                   rig.measured() + ", from the scheduled send time",
+                                   results[i].batches, &results[i].closed_loop));
     if (results[i].answered == 0) {
-      return fail(Code::kUnavailable, rig.subject() + ": no answer on the " +
+      return fail(Code::kUnavailable, rig.subject() + ": no response on the " +
                                           report.channels.back().channel + " channel");
     }
   }

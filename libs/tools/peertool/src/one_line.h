@@ -20,9 +20,9 @@ inline std::string why(const std::exception& error) {
   std::string out = error.what();
   std::replace(out.begin(), out.end(), '\n', ' ');
   const auto says = [&](const char* word) { return out.find(word) != std::string::npos; };
-  if (says("rapidjson") && says("IsObject")) return "it isn't a JSON object, or was damaged";
-  if (says("rapidjson") && says("IsString")) return "a text is missing where one belongs";
-  if (says("rapidjson")) return "a number is missing where one belongs";
+  if (says("rapidjson") && says("IsObject")) return "the file is not a JSON object, or is corrupt";
+  if (says("rapidjson") && says("IsString")) return "expected a string, got another JSON type";
+  if (says("rapidjson")) return "expected a number, got another JSON type";
   const std::size_t from = out.find("NVP (");
   const std::size_t to = out.find(") not found");
   if (from == std::string::npos || to == std::string::npos || to < from) return out;

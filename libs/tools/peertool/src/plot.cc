@@ -155,7 +155,8 @@ std::string svg(const Report& report) {
       Drawing::text(kLeft, 24, "start",
                     report.kind + ", " + report.subject + ", " + report.date +
                         (report.heartbeat.verdict.empty() ? "" : ": " + report.heartbeat.verdict)) +
-      Drawing::text(kLeft, 42, "start", report.machine + " (count, by length; both logarithmic)");
+      Drawing::text(kLeft, 42, "start",
+                    report.machine + " (count by duration; both axes are logarithmic)");
   if (!curves.empty()) out += drawing.axes();
   for (std::size_t i = 0; i < curves.size(); ++i) out += drawing.draw(curves[i], i);
   return out + "</svg>\n";

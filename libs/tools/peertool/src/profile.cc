@@ -41,21 +41,26 @@ Result<> check(const Profile& p, const std::string& path) {
   bool any = false;
   for (const double rate : {p.heartbeats_per_second, p.appends_per_second, p.posts_per_second}) {
     if (rate != 0 && !(rate >= kLeastRate && rate <= kMostRate)) {
-      return fail(Code::kInvalidArgument, path + ": rates must be 0, or 0.1 to 1000000 a second");
+      return fail(Code::kInvalidArgument,
+                  path + ": each rate must be 0, or between 0.1 and 1000000 per second");
     }
     any = any || rate > 0;
   }
-  if (!any) return fail(Code::kInvalidArgument, path + ": one of the rates must be above 0");
+  if (!any)
+    return fail(Code::kInvalidArgument, path + ": at least one rate must be greater than 0");
   double weights = 0;
   for (const PayloadSize& s : p.append_sizes) {
     if (!(s.weight >= 0 && s.weight <= kMostWeight) || s.bytes > kMostPayloadBytes) {
-      return fail(Code::kInvalidArgument,
-                  path + ": append sizes want weights from 0 to 1e12 and at most 1048576 bytes");
+      return fail(Code::kInvalidArgument, path +
+                                              ": each entry of append_sizes needs a weight from 0 "
+                                              "to 1e12 and at most 1048576 bytes");
     }
     weights += s.weight;
   }
   if (!(weights > 0) || p.append_sizes.size() > kMostSizes) {
-    return fail(Code::kInvalidArgument, path + ": want 1 to 10000 append sizes with some weight");
+    return fail(Code::kInvalidArgument, path +
+                                            ": append_sizes must have 1 to 10000 entries, at least "
+                                            "one with a weight greater than 0");
   }
   return {};
 }
@@ -65,7 +70,8 @@ Result<std::string> wal_folder(FileSystem& files, const std::string& dir) {
   for (const char* below : {"", "/wal", "/member/wal"}) {
     if (wal::has_wal(files, dir + below)) return dir + below;
   }
-  return fail(Code::kNotFound, dir + ": no WAL here, in wal or in member/wal");
+  return fail(Code::kNotFound,
+              dir + ": no WAL found in this directory or in its subdirectories wal and member/wal");
 }
 
 struct OpenLog {
@@ -90,7 +96,8 @@ Result<OpenLog> open_log(FileSystem& files, const std::string& folder) {
 
 Result<Profile> parse_profile(const std::string& saved, const std::string& path) {
   const std::string json = decode_saved_text(saved);
-  if (nesting(json) > kMostNesting) return fail(Code::kCorruption, path + ": nested too deeply");
+  if (nesting(json) > kMostNesting)
+    return fail(Code::kCorruption, path + ": the JSON is nested too deeply");
   Profile out;
   try {
     std::istringstream in(json);
@@ -98,7 +105,7 @@ Result<Profile> parse_profile(const std::string& saved, const std::string& path)
     serialize(archive, out);
     out.name = path;
   } catch (const std::exception& e) {
-    return fail(Code::kCorruption, path + ": no profile: " + why(e));
+    return fail(Code::kCorruption, path + ": invalid profile: " + why(e));
   }
   TRUSS_TRY(check(out, path));
   return out;
@@ -133,7 +140,8 @@ Result<Profile> record_profile(FileSystem& files, const std::string& dir) {
     const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(bytes) / 16, 1);
     sizes[bytes / step * step] += 1;
   }
-  if (sizes.empty()) return fail(Code::kCorruption, folder + ": no entries to learn sizes from");
+  if (sizes.empty())
+    return fail(Code::kCorruption, folder + ": the WAL has no entries to take message sizes from");
   Profile out{.name = "recorded from " + folder, .append_sizes = {}};
   for (const auto& [bytes, count] : sizes) out.append_sizes.push_back({bytes, count});
   return out;

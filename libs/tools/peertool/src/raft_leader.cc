@@ -48,7 +48,7 @@ void RaftLeader::step(raft::Message message) {
 
 Result<raft::Index> RaftLeader::propose(SharedBytes data) {
   if (!node_->propose(std::move(data))) {
-    return fail(Code::kFailedPrecondition, "the cluster takes no proposals now");
+    return fail(Code::kFailedPrecondition, "the temporary cluster is not accepting proposals");
   }
   pump();
   return storage_.last_index();

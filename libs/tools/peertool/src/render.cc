@@ -40,11 +40,11 @@ Table figure_table(const std::string& title) {
 std::string rates(const Report& report, tool::Format format) {
   Table table({{"channel", "channel"},
                {"bytes", "bytes"},
-               {"asked/s", "asked"},
+               {"target/s", "asked"},
                {"msgs/s", "messages"},
                {"MB/s", "mb"},
-               {"most msgs/s", "most"},
-               {"most MB/s", "mostMb"},
+               {"max msgs/s", "most"},
+               {"max MB/s", "mostMb"},
                {"dropped", "dropped"},
                {"unfinished", "unfinished"}});
   for (const ChannelReport& c : report.channels) {
@@ -69,7 +69,7 @@ std::string distributions(const Report& report, tool::Format format) {
       if (s.name != c.channel + " latency" || c.queue_wait.count == 0) continue;
       table.add(figure_cells("  queue wait", c.queue_wait));
       table.add(figure_cells("  head of line", c.head_of_line));
-      table.add(figure_cells("  generator's lag", c.generator_lag));
+      table.add(figure_cells("  generator lag", c.generator_lag));
     }
   }
   return table.rows() == 0 ? "" : table.render(format);
@@ -81,12 +81,12 @@ std::string judgements(const Report& report) {
     if (s.latency.count < 100) continue;
     out += s.name + ": p50 " + time_text(s.p50_us_95.low) + " to " + time_text(s.p50_us_95.high) +
            ", p99 " + time_text(s.p99_us_95.low) + " to " + time_text(s.p99_us_95.high) +
-           " (95 % confidence); " + (s.steady ? "steady" : "NOT steady");
+           " (95% confidence); " + (s.steady ? "steady" : "NOT steady");
     if (s.batches_still_warming > 0) {
       out += text(", %llu of %zu batches still warming up",
                   static_cast<unsigned long long>(s.batches_still_warming), s.batches.size());
     }
-    if (!s.steady) out += text(", drift %+.0f %%", s.drift * 100);
+    if (!s.steady) out += text(", drift %+.0f%%", s.drift * 100);
     out += "\n";
   }
   return out;
@@ -95,35 +95,36 @@ std::string judgements(const Report& report) {
 std::string ways(const Report& report) {
   std::string out;
   for (const ChannelReport& c : report.channels) {
-    out += c.channel + (c.driven ? ": " : " (not driven): ") + c.note + "\n";
+    out += c.channel + (c.driven ? ": " : " (not tested): ") + c.note + "\n";
   }
   return out;
 }
 
 std::string limits_text(const LimitsReport& l) {
-  return text("msgappv2, 1 KiB entries   encode %6.2f GB/s, decode %6.2f GB/s on one processor\n",
+  return text("msgappv2, 1 KiB entries   encode %6.2f GB/s, decode %6.2f GB/s on one CPU\n",
               l.encode_1k_gb_per_second, l.decode_1k_gb_per_second) +
-         text("msgappv2, empty entries   encode %6.2f M/s,  decode %6.2f M/s on one processor\n",
+         text("msgappv2, empty entries   encode %6.2f M/s,  decode %6.2f M/s on one CPU\n",
               l.encode_empty_per_second / 1e6, l.decode_empty_per_second / 1e6) +
          text("plain copy over loopback  %8.0f MB/s\n", l.plain_copy_mb_per_second) +
-         text("snapshot channel          %8.0f MB/s: %.2f times the plain copy's time\n",
+         text("snapshot channel          %8.0f MB/s: takes %.2f times as long as the plain copy\n",
               l.snapshot_channel_mb_per_second, l.plain_over_snapshot);
 }
 
 std::string heartbeat_text(const Report& report) {
   const HeartbeatReport& h = report.heartbeat;
   std::string out = "verdict: " + h.verdict + ": " + h.explanation + "\n\n";
-  out += text("snapshots %llu of %s, %.0f MB/s; heartbeats every %.3g ms\n",
+  out += text("snapshots: %llu of %s each, %.0f MB/s; heartbeats every %.3g ms\n",
               static_cast<unsigned long long>(h.transfers),
               tool::human_bytes(h.snapshot_bytes).c_str(), h.snapshot_mb_per_second, h.interval_ms);
-  out += text("gaps meanwhile: %llu, p50 %.3g ms, p99 %.3g ms, p99.9 %.3g ms, longest %.3g ms\n",
-              static_cast<unsigned long long>(h.gaps), h.gap_p50_ms, h.gap_p99_ms, h.gap_p999_ms,
-              h.gap_max_ms);
+  out += text(
+      "gaps during snapshots: %llu, p50 %.3g ms, p99 %.3g ms, p99.9 %.3g ms, longest %.3g ms\n",
+      static_cast<unsigned long long>(h.gaps), h.gap_p50_ms, h.gap_p99_ms, h.gap_p999_ms,
+      h.gap_max_ms);
   out += text("without a snapshot: p99.9 %.3g ms, longest %.3g ms\n", h.quiet_gap_p999_ms,
               h.quiet_gap_max_ms);
   if (h.shared_gap_max_ms > 0) {
-    out += text("were both on one connection: p99.9 %.3g ms, longest %.3g ms\n",
-                h.shared_gap_p999_ms, h.shared_gap_max_ms);
+    out += text("on one shared connection: p99.9 %.3g ms, longest %.3g ms\n", h.shared_gap_p999_ms,
+                h.shared_gap_max_ms);
   }
   for (const Series& s : report.series) {
     measure::Histogram all;
@@ -139,7 +140,7 @@ std::string heartbeat_table(const Report& report, tool::Format format) {
                {"gaps", "gaps"},
                {"p99.9", "p999"},
                {"longest", "max"},
-               {"longest without", "quietMax"},
+               {"longest without snapshot", "quietMax"},
                {"snapshots", "snapshots"},
                {"MB/s", "mb"},
                {"verdict", "verdict"}});
@@ -157,7 +158,7 @@ std::string limits_table(const LimitsReport& l, tool::Format format) {
   table.add({"decode empty entries", text("%.2f M/s", l.decode_empty_per_second / 1e6)});
   table.add({"plain copy over loopback", text("%.0f MB/s", l.plain_copy_mb_per_second)});
   table.add({"snapshot channel", text("%.0f MB/s", l.snapshot_channel_mb_per_second)});
-  table.add({"its time over the plain copy's", text("%.2f", l.plain_over_snapshot)});
+  table.add({"snapshot time / plain copy time", text("%.2f", l.plain_over_snapshot)});
   return table.render(format);
 }
 

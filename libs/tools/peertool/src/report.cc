@@ -179,7 +179,8 @@ constexpr std::size_t kMostBatches = 10'000;
 constexpr std::uint64_t kMostCount = std::uint64_t{1} << 40;
 
 Result<> check(const Report& report) {
-  if (report.series.size() > kMostSeries) return fail(Code::kCorruption, "too many series");
+  if (report.series.size() > kMostSeries)
+    return fail(Code::kCorruption, "the report has too many series");
   for (const Series& s : report.series) {
     if (s.batches.size() > kMostBatches) {
       return fail(Code::kCorruption, "series `" + s.name + "` has too many batches");
@@ -191,7 +192,9 @@ Result<> check(const Report& report) {
         good = good && count <= kMostCount - sum;
         sum += good ? count : 0;
       }
-      if (!good) return fail(Code::kCorruption, "series `" + s.name + "` has a batch of nonsense");
+      if (!good)
+        return fail(Code::kCorruption,
+                    "series `" + s.name + "` has a batch with invalid histogram data");
     }
   }
   return {};
@@ -214,22 +217,24 @@ Heading heading_of(const std::string& text) {
 
 Result<Report> from_json(const std::string& saved, const std::string& path) {
   const std::string text = decode_saved_text(saved);
-  if (nesting(text) > kMostNesting) return fail(Code::kCorruption, path + ": nested too deeply");
+  if (nesting(text) > kMostNesting)
+    return fail(Code::kCorruption, path + ": the JSON is nested too deeply");
   Report out;
   try {
     const Heading heading = heading_of(text);
     if (heading.schema != kSchema) {
-      return fail(Code::kCorruption, path + ": schema `" + heading.schema + "`, want " + kSchema);
+      return fail(Code::kCorruption, path + ": unsupported report schema `" + heading.schema +
+                                         "`, expected " + kSchema);
     }
     if (heading.kind == "doctor" || heading.kind == "comparison") {
-      return fail(Code::kFailedPrecondition,
-                  path + ": a report of kind `" + heading.kind + "` has no distributions");
+      return fail(Code::kFailedPrecondition, path + ": a report of kind `" + heading.kind +
+                                                 "` has no latency distributions to compare");
     }
     std::istringstream in(text);
     cereal::JSONInputArchive archive(in);
     serialize_report(archive, out);
   } catch (const std::exception& e) {
-    return fail(Code::kCorruption, path + ": no report of peerbench: " + why(e));
+    return fail(Code::kCorruption, path + ": not a valid peerbench report: " + why(e));
   }
   if (const auto good = check(out); !good) {
     return fail(Code::kCorruption, path + ": " + good.error().message);

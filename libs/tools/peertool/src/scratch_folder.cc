@@ -23,7 +23,7 @@ Result<> ScratchFolder::make(const std::string& parent) {
                                                               : "/tmp";
   std::string name = folder + "/peerbench-XXXXXX";
   if (::mkdtemp(name.data()) == nullptr) {
-    return fail_errno("make a temporary directory in " + folder, errno);
+    return fail_errno("create a temporary directory in " + folder, errno);
   }
   path_ = name;
   unfinished_.emplace(path_);
@@ -42,7 +42,7 @@ std::string last_words(const std::string& path) {
   text = text.substr(text.size() - std::min<std::size_t>(text.size(), 600));
   while (text.ends_with('\n')) text.pop_back();
   std::replace(text.begin(), text.end(), '\n', ' ');
-  return text.empty() ? "it said nothing" : text;
+  return text.empty() ? "(no output)" : text;
 }
 
 }  // namespace truss::peertool

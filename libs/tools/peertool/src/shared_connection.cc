@@ -46,7 +46,9 @@ class Receiver final : public net::HttpResponseHandler {
     if (gaps_.count() >= wanted_) finish({});
   }
   void on_end(Result<> how) override {
-    finish(how ? fail(Code::kUnavailable, "the shared connection ended") : std::move(how));
+    finish(
+        how ? fail(Code::kUnavailable, "the shared connection of the comparison run closed early")
+            : std::move(how));
   }
 
   std::future<Result<>> done() { return done_.get_future(); }
@@ -183,7 +185,8 @@ Result<GapMeter> measure_shared_connection(Runtime& runtime, std::uint64_t snaps
   sending.stop();
   receiving.stop();
   if (receiver->gaps().count() == 0)
-    return fail(Code::kUnavailable, "no heartbeats on one connection");
+    return fail(Code::kUnavailable,
+                "no heartbeat arrived on the shared connection of the comparison run");
   return receiver->gaps();
 }
 

@@ -23,11 +23,13 @@ struct Undriven {
 };
 constexpr Undriven kUndriven[] = {
     {"message",
-     "an unknown sender is refused there, and a known id would replace a member's live stream"},
+     "the member rejects unknown senders, and using a member's ID would replace that member's "
+     "stream"},
     {"msgapp",
-     "an unknown sender is refused there, and a known id would replace a member's live stream"},
-    {"pipeline", "whatever is posted reaches the member's raft"},
-    {"snapshot", "every POST leaves a file in the member's directory"}};
+     "the member rejects unknown senders, and using a member's ID would replace that member's "
+     "stream"},
+    {"pipeline", "any posted message would reach the member's raft state machine"},
+    {"snapshot", "every POST would leave a file in the member's data directory"}};
 
 class Target {
  public:
@@ -82,8 +84,8 @@ class Target {
     if (!probe || !probe->ok) return;
     has_probing_ = true;
     const Duration drift = clock_.wall() - probe->now - (got - sent) / 2;
-    report.notes.push_back("its clock is " + std::to_string(-drift.count() / 1000) +
-                           " us ahead of ours, give or take half a round trip");
+    report.notes.push_back("the member's clock is " + std::to_string(-drift.count() / 1000) +
+                           " us ahead of this machine's, plus or minus half a round trip");
   }
 
   void look_at_members(Report& report) {
@@ -102,16 +104,20 @@ class Target {
   void look_at_metrics(Report& report) {
     const auto answer = get("/metrics");
     if (!answer) {
-      report.notes.push_back("no /metrics here (it is on the client port)");
+      report.notes.push_back(
+          "this URL does not serve /metrics; use the client URL to include metrics");
       return;
     }
     const MetricsText text(answer->body);
-    tell_sum(report, text, "etcd_network_peer_sent_failures_total", "messages it dropped");
-    tell_sum(report, text, "etcd_server_leader_changes_seen_total", "leader changes it saw");
+    tell_sum(report, text, "etcd_network_peer_sent_failures_total",
+             "messages dropped by the member");
+    tell_sum(report, text, "etcd_server_leader_changes_seen_total",
+             "leader changes seen by the member");
     tell_sum(report, text, "etcd_server_heartbeat_send_failures_total", "late heartbeats");
     tell_mean(report, text, "etcd_disk_wal_fsync_duration_seconds", "WAL sync");
     tell_mean(report, text, "etcd_disk_backend_commit_duration_seconds", "backend commit");
-    tell_mean(report, text, "etcd_network_peer_round_trip_time_seconds", "its round trip to peers");
+    tell_mean(report, text, "etcd_network_peer_round_trip_time_seconds",
+              "round trip from the member to its peers");
   }
 
   static void tell_sum(Report& report, const MetricsText& text, const std::string& name,
@@ -126,7 +132,7 @@ class Target {
     if (count <= 0) return;
     const double us = text.sum(name + "_sum").value_or(0) / count * 1e6;
     report.notes.push_back(what + ": " + std::to_string(static_cast<std::uint64_t>(us)) +
-                           " us on average, as it says");
+                           " us on average, according to the member's metrics");
   }
 
   Series requests(const std::string& name, const std::string& path, Getter& getter,
@@ -155,7 +161,7 @@ class Target {
     wait(future, done_before);
     const measure::OpenLoopResult result = result_of(getter, *loop);
     failed_ += result.failed + result.unfinished;
-    return series(name, "GET " + path + ", from when it was due", result.batches,
+    return series(name, "GET " + path + ", from the scheduled send time", result.batches,
                   &result.closed_loop);
   }
 
@@ -196,7 +202,7 @@ Result<Report> measure_target(Runtime& runtime, const TargetOptions& options, co
   while (clean.url.ends_with('/')) clean.url.pop_back();
   if (!clean.url.starts_with("http://") && !clean.url.starts_with("https://")) {
     return fail(Code::kInvalidArgument,
-                "--target " + options.url + ": want http://HOST:PORT or https://HOST:PORT");
+                "--target " + options.url + ": expected http://HOST:PORT or https://HOST:PORT");
   }
   return Target(runtime, clean, tick).run();
 }

@@ -110,7 +110,8 @@ Result<double> plain_copy_rate(Runtime& runtime, PlainCopy how, std::uint64_t by
   const std::uint64_t got = future.get();
   const double seconds = std::chrono::duration<double>(runtime.clock().now() - start).count();
   executor->stop();
-  if (!sent || got != bytes) return fail(Code::kUnavailable, "plain copy over loopback broke off");
+  if (!sent || got != bytes)
+    return fail(Code::kUnavailable, "the plain copy over loopback was interrupted");
   return static_cast<double>(bytes) / seconds;
 }
 
@@ -118,7 +119,8 @@ namespace {
 
 Result<double> channel_rate(Rig& rig, std::uint64_t bytes) {
   const TransferResult sent = drive_snapshots(rig, bytes, 1, {});
-  if (sent.took.empty()) return fail(Code::kUnavailable, "self: took no snapshot");
+  if (sent.took.empty())
+    return fail(Code::kUnavailable, "the snapshot transfer to the built-in receiver failed");
   return static_cast<double>(bytes) / std::chrono::duration<double>(sent.took.front()).count();
 }
 

@@ -9,16 +9,17 @@
 
 namespace truss::bolttool {
 
-/// What a state makes of a page.
+/// How the selected state of a file uses a page.
 struct PagePlace {
-  std::string use = "past the last page";  ///< or page_header.h's use_name()
-  std::vector<ByteView> path{};            ///< of the bucket that it is part of
+  std::string use = "past the last page";  ///< or a value of use_name() in page_header.h
+  std::vector<ByteView> path{};            ///< path of the bucket that owns the page
 };
 
-/// Tells of single pages without a walk over the whole file, where their first key leads to them.
+/// Finds out how individual pages are used. It first searches the trees for the page's first key,
+/// and walks the entire file only if that search does not reach the page.
 class Places {
  public:
-  /// \param count  takes the census that the other pages need
+  /// \param count  takes a census of the file; called at most once, when a census is first needed
   Places(const Image& image, std::function<Census()> count)
       : image_(image), count_(std::move(count)) {}
 

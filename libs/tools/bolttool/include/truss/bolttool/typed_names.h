@@ -6,21 +6,25 @@
 
 #include "truss/bolttool/census.h"
 
-/// Buckets and keys as people type them: as they were printed, or as the bytes themselves.
+/// Resolves bucket names and keys from the command line, given either in printed form or as raw
+/// bytes.
 namespace truss::bolttool {
 
-/// False for a file of another program, whose buckets may have the names of etcd's and other bytes.
+/// Returns true if the file is an etcd database. A bucket named `key` is not sufficient, because
+/// other programs may use that name for other data.
 bool is_db_of_etcd(const Image& image);
 
-/// What a word may stand for, the printed form (`\x00`, `\n`) first.
+/// Returns the byte strings that `word` can denote. The result of decoding its escapes (`\x00`,
+/// `\n`) comes first.
 std::vector<std::string> readings_of(const std::string& word);
 
-/// The names of the bucket that the words mean: a word a bucket, or several with `/` between them.
+/// Resolves `words` to a bucket path. Each word is one bucket name, or several joined by `/`.
 /// Errors: kNotFound, kCorruption.
 Result<std::vector<std::string>> resolve_bucket(const Image& image,
                                                 const std::vector<std::string>& words);
 
-/// The pair whose key the word means, or nullopt. \param decoded  as `buckets` of parse_key()
+/// Returns the pair in `bucket` whose key `word` denotes, or nullopt if there is none.
+/// \param decoded  the bucket path that selects etcd's key syntax, as in parse_key()
 /// Errors: kCorruption.
 Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const FoundBucket& bucket,
                                                    const std::vector<ByteView>& decoded,

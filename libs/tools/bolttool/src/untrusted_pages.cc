@@ -1,4 +1,4 @@
-#include "doubted_pages.h"
+#include "untrusted_pages.h"
 
 #include <algorithm>
 
@@ -20,9 +20,9 @@ bool in_bounds(ByteView key, const bolt::KeyBounds& b) {
   return (!b.has_low || key >= b.low) && (!b.has_high || key < b.high);
 }
 
-bool DoubtedPages::sound(std::uint64_t id, const bolt::KeyBounds& bounds,
-                         bolt::PageRef& page) const {
-  if (!whole_.load(id, page)) return false;
+bool UntrustedPages::load_valid(std::uint64_t id, const bolt::KeyBounds& bounds,
+                                bolt::PageRef& page) const {
+  if (!view_.load(id, page)) return false;
   ByteView before;
   const char* data = page.data + page.element_at(page.count);
   for (std::uint32_t i = 0; i < page.count; ++i) {
@@ -59,12 +59,12 @@ bolt::KeyBounds bounds_below(const bolt::PageRef& page, std::uint32_t i,
   return out;
 }
 
-bolt::KeyBounds DoubtedPages::around(const bolt::PageRef& branch, std::uint32_t i,
-                                     const bolt::KeyBounds& bounds) const {
+bolt::KeyBounds UntrustedPages::around(const bolt::PageRef& branch, std::uint32_t i,
+                                       const bolt::KeyBounds& bounds) const {
   bolt::KeyBounds out = bounds;
   bolt::PageRef neighbour;
   ByteView key;
-  if (i + 1 < branch.count && whole_.load(branch.child(i + 1), neighbour) && neighbour.count > 0 &&
+  if (i + 1 < branch.count && view_.load(branch.child(i + 1), neighbour) && neighbour.count > 0 &&
       neighbour.key(0, key) && !key.empty() && in_bounds(key, bounds)) {
     out.high = key;
     out.has_high = true;
@@ -72,7 +72,7 @@ bolt::KeyBounds DoubtedPages::around(const bolt::PageRef& branch, std::uint32_t 
   return out;
 }
 
-std::uint64_t DoubtedPages::pages_of(const bolt::PageRef& page) const {
+std::uint64_t UntrustedPages::pages_of(const bolt::PageRef& page) const {
   std::uint64_t end = page.element_at(page.count);
   for (std::uint32_t i = 0; i < page.count; ++i) {
     bolt::KeyValue kv;
@@ -84,10 +84,10 @@ std::uint64_t DoubtedPages::pages_of(const bolt::PageRef& page) const {
   return std::min(filled, std::uint64_t{page.overflow()} + 1);
 }
 
-bool DoubtedPages::as_branch(std::uint64_t id, bolt::PageRef& out) const {
+bool UntrustedPages::as_branch(std::uint64_t id, bolt::PageRef& out) const {
   const auto loose = read_branch_loosely(image_, id);
   if (loose) out = *loose;
-  return loose || (whole_.load(id, out) && !out.leaf);
+  return loose || (view_.load(id, out) && !out.leaf);
 }
 
 }  // namespace truss::bolttool
