@@ -5,7 +5,7 @@ add_library(truss_member_options STATIC
   command_line.cc config_file.cc config_keys.cc feature_gates.cc flag_table.cc go_args.cc help.cc
   options.cc settings.cc
   flags/access.cc flags/clustering.cc flags/logging.cc flags/member.cc flags/program.cc flags/tls.cc
-  flags/upkeep.cc
+  flags/maintenance.cc
   options/access.cc options/discovery.cc options/log.cc
   options/observation.cc options/process.cc options/server.cc options/tls.cc options/urls.cc
   proxy/command.cc proxy/flags.cc)
@@ -18,7 +18,7 @@ target_compile_definitions(truss_member_options PRIVATE
   TRUSS_ARCH="${TRUSS_ARCH}")
 
 truss_command(member
-  SOURCES discover.cc main.cc member.cc member_tls.cc processor_profile.cc profiles.cc sd_notify.cc
+  SOURCES discover.cc main.cc member.cc member_tls.cc cpu_profile.cc profiles.cc sd_notify.cc
     ballast.cc gradual_removal.cc rejoin.cc renewed_tls.cc secrets.cc reserving_files.cc signals.cc
   LINK member_options ui api server peer net common)
 if(NOT TRUSS_SANITIZE)  # sanitizers bring an allocator of their own

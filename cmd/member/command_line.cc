@@ -111,7 +111,7 @@ void forget_bygone(Settings& settings, const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     const Flag& flag = *find_flag(name);
     if (flag.use != FlagUse::kRefused || level <= flag.last) continue;
-    settings.warnings.push_back({"ignored a setting that only etcd " + releases_of(flag) + " has",
+    settings.warnings.push_back({"ignored a setting that exists only in etcd " + releases_of(flag),
                                  "setting", name + "=" + settings.text(name)});
     settings.forget(name);
   }
@@ -178,7 +178,8 @@ std::variant<Settings, Exit> settings_of_file(FileSystem& files, const std::stri
   Settings settings;
   if (!ignored.empty()) {
     settings.warnings.push_back(
-        {"flags and environment variables are ignored beside a config file; put them into it",
+        {"ignored flags and environment variables because a config file is used; move these "
+         "settings into the file",
          "ignored", ignored});
   }
   if (auto read = read_config_file(files, path, settings); !read)
@@ -219,7 +220,7 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
   const server::CompatLevel presented = release_of(*args);
   for (const auto& [name, value] : args->flags) {
     if (is_legacy_flag(name)) {
-      settings.warnings.push_back({"ignored a flag of the past", "flag", name});
+      settings.warnings.push_back({"ignored an obsolete etcd flag; remove it", "flag", name});
       continue;
     }
     const Flag& flag = *find_flag(name);

@@ -74,7 +74,8 @@ struct Finding {
 };
 
 std::optional<Finding> find_lookalike(std::string_view line) {
-  if (const auto* const what = lookalike_at(line, false)) return Finding{what, "at the beginning"};
+  if (const auto* const what = lookalike_at(line, false))
+    return Finding{what, "at the start of the line"};
   const auto colon = line.find(':');
   if (colon == std::string_view::npos) return std::nullopt;
   const std::string key(line.substr(0, colon + 1));
@@ -89,15 +90,15 @@ std::optional<Finding> find_lookalike(std::string_view line) {
 
 Result<> check_line(std::string_view line) {
   if (!valid_utf8(line)) {
-    return refused("it is not in UTF-8, so " + truss::quoted(line) +
-                   " may mean anything; save the file as UTF-8");
+    return refused("the text " + truss::quoted(line) +
+                   " is not valid UTF-8; save the file as UTF-8");
   }
   const auto found = find_lookalike(line);
   if (!found) return {};
-  return refused(std::string(found->what->name) + " " + found->where +
-                 "; YAML takes it for text: type " +
-                 (found->what->meant == ' ' ? "an ordinary blank"
-                                            : std::string("a plain ") + found->what->meant));
+  return refused("found " + std::string(found->what->name) + " " + found->where +
+                 ", which YAML treats as ordinary text; replace it with " +
+                 (found->what->meant == ' ' ? "an ASCII space"
+                                            : std::string("an ASCII ") + found->what->meant));
 }
 
 Result<> check_lines(const std::string& text) {
@@ -117,7 +118,7 @@ Result<> check_lines(const std::string& text) {
 Result<std::string> config_text(std::string bytes) {
   std::string text = with_line_feeds(decode_saved_text(std::move(bytes)));
   if (text.find('\0') != std::string::npos) {
-    return refused("it holds zero bytes, so it is no text in UTF-8; save it as that");
+    return refused("the file contains NUL bytes, so it is not UTF-8 text; save it as UTF-8");
   }
   TRUSS_TRY(check_lines(text));
   return text;
@@ -137,7 +138,7 @@ std::string trouble(const std::string& text, const YAML::Exception& error) {
       "line " + std::to_string(at + 1) + ": " + error.msg + ": " + truss::quoted(lines[at]);
   for (std::size_t i = 0; i < std::min(at + 2, lines.size()); ++i) {
     if (!lines[i].starts_with('\t')) continue;
-    return out + "; line " + std::to_string(i + 1) + " begins with a tab, where YAML wants blanks";
+    return out + "; line " + std::to_string(i + 1) + " begins with a tab, but YAML requires spaces";
   }
   return out;
 }
@@ -194,13 +195,13 @@ Result<std::string> duration_words(const std::string& text) {
   if (parse_go_int(text)) return text + "ns";
   const auto meant = parse_go_duration(text);
   if (!meant) return refused("parse error");
-  return refused("a number of nanoseconds is due here: " + std::to_string(*meant));
+  return refused("expected a number of nanoseconds; write " + std::to_string(*meant));
 }
 
 Result<std::string> checked_words(const Flag& flag, const YAML::Node& node) {
-  if (node.IsMap()) return refused("a map where a value is due");
+  if (node.IsMap()) return refused("expected a single value, got a map");
   const bool takes_list = is_list(flag.type) || flag.name == "discovery-endpoints";
-  if (node.IsSequence() && !takes_list) return refused("a list where a value is due");
+  if (node.IsSequence() && !takes_list) return refused("expected a single value, got a list");
   std::string text = flag_words(flag, node);
   if (text.empty()) return text;
   const auto with_text = [&](Error why) {
@@ -228,8 +229,8 @@ void warn_of_unknown(const std::string& key, Settings& settings) {
   const auto flags = all_flags();
   const auto like = std::find_if(flags.begin(), flags.end(),
                                  [&](const Flag& flag) { return bare(flag.name) == bare(key); });
-  std::string message = "ignored an unknown key of the config file";
-  if (like != flags.end()) message += "; " + std::string(like->name) + " is one";
+  std::string message = "ignored an unknown key in the config file";
+  if (like != flags.end()) message += "; did you mean " + std::string(like->name) + "?";
   settings.warnings.push_back({std::move(message), "key", key});
 }
 
@@ -263,7 +264,8 @@ class Reader {
   /// `section`: the keys around it, each followed by a dot.
   Result<> read_map(const std::string& section, const YAML::Node& map) {
     if (!map.IsMap()) return {};
-    if (++maps_read_ > kMostMaps) return bad_file(path_, "maps are merged (<<) without end");
+    if (++maps_read_ > kMostMaps)
+      return bad_file(path_, "too many merged maps (<<); check for a map that merges itself");
     if (const YAML::Node merged = map["<<"]; merged && merged.IsSequence()) {
       for (std::size_t i = merged.size(); i > 0; --i) TRUSS_TRY(read_map(section, merged[i - 1]));
     } else if (merged) {
@@ -315,25 +317,26 @@ class Reader {
                     bool lenient) {
     if (text) return settings_.set(flag.name, *text), Result<>();
     if (!lenient) return bad_file(path_, "key " + key + ": " + text.error().message);
-    settings_.warnings.push_back({"ignored a key of the config file: " + text.error().message +
-                                      "; etcd's file has no such key",
-                                  "key", key});
+    settings_.warnings.push_back(
+        {"ignored a config file key that etcd does not read and whose value is invalid: " +
+             text.error().message,
+         "key", key});
     return {};
   }
 
   Result<> take_misplaced(const Misplaced& given, const Settings& in_place) {
     const std::string place = place_of(*given.flag);
-    const std::string advice = place.empty() ? "" : "; it is read as " + place;
-    if (!counts_out_of_place(*given.flag, in_place)) {
+    const std::string advice = place.empty() ? "" : "; move it to " + place;
+    if (!applies_when_misplaced(*given.flag, in_place)) {
       settings_.warnings.push_back(
-          {"ignored a key of the config file that is out of place" + advice, "key", given.key});
+          {"ignored a misplaced key in the config file" + advice, "key", given.key});
       return {};
     }
     if (given.text) {
       settings_.warnings.push_back(
-          {"took a key of the config file that etcd passes over" + advice, "key", given.key});
+          {"applied a config file key that etcd would ignore" + advice, "key", given.key});
     }
-    return set_flag(given.key, *given.flag, given.text, !guards_a_door(*given.flag));
+    return set_flag(given.key, *given.flag, given.text, !controls_tls_access(*given.flag));
   }
 
   /// An alias may lead back to the map that it stands in.
@@ -357,7 +360,8 @@ Result<> read_config_file(FileSystem& files, const std::string& path, Settings& 
   try {
     const YAML::Node root = YAML::Load(*text);
     if (root.IsNull()) return {};
-    if (!root.IsMap()) return bad_file(path, "not a YAML map");
+    if (!root.IsMap())
+      return bad_file(path, "not a YAML map; write one `key: value` pair per line");
     const YAML::Node compat = root["compat"];
     const std::string release = compat && compat.IsScalar() ? compat.Scalar() : "";
     return Reader(path, settings, server::parse_compat_level(release)).read(root);

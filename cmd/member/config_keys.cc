@@ -13,7 +13,7 @@ struct KeyPlace {
   std::string_view path;
 };
 
-/// Every other flag stands at the top of the file, under its own name.
+/// Flags whose key in the config file differs from their name. Every other flag is a top-level key.
 constexpr KeyPlace kKeyPlaces[] = {
     {"cert-file", "client-transport-security.cert-file"},
     {"key-file", "client-transport-security.key-file"},
@@ -56,7 +56,7 @@ constexpr KeyPlace kKeyPlaces[] = {
     {"raft-write-timeout", ""},
 };
 
-/// What the names of the flags in a section begin with.
+/// The prefix that turns a key in each section into the name of its flag.
 constexpr KeyPlace kFlagPrefixes[] = {{"", "client-transport-security."},
                                       {"peer-", "peer-transport-security."},
                                       {"discovery-", "discovery-config."}};
@@ -68,7 +68,8 @@ bool any_url_is_secure(const Settings& settings, std::initializer_list<std::stri
   });
 }
 
-/// No etcd starts with such a file, so it was written for this program.
+/// Whether a TLS URL has no certificate configured. etcd cannot start with such a file, so the file
+/// must have been written for Truss.
 bool lacks_certificate(const Settings& s, bool for_peers) {
   if (for_peers) {
     return any_url_is_secure(s, {"listen-peer-urls"}) && !s.given("peer-cert-file") &&
@@ -106,14 +107,14 @@ std::string place_of(const Flag& flag) {
   return std::string(flag.name);
 }
 
-bool guards_a_door(const Flag& flag) {
+bool controls_tls_access(const Flag& flag) {
   return place_of(flag).find("-transport-security.") != std::string::npos &&
          flag.name != "peer-skip-client-san-verification";
 }
 
-bool counts_out_of_place(const Flag& flag, const Settings& in_place) {
+bool applies_when_misplaced(const Flag& flag, const Settings& in_place) {
   if (in_place.given(flag.name) || place_of(flag) == flag.name) return false;
-  if (guards_a_door(flag)) return lacks_certificate(in_place, flag.name.starts_with("peer-"));
+  if (controls_tls_access(flag)) return lacks_certificate(in_place, flag.name.starts_with("peer-"));
   if (!flag.name.starts_with("discovery-")) return true;
   return !in_place.given("initial-cluster") && !in_place.given("discovery") &&
          !in_place.given("discovery-srv");

@@ -5,26 +5,26 @@
 
 #include "settings.h"
 
-/// Where etcd's config file has each setting. A path is a key after those of the maps around it, in
-/// lower case: `client-transport-security.cert-file`.
+/// Maps the keys of etcd's config file to flags. A path is a key preceded by the keys of its
+/// enclosing maps, in lower case: `client-transport-security.cert-file`.
 namespace truss::member {
 
-/// Whether the value there is a map of further keys.
+/// Whether the value at `path` is a map of further keys.
 bool is_section(std::string_view path);
 
-/// The flag that a key stands for, or that its writer must have meant. Null: none.
+/// Returns the flag that a key sets, or was evidently meant to set. Returns null if there is none.
 const Flag* flag_of_key(const std::string& path);
 
-/// The path at which a flag is read; empty if etcd's file has no key for it.
+/// Returns the path of the key from which etcd reads a flag, or an empty string if there is no key.
 std::string place_of(const Flag& flag);
 
-/// Whether the flag belongs into `client-transport-security` or `peer-transport-security`, and
-/// decides who comes in.
-bool guards_a_door(const Flag& flag);
+/// Whether the flag belongs in `client-transport-security` or `peer-transport-security` and
+/// controls who may connect.
+bool controls_tls_access(const Flag& flag);
 
-/// Whether a key counts although etcd doesn't read it where it stands. It doesn't where it would
-/// turn away those whom etcd serves with the same file.
-/// \param in_place  what etcd reads of the file
-bool counts_out_of_place(const Flag& flag, const Settings& in_place);
+/// Whether a key takes effect although it is in a place where etcd ignores it. A key does not take
+/// effect if it would lock out clients or peers that etcd serves with the same file.
+/// \param in_place  the settings that etcd reads from the file
+bool applies_when_misplaced(const Flag& flag, const Settings& in_place);
 
 }  // namespace truss::member

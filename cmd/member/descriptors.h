@@ -15,15 +15,17 @@ inline void raise_descriptor_limit() {
   (void)::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-/// How many of the last descriptors the connections of each port must leave alone. Graded, so that
-/// probes and peers still come in when clients have all theirs, and files open whoever connects.
+/// The number of file descriptors that the connections on each port must leave free. The reserves
+/// differ so that health probes and peers can still connect when clients have used their share, and
+/// so that files can always be opened.
 struct DescriptorReserves {
   std::size_t clients = 0;
   std::size_t metrics = 0;
   std::size_t peers = 0;
 };
 
-/// etcd's 150 for clients. At most half of the limit, so that a low one leaves them some.
+/// Returns the reserves. Clients leave 150 descriptors free, as in etcd, but at most half of the
+/// limit, so that they can still connect when the limit is low.
 inline DescriptorReserves descriptor_reserves() {
   constexpr rlim_t kReserved = 150;
   rlimit limit{};

@@ -7,11 +7,11 @@
 namespace truss::member {
 namespace {
 
-/// Whether there is a log already.
+/// Whether the member already has a write-ahead log.
 bool has_data(const server::Config& config, FileSystem& files) {
-  const std::string folder =
+  const std::string directory =
       config.wal_dir.empty() ? join_path(config.data_dir, "member/wal") : config.wal_dir;
-  const auto names = files.list(folder);
+  const auto names = files.list(directory);
   return names && !names->empty();
 }
 
@@ -24,7 +24,7 @@ std::string urls_text(const server::Config& config) {
 }
 
 Result<std::string> by_dns(const DiscoveryOptions& how, const server::Config& config) {
-  const EndAtStopSignal impatient;
+  const EndAtStopSignal interruptible;
   SeededRandom random(entropy64());
   discovery::SrvLookup lookup(random);
   return discovery::initial_cluster_by_srv(lookup, how.srv_domain, how.srv_suffix, config.name,
@@ -37,16 +37,16 @@ Result<std::string> by_registry(const DiscoveryOptions& how, server::Config& con
   config.initial_cluster_token = how.url.empty() ? how.where.token : how.url;
   const raft::NodeId id =
       server::compute_member_id(config.advertise_peer_urls, config.initial_cluster_token);
-  const discovery::InitialMember founder{server::id_text(id), urls_text(config)};
+  const discovery::InitialMember self{server::id_text(id), urls_text(config)};
   if (!how.url.empty()) {
     logger.warn("V2 discovery is deprecated!", {});
-    return discovery::join_by_url(how.url, how.proxy, founder, clock, logger, pause);
+    return discovery::join_by_url(how.url, how.proxy, self, clock, logger, pause);
   }
   discovery::RegistryCluster where = how.where;
   if (how.secure) {
     TRUSS_ASSIGN(where.client.channel.tls, net::TlsContext::load(files, how.tls));
   }
-  return discovery::join_by_cluster(where, founder, clock, logger, pause);
+  return discovery::join_by_cluster(where, self, clock, logger, pause);
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ Result<std::string> by_registry(const DiscoveryOptions& how, server::Config& con
 Result<> discover(const DiscoveryOptions& how, Options& options, FileSystem& files, Clock& clock,
                   Logger& logger, const discovery::Pause& pause) {
   server::Config& config = options.server;
-  if (!how.wanted()) return {};
+  if (!how.enabled()) return {};
   if (has_data(config, files)) {
     logger.warn("discovery is ignored since cluster already initialized; valid logs are found",
                 {{"data-dir", std::string_view(config.data_dir)}});
@@ -67,7 +67,7 @@ Result<> discover(const DiscoveryOptions& how, Options& options, FileSystem& fil
   if (!cluster) return fail(Code::kInvalidArgument, "discovery: invalid peer URL in " + found);
   logger.info("discovered the members of the new cluster", {{"cluster", std::string_view(found)}});
   config.initial_cluster = *cluster;
-  // Without authorities of their own the members' certificates are for the domain.
+  // Without a peer CA file, the members' certificates must be valid for the SRV domain.
   if (!how.srv_domain.empty() && options.tls.peers.ca_file.empty()) {
     options.tls.peer_calls.server_name = how.srv_domain;
   }

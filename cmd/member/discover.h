@@ -7,9 +7,10 @@
 
 namespace truss::member {
 
-/// Finds the founders of a new cluster and puts them into `options`. A member that has data knows
-/// them: nobody is asked then. Blocks until all have come.
-/// \param pause  see discovery::Pause  Errors: one line, for the log.
+/// Discovers the initial members of a new cluster and stores them in `options`. Blocks until all of
+/// them have registered. Does nothing if the member already has data. An error is one line,
+/// suitable for the log.
+/// \param pause  see discovery::Pause
 Result<> discover(const DiscoveryOptions& how, Options& options, FileSystem& files, Clock& clock,
                   Logger& logger, const discovery::Pause& pause);
 

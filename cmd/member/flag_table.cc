@@ -28,10 +28,10 @@ struct Group {
 constexpr Group kGroups[] = {{"Member", member_flags},
                              {"Clustering", clustering_flags},
                              {"TLS", tls_flags},
-                             {"Access", access_flags},
-                             {"Logging and observation", logging_flags},
-                             {"Upkeep", upkeep_flags},
-                             {"Proxy of the v2 API", v2_proxy_flags},
+                             {"Access control", access_flags},
+                             {"Logging, metrics and tracing", logging_flags},
+                             {"Maintenance and resources", maintenance_flags},
+                             {"etcd v2 proxy (not supported)", v2_proxy_flags},
                              {"Program", program_flags}};
 
 std::vector<Flag> join_groups() {

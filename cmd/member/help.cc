@@ -70,57 +70,63 @@ std::string remarks(const Flag& flag) {
   std::string out;
   if (const std::string releases = releases_of(flag); !releases.empty())
     out += " (etcd " + releases + ")";
-  if (flag.use == FlagUse::kRefused) out += " (of the v2 API, refused)";
+  if (flag.use == FlagUse::kRefused) out += " (v2 API, not supported)";
   if (flag.use == FlagUse::kWarned) out += " (no effect)";
   return out;
 }
 
 tool::Option option(const Flag& flag) {
-  const bool off = flag.type == FlagType::kBool && flag.default_value == "false";
   return {.names = "--" + std::string(flag.name),
           .value_name = value_name(flag),
           .help = std::string(flag.help) + remarks(flag),
           .to = std::function<Result<>(const std::string&)>(),
           .choices = choices(flag),
           .hint = hint(flag),
-          .default_text = off ? "" : std::string(flag.default_value)};
+          .default_text = std::string(flag.default_value)};
 }
 
 constexpr const char* kWhatItIs =
-    "Serves etcd's v3 API on etcd's data directory. Takes etcd's flags, its variables and the keys "
-    "of its config file, by Go's rules: `-name x`, `--name=x` and `--name x` are the same, and a "
-    "flag that is on or off takes its value only after an equals sign (--pre-vote=false). Every "
-    "flag may be given as a variable, ETCD_DATA_DIR for --data-dir; a flag and its variable "
-    "together are refused. With --config-file all other flags and variables are ignored.";
+    "Runs one member of a cluster. The member serves etcd's v3 API, uses etcd's data directory "
+    "format, and accepts etcd's flags, environment variables and config file. As in etcd, `-name "
+    "x`, `--name=x` and `--name x` are equivalent, a boolean flag takes a value only after an "
+    "equals sign (--pre-vote=false), and a TIME value needs a unit (500ms, 10s, 1h). Every flag "
+    "has an environment variable, such as ETCD_DATA_DIR for --data-dir; setting both is an error. "
+    "With --config-file, all other flags and variables are ignored.";
 constexpr const char* kFiles =
-    "Logs JSON lines to standard error. A data directory that is locked, damaged, newer or needs "
-    "what can't be honoured yet is refused with one line and left as it is. In it lie member/wal, "
-    "the write-ahead log, and member/snap, the database (db) and the snapshots of the log.";
+    "By default, the member logs JSON lines to standard error. The data directory contains the "
+    "write-ahead log in member/wal, and the database (db) and raft snapshots in member/snap. If "
+    "the directory is locked, corrupt, from a newer release or uses an unsupported feature, the "
+    "member reports the reason and exits without changing it.";
 
 void add_texts(tool::Command& root) {
   root.describe(kWhatItIs)
       .describe(kFiles)
-      .describe("Stopped by SIGINT or SIGTERM it ends by that signal.")
-      .exit_code(0, "--help or --version.")
-      .exit_code(1, "A value that can't be, a refused data directory, or a failed write or sync.")
-      .exit_code(2, "An unknown flag, or a value that is malformed.")
-      .example("A cluster of one, on localhost:2379, with its data in a folder:",
-               "member --data-dir /var/lib/truss")
-      .example("In place of etcd 3.4, on the directory that it left:",
+      .describe(
+          "On SIGINT or SIGTERM, the member shuts down gracefully and then terminates with that "
+          "signal.")
+      .exit_code(0, "--help or --version was given, or the member was removed from the cluster.")
+      .exit_code(
+          1,
+          "A setting is invalid, the data directory is unusable, or a disk write or sync failed.")
+      .exit_code(2, "A flag is unknown or its value is malformed.")
+      .example("Run a one-member cluster on localhost:2379:", "member --data-dir /var/lib/truss")
+      .example("Replace etcd 3.4, using its existing data directory:",
                "member --data-dir /var/lib/etcd/default --compat 3.4")
-      .example("Reached from other machines:",
+      .example("Accept clients from other machines:",
                "member --listen-client-urls http://10.0.0.1:2379 --advertise-client-urls "
                "http://10.0.0.1:2379")
-      .example("Keep an hour of history, and at most 8 GiB:",
+      .example("Keep one hour of history and limit the database to 8 GiB:",
                "member --auto-compaction-retention 1 --quota-backend-bytes 8589934592")
-      .example("By variables, as in a container:", "ETCD_NAME=s1 ETCD_DATA_DIR=/data member");
+      .example("Configure the member with environment variables, as in a container:",
+               "ETCD_NAME=s1 ETCD_DATA_DIR=/data member");
 }
 
 void add_proxy(tool::Command& root, const ProxyCommand& proxy) {
-  tool::Command& start = root.command(std::string(proxy.name), std::string(proxy.summary))
-                             .command("start", std::string(proxy.summary))
-                             .runs_itself()
-                             .example("In front of three members:", std::string(proxy.example));
+  tool::Command& start =
+      root.command(std::string(proxy.name), std::string(proxy.summary))
+          .command("start", std::string(proxy.summary))
+          .runs_itself()
+          .example("Forward clients to the members of a cluster:", std::string(proxy.example));
   for (const Flag& flag : proxy.flags) start.add(option(flag));
 }
 
@@ -135,7 +141,7 @@ std::string variable_name(std::string_view flag) {
 }
 
 tool::Command description() {
-  tool::Command root("member", "a member of an etcd cluster");
+  tool::Command root("member", "run a member of an etcd-compatible cluster");
   root.runs_itself();
   add_texts(root);
   for (const FlagGroup& group : flag_groups()) {

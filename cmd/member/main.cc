@@ -22,6 +22,7 @@
 #include "signals.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/go_bool.h"
+#include "truss/server/lost_data.h"
 
 namespace {
 
@@ -71,9 +72,10 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
   member::log_configuration(options, logger);
   // Pages are locked as they are first used: not all that is mapped is there.
   if (options.memory_mlock && ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
-    return leave(member::refusal(
-        fail_errno("--memory-mlock: the system doesn't let it (ulimit -l, LimitMEMLOCK=)", errno)
-            .value()));
+    return leave(member::refusal(fail_errno("--memory-mlock: cannot lock memory (raise the limit "
+                                            "with ulimit -l or systemd's LimitMEMLOCK=)",
+                                            errno)
+                                     .value()));
   }
   auto started = start(discovery, std::move(options), logger);
   if (!started) {
@@ -85,8 +87,12 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
   const int signal = member::wait_for_stop_signal();
   if ((*started)->removed) {
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
-    logger.warn("the data-dir used by this member must be removed before it is added anew",
-                {{"data-dir", (*started)->options.server.data_dir}});
+    const server::Config& config = (*started)->options.server;
+    logger.warn(
+        "the data-dir used by this member must be removed before the member is added again, but "
+        "first check that the cluster is healthy: if it is not, this directory may be the last "
+        "copy of the data",
+        {{"data-dir", config.data_dir}, {"recovery", server::last_copy_advice(config)}});
     started->reset();
     return 0;
   }

@@ -184,8 +184,9 @@ void Member::prepare() {
   }
   server->maintenance().defragment([this](const Result<>& done) {
     if (!done) {
-      logger.warn("defragmentation at start failed; serving all the same",
-                  {{"error", std::string_view(done.error().message)}});
+      logger.warn(
+          "failed to defragment the database at startup; continuing without defragmentation",
+          {{"error", std::string_view(done.error().message)}});
     }
     serve();
   });
@@ -197,8 +198,9 @@ void Member::serve() {
   log_doors();
   if (options.server.initial_cluster.size() > 1 && server->members()->size() == 1) {
     logger.warn(
-        "this member is a cluster of its own: --initial-cluster names others, but counts only "
-        "at the first start; to found a cluster with them, start on an empty data directory",
+        "this member is running as a one-member cluster: --initial-cluster lists other members, "
+        "but applies only to the first start; to keep this member's data, add the others with "
+        "`etcdctl member add` (see docs/guides/membership.md)",
         {{"data-dir", std::string_view(options.server.data_dir)}});
   }
   notify_ready(peer_thread, runtime.clock());

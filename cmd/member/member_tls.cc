@@ -7,7 +7,7 @@
 namespace truss::member {
 namespace {
 
-/// `::1` of `https://[::1]:2380`.
+/// Returns the host of a URL without brackets: `::1` for `https://[::1]:2380`.
 std::string host_of(const std::string& url) {
   std::string host = url.substr(url.find("://") + 3);
   host.erase(std::min(host.rfind(':'), host.size()));
@@ -20,14 +20,16 @@ std::string host_of(const std::string& url) {
 Result<> MemberTls::load(const Options& options) {
   TlsSettings settings = options.tls;
   net::TlsOptions clients = options.client_tls;
-  const std::string folder = join_path(options.server.data_dir, "fixtures");
+  const std::string directory = join_path(options.server.data_dir, "fixtures");
   const std::uint64_t years = settings.self_signed_years;
   if (settings.auto_clients) {
-    TRUSS_TRY(make_own(clients, join_path(folder, "client"), options.all_client_urls(), years));
+    TRUSS_TRY(make_self_signed(clients, join_path(directory, "client"), options.all_client_urls(),
+                               years));
   }
   if (settings.auto_peers) {
-    TRUSS_TRY(make_own(settings.peers, join_path(folder, "peer"), options.listen_peer_urls, years));
-    // Every member signs its own certificate: as with etcd, peers take any.
+    TRUSS_TRY(make_self_signed(settings.peers, join_path(directory, "peer"),
+                               options.listen_peer_urls, years));
+    // Every member signs its own certificate, so peers accept any certificate, as in etcd.
     settings.peers.demand_certificate = false;
     settings.peers.ca_file.clear();
     settings.peer_calls = settings.peers;
@@ -44,11 +46,11 @@ Result<> MemberTls::load(const Options& options) {
   return {};
 }
 
-Result<> MemberTls::make_own(net::TlsOptions& tls, const std::string& folder,
-                             const std::vector<std::string>& urls, std::uint64_t years) {
+Result<> MemberTls::make_self_signed(net::TlsOptions& tls, const std::string& directory,
+                                     const std::vector<std::string>& urls, std::uint64_t years) {
   std::vector<std::string> hosts;
   for (const std::string& url : urls) hosts.push_back(host_of(url));
-  TRUSS_ASSIGN(const auto own, net::self_signed_certificate(files_, folder, hosts, years));
+  TRUSS_ASSIGN(const auto own, net::self_signed_certificate(files_, directory, hosts, years));
   if (own.made) {
     logger_.warn("automatically generate certificates",
                  {{"cert-file", std::string_view(own.certificate)}, {"years", years}});

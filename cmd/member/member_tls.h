@@ -10,29 +10,30 @@
 
 namespace truss::member {
 
-/// The certificates of every door of a member, read again as they are renewed.
+/// The TLS contexts for a member's client and peer connections, reloaded when their files change.
 class MemberTls {
  public:
-  /// All borrowed.
+  /// All arguments are borrowed and must outlive this object.
   MemberTls(FileSystem& files, Runtime& runtime, Logger& logger)
       : files_(files), logger_(logger), renewal_(files, runtime, logger) {}
 
-  /// Makes the certificates that the options want made, below the data directory, and loads the
-  /// rest. Errors: those of TlsContext::load.
+  /// Generates the requested self-signed certificates in the data directory and loads all
+  /// certificates. Errors: those of TlsContext::load.
   Result<> load(const Options& options);
 
-  /// Thread: any; null without a certificate.
+  /// The contexts for accepting clients and peers; null if no certificate is configured. Thread:
+  /// any.
   std::shared_ptr<const net::TlsContext> clients() const { return current(clients_); }
   std::shared_ptr<const net::TlsContext> peers() const { return current(peers_); }
-  /// For our calls to other members: also without a certificate of our own.
+  /// The context for connecting to other members. It exists even if this member has no certificate.
   std::shared_ptr<const net::TlsContext> peer_calls() const { return current(peer_calls_); }
 
  private:
-  static std::shared_ptr<const net::TlsContext> current(RenewedTls* door) {
-    return door == nullptr ? nullptr : door->current();
+  static std::shared_ptr<const net::TlsContext> current(RenewedTls* tls) {
+    return tls == nullptr ? nullptr : tls->current();
   }
-  Result<> make_own(net::TlsOptions& tls, const std::string& folder,
-                    const std::vector<std::string>& urls, std::uint64_t years);
+  Result<> make_self_signed(net::TlsOptions& tls, const std::string& directory,
+                            const std::vector<std::string>& urls, std::uint64_t years);
 
   FileSystem& files_;
   Logger& logger_;

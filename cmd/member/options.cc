@@ -33,11 +33,11 @@ Result<> check_supported(Settings& settings) {
     const Flag& flag = *find_flag(name);
     if (flag.use == FlagUse::kHonoured || is_default(flag, text)) continue;
     if (flag.use == FlagUse::kRefused) {
-      return refused(
-          "--" + name + "=" + text +
-          " is not supported: it belongs to the v2 API, which etcd removed; remove it to start");
+      return refused("--" + name + "=" + text +
+                     " is not supported: it belongs to the v2 API, which Truss does not serve; "
+                     "remove the flag");
     }
-    settings.warnings.push_back({"flag has no effect", "flag", "--" + name + "=" + text});
+    settings.warnings.push_back({"flag has no effect in Truss", "flag", "--" + name + "=" + text});
   }
   return {};
 }
@@ -62,10 +62,10 @@ Result<RejoinOptions> rejoin_options(const Settings& s) {
   RejoinOptions out{s.flag("rejoin"), s.text("rejoin-user"), s.text("rejoin-password-file"),
                     s.text("rejoin-cert-file"), s.text("rejoin-key-file")};
   if (out.user.empty() != out.password_file.empty()) {
-    return refused("--rejoin-user and --rejoin-password-file go together");
+    return refused("--rejoin-user and --rejoin-password-file must be set together");
   }
   if (out.cert_file.empty() != out.key_file.empty()) {
-    return refused("--rejoin-cert-file and --rejoin-key-file go together");
+    return refused("--rejoin-cert-file and --rejoin-key-file must be set together");
   }
   return out;
 }
@@ -75,6 +75,7 @@ Result<Options> build(Settings& s) {
   Options out;
   TRUSS_TRY(set_server(s, out.server));
   TRUSS_ASSIGN(out.listen_peer_urls, listen_urls(s, "listen-peer-urls"));
+  out.server.listen_peer_urls = out.listen_peer_urls;
   out.snapshot_send_rate = s.number("snapshot-send-rate");
   TRUSS_ASSIGN(out.listen_client_urls, listen_urls(s, "listen-client-urls"));
   TRUSS_ASSIGN(out.listen_client_http_urls, listen_urls(s, "listen-client-http-urls"));

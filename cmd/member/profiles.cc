@@ -10,9 +10,9 @@
 #include <sstream>
 #include <vector>
 
-#include "processor_profile.h"
+#include "cpu_profile.h"
 
-/// Of jemalloc, where that is linked.
+/// Provided by jemalloc; null if jemalloc is not linked.
 extern "C" __attribute__((weak)) void malloc_stats_print(void (*write)(void*, const char*),
                                                          void* to, const char* options);
 
@@ -24,11 +24,11 @@ constexpr int kLongestSeconds = 600;
 
 constexpr std::string_view kIndex =
     "<html><head><title>/debug/pprof/</title></head><body><p>Profiles of this member</p><ul>"
-    "<li><a href=\"profile?seconds=30\">profile</a>: where processor time goes, for go tool pprof"
-    "</li><li><a href=\"threadcreate?debug=1\">threadcreate</a>: threads and their time</li>"
-    "<li><a href=\"heap?debug=1\">heap</a>: memory, as the allocator sees it</li>"
-    "<li><a href=\"cmdline\">cmdline</a></li><li>symbol: names of "
-    "addresses</li></ul></body></html>";
+    "<li><a href=\"profile?seconds=30\">profile</a>: 30-second CPU profile, for go tool pprof"
+    "</li><li><a href=\"threadcreate?debug=1\">threadcreate</a>: threads and their CPU time</li>"
+    "<li><a href=\"heap?debug=1\">heap</a>: memory allocator statistics</li>"
+    "<li><a href=\"cmdline\">cmdline</a>: the command line</li>"
+    "<li>symbol: function names for addresses</li></ul></body></html>";
 
 std::string read_all(const std::string& path) {
   std::ostringstream out;
@@ -43,7 +43,7 @@ std::string threads_text() {
     const std::string stat = read_all(entry.path().string() + "/stat");
     const std::size_t open = stat.find('(');
     const std::size_t close = stat.rfind(')');
-    if (close == std::string::npos) continue;  // it has just ended
+    if (close == std::string::npos) continue;  // the thread has just exited
     std::istringstream fields(stat.substr(close + 2));
     const std::vector<std::string> all{std::istream_iterator<std::string>(fields), {}};
     if (all.size() < 13) continue;
@@ -54,14 +54,15 @@ std::string threads_text() {
 }
 
 std::string heap_text() {
-  if (malloc_stats_print == nullptr) return "this build has no allocator that tells of itself\n";
+  if (malloc_stats_print == nullptr)
+    return "heap statistics are unavailable: this build does not use jemalloc\n";
   std::string out;
   malloc_stats_print([](void* to, const char* text) { *static_cast<std::string*>(to) += text; },
                      &out, "a");
   return out;
 }
 
-/// Names of `0x1234+0x5678`, a line each.
+/// Resolves addresses of the form `0x1234+0x5678` to symbol names, one per line.
 std::string names_of(std::string_view addresses) {
   std::string out = "num_symbols: 1\n";
   while (!addresses.empty()) {
@@ -119,7 +120,7 @@ void Profiles::answer(const net::HttpRequest& request, net::HttpReply reply) {
 }
 
 void Profiles::sample(const net::HttpRequest& request, const net::HttpReply& reply) {
-  if (const auto begun = begin_processor_profile(); !begun) {
+  if (const auto begun = begin_cpu_profile(); !begun) {
     return send_text(reply, 500, "Could not enable CPU profiling: " + begun.error().message + "\n");
   }
   const int seconds = seconds_of(request);
@@ -128,7 +129,7 @@ void Profiles::sample(const net::HttpRequest& request, const net::HttpReply& rep
                    answer.send(200,
                                {{"Content-Type", "application/octet-stream"},
                                 {"Content-Disposition", "attachment; filename=\"profile\""}},
-                               end_processor_profile());
+                               end_cpu_profile());
                  });
 }
 

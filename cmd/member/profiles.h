@@ -7,14 +7,14 @@
 
 namespace truss::member {
 
-/// `--enable-pprof`: what a C++ program has to show under /debug/pprof/, in forms that
-/// `go tool pprof` and people read: where processor time goes, threads, memory, names of addresses.
+/// Serves /debug/pprof/ for `--enable-pprof`: a CPU profile and symbol names for `go tool pprof`,
+/// and thread and memory statistics as text.
 ///
-/// Thread: the owner's; requests come on net threads.
+/// Thread: the owner's thread; requests arrive on network threads.
 class Profiles {
  public:
   explicit Profiles(Runtime& runtime);
-  /// Before the servers, whose requests it answers, are gone.
+  /// Must run before the servers that this object is installed on are destroyed.
   ~Profiles();
   Profiles(const Profiles&) = delete;
   Profiles& operator=(const Profiles&) = delete;

@@ -7,7 +7,7 @@
 namespace truss::member {
 namespace {
 
-constexpr Duration kBetweenLooks = std::chrono::seconds(1);
+constexpr Duration kReloadInterval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -15,7 +15,7 @@ RenewedTls::RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions option
     : files_(files), logger_(logger), options_(std::move(options)), check_(std::move(check)) {}
 
 Result<> RenewedTls::load() {
-  if (options_.empty()) return {};  // made when it is first needed
+  if (options_.empty()) return {};  // the context is created on first use
   TRUSS_ASSIGN(const net::TlsFiles fresh, net::TlsFiles::read(files_, options_));
   return renew(fresh);
 }
@@ -32,14 +32,16 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
   const std::size_t kept = next.keep_authorities(used_);
   TRUSS_ASSIGN(auto context, net::TlsContext::make(next, options_));
   if (kept > 0) {
-    logger_.info("authorities that left their file are trusted until a restart",
-                 {{"trusted-ca-file", std::string_view(options_.ca_file)},
-                  {"authorities", std::uint64_t{kept}}});
+    logger_.info(
+        "CA certificates that were removed from the trusted CA file stay trusted until the next "
+        "restart",
+        {{"trusted-ca-file", std::string_view(options_.ca_file)},
+         {"authorities", std::uint64_t{kept}}});
   }
   if (const std::string digest = net::weak_signature_digest(fresh.certificate); !digest.empty()) {
     logger_.warn(
-        "the certificate has a weak signature, which clients that check it refuse; have it signed "
-        "with SHA-256",
+        "the certificate has a weak signature, which clients that verify it will reject; reissue "
+        "it with SHA-256",
         {{"cert-file", std::string_view(options_.cert_file)},
          {"digest", std::string_view(digest)}});
   }
@@ -50,25 +52,24 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
   return {};
 }
 
-void RenewedTls::look() {
+void RenewedTls::reload_if_changed() {
   if (options_.empty()) return;
-  Result<> how = {};
+  Result<> status = {};
   if (auto fresh = net::TlsFiles::read(files_, options_); !fresh) {
-    how = Unexpected(std::move(fresh).error());
+    status = Unexpected(std::move(fresh).error());
   } else if (!(*fresh == seen_)) {
-    how = renew(*fresh);
-    if (how) {
-      logger_.info("TLS files were renewed",
-                   {{"cert-file", std::string_view(options_.cert_file)},
-                    {"trusted-ca-file", std::string_view(options_.ca_file)}});
+    status = renew(*fresh);
+    if (status) {
+      logger_.info("reloaded TLS files", {{"cert-file", std::string_view(options_.cert_file)},
+                                          {"trusted-ca-file", std::string_view(options_.ca_file)}});
     }
   }
-  std::string trouble = how ? std::string() : std::move(how).error().message;
-  if (trouble != last_trouble_ && !trouble.empty()) {
-    logger_.warn("TLS files are no good; going on with those before",
-                 {{"error", std::string_view(trouble)}});
+  std::string error = status ? std::string() : std::move(status).error().message;
+  if (error != last_error_ && !error.empty()) {
+    logger_.warn("failed to reload TLS files; still using the previous certificates",
+                 {{"error", std::string_view(error)}});
   }
-  last_trouble_ = std::move(trouble);
+  last_error_ = std::move(error);
 }
 
 TlsRenewal::TlsRenewal(FileSystem& files, Runtime& runtime, Logger& logger)
@@ -80,15 +81,15 @@ TlsRenewal::TlsRenewal(FileSystem& files, Runtime& runtime, Logger& logger)
 TlsRenewal::~TlsRenewal() { loop_->stop(); }
 
 Result<RenewedTls*> TlsRenewal::add(net::TlsOptions options, RenewedTls::Check check) {
-  ends_.push_back(
+  contexts_.push_back(
       std::make_unique<RenewedTls>(files_, logger_, std::move(options), std::move(check)));
-  TRUSS_TRY(ends_.back()->load());
-  return ends_.back().get();
+  TRUSS_TRY(contexts_.back()->load());
+  return contexts_.back().get();
 }
 
 void TlsRenewal::start() {
-  loop_->post_at(clock_.now() + kBetweenLooks, [this] {
-    for (const auto& end : ends_) end->look();
+  loop_->post_at(clock_.now() + kReloadInterval, [this] {
+    for (const auto& context : contexts_) context->reload_if_changed();
     start();
   });
 }

@@ -13,22 +13,22 @@
 
 namespace truss::member {
 
-/// One end's certificates and authorities, as they are renewed. While the files are no good, those
-/// before stay. An authority that leaves its file is trusted until the member restarts, as with
-/// etcd; one that comes counts at once.
+/// A TLS context that is reloaded when its certificate, key or CA files change. While the files are
+/// invalid, the previous context stays in use. An added CA is trusted immediately. As in etcd, a
+/// removed CA stays trusted until the member restarts.
 class RenewedTls {
  public:
-  /// Says why files are no good for this end, though TLS would work with them. Null: all are.
+  /// An extra validation of files that are otherwise usable for TLS. Null accepts all files.
   using Check = std::function<Result<>(const net::TlsFiles&)>;
 
   /// `files` and `logger` are borrowed.
   RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions options, Check check = nullptr);
 
-  /// Before anything else. Errors: those of TlsContext::load.
+  /// Loads the files. Must be called first. Errors: those of TlsContext::load.
   Result<> load();
-  /// Looks whether the files have changed. Thread: one.
-  void look();
-  /// After load(). Thread: any.
+  /// Reloads the files if they have changed. Thread: always the same one.
+  void reload_if_changed();
+  /// Returns the current context. Call it only after load(). Thread: any.
   std::shared_ptr<const net::TlsContext> current();
 
  private:
@@ -39,23 +39,24 @@ class RenewedTls {
   const net::TlsOptions options_;
   const Check check_;
   net::TlsFiles seen_;
-  net::TlsFiles used_;        ///< with the authorities that have left their file
-  std::string last_trouble_;  ///< logged once
+  net::TlsFiles used_;      ///< includes CAs that were removed from the file
+  std::string last_error_;  ///< the last error, so that it is logged only once
 
   std::mutex mutex_;
   std::shared_ptr<const net::TlsContext> context_;  ///< guarded by `mutex_`
 };
 
-/// The ends of one program: their files are looked at every second, on a thread of its own.
+/// Owns the TLS contexts of one program and checks their files every second, on its own thread.
 class TlsRenewal {
  public:
-  /// All borrowed.
+  /// All arguments are borrowed and must outlive this object.
   TlsRenewal(FileSystem& files, Runtime& runtime, Logger& logger);
   ~TlsRenewal();
   TlsRenewal(const TlsRenewal&) = delete;
   TlsRenewal& operator=(const TlsRenewal&) = delete;
 
-  /// One end more, loaded; it lives as long as this. Before start(). Errors: as RenewedTls::load().
+  /// Adds and loads a context, which lives as long as this object. Call it before start(). Errors:
+  /// those of RenewedTls::load().
   Result<RenewedTls*> add(net::TlsOptions options, RenewedTls::Check check = nullptr);
   void start();
 
@@ -63,7 +64,7 @@ class TlsRenewal {
   FileSystem& files_;
   Clock& clock_;
   Logger& logger_;
-  std::vector<std::unique_ptr<RenewedTls>> ends_;
+  std::vector<std::unique_ptr<RenewedTls>> contexts_;
   std::unique_ptr<Executor> loop_;
 };
 

@@ -15,7 +15,7 @@ namespace {
 
 constexpr auto kNowhere = std::string_view::npos;
 
-/// Of `NAME:PASSWORD`.
+/// Overwrites the password in `NAME:PASSWORD`.
 void hide_after_colon(char* first, char* last) {
   char* const colon = std::find(first, last, ':');
   if (colon != last) std::fill(colon + 1, last, '*');
@@ -37,7 +37,7 @@ void hide_in_value(std::string_view flag, char* value) {
   if (flag.ends_with("-discovery-user")) hide_after_colon(value, end);
 }
 
-/// As `drwxr-xr-x`.
+/// Formats a directory's mode like `drwxr-xr-x`.
 std::string directory_mode_text(std::uint32_t mode) {
   std::string out = "drwxrwxrwx";
   for (std::size_t bit = 0; bit < 9; ++bit) {
@@ -65,7 +65,7 @@ void forbid_cores() {
   if (traceback != nullptr && std::string_view(traceback) == "crash") return;
   const rlimit none{0, 0};
   ::setrlimit(RLIMIT_CORE, &none);
-  // Where cores are piped to a program the limit doesn't count.
+  // The limit does not apply when core dumps are piped to a program, so also exclude all memory.
   std::ofstream("/proc/self/coredump_filter") << "0";
 }
 

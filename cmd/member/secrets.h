@@ -6,18 +6,18 @@
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
 
-/// Keeps passwords, keys and data from the other users of the machine.
+/// Protects passwords, keys and data from other users of the machine.
 namespace truss::member {
 
-/// Overwrites the passwords among the program's arguments with stars, where `ps`, /debug/vars and
-/// /debug/pprof/cmdline find them. Copy the arguments first.
+/// Overwrites passwords in the program's arguments with asterisks, so that `ps`, /debug/vars and
+/// /debug/pprof/cmdline do not show them. Copy the arguments first.
 void hide_passwords(std::span<char*> arguments);
 
-/// Sees that a crash writes no memory to a core file, unless GOTRACEBACK=crash asks for one, as it
-/// does of etcd. Before the first thread.
+/// Prevents a crash from writing memory to a core file, unless GOTRACEBACK=crash is set, as in
+/// etcd. Call it before starting any thread.
 void forbid_cores();
 
-/// Warns, as etcd does, of a directory that is there already and open to others.
+/// Logs etcd's warning if `dir` exists and other users can access it.
 void warn_if_open(FileSystem& files, const std::string& dir, Logger& logger);
 
 }  // namespace truss::member

@@ -77,8 +77,9 @@ Twin choose_twin(const Settings& settings, const std::string& old, const Flag& g
 }
 
 void warn_of_twin(Settings& settings, std::string_view ignored, std::string_view counted) {
-  settings.warnings.push_back({"ignored a setting that is also given as " + std::string(counted),
-                               "setting", std::string(ignored)});
+  settings.warnings.push_back(
+      {"ignored a setting because it is also set under the name " + std::string(counted), "setting",
+       std::string(ignored)});
 }
 
 /// Leaves one of `old` and the flag that it grew into.
@@ -128,7 +129,7 @@ void pass_over_tls(Settings& settings) {
   if (uses_tls(settings)) return;
   for (const Flag& flag : tls_flags()) {
     if (flag.use != FlagUse::kRefused || !settings.given(flag.name)) continue;
-    settings.warnings.push_back({"setting has no effect: no URL is https", "setting",
+    settings.warnings.push_back({"TLS setting has no effect because no URL uses https", "setting",
                                  std::string(flag.name) + "=" + settings.text(flag.name)});
     settings.forget(std::string(flag.name));
   }

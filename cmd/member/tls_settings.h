@@ -6,11 +6,11 @@
 
 namespace truss::member {
 
-/// What the flags say of TLS. Where a certificate is to be made, its files are named later.
+/// The TLS settings from the flags. The file names of self-signed certificates are filled in later.
 struct TlsSettings {
-  net::TlsOptions peers;       ///< of https URLs for other members
-  net::TlsOptions peer_calls;  ///< when we call them
-  /// A peer's certificate must be for where it calls from.
+  net::TlsOptions peers;       ///< for connections from other members
+  net::TlsOptions peer_calls;  ///< for connections to other members
+  /// Whether a peer's certificate must be valid for the address that it connects from.
   bool check_peer_addresses = true;
   bool auto_clients = false;
   bool auto_peers = false;

@@ -1,4 +1,4 @@
-# bash completion of member(1); made from the description of the commands.
+# bash completion of member(1); generated from the command definitions.
 _member() {
   local word=${COMP_WORDS[COMP_CWORD]} last=${COMP_WORDS[COMP_CWORD-1]}
   local path=member i

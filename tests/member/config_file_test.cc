@@ -99,7 +99,8 @@ TEST_CASE("config file: maps are merged, and unknown keys named") {
   CHECK(s->number("max-wals") == 3);
   REQUIRE(s->warnings.size() == 2);
   CHECK(s->warnings[0].value == "common");
-  CHECK(s->warnings[1].message == "ignored an unknown key of the config file; data-dir is one");
+  CHECK(s->warnings[1].message ==
+        "ignored an unknown key in the config file; did you mean data-dir?");
 }
 
 TEST_CASE("config file: bytes as editors save them") {
@@ -122,16 +123,17 @@ TEST_CASE("config file: bytes as editors save them") {
 TEST_CASE("config file: a character that only looks right is named") {
   const std::pair<const char*, const char*> rows[] = {
       {"name: m1\ndata-dir:\xc2\xa0/d\n",
-       "line 2: a no-break space (U+00A0) after data-dir:; YAML takes it for text: type an "
-       "ordinary blank"},
+       "line 2: found a no-break space (U+00A0) after data-dir:, which YAML treats as ordinary "
+       "text; replace it with an ASCII space"},
       {"name: m1\xc2\xa0\n",
-       "line 1: a no-break space (U+00A0) at the end of the value of name; YAML takes it for text: "
-       "type an ordinary blank"},
+       "line 1: found a no-break space (U+00A0) at the end of the value of name, which YAML treats "
+       "as ordinary text; replace it with an ASCII space"},
       {"\xe3\x80\x80name: m1\n",
-       "line 1: an ideographic space (U+3000) at the beginning; YAML takes it for text: type an "
-       "ordinary blank"},
+       "line 1: found an ideographic space (U+3000) at the start of the line, which YAML treats as "
+       "ordinary text; replace it with an ASCII space"},
       {"name: \xe2\x80\x9cm1\xe2\x80\x9d\n",
-       "line 1: a typographic quote (U+201C) after name:; YAML takes it for text: type a plain \""},
+       "line 1: found a typographic quote (U+201C) after name:, which YAML treats as ordinary "
+       "text; replace it with an ASCII \""},
   };
   for (const auto& [text, why] : rows) {
     CHECK(read_config(text).error().message == "config file FILE: " + std::string(why));
@@ -196,7 +198,7 @@ TEST_CASE("config file: the maps of sockets and discovery, and keys that have no
 TEST_CASE("config file: of merged maps the first counts, and one that holds itself is refused") {
   CHECK(read_config("<<: [{name: a}, {name: b}]\n")->text("name") == "a");
   CHECK(read_config("<<: &a {<<: *a}\n").error().message ==
-        "config file FILE: maps are merged (<<) without end");
+        "config file FILE: too many merged maps (<<); check for a map that merges itself");
 }
 
 TEST_CASE("config file: client URLs need no advertised ones beside them") {
@@ -215,17 +217,18 @@ TEST_CASE("config file: errors name the file and the key") {
   CHECK(read_config("heartbeat-interval: often\n").error().message ==
         "config file FILE: key heartbeat-interval: \"often\": parse error");
   CHECK(read_config("corrupt-check-time: 10m\n").error().message ==
-        "config file FILE: key corrupt-check-time: \"10m\": a number of nanoseconds is due here: "
-        "600000000000");
+        "config file FILE: key corrupt-check-time: \"10m\": expected a number of nanoseconds; "
+        "write 600000000000");
   CHECK(read_config("name: {a: b}\n").error().message ==
-        "config file FILE: key name: a map where a value is due");
-  CHECK(read_config("- a\n").error().message == "config file FILE: not a YAML map");
+        "config file FILE: key name: expected a single value, got a map");
+  CHECK(read_config("- a\n").error().message ==
+        "config file FILE: not a YAML map; write one `key: value` pair per line");
   CHECK(read_config("```yaml\nname: a\n```\n").error().message ==
         "config file FILE: line 1: unknown token: \"```yaml\"");
   CHECK(read_config("client-transport-security:\n\tcert-file: /c\n")
             .error()
-            .message.ends_with("; line 2 begins with a tab, where YAML wants blanks"));
-  CHECK(read_config("name: m\xfcller\n").error().message.find("line 1: it is not in UTF-8") !=
+            .message.ends_with("; line 2 begins with a tab, but YAML requires spaces"));
+  CHECK(read_config("name: m\xfcller\n").error().message.find("line 1: the text \"name: m") !=
         std::string::npos);
   CHECK(read_config("name: m  # f\xfcr\n").has_value());
   CHECK(!read_config("a: [b\n"));

@@ -12,9 +12,9 @@ Result<DiscoveryOptions> discovery_of(
   return discovery_options(settings);
 }
 
-TEST_CASE("discovery: one way at a time, and each whole") {
-  CHECK_FALSE(discovery_of({})->wanted());
-  CHECK(discovery_of({{"discovery-srv", "example.test"}})->wanted());
+TEST_CASE("discovery: only one method may be set, with all of its flags") {
+  CHECK_FALSE(discovery_of({})->enabled());
+  CHECK(discovery_of({{"discovery-srv", "example.test"}})->enabled());
   const auto both = discovery_of({{"discovery-srv", "example.test"}, {"discovery", "http://x"}});
   REQUIRE_FALSE(both.has_value());
   CHECK(both.error().message ==
@@ -25,7 +25,7 @@ TEST_CASE("discovery: one way at a time, and each whole") {
   CHECK(half.error().message == "both --discovery-token and --discovery-endpoints must be set");
 }
 
-TEST_CASE("discovery: who logs in, and whether by TLS") {
+TEST_CASE("discovery: the flags select the user and whether TLS is used") {
   const auto plain = discovery_of({{"discovery-token", "t"},
                                    {"discovery-endpoints", "http://a,http://b"},
                                    {"discovery-user", "ann:pw"}});

@@ -11,7 +11,7 @@
 
 namespace truss::member {
 
-/// What these words on the command line come to.
+/// Parses these command-line arguments into options.
 inline std::variant<Options, Exit> make(const std::vector<std::string>& words) {
   PosixFileSystem files;
   auto settings = read_settings(words, {}, files);
@@ -19,14 +19,14 @@ inline std::variant<Options, Exit> make(const std::vector<std::string>& words) {
   return make_options(std::get<Settings>(std::move(settings)));
 }
 
-/// The same of words that are good.
+/// Parses arguments that must be valid.
 inline Options options_of(const std::vector<std::string>& words) {
   auto got = make(words);
   if (const auto* exit = std::get_if<Exit>(&got)) FAIL(exit->err);
   return std::get<Options>(std::move(got));
 }
 
-/// The line on stderr; empty if the words are good.
+/// Returns the error line for these arguments, or an empty string if they are valid.
 inline std::string refusal_of(const std::vector<std::string>& words) {
   auto got = make(words);
   const auto* exit = std::get_if<Exit>(&got);

@@ -21,7 +21,7 @@ std::string refusal_of(const ProxyCommand& command, const Words& words) {
   return std::get<Exit>(read).err;
 }
 
-TEST_CASE("gateway: etcd's defaults, and lists that grow") {
+TEST_CASE("gateway: defaults match etcd's, and repeated list flags accumulate") {
   const auto plain = gateway_options(flags_of(gateway_command(), {}), {});
   REQUIRE(plain.has_value());
   CHECK(plain->listen_address == "127.0.0.1:23790");
@@ -35,7 +35,7 @@ TEST_CASE("gateway: etcd's defaults, and lists that grow") {
   CHECK(given->targets[2].address == "c:3");
 }
 
-TEST_CASE("flags may stand before the word start, as with etcd") {
+TEST_CASE("flags may precede the word start, as in etcd") {
   for (const Words& words :
        {Words{"--endpoints=a:1", "start"}, Words{"--endpoints", "a:1", "start"},
         Words{"-endpoints", "a:1", "--insecure-discovery", "start"}}) {
@@ -47,7 +47,7 @@ TEST_CASE("flags may stand before the word start, as with etcd") {
       std::holds_alternative<Exit>(ProxyFlags::read(gateway_command(), {"--endpoints", "start"})));
 }
 
-TEST_CASE("gateway: discovered members come with their records, instead of --endpoints") {
+TEST_CASE("gateway: discovered members and their SRV records replace --endpoints") {
   const auto options =
       gateway_options(flags_of(gateway_command(), {}), {{"https://a:1", {"a", 1, 5, 7}}});
   REQUIRE(options->targets.size() == 1);
@@ -56,7 +56,7 @@ TEST_CASE("gateway: discovered members come with their records, instead of --end
   CHECK(options->targets[0].weight == 7);
 }
 
-TEST_CASE("a flag that isn't there, or makes no sense, is one line and code 1") {
+TEST_CASE("an unknown or invalid flag gives a one-line error and exit code 1") {
   CHECK(refusal_of(gateway_command(), {"start", "--bogus"}) ==
         "member gateway: unknown flag: --bogus; see member gateway start --help\n");
   CHECK(refusal_of(gateway_command(), {"start", "--retry-delay=5"})
@@ -66,7 +66,7 @@ TEST_CASE("a flag that isn't there, or makes no sense, is one line and code 1") 
   CHECK(std::get<Exit>(help).out.find("--endpoints") != std::string::npos);
 }
 
-TEST_CASE("grpc-proxy: registration is whole or not there") {
+TEST_CASE("grpc-proxy: the registration flags must be set together") {
   const auto trouble = [](const Words& words) {
     const auto settings = grpc_proxy_settings(flags_of(grpc_proxy_command(), words), {});
     return settings ? std::string() : settings.error().message;
@@ -78,7 +78,7 @@ TEST_CASE("grpc-proxy: registration is whole or not there") {
   CHECK(trouble({"--cert-file=c"}).starts_with("KeyFile and CertFile must both be present"));
 }
 
-TEST_CASE("grpc-proxy: an endpoint without a scheme speaks TLS if any flag of TLS says so") {
+TEST_CASE("grpc-proxy: an endpoint without a scheme uses TLS if any TLS flag is set") {
   const auto endpoints = [](const Words& words) {
     return grpc_proxy_settings(flags_of(grpc_proxy_command(), words), {})->proxy.cluster.endpoints;
   };

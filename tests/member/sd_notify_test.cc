@@ -47,7 +47,7 @@ class Listener {
 
 }  // namespace
 
-TEST_CASE("systemd hears that the member is ready, and then that it is alive") {
+TEST_CASE("systemd is notified that the member is ready, and then that it is alive") {
   Listener systemd;
   testing::SimRuntime world(1);
   const auto loop = world.make_executor("loop");
@@ -73,7 +73,7 @@ TEST_CASE(
   unsetenv("WATCHDOG_PID");
 }
 
-TEST_CASE("a member that answers is alive, and one that doesn't is silent") {
+TEST_CASE("the watchdog notifies systemd only while the member responds") {
   testing::SimRuntime world(1);
   const auto loop = world.make_executor("loop");
   int alive = 0;
@@ -91,7 +91,7 @@ TEST_CASE("a member that answers is alive, and one that doesn't is silent") {
   hangs = true;
   world.run_for(60s);
   CHECK(alive == 3);
-  open();  // late is better than never
+  open();  // a late response still counts
   CHECK(alive == 4);
   watchdog.reset();
   hangs = false;

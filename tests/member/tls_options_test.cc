@@ -1,4 +1,4 @@
-// What the flags of TLS come to; refusals are etcd's.
+// How the TLS flags become options. The error messages are etcd's.
 #include <doctest/doctest.h>
 
 #include "made_options.h"
@@ -10,7 +10,7 @@ namespace {
 
 TlsSettings tls_of(const std::vector<std::string>& words) { return options_of(words).tls; }
 
-/// A member that speaks TLS with its peers, and more flags.
+/// Returns the flags of a member that uses TLS with its peers, added to `more`.
 std::vector<std::string> secure(std::vector<std::string> more) {
   more.insert(more.end(), {"--name=m", "--listen-peer-urls=https://127.0.0.1:1",
                            "--initial-advertise-peer-urls=https://127.0.0.1:1"});
@@ -19,7 +19,7 @@ std::vector<std::string> secure(std::vector<std::string> more) {
 
 }  // namespace
 
-TEST_CASE("SetMemberLocalAddr: peers are called from the address that they know") {
+TEST_CASE("SetMemberLocalAddr: connections to peers come from the advertised address") {
   const auto address = [](const std::string& urls, const std::string& gates) {
     return options_of({"--initial-advertise-peer-urls=" + urls, "--initial-cluster=default=" + urls,
                        "--feature-gates=" + gates})
@@ -31,7 +31,7 @@ TEST_CASE("SetMemberLocalAddr: peers are called from the address that they know"
   CHECK(address("http://10.0.0.5:2380", "SetMemberLocalAddr=false").empty());
 }
 
-TEST_CASE("tls: certificates of members serve and call") {
+TEST_CASE("tls: peer certificates apply to incoming and outgoing connections") {
   const TlsSettings one =
       tls_of(secure({"--peer-cert-file=c", "--peer-key-file=k", "--peer-trusted-ca-file=ca",
                      "--peer-crl-file=revoked", "--peer-cert-allowed-cn=a,b"}));
@@ -53,7 +53,7 @@ TEST_CASE("tls: certificates of members serve and call") {
   CHECK_FALSE(two.check_peer_addresses);
 }
 
-TEST_CASE("tls: certificates of one's own making") {
+TEST_CASE("tls: self-signed certificates") {
   CHECK(tls_of(secure({"--peer-auto-tls"})).auto_peers);
   CHECK_FALSE(
       tls_of(secure({"--peer-auto-tls", "--peer-cert-file=c", "--peer-key-file=k"})).auto_peers);
@@ -62,7 +62,7 @@ TEST_CASE("tls: certificates of one's own making") {
         "member: selfSignedCertValidity is invalid,it should be greater than 0\n");
 }
 
-TEST_CASE("tls: what etcd refuses, in its words") {
+TEST_CASE("tls: invalid flags fail with etcd's messages") {
   const struct {
     std::vector<std::string> words;
     std::string refusal;

@@ -22,6 +22,7 @@ truss_test(server
     newcomer_test.cc
     outdated_acks_test.cc
     peer_cluster.cc
+    peer_url_check_test.cc
     purger_test.cc
     reconfiguration_test.cc
     request_test.cc

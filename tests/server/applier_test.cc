@@ -31,7 +31,7 @@ struct LoneApplier {
   Applier applier;
 };
 
-TEST_CASE("applier: a put beyond the quota is made and reported; the alarm stops puts alone") {
+TEST_CASE("applier: a put over the quota is applied and reported; the alarm blocks only puts") {
   LoneApplier lone(CompatLevel::k36, 1);
   CHECK(lone.apply(mvcc::PutRequest{.key = "a"}).error() == errors::no_space());
   CHECK(lone.data.store->current_revision() == 2);

@@ -6,7 +6,7 @@
 
 #include "sim_member.h"
 
-/// Requests of the Auth service as they go into the log.
+/// Builds Auth service requests in their log encoding.
 namespace truss::server::testing {
 
 struct Step {
@@ -27,7 +27,7 @@ inline std::string numbers(std::initializer_list<std::pair<std::uint32_t, std::u
   return out;
 }
 
-/// Without a password.
+/// Builds a request that adds a user without a password.
 inline Step add_user(const std::string& name) {
   return {Op::kAuthUserAdd, auth_message({{1, name}, {3, numbers({{1, 1}})}})};
 }
@@ -57,12 +57,13 @@ inline Step grant_permission(const std::string& role, const schema::Permission& 
 
 inline Step enable_auth() { return {Op::kAuthEnable, {}}; }
 
-/// On whose behalf a request of now comes.
+/// Returns the identity of `user` at the current auth revision.
 inline auth::AuthInfo as(SimServer& server, const std::string& user) {
   return {user, server->auth_store().revision()};
 }
 
-/// Nobody's request, or root's once authentication is on. Empty if it is done, else why not.
+/// Submits a request without a user or, once authentication is enabled, as root. Returns the error
+/// message, or an empty string on success.
 inline std::string run(SimServer& server, const Step& step) {
   const auto answer = server.ask(
       step.op, step.body, server->auth_store().enabled() ? as(server, "root") : auth::AuthInfo{});
@@ -70,7 +71,7 @@ inline std::string run(SimServer& server, const Step& step) {
   return *answer ? "" : answer->error().message;
 }
 
-/// User root with role root, and authentication on.
+/// Creates the user root with the role root and enables authentication.
 inline void secure(SimServer& server) {
   for (const Step& step : {add_user("root"), grant_role("root", "root"), enable_auth()}) {
     const std::string problem = run(server, step);
@@ -78,7 +79,7 @@ inline void secure(SimServer& server) {
   }
 }
 
-/// Everything the member knows of users and roles, as text.
+/// Returns all of the member's users and roles as text.
 inline std::string users_of(const Server& server) {
   const auth::AuthStore& store = server.auth_store();
   std::string out = std::to_string(store.revision()) + (store.enabled() ? " on" : " off");

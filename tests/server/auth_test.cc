@@ -35,7 +35,7 @@ std::string alarm_body(AlarmAction action, raft::NodeId member) {
   return body;
 }
 
-/// The next change of users and roles that somebody might make; some have no effect.
+/// Returns the next change to users and roles. Some changes have no effect.
 Step next_step(Random& random) {
   const std::string user = "u" + std::to_string(random.below(4));
   const std::string role = "r" + std::to_string(random.below(4));
@@ -60,7 +60,7 @@ Step next_step(Random& random) {
 
 }  // namespace
 
-TEST_CASE("real directories with users open, know them, and go on") {
+TEST_CASE("etcd data directories with users open, keep the users and accept changes") {
   for (const char* artefact : {"single", "torn-tail-truncated", "torn-tail-sector"}) {
     CAPTURE(std::string(artefact));
     SimFileSystem disk;
@@ -112,7 +112,7 @@ TEST_CASE("writes are checked when they are applied") {
   CHECK(*put("a1", alice));
   CHECK(refused(put("b", alice), auth::errors::permission_denied()));
   CHECK(refused(put("a1", {}), auth::errors::user_empty()));
-  // With the old value: she may not read it.
+  // This request also returns the previous value, which the user may not read.
   CHECK(refused(server.ask(Op::kPut, SimServer::put_body("a1", "v") + "\x20\x01", alice),
                 auth::errors::permission_denied()));
   CHECK(refused(server.ask(Op::kAuthUserAdd, add_user("eve").body, alice),
@@ -124,7 +124,7 @@ TEST_CASE("writes are checked when they are applied") {
   CHECK(refused(put("a1", alice), auth::errors::old_revision()));
 }
 
-TEST_CASE("a lease goes only by who may write all its keys, and by itself") {
+TEST_CASE("a lease is revoked only by expiry or by a user who may write all its keys") {
   SimFileSystem disk;
   SimRuntime world(1);
   SimServer server(world, disk, small_config());
@@ -145,7 +145,7 @@ TEST_CASE("a lease goes only by who may write all its keys, and by itself") {
   CHECK(world.run_until([&] { return !server.get("other"); }, std::chrono::minutes(1)));
 }
 
-TEST_CASE("what a txn may do is judged as the release of the cluster does") {
+TEST_CASE("a txn's permissions are checked by the rule of the cluster's release") {
   using mvcc::RequestOp;
   for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k36}) {
     CAPTURE(level_name(level));
@@ -214,8 +214,8 @@ TEST_CASE(
       const std::string victim = SimCluster::names().at(random.below(3));
       cluster.crash(victim, random);
       cluster.start(victim);
-      // What was answered last may be known as committed to nobody but the victim, until there is a
-      // leader.
+      // Until there is a leader, only the failed member may know that the last acknowledged change
+      // is committed.
       SimServer& next = cluster[cluster.leader()];
       REQUIRE(*next.ask(Op::kAuthUserList, {}, {"root", 1}));
       REQUIRE(cluster.run_until_same());

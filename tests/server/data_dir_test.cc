@@ -108,7 +108,7 @@ TEST_CASE("half a directory is refused") {
     make_directory(disk, small_config());
     REQUIRE(disk.remove("/data/member/snap/db"));
     REQUIRE(disk.rename("/data/member/wal", "/data/member/wal.tmp"));
-    check_refused(disk, small_config(), {"wal.tmp", "half-created", "has entries", "rename"});
+    check_refused(disk, small_config(), {"wal.tmp", "half-created", "contains entries", "rename"});
   }
   SUBCASE("no db") {
     make_directory(disk, small_config());
@@ -349,7 +349,7 @@ TEST_CASE("v2 keys in a log: passed over with a word up to 3.5, refused from 3.6
     REQUIRE_MESSAGE(server.started(), server.error());
     REQUIRE(server.run_until_ready());
     CHECK(server->level() == CompatLevel::k35);
-    CHECK(server.logger().contains("v2 keys"));
+    CHECK(server.logger().contains("ignoring v2 API keys"));
     server->stop();
   }
   refuse();  // now that the db has applied it, too

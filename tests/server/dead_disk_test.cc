@@ -51,7 +51,7 @@ TEST_CASE("a leader whose disk hangs hands over within three election time-outs"
   Hung f;
   const std::string next = f.new_leader(std::chrono::milliseconds(3200));
   REQUIRE(!next.empty());
-  CHECK(f.old_leader().logger().contains("handing leadership over: the disk of this leader"));
+  CHECK(f.old_leader().logger().contains("transferring leadership because this leader's disk"));
   CHECK(says_disk(f.old_leader()->maintenance().status()));
   CHECK(!says_disk(f.cluster[next]->maintenance().status()));
   REQUIRE(*f.cluster[next].put("after", "1"));
@@ -69,7 +69,7 @@ TEST_CASE("what is written while leadership moves waits for the next leader") {
                                   });
   };
   const auto handing_over = [&] {
-    return f.old_leader().logger().contains("handing leadership over");
+    return f.old_leader().logger().contains("transferring leadership");
   };
   REQUIRE(f.cluster.world.run_until(handing_over, std::chrono::seconds(4)));
   for (const std::string& name : SimCluster::names()) put(name, 1);
@@ -99,7 +99,7 @@ TEST_CASE("once the disk answers, it follows and catches up") {
   REQUIRE(f.cluster.run_until_same());
   f.cluster.world.run_for(std::chrono::milliseconds(200));  // it looks at each tick
   CHECK(!says_disk(f.old_leader()->maintenance().status()));
-  CHECK(f.old_leader().logger().contains("answers again"));
+  CHECK(f.old_leader().logger().contains("is responding again"));
   CHECK(f.answered);
   // It may lead again.
   std::optional<Result<>> moved;

@@ -11,7 +11,7 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 
-/// Members whose files hold different keys find them by themselves, and who is wrong.
+/// Members whose databases differ automatically find the differing keys and the wrong member.
 using namespace truss;
 using namespace truss::server;
 using namespace truss::server::testing;
@@ -28,12 +28,12 @@ cluster::StoredKey stored(const std::string& key, std::int64_t revision, std::ui
   return {key, 0, revision, hash};
 }
 
-/// What three members said, in a cluster of three; each divergence as `member: keys`.
+/// Compares the keys reported in a cluster of three, and formats each divergence as `member: keys`.
 Names judged(std::vector<cluster::StoredKey> a, std::vector<cluster::StoredKey> b,
              std::vector<cluster::StoredKey> c) {
   Names out;
   for (const Divergence& d :
-       judge_keys({{kA, {std::move(a)}}, {kB, {std::move(b)}}, {kC, {std::move(c)}}}, 3)) {
+       find_divergences({{kA, {std::move(a)}}, {kB, {std::move(b)}}, {kC, {std::move(c)}}}, 3)) {
     std::string text = std::to_string(d.member.value()) + ":";
     for (const std::string& key : d.keys) text += " " + key;
     out.push_back(text);
@@ -41,7 +41,7 @@ Names judged(std::vector<cluster::StoredKey> a, std::vector<cluster::StoredKey> 
   return out;
 }
 
-/// A record of a data file, as somebody changes it while the member is stopped.
+/// An edit to a database record, made while the member is stopped.
 struct Edit {
   std::int64_t revision;
   std::string key;
@@ -102,43 +102,43 @@ bool found(PeerCluster& cluster, raft::NodeId member, std::uint64_t keys) {
   });
 }
 
-/// One line names both.
+/// Checks that one log line names both the member and the key.
 bool logged(PeerCluster& cluster, raft::NodeId member, const std::string& key) {
   const auto lines = cluster[cluster.leader()].logger().lines();
   return std::any_of(lines.begin(), lines.end(), [&](const std::string& line) {
-    return line.find("a member has stored keys otherwise") != std::string::npos &&
+    return line.find("a member differs from the majority on some keys") != std::string::npos &&
            line.find(id_text(member)) != std::string::npos && line.find(key) != std::string::npos;
   });
 }
 
 }  // namespace
 
-TEST_CASE("of each key the majority is right; without one anybody may be wrong") {
+TEST_CASE("the majority decides each key; without a majority no member is blamed") {
   CHECK(judged({stored("k", 5, 1)}, {stored("k", 5, 1)}, {stored("k", 5, 1)}).empty());
   CHECK(judged({stored("k", 5, 1)}, {stored("k", 5, 2)}, {stored("k", 5, 1)}) == Names{"2: k"});
   CHECK(judged({stored("k", 5, 1)}, {}, {stored("k", 5, 1)}) == Names{"2: k"});
   CHECK(judged({}, {}, {stored("k", 5, 1)}) == Names{"3: k"});
   CHECK(judged({stored("k", 5, 1)}, {stored("k", 5, 2)}, {stored("k", 5, 3)}) == Names{"0: k"});
-  // Each with a fault of its own; the key that changed first comes first.
+  // Each member is wrong on a different key. The key that changed first is listed first.
   CHECK(judged({stored("b", 5, 1), stored("c", 9, 9), stored("d", 3, 9)},
                {stored("b", 5, 2), stored("c", 6, 1), stored("d", 4, 1)},
                {stored("b", 5, 1), stored("c", 6, 1), stored("d", 4, 1)}) ==
         Names{"1: d c", "2: b"});
-  // Two of five are no majority, even if the others can't say.
-  CHECK(judge_keys({{kA, {{stored("k", 5, 1)}}}, {kB, {{stored("k", 5, 1)}}}, {kC, {}}}, 5)
+  // Two of five are not a majority, even if the others do not respond.
+  CHECK(find_divergences({{kA, {{stored("k", 5, 1)}}}, {kB, {{stored("k", 5, 1)}}}, {kC, {}}}, 5)
             .front()
             .member == raft::kNoNode);
 }
 
-TEST_CASE("what lies beyond the end of a list that was cut off is not missing") {
+TEST_CASE("a key beyond the end of a truncated list is not treated as missing") {
   const std::vector<MemberKeys> lists = {
       {kA, {{stored("a", 2, 1), stored("b", 3, 1)}, true}},
       {kB, {{stored("a", 2, 1), stored("b", 3, 1), stored("c", 4, 1)}}},
       {kC, {{stored("a", 2, 1), stored("b", 3, 1), stored("c", 4, 1)}}}};
-  CHECK(judge_keys(lists, 3).empty());
+  CHECK(find_divergences(lists, 3).empty());
 }
 
-TEST_CASE("the key and the member are named whose file was changed while it was stopped") {
+TEST_CASE("an offline edit of the database is reported with its key and member") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());
   for (int i = 0; i < 20; ++i) put(cluster, "k" + std::to_string(i), "v");
@@ -149,16 +149,16 @@ TEST_CASE("the key and the member are named whose file was changed while it was 
   CHECK(found(cluster, member, 0));
   CHECK_FALSE(logged(cluster, member, ""));
 
-  SUBCASE("another value, which it then takes from the others") {
+  SUBCASE("a wrong value, which is then repaired from the other members") {
     edit(cluster, name, {revision, "here\n\"", "other"});
     CHECK(value(cluster, name, "here\n\"") == "other");
     CHECK(found(cluster, member, 1));
     CHECK(logged(cluster, member, "here\\n\\\""));
     CHECK(found(cluster, member, 0));
     CHECK(value(cluster, name, "here\n\"") == "sound");
-    CHECK(cluster[name].logger().contains("replaced a stored value"));
+    CHECK(cluster[name].logger().contains("repaired a stored value"));
   }
-  SUBCASE("another value of the leader") {
+  SUBCASE("a wrong value on the leader") {
     edit(cluster, name, {revision, "here\n\"", "other"});
     std::optional<Result<>> moved;
     cluster[cluster.leader()]->cluster().move_leader(member,
@@ -173,9 +173,9 @@ TEST_CASE("the key and the member are named whose file was changed while it was 
     CHECK(found(cluster, member, 1));
     CHECK(logged(cluster, member, "k19"));
   }
-  SUBCASE("a revision too many") {
+  SUBCASE("an extra revision") {
     edit(cluster, name, {revision + 1, "stray", "bit"});
-    put(cluster, "later", "v");  // by one revision later there
+    put(cluster, "later", "v");  // gets a revision one higher on that member
     compact(cluster);
     CHECK(found(cluster, member, 2));
     CHECK(logged(cluster, member, "stray"));
@@ -183,7 +183,7 @@ TEST_CASE("the key and the member are named whose file was changed while it was 
   CHECK(cluster[cluster.leader()]->maintenance().alarms().empty());
 }
 
-TEST_CASE("a member that was started anew is compared at a revision of after it stopped") {
+TEST_CASE("a restarted member is compared at a revision from after its restart") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());
   const std::string name = cluster.follower();
@@ -191,11 +191,11 @@ TEST_CASE("a member that was started anew is compared at a revision of after it 
   CHECK(found(cluster, cluster.id(name), 0));
   const std::int64_t revision = put(cluster, "later", "sound");
   edit(cluster, name, {revision, "later", "other"});
-  cluster.world.run_for(std::chrono::seconds(6));  // the next look, and not the one after it
+  cluster.world.run_for(std::chrono::seconds(6));  // exactly one more comparison
   CHECK(logged(cluster, cluster.id(name), "later"));
 }
 
-TEST_CASE("a compaction finds what went another way in a member that runs") {
+TEST_CASE("a compaction reveals a divergence in a running member") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());
   put(cluster, "k", "v");
@@ -210,7 +210,7 @@ TEST_CASE("a compaction finds what went another way in a member that runs") {
   CHECK(logged(cluster, cluster.id(name), "stray"));
 }
 
-TEST_CASE("a member takes what most others have, never what it is offered") {
+TEST_CASE("a member accepts the majority's value, never the value that it is offered") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());
   const std::int64_t revision = put(cluster, "k", "sound");
@@ -240,7 +240,7 @@ TEST_CASE("a member takes what most others have, never what it is offered") {
   CHECK(value(cluster, name, "k") == expected);
 }
 
-TEST_CASE("two members that differ accuse nobody") {
+TEST_CASE("when two members differ, neither is blamed") {
   PeerCluster cluster(2);
   REQUIRE(!cluster.leader().empty());
   const std::int64_t revision = put(cluster, "k", "v");
@@ -249,7 +249,7 @@ TEST_CASE("two members that differ accuse nobody") {
   CHECK(cluster[cluster.leader()].logger().contains("no majority agrees"));
 }
 
-TEST_CASE("the check of all data, asked for by a flag, has the keys named, too") {
+TEST_CASE("a mismatch in the periodic corruption check also reports the keys") {
   PeerCluster cluster(3, [](Config& c) {
     c.compat = CompatLevel::k36;
     c.corrupt_check_time = std::chrono::seconds(30);

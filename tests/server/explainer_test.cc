@@ -43,10 +43,10 @@ TEST_CASE("a cluster that has lost its majority is told so, rarer and rarer") {
   }
   cluster.world.run_for(std::chrono::seconds(100));
   const MemoryLogger& log = cluster[left].logger();
-  CHECK_MESSAGE(log.contains("there is no leader"), log.text());
+  CHECK_MESSAGE(log.contains("this member has no leader"), log.text());
   CHECK(log.contains("voters=3"));
-  CHECK(count(log, "there is no leader") >= 3);
-  CHECK(count(log, "there is no leader") <= 6);
+  CHECK(count(log, "this member has no leader") >= 3);
+  CHECK(count(log, "this member has no leader") <= 6);
 }
 
 TEST_CASE("a leader says why it stopped, and which follower is gone and back") {
@@ -57,8 +57,8 @@ TEST_CASE("a leader says why it stopped, and which follower is gone and back") {
   const MemoryLogger& log = cluster[leader].logger();
   cluster.kill(gone);
   cluster.world.run_for(std::chrono::seconds(10));
-  CHECK_MESSAGE(count(log, "a follower lags") == 1, log.text());
-  CHECK(log.contains("nothing was heard from it"));
+  CHECK_MESSAGE(count(log, "a follower is lagging") == 1, log.text());
+  CHECK(log.contains("the follower has not responded"));
   cluster.start(gone);
   cluster.world.run_for(std::chrono::seconds(10));
   CHECK(count(log, "a follower has caught up") == 1);
@@ -66,7 +66,9 @@ TEST_CASE("a leader says why it stopped, and which follower is gone and back") {
     if (name != leader) cluster.kill(name);
   }
   cluster.world.run_for(std::chrono::seconds(10));
-  CHECK_MESSAGE(log.contains("stopped leading reason=no majority"), log.text());
+  CHECK_MESSAGE(
+      log.contains("is no longer the leader reason=this node did not hear from a majority"),
+      log.text());
 }
 
 TEST_CASE("appends under way are worth a word only where many are missing, and if it lasts") {
@@ -97,5 +99,5 @@ TEST_CASE("a snapshot on its way is worth one word, whoever was heard since the 
     for (int i = 0; i < 3; ++i) explainer.look(status, now += kTimeout);
   }
   CHECK_MESSAGE(log.lines().size() == 1, log.text());
-  CHECK(log.contains("a snapshot is on its way"));
+  CHECK(log.contains("a snapshot is being sent"));
 }

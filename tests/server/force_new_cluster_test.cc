@@ -158,3 +158,27 @@ TEST_CASE("a cluster stays forced if the power fails as soon as the member has s
   f.check_kept();
   CHECK(*f.cluster[f.survivor].put("more", "2"));
 }
+
+TEST_CASE("--force-new-cluster on a removed member changes nothing and names walctl remember") {
+  std::uint64_t snapshot_count = 0;
+  SUBCASE("the removal is in the log") {}
+  SUBCASE("the removal is in a snapshot") { snapshot_count = 1; }
+  PeerCluster cluster(3, [&](Config& config) { config.snapshot_count = snapshot_count; });
+  const std::string removed = cluster.leader();
+  cluster.settle();
+  REQUIRE(*cluster[removed].put("kept", "1"));
+  REQUIRE(cluster.remove(removed, cluster.id(removed)));
+  cluster.world.run_for(std::chrono::milliseconds(500));
+  for (const char* name : {"a", "b", "c"}) cluster.stop(name);
+  const Marks before = marks_of(cluster.disk(removed));
+
+  cluster.config(removed).force_new_cluster = true;
+  REQUIRE_FALSE(cluster.start(removed));
+  const std::string error = cluster.error(removed);
+  const std::string command =
+      "`walctl remember --members " + removed + "=" + PeerCluster::url(removed) + " /data`";
+  CHECK_MESSAGE(error.find(command) != std::string::npos, error);
+  CHECK_MESSAGE(error.find("do not delete /data") != std::string::npos, error);
+  CHECK_MESSAGE(error.find("docs/guides/disaster-recovery.md") != std::string::npos, error);
+  CHECK(marks_of(cluster.disk(removed)).commit == before.commit);
+}

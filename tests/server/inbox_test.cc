@@ -65,7 +65,7 @@ TEST_CASE("messages that find no room are dropped and counted, and the member go
   CHECK(f.lost() == 0);
   f.send(kRoom + 500);
   CHECK(f.lost() == 500);
-  CHECK(f.server.logger().contains("dropped messages of peers"));
+  CHECK(f.server.logger().contains("dropped messages from peers"));
   CHECK(*f.server.put("after", "1"));
 }
 

@@ -30,7 +30,7 @@ void check_write_survives(PeerCluster& cluster) {
 
 }  // namespace
 
-TEST_CASE("a wiped founder that found nobody to ask ends rather than vote") {
+TEST_CASE("a wiped initial member that could not ask its peers at startup exits before it votes") {
   PeerCluster cluster;
   wipe_a_witness(cluster);
   REQUIRE(cluster.start("c"));
@@ -40,7 +40,7 @@ TEST_CASE("a wiped founder that found nobody to ask ends rather than vote") {
   CHECK(cluster.error("b").find("--rejoin") != std::string::npos);
 }
 
-TEST_CASE("a wiped founder gives no vote after a further restart either, and says so once") {
+TEST_CASE("a wiped initial member does not vote after another restart, and logs that once") {
   PeerCluster cluster;
   wipe_a_witness(cluster);
   cluster.stop("b");
@@ -53,7 +53,7 @@ TEST_CASE("a wiped founder gives no vote after a further restart either, and say
   check_write_survives(cluster);
 }
 
-TEST_CASE("a founder that is merely late votes") {
+TEST_CASE("an initial member that merely starts late votes") {
   PeerCluster cluster;
   cluster.kill("c");
   cluster.wipe("c");

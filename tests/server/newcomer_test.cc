@@ -8,7 +8,7 @@ using namespace truss::server::testing;
 
 namespace {
 
-/// Lets the cluster settle, with a member of another one behind the name `typo`.
+/// Lets the cluster settle, with a member of another cluster running at the host name `typo`.
 void misspell_a_host(PeerCluster& cluster) {
   cluster.wire.fake(PeerCluster::url("typo"), FakePeer{});
   REQUIRE(cluster["a"].run_until_ready());
@@ -29,13 +29,13 @@ TEST_CASE("a second voter at a wrong URL is refused, unless the request is repea
   CHECK(cluster.add("a", "typo"));
 }
 
-TEST_CASE("a new member's host is not asked for") {
+TEST_CASE("a new member's URL is not probed") {
   SUBCASE("if it is a learner") {
     PeerCluster cluster(1);
     misspell_a_host(cluster);
     CHECK(cluster.add("a", "typo", true));
   }
-  SUBCASE("if the quorum does without it") {
+  SUBCASE("if the cluster has a quorum without it") {
     PeerCluster cluster(3);
     misspell_a_host(cluster);
     CHECK(cluster.add("a", "typo"));

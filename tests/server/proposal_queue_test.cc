@@ -6,7 +6,7 @@
 
 namespace truss::server {
 
-TEST_CASE("proposals wait for a leader in order, but for those whose clients have left") {
+TEST_CASE("proposals wait in order for a leader, unless their clients have stopped waiting") {
   raft::MemoryStorage log;
   raft::Snapshot start;
   start.metadata.index = raft::Index{1};

@@ -9,7 +9,7 @@ using truss::server::ScanPace;
 
 namespace {
 
-/// Until the last of `slices` is read, each of which takes `took`.
+/// Returns the total time to read `slices` slices, each of which takes `took`.
 Duration read(int slices, Duration took) {
   const MonoTime begun{1h};
   const ScanPace pace(begun);
@@ -24,11 +24,11 @@ Duration read(int slices, Duration took) {
 
 }  // namespace
 
-TEST_CASE("a small database leaves most of the time to others") {
+TEST_CASE("a scan of a small database pauses most of the time") {
   CHECK(read(100, 2ms) == 100 * 2ms + 99 * 4 * 2ms);
 }
 
-TEST_CASE("a large one is read in time, and with rests as long as the work at the least") {
+TEST_CASE("a scan of a large database meets its deadline, but pauses at least half of the time") {
   CHECK(read(4000, 2ms) <= ScanPace::kWhole);
   CHECK(read(4000, 2ms) > ScanPace::kWhole - 1s);
   CHECK(read(10'000, 2ms) == 10'000 * 2ms + 9'999 * 2ms);

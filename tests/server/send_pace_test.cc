@@ -5,7 +5,7 @@
 #include <functional>
 #include <utility>
 
-/// Databases sent beside the log, on a disk that is a formula.
+/// Snapshot transfers that compete with WAL syncs, on a disk that is modelled by a formula.
 using namespace truss;
 using namespace truss::server;
 
@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kPiece = 256 << 10;
 constexpr double kMiB = 1 << 20;
 
-/// Time goes on by a millisecond, in ten of which the log syncs once; the line takes 400 MiB/s.
+/// Advances time by one millisecond. The WAL syncs every 10 ms, and the network carries 400 MiB/s.
 struct Disk {
   explicit Disk(std::function<double(double)> sync) : sync_ms(std::move(sync)) {}
 
@@ -29,7 +29,7 @@ struct Disk {
         ++syncs.count;
         syncs.seconds += sync_ms(rate) / 1000;
       }
-      pace.look(now);
+      pace.update(now);
       for (std::size_t room = static_cast<std::size_t>(400 * kMiB / 1000);
            sending && room >= kPiece / 4;) {
         if (pace.hold_back(now, kPiece / 4) > Duration{}) break;
@@ -38,7 +38,7 @@ struct Disk {
       }
     }
   }
-  /// MiB a second, and milliseconds of a sync, over the next while.
+  /// Runs the model and returns the send rate in MiB/s and the sync duration in milliseconds.
   std::pair<double, double> sends_for(int ms) {
     const std::uint64_t before = sent;
     const SendPace::Syncs were = syncs;
@@ -47,7 +47,7 @@ struct Disk {
             (syncs.seconds - were.seconds) * 1000 / static_cast<double>(syncs.count - were.count)};
   }
 
-  /// Milliseconds of a sync while so many MiB a second are sent.
+  /// Gives the duration of a sync in milliseconds for a send rate in MiB/s.
   std::function<double(double)> sync_ms;
   MonoTime now{std::chrono::hours(1)};
   SendPace::Syncs syncs;
@@ -59,7 +59,7 @@ struct Disk {
 
 }  // namespace
 
-TEST_CASE("a database yields to a log that it slows down, and still gets on") {
+TEST_CASE("a transfer that slows WAL syncs is throttled, but still progresses") {
   Disk disk([](double mib_per_second) { return 10 + mib_per_second / 5; });  // 85 ms at full speed
   disk.run(10'000, false);
   disk.run(2'000, true);
@@ -72,13 +72,13 @@ TEST_CASE("a database yields to a log that it slows down, and still gets on") {
   CHECK(disk.sends_for(1'000).first > 300);
 }
 
-TEST_CASE("a database beside which syncs stay short goes as fast as anybody takes it") {
+TEST_CASE("a transfer is not throttled while syncs stay short") {
   Disk disk([](double mib_per_second) { return 1 + mib_per_second / 50; });
   disk.run(10'000, false);
   CHECK(disk.sends_for(1'000).first > 350);
 }
 
-TEST_CASE("a disk that has become slow for good doesn't hold a database up for ever") {
+TEST_CASE("a permanently slow disk does not throttle a transfer forever") {
   Disk disk([](double) { return 10; });
   disk.run(10'000, false);
   disk.sync_ms = [](double) { return 100; };

@@ -1,5 +1,7 @@
 #include "wire_queries.h"
 
+#include <cerrno>
+
 #include "truss/server/errors.h"
 
 namespace truss::server::testing {
@@ -8,7 +10,8 @@ namespace {
 constexpr Duration kAnswerDelay = std::chrono::milliseconds(1);
 
 Unexpected unreachable(const std::string& url) {
-  return fail(Code::kUnavailable, "nobody answers at " + url);
+  return Unexpected(
+      Error{Code::kUnavailable, "dial tcp " + url + ": connection refused", ECONNREFUSED});
 }
 
 }  // namespace

@@ -9,62 +9,119 @@ using enum server::CompatLevel;
 
 constexpr Flag kClusteringFlags[] = {
     {"initial-advertise-peer-urls", kUrls, "http://localhost:2380", kHonoured,
-     "Peer URLs to tell the cluster."},
+     "Comma-separated URLs at which other members reach this member. The cluster stores them when "
+     "the member is added; to change them later, run etcdctl member update."},
     {"initial-cluster", kString, "default=http://localhost:2380", kHonoured,
-     "Members of the new cluster: name=url,..."},
-    {"initial-cluster-state", kNewOrExisting, "new", kHonoured, "new or existing."},
-    {"initial-cluster-token", kString, "etcd-cluster", kHonoured, "Goes into the cluster id."},
+     "All members of the cluster, as comma-separated NAME=PEER_URL pairs. Applies only to the "
+     "first start, on an empty data directory."},
+    {"initial-cluster-state", kNewOrExisting, "new", kHonoured,
+     "Whether a member with an empty data directory bootstraps a new cluster (new) or joins a "
+     "running cluster (existing)."},
+    {"initial-cluster-token", kString, "etcd-cluster", kHonoured,
+     "Text from which the IDs of a new cluster and its members are derived. Use a different token "
+     "for each cluster, so that clusters cannot be confused. The token is not a secret."},
     {"advertise-client-urls", kUrls, "http://localhost:2379", kHonoured,
-     "Client URLs to tell the cluster."},
+     "Comma-separated URLs at which clients reach this member, as published in the member list. "
+     "Required if --listen-client-urls is set."},
     {"discovery", kString, "", kHonoured,
-     "URL of a v2 discovery service, where the founders of a cluster meet.", k34, k36},
-    {"discovery-proxy", kString, "", kHonoured, "HTTP proxy to the service of --discovery.", k34,
-     k36},
+     "URL of a v2 discovery service through which the initial members of a new cluster find each "
+     "other. Deprecated: use --discovery-endpoints. By default, v2 discovery is off.",
+     k34, k36},
+    {"discovery-proxy", kString, "", kHonoured,
+     "URL of an HTTP proxy through which to reach the v2 discovery service (--discovery). By "
+     "default, no proxy is set.",
+     k34, k36},
     {"discovery-token", kString, "", kHonoured,
-     "Names the new cluster among those whose founders meet at --discovery-endpoints.", k36},
-    {"discovery-endpoints", kString, "", kHonoured,
-     "A running cluster where the founders of a new one meet.", k36},
-    {"discovery-dial-timeout", kDuration, "2s", kHonoured, "How long it may take to connect there.",
+     "Name under which the initial members of a new cluster register at --discovery-endpoints. Use "
+     "a different token for each cluster. No default.",
      k36},
+    {"discovery-endpoints", kString, "", kHonoured,
+     "Comma-separated client endpoints of a running cluster through which the initial members of a "
+     "new cluster find each other. Requires --discovery-token. By default, v3 discovery is off.",
+     k36},
+    {"discovery-dial-timeout", kDuration, "2s", kHonoured,
+     "Timeout for connecting to a discovery endpoint.", k36},
     {"discovery-request-timeout", kDuration, "5s", kHonoured,
-     "How long to wait for an answer from there.", k36},
+     "Timeout for each request to a discovery endpoint.", k36},
     {"discovery-keepalive-time", kDuration, "2s", kHonoured,
-     "How long it may be silent before it is pinged.", k36},
-    {"discovery-keepalive-timeout", kDuration, "6s", kHonoured, "How long to wait for its answer.",
+     "Idle time before etcd pings a discovery endpoint. Truss accepts this flag for compatibility "
+     "and ignores it.",
+     k36},
+    {"discovery-keepalive-timeout", kDuration, "6s", kHonoured,
+     "Time that etcd waits for a discovery endpoint to respond to a ping. Truss accepts this flag "
+     "for compatibility and ignores it.",
      k36},
     {"discovery-insecure-transport", kBool, "true", kHonoured,
-     "Speak plainly with it, unless a flag of TLS is given.", k36},
-    {"discovery-insecure-skip-tls-verify", kBool, "false", kHonoured, "Take any certificate of it.",
+     "Connect to discovery endpoints without TLS, unless an endpoint uses https:// or a discovery "
+     "TLS flag is set. Without TLS, the discovery password is sent unencrypted.",
      k36},
-    {"discovery-cert", kString, "", kHonoured, "Certificate to show there.", k36},
-    {"discovery-key", kString, "", kHonoured, "Its key.", k36},
-    {"discovery-cacert", kString, "", kHonoured, "Authorities of its certificate.", k36},
-    {"discovery-user", kString, "", kHonoured, "Whom to log in there as: NAME or NAME:PASSWORD.",
+    {"discovery-insecure-skip-tls-verify", kBool, "false", kHonoured,
+     "Do not verify the certificates of discovery endpoints. Insecure: use only in tests.", k36},
+    {"discovery-cert", kString, "", kHonoured,
+     "Client certificate (PEM) to present to discovery endpoints. By default, no certificate is "
+     "presented.",
      k36},
-    {"discovery-password", kString, "", kHonoured, "The password.", k36},
+    {"discovery-key", kString, "", kHonoured, "Private key (PEM) for --discovery-cert. No default.",
+     k36},
+    {"discovery-cacert", kString, "", kHonoured,
+     "CA certificates (PEM) for verifying discovery endpoints. By default, the system's CA "
+     "certificates are used.",
+     k36},
+    {"discovery-user", kString, "", kHonoured,
+     "User for logging in to the discovery cluster, as NAME or NAME:PASSWORD. Other local users "
+     "can briefly see a password on the command line. By default, the member does not log in.",
+     k36},
+    {"discovery-password", kString, "", kHonoured,
+     "Password for --discovery-user. Other local users can briefly see it on the command line, so "
+     "prefer ETCD_DISCOVERY_PASSWORD. No default.",
+     k36},
     {"discovery-fallback", kExitOrProxy, "exit", kWarned,
-     "exit: the member ends when the discovered cluster is full, as there is no v2 proxy."},
+     "What etcd does when the discovered cluster is already full: exit or proxy. Truss has no v2 "
+     "proxy and always exits."},
     {"discovery-srv", kString, "", kHonoured,
-     "Domain whose SRV records name the founders of a new cluster."},
+     "DNS domain whose SRV records list the initial members of a new cluster. By default, DNS "
+     "discovery is off."},
     {"discovery-srv-name", kString, "", kHonoured,
-     "What follows the names of these services, after a dash."},
+     "Suffix of the SRV service names that --discovery-srv looks up, as in "
+     "_etcd-server-SUFFIX._tcp. By default, there is no suffix."},
     {"strict-reconfig-check", kBool, "true", kHonoured,
-     "Refuse membership changes that would lose quorum."},
+     "Reject membership changes that would make the cluster lose quorum."},
     {"rejoin", kBool, "false", kHonoured,
-     "If this member has lost its data: remove its old identity, join as a learner, and vote again "
-     "once caught up."},
-    {"rejoin-user", kString, "", kHonoured, "User with the root role, as whom --rejoin logs in."},
-    {"rejoin-password-file", kString, "", kHonoured, "File with that user's password."},
+     "If this member has lost its data, replace it automatically: remove its old ID from the "
+     "cluster, add it as a learner, and promote it when it has caught up."},
+    {"rejoin-user", kString, "", kHonoured,
+     "User with the root role that --rejoin logs in as when authentication is enabled. Requires "
+     "--rejoin-password-file. By default, --rejoin does not log in."},
+    {"rejoin-password-file", kString, "", kHonoured,
+     "File that contains the password of --rejoin-user. The password gives root access, so make "
+     "the file readable only by the member. No default."},
     {"rejoin-cert-file", kString, "", kHonoured,
-     "Client certificate for --rejoin; default: the one shown to peers."},
-    {"rejoin-key-file", kString, "", kHonoured, "Its key."},
-    {"pre-vote", kBool, "", kHonoured, "Ask before standing for election; default on from 3.5."},
-    {"auto-compaction-retention", kString, "0", kHonoured, "History to keep; 0: compact never."},
-    {"auto-compaction-mode", kString, "periodic", kHonoured, "periodic or revision."},
-    {"v2-deprecation", kString, "", kHonoured, "Has no effect: there is no v2 store.", k35},
-    {"enable-v2", kBool, "false", kRefused, "Serve the v2 API.", k34, k35},
-    {"experimental-enable-v2v3", kString, "", kRefused, "Serve the v2 API from v3 keys.", k34, k35},
-    {"max-learners", kInt, "1", kHonoured, "Most learners of the cluster.", k36},
+     "Client certificate (PEM) that --rejoin presents to the client URLs of other members. By "
+     "default, the peer certificate is used."},
+    {"rejoin-key-file", kString, "", kHonoured,
+     "Private key (PEM) for --rejoin-cert-file. No default."},
+    {"pre-vote", kBool, "", kHonoured,
+     "Check that a majority would vote for this member before starting an election, so that a "
+     "reconnecting member does not disrupt the leader. By default, on at compatibility level 3.5 "
+     "and later, and off at 3.4."},
+    {"auto-compaction-retention", kString, "0", kHonoured,
+     "How much key history automatic compaction keeps: a duration (30m) or a number of hours with "
+     "--auto-compaction-mode=periodic, or a number of revisions with "
+     "--auto-compaction-mode=revision. 0 disables automatic compaction."},
+    {"auto-compaction-mode", kString, "periodic", kHonoured,
+     "Whether --auto-compaction-retention is a length of time (periodic) or a number of revisions "
+     "(revision)."},
+    {"v2-deprecation", kString, "", kHonoured,
+     "Phase of etcd's removal of the v2 store. Truss has no v2 store, so it validates the value "
+     "and then ignores it. No default.",
+     k35},
+    {"enable-v2", kBool, "false", kRefused,
+     "Enables the v2 API in etcd. Truss refuses to start if this flag is true.", k34, k35},
+    {"experimental-enable-v2v3", kString, "", kRefused,
+     "Key prefix under which etcd emulates the v2 API. Truss refuses to start if this flag is set.",
+     k34, k35},
+    {"max-learners", kInt, "1", kHonoured,
+     "Maximum number of learners (non-voting members) in the cluster.", k36},
 };
 
 }  // namespace

@@ -6,13 +6,13 @@
 
 namespace truss::member {
 
-// The table, a file for each heading of --help.
+// The flag table. Each function returns the flags under one heading of --help.
 std::span<const Flag> member_flags();
 std::span<const Flag> clustering_flags();
 std::span<const Flag> tls_flags();
 std::span<const Flag> access_flags();
 std::span<const Flag> logging_flags();
-std::span<const Flag> upkeep_flags();
+std::span<const Flag> maintenance_flags();
 std::span<const Flag> v2_proxy_flags();
 std::span<const Flag> program_flags();
 

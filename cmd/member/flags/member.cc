@@ -8,61 +8,119 @@ using enum FlagUse;
 using enum server::CompatLevel;
 
 constexpr Flag kMemberFlags[] = {
-    {"name", kString, "default", kHonoured, "Name of this member."},
-    {"data-dir", kString, "", kHonoured, "Data directory; default ${name}.etcd."},
-    {"wal-dir", kString, "", kHonoured, "Directory of the WAL, if not inside the data directory."},
+    {"name", kString, "default", kHonoured,
+     "Name of this member. It must be unique in the cluster and match this member's entry in "
+     "--initial-cluster."},
+    {"data-dir", kString, "", kHonoured,
+     "Directory that holds the database and the write-ahead log. The data is not encrypted, so "
+     "restrict access to the directory. The default is NAME.etcd, where NAME is the value of "
+     "--name."},
+    {"wal-dir", kString, "", kHonoured,
+     "Directory for the write-ahead log (WAL), for example on a dedicated disk. The default is "
+     "member/wal in the data directory."},
     {"compat", kString, "", kHonoured,
-     "etcd release to present. Default: the directory's; 3.6 for a new one."},
-    {"snapshot-count", kUint, "", kHonoured, "Applied entries between two snapshots on disk."},
+     "Compatibility level: the etcd release (3.4, 3.5, 3.6 or 3.7) that this member behaves as. "
+     "The default is the level of the data directory or of the cluster being joined, and 3.6 for a "
+     "new cluster."},
+    {"snapshot-count", kUint, "", kHonoured,
+     "Number of applied log entries between two raft snapshots on disk. The default is 10000 at "
+     "compatibility level 3.6 and later, and 100000 at earlier levels."},
     {"snapshot-catchup-entries", kUint, "5000", kHonoured,
-     "Entries kept in memory for slow followers.", k36},
+     "Number of log entries kept in memory after a snapshot, so that a slow follower can catch up "
+     "without receiving the whole database.",
+     k36},
     {"experimental-snapshot-catchup-entries", kUint, "5000", kHonoured,
-     "As --snapshot-catchup-entries.", k35, k36},
+     "Deprecated alias of --snapshot-catchup-entries: the number of log entries kept in memory for "
+     "slow followers.",
+     k35, k36},
     {"snapshot-send-rate", kUint, "0", kHonoured,
-     "Most bytes a second of a database sent to one peer; 0: no limit."},
-    {"heartbeat-interval", kUint, "100", kHonoured, "Milliseconds between heartbeats."},
+     "Maximum rate, in bytes per second, at which a database snapshot is sent to one peer. 0 means "
+     "no limit."},
+    {"heartbeat-interval", kUint, "100", kHonoured,
+     "Time, in milliseconds, between the leader's heartbeats."},
     {"election-timeout", kUint, "1000", kHonoured,
-     "Milliseconds without a leader until an election."},
+     "Time, in milliseconds, that a follower waits without hearing from a leader before it starts "
+     "an election. Must be at least 5 times --heartbeat-interval and at most 50000."},
     {"initial-election-tick-advance", kBool, "true", kHonoured,
-     "Shorten the first election timeout after a start."},
-    {"listen-peer-urls", kUrls, "http://localhost:2380", kHonoured, "Where to listen to peers."},
+     "Shorten the first election timeout after startup, so that a starting cluster elects a leader "
+     "sooner."},
+    {"listen-peer-urls", kUrls, "http://localhost:2380", kHonoured,
+     "Comma-separated URLs on which to listen for other members. Anyone who can connect can act as "
+     "a member, unless the URLs use https and peer certificates are required."},
     {"listen-client-urls", kUrls, "http://localhost:2379", kHonoured,
-     "Where to listen to clients."},
+     "Comma-separated URLs on which to listen for clients. Traffic on http URLs is unencrypted, "
+     "and any client has full access unless authentication or client certificates are required."},
     {"listen-client-http-urls", kUrls, "", kHonoured,
-     "Where to serve HTTP alone; --listen-client-urls then serves gRPC alone."},
-    {"max-snapshots", kUint, "5", kHonoured, "Snapshot files to keep; 0 keeps all."},
-    {"max-wals", kUint, "5", kHonoured, "WAL files to keep; 0 keeps all."},
-    {"memory-mlock", kBool, "false", kHonoured, "Keep what the process uses in memory.", k36},
-    {"experimental-memory-mlock", kBool, "false", kHonoured, "As --memory-mlock.", k35, k36},
+     "Comma-separated URLs on which to serve HTTP client requests separately. If set, "
+     "--listen-client-urls serves only gRPC. By default, --listen-client-urls serves both."},
+    {"max-snapshots", kUint, "5", kHonoured,
+     "Maximum number of raft snapshot (.snap) files to keep. 0 keeps all files."},
+    {"max-wals", kUint, "5", kHonoured,
+     "Number of write-ahead log files to keep; files that recovery still needs are never deleted. "
+     "0 keeps all files."},
+    {"memory-mlock", kBool, "false", kHonoured,
+     "Lock the member's memory pages in RAM once they are used, so that they are never swapped "
+     "out. Requires a sufficient memlock limit (ulimit -l).",
+     k36},
+    {"experimental-memory-mlock", kBool, "false", kHonoured,
+     "Deprecated alias of --memory-mlock: lock the member's memory pages in RAM.", k35, k36},
     {"quota-backend-bytes", kInt, "0", kHonoured,
-     "Alarm when the database file exceeds this; 0: 2 GiB; negative: never."},
-    {"backend-bbolt-freelist-type", kString, "map", kHonoured, "map or array.", k35},
+     "Maximum size of the database file, in bytes. Above this size, the member raises the NOSPACE "
+     "alarm and the cluster rejects puts. 0 means 2 GiB; a negative value disables the quota."},
+    {"backend-bbolt-freelist-type", kString, "map", kHonoured,
+     "Data structure that tracks the free pages of the database: map or array.", k35},
     {"experimental-backend-bbolt-freelist-type", kString, "array", kHonoured,
-     "As --backend-bbolt-freelist-type.", k34, k36},
+     "Deprecated alias of --backend-bbolt-freelist-type: the data structure (map or array) that "
+     "tracks free database pages.",
+     k34, k36},
     {"backend-batch-interval", kDuration, "0s", kHonoured,
-     "Longest time between commits; 0: 100ms."},
-    {"backend-batch-limit", kInt, "0", kHonoured, "Most operations of one commit; 0: 10000."},
+     "Maximum time before applied changes are committed to the database file. 0 means 100ms."},
+    {"backend-batch-limit", kInt, "0", kHonoured,
+     "Maximum number of operations in one commit to the database file. 0 means 10000."},
     {"auto-defrag", kBool, "true", kHonoured,
-     "Make the database file smaller by itself when much of it is free."},
-    {"map-populate", kBool, "true", kHonoured, "Read the database file ahead when mapping it."},
-    {"max-txn-ops", kUint, "128", kHonoured, "Most operations of a transaction."},
-    {"max-request-bytes", kUint, "1572864", kHonoured, "Largest client request, bytes."},
+     "Shrink the database file automatically, in the background, when at least a fifth of it is "
+     "free."},
+    {"map-populate", kBool, "true", kHonoured,
+     "Read the whole database file into the page cache when it is memory-mapped (MAP_POPULATE)."},
+    {"max-txn-ops", kUint, "128", kHonoured, "Maximum number of operations in one transaction."},
+    {"max-request-bytes", kUint, "1572864", kHonoured,
+     "Maximum size of a client request, in bytes."},
     {"max-concurrent-streams", kUint32, "4294967295", kHonoured,
-     "Most HTTP/2 streams of one client connection."},
-    {"grpc-keepalive-min-time", kDuration, "5s", kHonoured, "Shortest interval of client pings."},
-    {"grpc-keepalive-interval", kDuration, "2h0m0s", kHonoured, "Ping idle clients this often."},
-    {"grpc-keepalive-timeout", kDuration, "20s", kHonoured, "Close when no ping is answered."},
+     "Maximum number of concurrent HTTP/2 streams (requests and watch streams) on one client "
+     "connection."},
+    {"grpc-keepalive-min-time", kDuration, "5s", kHonoured,
+     "Minimum time that a client must wait between keepalive pings. Clients that ping more often "
+     "are disconnected."},
+    {"grpc-keepalive-interval", kDuration, "2h0m0s", kHonoured,
+     "Idle time after which the member pings a client to check that the connection is alive."},
+    {"grpc-keepalive-timeout", kDuration, "20s", kHonoured,
+     "Time to wait for a client's response to a keepalive ping before closing the connection."},
     {"socket-reuse-port", kBool, "false", kHonoured,
-     "Let other processes listen on the same ports.", k35},
+     "Set SO_REUSEPORT on listening sockets. Other processes of the same user can then listen on "
+     "the same ports and receive some of the connections.",
+     k35},
     {"socket-reuse-address", kBool, "false", kHonoured,
-     "Has no effect: a port is always taken at once after a restart.", k35},
-    {"enable-grpc-gateway", kBool, "true", kHonoured, "Serve the JSON gateway."},
+     "Sets SO_REUSEADDR in etcd. Truss ignores this flag, because it can always reuse its ports "
+     "immediately after a restart.",
+     k35},
+    {"enable-grpc-gateway", kBool, "true", kHonoured,
+     "Serve the v3 API as JSON over HTTP, under /v3/ on the client URLs."},
     {"enable-ui", kBool, "false", kHonoured,
-     "Serve the page /ui to clients, not on metrics URLs alone."},
+     "Also serve the status page /ui on the client URLs, where clients can then see the cluster's "
+     "state. Without this flag, only --listen-metrics-urls serves the page."},
     {"raft-read-timeout", kDuration, "5s", kHonoured,
-     "Longest silence of a peer's connection; 5s at least.", k35},
-    {"raft-write-timeout", kDuration, "5s", kHonoured, "Likewise of what is sent to it.", k35},
-    {"feature-gates", kFeatureGates, "", kHonoured, "A=true,B=false.", k36},
+     "Close a peer connection after receiving nothing on it for this long. Values below 5s are "
+     "raised to 5s.",
+     k35},
+    {"raft-write-timeout", kDuration, "5s", kHonoured,
+     "Close a peer connection after a write to it has been blocked for this long. Values below 5s "
+     "are raised to 5s.",
+     k35},
+    {"feature-gates", kFeatureGates, "", kHonoured,
+     "Comma-separated NAME=true or NAME=false pairs that turn optional features on or off, for "
+     "example InitialCorruptCheck=true,LeaseCheckpoint=true. By default, each feature is set as in "
+     "etcd.",
+     k36},
 };
 
 }  // namespace

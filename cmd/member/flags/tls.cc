@@ -8,34 +8,79 @@ using enum FlagUse;
 using enum server::CompatLevel;
 
 constexpr Flag kTlsFlags[] = {
-    {"cert-file", kString, "", kHonoured, "Certificate for clients, of https URLs."},
-    {"key-file", kString, "", kHonoured, "Its key."},
-    {"client-cert-file", kString, "", kHonoured, "Checked; nothing here calls clients.", k35},
-    {"client-key-file", kString, "", kHonoured, "Its key.", k35},
-    {"client-cert-auth", kBool, "false", kHonoured, "Demand client certificates."},
-    {"client-crl-file", kString, "", kHonoured, "Revoked client certificates, DER or PEM."},
-    {"client-cert-allowed-hostname", kList, "", kHonoured, "Hosts, one of which they must name."},
+    {"cert-file", kString, "", kHonoured,
+     "Server certificate (PEM) presented to clients on https URLs. No default."},
+    {"key-file", kString, "", kHonoured, "Private key (PEM) for --cert-file. No default."},
+    {"client-cert-file", kString, "", kHonoured,
+     "Certificate that etcd presents when it connects to its own client URLs. Truss makes no such "
+     "connections and only checks that --client-key-file is also set. No default.",
+     k35},
+    {"client-key-file", kString, "", kHonoured,
+     "Private key for --client-cert-file. Truss does not use the key and only checks that both "
+     "flags are set together. No default.",
+     k35},
+    {"client-cert-auth", kBool, "false", kHonoured,
+     "Require clients on https URLs to present a certificate signed by a CA in --trusted-ca-file. "
+     "With authentication enabled, the certificate's common name is the user name."},
+    {"client-crl-file", kString, "", kHonoured,
+     "Certificate revocation list (DER or PEM). Clients that present a listed certificate are "
+     "rejected. By default, revocation is not checked."},
+    {"client-cert-allowed-hostname", kList, "", kHonoured,
+     "Comma-separated host names or IP addresses. A client certificate is accepted only if it is "
+     "valid for one of them. By default, any name is accepted."},
     {"trusted-ca-file", kString, "", kHonoured,
-     "Authority of client certificates, which are then demanded."},
-    {"auto-tls", kBool, "false", kHonoured, "Make a self-signed certificate for clients."},
-    {"peer-cert-file", kString, "", kHonoured, "Certificate for peers."},
-    {"peer-key-file", kString, "", kHonoured, "Its key."},
-    {"peer-client-cert-file", kString, "", kHonoured, "Certificate of outgoing peer calls.", k35},
-    {"peer-client-key-file", kString, "", kHonoured, "Its key.", k35},
-    {"peer-client-cert-auth", kBool, "false", kHonoured, "Demand peer certificates."},
-    {"peer-crl-file", kString, "", kHonoured, "Revoked peer certificates."},
-    {"peer-trusted-ca-file", kString, "", kHonoured, "Authority of peer certificates."},
-    {"peer-auto-tls", kBool, "false", kHonoured, "Make a self-signed certificate for peers."},
-    {"peer-cert-allowed-cn", kList, "", kHonoured, "Common names allowed to peers."},
-    {"peer-cert-allowed-hostname", kList, "", kHonoured, "Names allowed to peers."},
-    {"peer-skip-client-san-verification", kBool, "false", kHonoured, "Don't check peers' names.",
+     "CA certificates (PEM) for verifying clients. If set, every client on an https URL must "
+     "present a certificate signed by one of these CAs. No default."},
+    {"auto-tls", kBool, "false", kHonoured,
+     "Generate a self-signed certificate for https client URLs. Traffic is encrypted, but clients "
+     "cannot verify the member's identity against a CA."},
+    {"peer-cert-file", kString, "", kHonoured,
+     "Certificate (PEM) presented to other members on https peer connections. No default."},
+    {"peer-key-file", kString, "", kHonoured,
+     "Private key (PEM) for --peer-cert-file. No default."},
+    {"peer-client-cert-file", kString, "", kHonoured,
+     "Certificate (PEM) presented when this member connects to other members. By default, "
+     "--peer-cert-file is used.",
+     k35},
+    {"peer-client-key-file", kString, "", kHonoured,
+     "Private key (PEM) for --peer-client-cert-file. No default.", k35},
+    {"peer-client-cert-auth", kBool, "false", kHonoured,
+     "Require members that connect to https peer URLs to present a certificate signed by a CA in "
+     "--peer-trusted-ca-file. Without peer certificates, anyone who can connect can act as a "
+     "member."},
+    {"peer-crl-file", kString, "", kHonoured,
+     "Certificate revocation list (DER or PEM). Peers that connect with a listed certificate are "
+     "rejected. By default, revocation is not checked."},
+    {"peer-trusted-ca-file", kString, "", kHonoured,
+     "CA certificates (PEM) for verifying other members. If set, every peer that connects to an "
+     "https URL must present a certificate signed by one of these CAs. No default."},
+    {"peer-auto-tls", kBool, "false", kHonoured,
+     "Generate a self-signed certificate for https peer URLs. Traffic is encrypted, but peers are "
+     "not authenticated, so anyone who can connect can act as a member."},
+    {"peer-cert-allowed-cn", kList, "", kHonoured,
+     "Comma-separated common names. A peer certificate is accepted only if it has one of them. By "
+     "default, any common name is accepted."},
+    {"peer-cert-allowed-hostname", kList, "", kHonoured,
+     "Comma-separated host names or IP addresses. A peer certificate is accepted only if it is "
+     "valid for one of them. By default, any name is accepted."},
+    {"peer-skip-client-san-verification", kBool, "false", kHonoured,
+     "Do not check that a connecting peer's address matches the subject alternative names in its "
+     "certificate. A stolen peer certificate then works from any host.",
      k36},
     {"experimental-peer-skip-client-san-verification", kBool, "false", kHonoured,
-     "As --peer-skip-client-san-verification.", k34, k36},
-    {"self-signed-cert-validity", kUint, "1", kHonoured, "Years.", k35},
-    {"cipher-suites", kList, "", kHonoured, "TLS cipher suites."},
-    {"tls-min-version", kString, "TLS1.2", kHonoured, "TLS1.2 or TLS1.3.", k35},
-    {"tls-max-version", kString, "", kHonoured, "TLS1.2 or TLS1.3; empty: the greatest there is.",
+     "Deprecated alias of --peer-skip-client-san-verification: do not check a connecting peer's "
+     "address against its certificate. A stolen peer certificate then works from any host.",
+     k34, k36},
+    {"self-signed-cert-validity", kUint, "1", kHonoured,
+     "Lifetime, in years, of certificates generated by --auto-tls and --peer-auto-tls.", k35},
+    {"cipher-suites", kList, "", kHonoured,
+     "Comma-separated TLS 1.2 cipher suites allowed for clients and peers, by their Go names, such "
+     "as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. By default, a built-in list is used."},
+    {"tls-min-version", kString, "TLS1.2", kHonoured,
+     "Lowest TLS version allowed for clients and peers: TLS1.2 or TLS1.3.", k35},
+    {"tls-max-version", kString, "", kHonoured,
+     "Highest TLS version allowed for clients and peers: TLS1.2 or TLS1.3. By default, the highest "
+     "supported version is allowed.",
      k35},
 };
 

@@ -7,11 +7,11 @@
 namespace truss::member {
 namespace {
 
-/// On Linux a thread has its own. Heartbeats and reads then come before all but one of a thousand
-/// logins.
+/// The nice value of spare password-hashing threads (Linux sets it per thread). It gives heartbeats
+/// and reads priority over a burst of logins.
 constexpr int kPasswordNiceness = 10;
 
-/// etcd starts with the default where the cost makes no sense.
+/// Returns the bcrypt cost. As in etcd, a value out of range is replaced by the default.
 int bcrypt_cost(Settings& settings) {
   const std::uint64_t cost = settings.number("bcrypt-cost");
   if (cost >= auth::kMinBcryptCost && cost <= auth::kMaxBcryptCost) return static_cast<int>(cost);

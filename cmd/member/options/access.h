@@ -4,7 +4,7 @@
 
 namespace truss::member {
 
-/// Who may do what: origins, hosts, users and their tokens.
+/// Sets the access control options: CORS origins, allowed hosts, password hashing and tokens.
 void set_access(Settings& settings, Options& out);
 
 }  // namespace truss::member

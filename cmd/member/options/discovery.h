@@ -9,21 +9,21 @@
 
 namespace truss::member {
 
-/// How a new member learns of those with whom it founds a cluster, where `--initial-cluster`
-/// doesn't say it. At most one way is there.
+/// How a new member finds the other initial members when `--initial-cluster` does not list them. At
+/// most one discovery method is set.
 struct DiscoveryOptions {
-  std::string srv_domain;  ///< by DNS
+  std::string srv_domain;  ///< for DNS discovery
   std::string srv_suffix;
-  std::string url;                   ///< by the v2 API of a discovery service
-  std::string proxy;                 ///< on the way to that service; empty: none
-  discovery::RegistryCluster where;  ///< by a cluster, if it has endpoints
-  net::TlsOptions tls;               ///< of that; `secure`: it is used
+  std::string url;                   ///< for v2 discovery
+  std::string proxy;                 ///< HTTP proxy for v2 discovery; empty if none
+  discovery::RegistryCluster where;  ///< for v3 discovery, if it has endpoints
+  net::TlsOptions tls;               ///< for v3 discovery; used only if `secure` is set
   bool secure = false;
 
-  bool wanted() const { return !srv_domain.empty() || !url.empty() || !where.endpoints.empty(); }
+  bool enabled() const { return !srv_domain.empty() || !url.empty() || !where.endpoints.empty(); }
 };
 
-/// Errors: etcd's refusals.
+/// Reads the discovery settings. Invalid combinations fail with etcd's error messages.
 Result<DiscoveryOptions> discovery_options(const Settings& settings);
 
 }  // namespace truss::member

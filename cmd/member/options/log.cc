@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <type_traits>
 
 #include "truss/common/log_text.h"
 #include "truss/common/spelling.h"
@@ -24,7 +25,8 @@ Result<> check_logger(const Settings& s) {
   return kind == "zap" ? Result<>() : refused("unknown logger option " + truss::quoted(kind));
 }
 
-/// Each once. `--log-output` is the name of 3.4's old logger, `default` that of stderr.
+/// Returns the log outputs without duplicates. `--log-output` is etcd 3.4's older name for the
+/// flag, and `default` means stderr.
 std::vector<std::string> outputs_of(const Settings& s) {
   const bool old = s.given("log-output") && !s.given("log-outputs");
   std::vector<std::string> out = s.list(old ? "log-output" : "log-outputs");
@@ -34,7 +36,8 @@ std::vector<std::string> outputs_of(const Settings& s) {
   return out.empty() ? std::vector<std::string>{"stderr"} : out;
 }
 
-/// Keys count in any case, as Go's JSON reader has it: lumberjack's manual writes `MaxSize`.
+/// Looks up a key case-insensitively, as Go's JSON parser does: lumberjack's manual writes
+/// `MaxSize`.
 YAML::Node value_in_any_case(const YAML::Node& map, std::string_view key) {
   for (const auto& entry : map) {
     if (ascii_lower(entry.first.Scalar()) == key) return entry.second;
@@ -42,14 +45,17 @@ YAML::Node value_in_any_case(const YAML::Node& map, std::string_view key) {
   return {};
 }
 
-/// One number or bool of the rotation's JSON. Errors: of another type, or negative.
+/// Reads one number or boolean from the rotation config. Fails if it is negative or of another
+/// type.
 template <class T>
 Result<> take(const YAML::Node& config, const char* key, T& out) {
   const YAML::Node node = value_in_any_case(config, key);
   if (!node || node.IsNull()) return {};
   T value{};
   if (!node.IsScalar() || node.Tag() == "!" || !YAML::convert<T>::decode(node, value)) {
-    return refused("invalid log rotation config: " + std::string(key) + " can't be that");
+    return refused("invalid log rotation config: " + std::string(key) +
+                   " in --log-rotation-config-json must be " +
+                   (std::is_same_v<T, bool> ? "true or false" : "a non-negative integer"));
   }
   out = value;
   return {};
@@ -60,7 +66,10 @@ Result<LogRotation> read_rotation(const std::string& json) {
   LogRotation out;
   try {
     const YAML::Node config = YAML::Load(json);  // JSON is YAML
-    if (!config.IsMap()) return refused("improperly formatted log rotation config: no JSON object");
+    if (!config.IsMap())
+      return refused(
+          "improperly formatted log rotation config: --log-rotation-config-json must be a JSON "
+          "object");
     std::uint32_t megabytes = 0;
     TRUSS_TRY(take(config, "maxsize", megabytes));
     if (megabytes > 0) out.max_size_bytes = megabytes * kMegabyte;
@@ -95,7 +104,7 @@ Result<LogFormat> format_of(const std::string& name) {
 
 constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;
 
-/// The line's fields, and the texts that they look at.
+/// The fields of one log line, together with the strings that the fields refer to.
 class Fields {
  public:
   Fields& add(std::string_view key, std::string value) {
@@ -172,7 +181,7 @@ void add_limits(const Options& options, Fields& fields) {
       .add("max-learners", LogField::Value(std::uint64_t{config.max_learners}));
 }
 
-void add_upkeep(const server::Config& config, Fields& fields) {
+void add_maintenance(const server::Config& config, Fields& fields) {
   const bool by_revision = config.auto_compaction == server::AutoCompaction::kRevision;
   const std::int64_t retention = config.auto_compaction_retention;
   fields.add("initial-corrupt-check", LogField::Value(config.initial_corrupt_check))
@@ -183,7 +192,7 @@ void add_upkeep(const server::Config& config, Fields& fields) {
       .add("compaction-batch-limit", LogField::Value(std::uint64_t{config.compaction_batch_limit}))
       .add("compaction-sleep-interval", config.compaction_sleep_interval)
       .add("unsafe-no-fsync", LogField::Value(config.unsafe_no_fsync));
-  // Whatever --v2-deprecation says: nothing reads the v2 store from 3.6 on.
+  // From 3.6 on, nothing reads the v2 store, regardless of --v2-deprecation.
   const auto level = config.compat.value_or(server::kDefaultLevel);
   if (level >= server::CompatLevel::k36) fields.add("v2-deprecation", std::string("write-only"));
 }
@@ -216,7 +225,7 @@ void log_configuration(const Options& options, Logger& logger) {
   add_times(options.server, fields);
   add_urls(options, fields);
   add_limits(options, fields);
-  add_upkeep(options.server, fields);
+  add_maintenance(options.server, fields);
   fields.log(logger, "starting an etcd server");
 }
 

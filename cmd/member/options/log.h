@@ -5,13 +5,14 @@
 
 namespace truss::member {
 
-/// What is logged, how and where. Errors: etcd's refusals.
+/// Reads the log level, format, outputs and rotation. Invalid values fail with etcd's messages.
 Result<LogOptions> log_options(const Settings& settings);
-/// The same for those who have the options alone.
+/// Copies the log level and outputs into `out`. Errors: those of log_options().
 Result<> set_log(const Settings& settings, Options& out);
 
-/// Logs what the member was told and what it assumed, in one line with etcd's words and keys.
-/// What the directory's release decides is there only if it was given.
+/// Logs the effective configuration in one line, with etcd's message and keys. Settings whose
+/// default depends on the data directory's compatibility level appear only if they were set
+/// explicitly.
 void log_configuration(const Options& options, Logger& logger);
 
 }  // namespace truss::member

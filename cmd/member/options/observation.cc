@@ -33,7 +33,7 @@ bool is_otel_attribute(std::string_view key, std::string_view value) {
   return !key.empty() && valid_utf8(key) && valid_utf8(value);
 }
 
-/// The entries of a variable like `a=1, b=two%20words`.
+/// Parses an environment variable of the form `a=1, b=two%20words`.
 net::Metadata otel_entries(const std::vector<std::string>& environment, const std::string& name,
                            OtelCheck is_good, std::vector<Warning>& warnings) {
   net::Metadata out;
@@ -44,9 +44,10 @@ net::Metadata otel_entries(const std::vector<std::string>& environment, const st
     const std::string value = percent_decode(trim_space(entry.substr(sign + 1)));
     if (sign != std::string::npos && is_good(key, value)) {
       out.emplace_back(key, value);
-    } else {  // not shown, as it may be a secret
+    } else {  // the entry is not logged, because it may be a secret
       warnings.push_back(
-          {"ignored an entry that is no valid key=value", "environment-variable", name});
+          {"ignored an entry of an environment variable because it is not a valid key=value pair",
+           "environment-variable", name});
     }
   }
   return out;

@@ -5,14 +5,14 @@
 namespace truss::member {
 namespace {
 
-/// Peers are silent for longer than less.
-constexpr Duration kLeastPeerTimeout = std::chrono::seconds(5);
+/// The minimum peer timeout. A healthy peer connection can be idle for longer than a lower value.
+constexpr Duration kMinPeerTimeout = std::chrono::seconds(5);
 
 }  // namespace
 
 void set_process(const Settings& settings, Options& out) {
   const auto at_least = [&](std::string_view name) {
-    return std::max(kLeastPeerTimeout, Duration(settings.duration(name)));
+    return std::max(kMinPeerTimeout, Duration(settings.duration(name)));
   };
   out.raft_read_timeout = at_least("raft-read-timeout");
   out.raft_write_timeout = at_least("raft-write-timeout");

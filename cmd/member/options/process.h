@@ -4,7 +4,7 @@
 
 namespace truss::member {
 
-/// What concerns sockets, memory and the start.
+/// Sets the options for sockets, threads, memory, disk space and startup.
 void set_process(const Settings& settings, Options& out);
 
 }  // namespace truss::member

@@ -17,10 +17,11 @@ namespace truss::member {
 namespace {
 
 constexpr std::uint64_t kMaxElectionMs = 50'000;
-/// Leaves room in 32 bits for what gRPC puts around a request.
-constexpr std::uint32_t kMostRequestBytes = UINT32_MAX - (1U << 20);
-/// A quota may be "as much as you like"; address space is not, and the mapping grows if it must.
-constexpr std::int64_t kMostMappedAhead = std::int64_t{1} << 40;
+/// The largest request size that still fits in 32 bits together with gRPC's overhead.
+constexpr std::uint32_t kMaxRequestBytes = UINT32_MAX - (1U << 20);
+/// Limits the initial memory mapping: a quota may exceed the address space, and the mapping grows
+/// when needed.
+constexpr std::int64_t kMaxInitialMapBytes = std::int64_t{1} << 40;
 
 Result<> set_times(const Settings& s, server::Config& config) {
   const std::uint64_t heartbeat = s.number("heartbeat-interval");
@@ -42,8 +43,8 @@ Result<> set_times(const Settings& s, server::Config& config) {
   return {};
 }
 
-/// Revisions, or nanoseconds: a bare number is hours then. As in etcd a duration is taken in both
-/// modes.
+/// Parses the retention as revisions or, in periodic mode, as nanoseconds, where a bare number
+/// means hours. As in etcd, a duration is accepted in both modes.
 Result<std::int64_t> retention_of(const std::string& text, bool periodic) {
   constexpr std::int64_t kHour = 3600LL * 1'000'000'000;
   if (const auto count = parse_go_int(text); count && *count >= 0) {
@@ -51,7 +52,7 @@ Result<std::int64_t> retention_of(const std::string& text, bool periodic) {
   }
   const auto time = parse_go_duration(text);
   if (time && *time >= 0) return time;
-  // etcd 3.4 compacts without end then, and 3.6 crashes.
+  // With a negative duration, etcd 3.4 compacts continuously and 3.6 crashes.
   if (time)
     return refused("--auto-compaction-retention must not be negative (set to " + text + ")");
   const bool bare = parse_go_int(text).has_value();
@@ -70,8 +71,9 @@ Result<> set_auto_compaction(Settings& s, server::Config& config) {
   if (count == 0) return {};
   if (!periodic && !parse_go_int(retention)) {
     s.warnings.push_back(
-        {"a duration counts as so many revisions with --auto-compaction-mode="
-         "revision: hardly anything will be compacted",
+        {"--auto-compaction-retention is a duration, but --auto-compaction-mode=revision treats "
+         "its nanoseconds as a number of revisions, so almost nothing will be compacted; give a "
+         "number of revisions or use --auto-compaction-mode=periodic",
          "auto-compaction-retention", std::to_string(count)});
   }
   config.auto_compaction =
@@ -80,8 +82,8 @@ Result<> set_auto_compaction(Settings& s, server::Config& config) {
   return {};
 }
 
-/// Where etcd listens on every interface and its own default is advertised, which others can't
-/// reach, it advertises the machine's address.
+/// As in etcd, a member that listens on all interfaces advertises the machine's address in place of
+/// the default URL, which other machines cannot reach.
 void advertise_host(const Settings& s, std::string_view listen, std::string_view advertise,
                     std::vector<std::string>& urls) {
   constexpr std::string_view kEverywhere = "://0.0.0.0:";
@@ -95,6 +97,8 @@ void advertise_host(const Settings& s, std::string_view listen, std::string_view
 
 Result<> set_advertised(const Settings& s, server::Config& config) {
   TRUSS_ASSIGN(config.advertise_peer_urls, urls(s, "initial-advertise-peer-urls"));
+  config.advertise_peer_urls_given = s.text("initial-advertise-peer-urls") !=
+                                     find_flag("initial-advertise-peer-urls")->default_value;
   TRUSS_ASSIGN(config.advertise_client_urls, urls(s, "advertise-client-urls"));
   if (!s.from_file && s.given("listen-client-urls") && !s.given("advertise-client-urls")) {
     return refused(
@@ -105,7 +109,7 @@ Result<> set_advertised(const Settings& s, server::Config& config) {
   return {};
 }
 
-/// Without an --initial-cluster it is this member alone, where it can be reached.
+/// Returns --initial-cluster, which defaults to this member alone at its advertised peer URLs.
 std::string initial_cluster(const Settings& s, const server::Config& config) {
   const std::string given = s.text("initial-cluster");
   if (given != find_flag("initial-cluster")->default_value) return given;
@@ -121,7 +125,8 @@ Result<> set_cluster(const Settings& s, server::Config& config) {
   const std::string initial = initial_cluster(s, config);
   const auto parsed = server::parse_initial_cluster(initial);
   if (!parsed)
-    return refused("error setting up initial cluster: malformed --initial-cluster=" + initial);
+    return refused("error setting up initial cluster: malformed --initial-cluster=" + initial +
+                   "; expected NAME=URL,NAME=URL,...");
   config.initial_cluster = *parsed;
   for (const auto& [name, member_urls] : config.initial_cluster) {
     if (auto normal = api::normalize_urls(member_urls); !normal) {
@@ -148,8 +153,8 @@ void set_storage(const Settings& s, server::Config& config) {
   config.max_snapshots = s.number32("max-snapshots");
   config.max_wals = s.number32("max-wals");
   config.quota_backend_bytes = s.integer("quota-backend-bytes");
-  if (config.quota_backend_bytes > kMostMappedAhead) {
-    config.backend_initial_mmap_bytes = kMostMappedAhead;
+  if (config.quota_backend_bytes > kMaxInitialMapBytes) {
+    config.backend_initial_mmap_bytes = kMaxInitialMapBytes;
   }
   config.backend_batch_interval = Duration(s.duration("backend-batch-interval"));
   config.backend_batch_limit = s.number32("backend-batch-limit");
@@ -162,7 +167,7 @@ void set_storage(const Settings& s, server::Config& config) {
 }
 
 Result<> set_limits(const Settings& s, server::Config& config) {
-  config.max_request_bytes = std::min(s.number32("max-request-bytes"), kMostRequestBytes);
+  config.max_request_bytes = std::min(s.number32("max-request-bytes"), kMaxRequestBytes);
   config.max_txn_ops = s.number32("max-txn-ops");
   config.strict_reconfig_check = s.flag("strict-reconfig-check");
   if (s.integer("max-learners") < 0) {
@@ -190,7 +195,7 @@ Result<> set_gates(const Settings& s, server::Config& config) {
             "LeaseCheckpoint");
 }
 
-/// Name of the interface; the kernel lists the routes with the best first.
+/// Returns the name of the default route's interface. The kernel lists the best route first.
 std::string default_interface() {
   std::ifstream routes("/proc/net/route");
   std::string line;

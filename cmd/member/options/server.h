@@ -7,11 +7,12 @@
 
 namespace truss::member {
 
-/// What the node is told: cluster, intervals, limits, upkeep. Errors: etcd's refusals.
+/// Fills in the server's configuration: cluster, timeouts, limits and maintenance. Invalid values
+/// fail with etcd's messages.
 Result<> set_server(Settings& settings, server::Config& config);
 
-/// The IPv4 address of the interface that the machine's default route leaves by: by it others most
-/// likely reach this machine. Empty without such a route.
+/// Returns the IPv4 address of the default route's interface, which is the address that other
+/// machines most likely reach. Returns an empty string if there is no default route.
 std::string default_host();
 
 }  // namespace truss::member

@@ -25,7 +25,8 @@ Result<net::TlsVersion> version_of(const std::string& text) {
                  " (must be one of: TLS1.2, TLS1.3)");
 }
 
-/// What holds for every door. As Config.Validate and updateCipherSuites.
+/// Reads the TLS versions and cipher suites, which apply to clients and peers. Source: etcd's
+/// Config.Validate and updateCipherSuites.
 Result<net::TlsOptions> common_rules(const Settings& s) {
   net::TlsOptions out;
   const std::string least = s.text("tls-min-version");
@@ -43,7 +44,7 @@ Result<net::TlsOptions> common_rules(const Settings& s) {
   return out;
 }
 
-/// As TLSInfo.baseConfig, whose errors etcd meets only when it listens by TLS.
+/// Validates certificate flags like etcd's TLSInfo.baseConfig, which runs only for TLS listeners.
 Result<> check_files(const net::TlsOptions& tls, const std::string& call_cert,
                      const std::string& call_key) {
   if (tls.cert_file.empty() || tls.key_file.empty()) {
@@ -60,47 +61,47 @@ Result<> check_files(const net::TlsOptions& tls, const std::string& call_cert,
                  ")");
 }
 
-/// Clients and members come in by the same kind of flags.
-struct Door {
-  std::string who;     ///< `client` or `peer`, as URLs and some flags call it
-  std::string prefix;  ///< of most flags
+/// Identifies the TLS flags of the client or the peer listener, which have parallel names.
+struct ListenerFlags {
+  std::string kind;    ///< `client` or `peer`, as in the names of URL and CRL flags
+  std::string prefix;  ///< prefix of the other flags: empty or `peer-`
   const std::vector<std::string>& urls;
 };
 
-void warn_of_plain(Settings& s, const Door& door, const net::TlsOptions& tls,
+void warn_of_plain(Settings& s, const ListenerFlags& listener, const net::TlsOptions& tls,
                    const std::string& url) {
   if (has_certificate(tls)) {
     s.warnings.push_back(
         {"scheme is HTTP while key and cert files are present; ignoring key and cert files",
-         door.who + "-url", url});
+         listener.kind + "-url", url});
   }
-  const std::string demand = door.prefix + "client-cert-auth";
+  const std::string demand = listener.prefix + "client-cert-auth";
   if (!s.flag(demand)) return;
   s.warnings.push_back(
       {"scheme is HTTP while --" + demand + " is enabled; ignoring client cert auth for this URL",
-       door.who + "-url", url});
+       listener.kind + "-url", url});
 }
 
-/// What both doors have. Returns whether the member makes the certificate itself.
-bool set_door(Settings& s, const Door& door, net::TlsOptions& tls) {
-  tls.ca_file = s.text(door.prefix + "trusted-ca-file");
-  tls.cert_file = s.text(door.prefix + "cert-file");
-  tls.key_file = s.text(door.prefix + "key-file");
-  tls.crl_file = s.text(door.who + "-crl-file");
-  tls.allowed_hosts = s.list(door.who + "-cert-allowed-hostname");
-  tls.demand_certificate = s.flag(door.prefix + "client-cert-auth") || !tls.ca_file.empty();
-  const bool auto_tls = s.flag(door.prefix + "auto-tls");
+/// Reads the flags that both listeners have. Returns whether to generate a self-signed certificate.
+bool set_listener(Settings& s, const ListenerFlags& listener, net::TlsOptions& tls) {
+  tls.ca_file = s.text(listener.prefix + "trusted-ca-file");
+  tls.cert_file = s.text(listener.prefix + "cert-file");
+  tls.key_file = s.text(listener.prefix + "key-file");
+  tls.crl_file = s.text(listener.kind + "-crl-file");
+  tls.allowed_hosts = s.list(listener.kind + "-cert-allowed-hostname");
+  tls.demand_certificate = s.flag(listener.prefix + "client-cert-auth") || !tls.ca_file.empty();
+  const bool auto_tls = s.flag(listener.prefix + "auto-tls");
   if (auto_tls && has_certificate(tls)) {
-    s.warnings.push_back({"ignoring " + door.who + " auto TLS since certs given",
-                          door.prefix + "cert-file", tls.cert_file});
+    s.warnings.push_back({"ignoring " + listener.kind + " auto TLS since certs given",
+                          listener.prefix + "cert-file", tls.cert_file});
   }
-  for (const std::string& url : door.urls) {
-    if (!wants_tls(url)) warn_of_plain(s, door, tls, url);
+  for (const std::string& url : listener.urls) {
+    if (!wants_tls(url)) warn_of_plain(s, listener, tls, url);
   }
   return auto_tls && !has_certificate(tls);
 }
 
-/// The first URL that wants TLS; null if none does.
+/// Returns the first URL that uses TLS, or null if there is none.
 const std::string* first_secure(const std::vector<std::string>& urls) {
   const auto found = std::find_if(urls.begin(), urls.end(), wants_tls);
   return found == urls.end() ? nullptr : &*found;
@@ -108,7 +109,7 @@ const std::string* first_secure(const std::vector<std::string>& urls) {
 
 Result<> set_clients(Settings& s, Options& options) {
   net::TlsOptions& tls = options.client_tls;
-  options.tls.auto_clients = set_door(s, {"client", "", options.listen_client_urls}, tls);
+  options.tls.auto_clients = set_listener(s, {"client", "", options.listen_client_urls}, tls);
   tls.allowed_common_names = s.client_common_names;
   const std::vector<std::string> all = options.all_client_urls();
   const std::string* secure = first_secure(all);
@@ -126,13 +127,13 @@ Result<> set_clients(Settings& s, Options& options) {
                  *secure + " with HTTPS scheme");
 }
 
-/// `localhost:2380` of `https://localhost:2380`.
+/// Strips the scheme: returns `localhost:2380` for `https://localhost:2380`.
 std::string address_of(const std::string& url) { return url.substr(url.find("://") + 3); }
 
 Result<> set_peers(Settings& s, Options& options) {
   TlsSettings& out = options.tls;
   net::TlsOptions& tls = out.peers;
-  out.auto_peers = set_door(s, {"peer", "peer-", options.listen_peer_urls}, tls);
+  out.auto_peers = set_listener(s, {"peer", "peer-", options.listen_peer_urls}, tls);
   tls.allowed_common_names = s.list("peer-cert-allowed-cn");
   out.check_peer_addresses = !s.flag("peer-skip-client-san-verification",
                                      "experimental-peer-skip-client-san-verification");
@@ -146,7 +147,7 @@ Result<> set_peers(Settings& s, Options& options) {
                    ": KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)");
   }
   out.peer_calls = tls;
-  out.peer_calls.crl_file.clear();  // revoked are clients
+  out.peer_calls.crl_file.clear();  // the CRL applies only to incoming connections
   out.peer_calls.demand_certificate = false;
   if (!call_cert.empty()) {
     out.peer_calls.cert_file = call_cert;

@@ -4,7 +4,8 @@
 
 namespace truss::member {
 
-/// What https URLs serve with. `out` has its listen URLs already. Errors: etcd's refusals.
+/// Sets the TLS options for https URLs. The listen URLs in `out` must already be set. Invalid
+/// values fail with etcd's messages.
 Result<> set_tls(Settings& settings, Options& out);
 
 }  // namespace truss::member

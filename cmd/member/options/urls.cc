@@ -8,7 +8,7 @@
 namespace truss::member {
 namespace {
 
-/// `::1` of `[::1]`.
+/// Removes the brackets from an IPv6 host: returns `::1` for `[::1]`.
 std::string bare(const std::string& host) {
   const bool bracketed = host.starts_with('[') && host.ends_with(']');
   return bracketed ? host.substr(1, host.size() - 2) : host;

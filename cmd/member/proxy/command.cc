@@ -21,8 +21,8 @@ Exit refuse(const ProxyCommand& command, const std::string& why) {
               std::string(command.name) + " start --help\n"};
 }
 
-/// Go's flag package and the one of these commands say the same in other words.
-std::string in_words(std::string text) {
+/// Rewords an error of Go's flag package to match the parser that etcd's proxy commands use.
+std::string reword_error(std::string text) {
   constexpr std::string_view kUnknown = "flag provided but not defined: -";
   constexpr std::string_view kBare = "flag needs an argument: -";
   if (text.starts_with(kUnknown)) return "unknown flag: --" + text.substr(kUnknown.size());
@@ -30,7 +30,7 @@ std::string in_words(std::string text) {
   return text;
 }
 
-/// Place of `start`: flags may stand before it, as with etcd.
+/// Returns the position of the word `start`. As in etcd, flags may precede it.
 std::optional<std::size_t> start_at(const ProxyCommand& command,
                                     const std::vector<std::string>& words) {
   for (std::size_t i = 0; i < words.size(); ++i) {
@@ -38,7 +38,7 @@ std::optional<std::size_t> start_at(const ProxyCommand& command,
     if (word == "start") return i;
     if (!word.starts_with('-')) return std::nullopt;
     const Flag* flag = find(command, word.substr(word.starts_with("--") ? 2 : 1));
-    if (flag != nullptr && flag->type != FlagType::kBool) ++i;  // its value
+    if (flag != nullptr && flag->type != FlagType::kBool) ++i;  // skip the flag's value
   }
   return std::nullopt;
 }
@@ -55,16 +55,16 @@ std::variant<ProxyFlags, Exit> ProxyFlags::read(const ProxyCommand& command,
     if (flag == nullptr) return FlagKind::kUnknown;
     return flag->type == FlagType::kBool ? FlagKind::kBool : FlagKind::kValue;
   });
-  if (!args) return refuse(command, in_words(args.error().message));
+  if (!args) return refuse(command, reword_error(args.error().message));
   if (args->help) return Exit{0, proxy_help(command), ""};
   if (!args->rest.empty())
-    return refuse(command, "unexpected word " + truss::quoted(args->rest.front()));
+    return refuse(command, "unexpected argument " + truss::quoted(args->rest.front()));
   ProxyFlags out(command);
   for (const auto& [name, value] : args->flags) {
     const Flag& flag = *find(command, name);
-    if (const auto fine = Settings::check(flag, value); !fine) {
+    if (const auto status = Settings::check(flag, value); !status) {
       return refuse(command, "invalid argument " + truss::quoted(value) + " for --" + name + ": " +
-                                 fine.error().message);
+                                 status.error().message);
     }
     std::string& slot = out.given_[name];
     const bool adds = flag.type == FlagType::kList && !slot.empty();

@@ -14,8 +14,8 @@
 
 namespace truss::member {
 
-/// A program inside the program: `member gateway start`, `member grpc-proxy start`. As with etcd
-/// its flags are its own, and no variable stands for them.
+/// A subcommand: `member gateway start` or `member grpc-proxy start`. As in etcd, it has its own
+/// flags, which cannot be set through environment variables.
 struct ProxyCommand {
   std::string_view name;     ///< `gateway`
   std::string_view summary;  ///< what it does: one line in lower case, no full stop
@@ -29,7 +29,8 @@ const ProxyCommand& grpc_proxy_command();
 /// The flags that were given, checked against their types, and the defaults of the others.
 class ProxyFlags {
  public:
-  /// `words`: what follows `member gateway`. The other outcome is help, or a refusal with code 1.
+  /// Parses `words`, the arguments after the subcommand's name. Returns an Exit for --help, or with
+  /// code 1 for invalid arguments.
   static std::variant<ProxyFlags, Exit> read(const ProxyCommand& command,
                                              std::vector<std::string> words);
 

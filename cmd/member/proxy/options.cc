@@ -24,10 +24,11 @@ Result<> set_registration(const ProxyFlags& flags, proxy::GrpcProxyOptions& out)
     return refused("invalid resolver-ttl " + flags.text("resolver-ttl"));
   }
   if (out.registration_prefix.empty() && out.registration_ttl > 0) {
-    return refused("invalid resolver-prefix \"\": --resolver-ttl needs one");
+    return refused("invalid resolver-prefix \"\": --resolver-ttl requires --resolver-prefix");
   }
   if (!out.registration_prefix.empty() && out.advertise_client_url.empty()) {
-    return refused("invalid advertise-client-url \"\": --resolver-prefix needs one");
+    return refused(
+        "invalid advertise-client-url \"\": --resolver-prefix requires --advertise-client-url");
   }
   return {};
 }
@@ -112,8 +113,8 @@ Result<std::vector<discovery::ClientEndpoint>> discovered_endpoints(const ProxyF
               {{"srv-server", std::string_view(domain)}, {"endpoints", urls}});
   if (found.empty()) {
     logger.warn(
-        "no discovered endpoint speaks TLS; going by --endpoints "
-        "(--insecure-discovery takes the others)",
+        "none of the discovered endpoints uses TLS, so --endpoints is used instead; set "
+        "--insecure-discovery to allow endpoints without TLS",
         {{"srv-server", std::string_view(domain)}});
   }
   return found;

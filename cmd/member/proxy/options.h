@@ -10,22 +10,22 @@
 
 namespace truss::member {
 
-/// By the records of --discovery-srv; empty: there is no such flag, or nobody who speaks TLS.
-/// Errors: the name servers'.
+/// Looks up the endpoints in the SRV records of --discovery-srv. The result is empty if the flag is
+/// not set or no usable endpoint was found. Errors: DNS failures.
 Result<std::vector<discovery::ClientEndpoint>> discovered_endpoints(const ProxyFlags& flags,
                                                                     Logger& logger);
 
 Result<proxy::GatewayOptions> gateway_options(
     const ProxyFlags& flags, const std::vector<discovery::ClientEndpoint>& discovered);
 
-/// What `grpc-proxy start` is told, but for the certificates, which are loaded later.
+/// The settings of `grpc-proxy start`. Certificates are named here and loaded later.
 struct GrpcProxySettings {
   proxy::GrpcProxyOptions proxy;
   net::ServerOptions net;
   std::string listen_address;
   std::string metrics_url;  ///< empty: none
-  net::TlsOptions members;  ///< when we call them
-  net::TlsOptions clients;  ///< when they call us; empty: plain
+  net::TlsOptions members;  ///< for connections to members
+  net::TlsOptions clients;  ///< for connections from clients; empty means no TLS
   bool auto_tls = false;
   std::string data_dir;
   std::uint64_t self_signed_years = 1;

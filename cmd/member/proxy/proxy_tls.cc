@@ -6,14 +6,15 @@
 namespace truss::member {
 namespace {
 
-/// A member would take every client for the user that it names.
-Result<> check_nameless(const net::TlsFiles& texts, const net::TlsOptions& tls) {
+/// Rejects a certificate with a common name: members would treat every client as that user.
+Result<> check_no_common_name(const net::TlsFiles& texts, const net::TlsOptions& tls) {
   if (tls.cert_file.empty()) return {};
   TRUSS_ASSIGN(const std::string name,
                net::certificate_common_name(texts.certificate, tls.cert_file));
   if (name.empty()) return {};
-  return refused("cert has non empty Common Name (" + name + "): " + tls.cert_file +
-                 " would make every client of the proxy that user");
+  return refused("cert has non empty Common Name (" + name + "): with " + tls.cert_file +
+                 ", every client of the proxy would act as that user; use a certificate without a "
+                 "common name");
 }
 
 std::string listening_host(const std::string& address) {
@@ -24,16 +25,16 @@ std::string listening_host(const std::string& address) {
 
 }  // namespace
 
-net::TlsProvider ProxyTls::provider(RenewedTls* door) {
-  if (door == nullptr) return nullptr;
-  return [door] { return door->current(); };
+net::TlsProvider ProxyTls::provider(RenewedTls* tls) {
+  if (tls == nullptr) return nullptr;
+  return [tls] { return tls->current(); };
 }
 
 Result<> ProxyTls::load(const GrpcProxySettings& settings) {
-  const auto nameless = [tls = settings.members](const net::TlsFiles& texts) {
-    return check_nameless(texts, tls);
+  const auto no_common_name = [tls = settings.members](const net::TlsFiles& texts) {
+    return check_no_common_name(texts, tls);
   };
-  TRUSS_ASSIGN(members_, renewal_.add(settings.members, nameless));
+  TRUSS_ASSIGN(members_, renewal_.add(settings.members, no_common_name));
   net::TlsOptions clients = settings.clients;
   if (settings.auto_tls) {
     TRUSS_ASSIGN(const auto own,

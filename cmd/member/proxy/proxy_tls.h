@@ -9,22 +9,23 @@
 
 namespace truss::member {
 
-/// The certificates of both sides of a proxy, read again as they are renewed.
+/// The TLS contexts for a proxy's client and member connections, reloaded when their files change.
 class ProxyTls {
  public:
-  /// All borrowed.
+  /// All arguments are borrowed and must outlive this object.
   ProxyTls(FileSystem& files, Runtime& runtime, Logger& logger)
       : files_(files), renewal_(files, runtime, logger) {}
 
-  /// Errors: those of TlsContext::load; a certificate for members that names a user.
+  /// Loads the certificates. Fails if TlsContext::load fails, or if the certificate presented to
+  /// members has a common name.
   Result<> load(const GrpcProxySettings& settings);
 
-  /// Null: plain.
+  /// The providers for each side of the proxy. A null provider means no TLS.
   net::TlsProvider clients() const { return provider(clients_); }
   net::TlsProvider members() const { return provider(members_); }
 
  private:
-  static net::TlsProvider provider(RenewedTls* door);
+  static net::TlsProvider provider(RenewedTls* tls);
 
   FileSystem& files_;
   TlsRenewal renewal_;

@@ -18,7 +18,7 @@
 namespace truss::member {
 namespace {
 
-constexpr Duration kGoodbye = std::chrono::milliseconds(300);
+constexpr Duration kShutdownGrace = std::chrono::milliseconds(300);
 
 int leave(const Exit& exit) {
   std::fputs(exit.out.c_str(), stdout);
@@ -28,7 +28,8 @@ int leave(const Exit& exit) {
 
 int fail_start(const Error& error) { return leave(refusal(error)); }
 
-/// Serves until told to stop; then the caller's objects go, and the process ends by the signal.
+/// Waits for a stop signal and returns it. The caller cleans up and then terminates with that
+/// signal.
 int serve(Logger& logger) {
   notify_ready();
   const int signal = wait_for_stop_signal();
@@ -43,7 +44,7 @@ std::string host_name() {
 }
 
 auto discover_members(const ProxyFlags& flags, Logger& logger) {
-  const EndAtStopSignal impatient;
+  const EndAtStopSignal interruptible;
   return discovered_endpoints(flags, logger);
 }
 
@@ -89,7 +90,7 @@ Result<int> run_grpc_proxy(const ProxyFlags& flags, ThreadRuntime& runtime, Logg
   proxy.start();
   logger.info("started gRPC proxy", {{"address", std::string_view(settings.listen_address)}});
   const int signal = serve(logger);
-  clients.shutdown(kGoodbye);
+  clients.shutdown(kShutdownGrace);
   metrics.stop();
   proxy.stop();
   return signal;

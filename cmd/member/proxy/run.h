@@ -5,10 +5,10 @@
 
 namespace truss::member {
 
-/// Whether the command line is one of `member gateway`, `member grpc-proxy`.
+/// Whether the arguments start with the subcommand `gateway` or `grpc-proxy`.
 bool is_proxy_command(const std::vector<std::string>& words);
 
-/// Runs it until a signal says to stop. Returns: the exit code.
+/// Runs the proxy subcommand until a stop signal arrives. Returns the exit code.
 int run_proxy_command(const std::vector<std::string>& words);
 
 }  // namespace truss::member

@@ -26,6 +26,7 @@ truss_library(server
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
     src/upkeep/record_repair.cc
+    src/upkeep/peer_url_check.cc
     src/upkeep/space_monitor.cc
     src/upkeep/upkeep.cc
     src/upkeep/version_monitor.cc

@@ -193,7 +193,7 @@ void Node::make_upkeep() {
 }
 
 void Node::watch_space() {
-  if (!SpaceMonitor::wanted(*member_)) return;
+  if (!SpaceMonitor::is_needed(*member_)) return;
   space_executor_ = env_.runtime.make_executor("space");
   space_.reset(new SpaceMonitor(
       {*member_, *space_executor_, *raft_, *proposer_, alarms_, *quota_, *backend_}));

@@ -23,7 +23,7 @@ Applier::Answer as_answer(Result<KvResult>&& result) {
   return answer_at(revision, *std::move(result));
 }
 
-/// The key that a put writes, or that a txn compares first, as Kubernetes' do before they put it.
+/// Returns the key that a put writes or that a txn compares first. Kubernetes' txns write that key.
 ByteView first_key(const LogRequest& request) {
   if (const auto* put = std::get_if<mvcc::PutRequest>(&request.op)) return put->key;
   const auto* txn = std::get_if<mvcc::TxnRequest>(&request.op);
@@ -41,9 +41,8 @@ void Applier::expect(std::span<const Result<LogRequest>> requests) {
   p_.store.expect(keys);
 }
 
-/// Files differ in size between members, so a change beyond the quota is made all the same. Its
-/// client hears of the shortage, and the alarm that follows stops the next one on all members
-/// alike.
+/// Database sizes differ between members, so a change that exceeds the quota is applied anyway. Its
+/// client gets a no-space error, and the resulting alarm rejects the next change on all members.
 template <class Change>
 Applier::Answer Applier::guarded(std::int64_t cost, Change change) {
   if (p_.alarms.active(AlarmType::kCorrupt)) return Unexpected(errors::corrupt());
@@ -89,7 +88,7 @@ Applier::Answer Applier::execute(const auth::AuthInfo& by, const mvcc::TxnReques
   return guarded(Quota::cost(request, p_.level), [&]() -> Answer {
     Answer answer = run_txn(by, request);
     if (answer || p_.level >= CompatLevel::k37) return answer;
-    return Unexpected(write_all_the_same(by, request, std::move(answer).error()));
+    return Unexpected(apply_writes_of_failed_txn(by, request, std::move(answer).error()));
   });
 }
 
@@ -98,11 +97,12 @@ Applier::Answer Applier::run_txn(const auth::AuthInfo& by, const mvcc::TxnReques
   return as_answer(mvcc::apply_txn(p_.store, request));
 }
 
-/// Up to 3.6, members of etcd where no client waits drop a txn's top-level ranges before they judge
-/// it. So they write what is refused for such a range alone, and they are the majority. Our own
-/// API logs no such txn (KvService::write_txn). Returns what to tell a client that waits here.
-Error Applier::write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
-                                  Error refusal) {
+/// Up to 3.6, an etcd member on which no client waits drops a txn's top-level ranges before it
+/// checks the txn. Those members are the majority, and they apply the writes of a txn that fails
+/// only because of such a range, so this member does too. Truss never logs such a txn
+/// (KvService::write_txn). Returns the error for a client that waits on this member.
+Error Applier::apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                                          Error refusal) {
   const std::int64_t before = p_.store.current_revision();
   const auto writes = mvcc::without_ranges(request);
   if (!writes || refusal.code == Code::kCorruption) return refusal;
@@ -110,11 +110,13 @@ Error Applier::write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnReque
   if (!written && written.error().code == Code::kCorruption) return written.error();
   if (p_.store.current_revision() == before) return refusal;
   p_.logger.warn(
-      "applied a transaction without its refused range; an etcd that answered its client has not, "
-      "and holds other data: compare `etcdctl endpoint hashkv --cluster`",
+      "applied the writes of a transaction whose range read failed; if an etcd member served the "
+      "client, that member did not apply them and now has different data; check with `etcdctl "
+      "endpoint hashkv --cluster`",
       {{"revision", before + 1}, {"refusal", refusal.message}});
-  return {Code::kUnknown,
-          "etcdserver: the transaction has written, but can't read: " + refusal.message};
+  return {
+      Code::kUnknown,
+      "etcdserver: the transaction's writes were applied, but its read failed: " + refusal.message};
 }
 
 Applier::Answer Applier::execute(const auth::AuthInfo& by, const DeepTxn& request) {
@@ -137,7 +139,7 @@ Applier::Answer Applier::execute(const auth::AuthInfo& by, const LeaseRevokeRequ
   });
 }
 
-/// From 3.6 on all members store the remaining time in the db, once the cluster has that version.
+/// From cluster version 3.6 on, all members store the remaining TTL in the database.
 Applier::Answer Applier::execute(const LeaseCheckpointRequest& request) {
   const auto version = parse_version(p_.cluster_version());
   const bool persist = version && *version >= Version{3, 6, 0};
@@ -165,12 +167,12 @@ Applier::Answer Applier::execute(const AlarmRequest& request) {
 
 void Applier::compact(const CompactionRequest& request, ApplyCallback done) {
   if (p_.alarms.active(AlarmType::kCorrupt)) return done(Unexpected(errors::corrupt()));
-  auto tell = [&store = p_.store, done = std::move(done)](const Result<>& compacted) mutable {
+  auto respond = [&store = p_.store, done = std::move(done)](const Result<>& compacted) mutable {
     if (!compacted) return done(Unexpected(compacted.error()));
     done(ApplyResponse{store.current_revision(), {}});
   };
-  if (!request.physical) return tell(p_.store.compact(request.revision));
-  (void)p_.store.compact(request.revision, std::move(tell));
+  if (!request.physical) return respond(p_.store.compact(request.revision));
+  (void)p_.store.compact(request.revision, std::move(respond));
 }
 
 }  // namespace truss::server

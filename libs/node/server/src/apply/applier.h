@@ -12,8 +12,8 @@
 
 namespace truss::server {
 
-/// What a request of the log does to keys, leases, users and alarms: request in, answer out. Every
-/// member must come to the same data, so it depends on nothing but the requests before it.
+/// Applies a request from the log to keys, leases, users and alarms, and returns its response.
+/// Every member must reach the same state, so the result depends only on the preceding requests.
 ///
 /// Lives on: apply executor. Source: server/etcdserver/apply.
 class Applier {
@@ -33,14 +33,16 @@ class Applier {
       : p_(std::move(parts)),
         permissions_(p_.auth_store, p_.lessor, Permissions::rule_of(p_.level)) {}
 
-  /// These requests come next. Changes nothing but how long they take.
+  /// Prefetches the keys of the requests that will be applied next. Affects only performance.
   void expect(std::span<const Result<LogRequest>> requests);
-  /// `index`: of the request's entry. Errors: those for the client; no_space also for a request
-  /// that was carried out beyond the quota; kCorruption if this member's db is damaged.
+  /// Applies the request of the entry at `index`. Errors: those to return to the client; no_space
+  /// even if the request was applied but exceeded the quota; kCorruption if the database is
+  /// corrupt.
   Answer apply(const LogRequest& request, raft::Index index);
-  /// Answers inside the call, or for a `physical` one on any thread once the records are gone.
+  /// Calls `done` inside the call or, for a `physical` compaction, on any thread once the records
+  /// are deleted.
   void compact(const CompactionRequest& request, ApplyCallback done);
-  /// For a request that has no result but the revision.
+  /// Returns the response for a request whose only result is the current revision.
   Answer bare_answer() const { return ApplyResponse{p_.store.current_revision(), {}}; }
 
  private:
@@ -54,8 +56,8 @@ class Applier {
   Answer execute(const LeaseCheckpointRequest& request);
   Answer execute(const AlarmRequest& request);
   Answer run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request);
-  Error write_all_the_same(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
-                           Error refusal);
+  Error apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                                   Error refusal);
   /// Runs `change`, which may add `cost` bytes to the db, unless an alarm forbids it.
   template <class Change>
   Answer guarded(std::int64_t cost, Change change);

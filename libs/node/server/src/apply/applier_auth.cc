@@ -5,13 +5,13 @@
 namespace truss::server {
 namespace {
 
-/// What a user may ask for without being root: to log in, and about itself.
+/// Requests that do not need the root role: logging in, and reading the user's own user and roles.
 template <class T>
 constexpr bool kForAll =
     std::is_same_v<T, auth::AuthenticateRequest> || std::is_same_v<T, auth::UserGetRequest> ||
     std::is_same_v<T, auth::RoleGetRequest>;
 
-/// 3.7 tells everybody whether authentication is on.
+/// Whether any user may make the request. From 3.7 on, this includes the authentication status.
 bool for_all(const auth::Request& request, CompatLevel level) {
   return std::visit(
       [level]<class T>(const T&) {
@@ -20,7 +20,7 @@ bool for_all(const auth::Request& request, CompatLevel level) {
       request);
 }
 
-/// Carries a request out on the store.
+/// Executes an authentication request on the auth store.
 struct Execution {
   auth::AuthStore& store;
   const auth::AuthInfo& by;
@@ -91,7 +91,7 @@ struct Execution {
 Applier::Answer Applier::execute(const auth::AuthInfo& by, const auth::Request& request,
                                  raft::Index index) {
   if (!for_all(request, p_.level)) TRUSS_TRY(p_.auth_store.is_admin_permitted(by));
-  // A simple token ends with the index of its entry; from 3.5 on with that of the entry before.
+  // A simple token ends with the index of its entry or, from 3.5 on, of the preceding entry.
   const std::uint64_t in_token = index.value() - (p_.level >= CompatLevel::k35 ? 1 : 0);
   TRUSS_ASSIGN(AuthResult result, std::visit(Execution{p_.auth_store, by, in_token}, request));
   return ApplyResponse{p_.store.current_revision(), std::move(result)};

@@ -17,14 +17,14 @@
 namespace truss::server {
 namespace {
 
-constexpr Duration kBrief = std::chrono::milliseconds(1);
-/// etcd gives the answer of the removal a second to reach its client.
+constexpr Duration kMaxInlineApply = std::chrono::milliseconds(1);
+/// As in etcd, a removed member waits a second so that the response can reach the client.
 constexpr Duration kLeaveAfter = std::chrono::seconds(1);
 
 /// Entries whose keys are looked up together.
 constexpr std::size_t kDecodedAhead = 16;
 
-/// A job is light if it has no more puts, and none larger.
+/// A job is light if it consists only of puts and stays within these limits on count and size.
 constexpr std::size_t kLightEntries = 2;
 constexpr std::size_t kLightBytes = 4096;
 
@@ -37,8 +37,8 @@ bool is_light(const ApplyJob& job, bool secured) {
          std::all_of(job.entries.begin(), job.entries.end(), light);
 }
 
-/// Place in ApplyTimes::kOps, which has both tables one behind the other; beyond it for what isn't
-/// there.
+/// Returns the request's index in ApplyTimes::kOps, where the auth operations follow the others. An
+/// operation that is not listed gets an index beyond the end.
 std::size_t op_of(const LogRequest& request) {
   constexpr std::size_t kAuth = 11;
   static_assert(std::variant_size_v<auth::Request> + kAuth == ApplyTimes::kOps.size());
@@ -77,8 +77,8 @@ ApplyLoop::ApplyLoop(Parts parts)
 }
 
 void ApplyLoop::apply(ApplyJob job) {
-  const bool light = brief_.load(std::memory_order_relaxed) && !p_.store.watches_previous() &&
-                     is_light(job, p_.auth_store.enabled());
+  const bool light = last_job_fast_.load(std::memory_order_relaxed) &&
+                     !p_.store.watches_previous() && is_light(job, p_.auth_store.enabled());
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(std::move(job));
@@ -92,7 +92,7 @@ void ApplyLoop::schedule(bool light) {
   light ? p_.executor.dispatch(std::move(task)) : p_.executor.post(std::move(task));
 }
 
-/// Applies one job per task, so that its answers go out before the next job begins.
+/// Applies one job per task, so that its responses are sent before the next job begins.
 void ApplyLoop::turn() {
   if (paused_) return;
   if (!p_.backend.has_room()) {
@@ -112,10 +112,10 @@ void ApplyLoop::turn() {
     jobs_.pop_front();
   }
   job.snapshot.empty() ? apply_job(job) : begin_install(std::move(job.snapshot));
-  if (!paused_) go_on();
+  if (!paused_) schedule_next();
 }
 
-void ApplyLoop::go_on() {
+void ApplyLoop::schedule_next() {
   {
     std::lock_guard lock(mutex_);
     scheduled_ = !jobs_.empty() || !sends_.empty();
@@ -143,7 +143,7 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   p_.raft.applied(applied_, std::move(job.responses));
   snapshot_if_due();
   const Duration took = member_.clock().now() - start;
-  brief_.store(took <= kBrief, std::memory_order_relaxed);
+  last_job_fast_.store(took <= kMaxInlineApply, std::memory_order_relaxed);
 }
 
 void ApplyLoop::apply_entries(std::span<const raft::Entry> entries) {
@@ -158,7 +158,7 @@ void ApplyLoop::apply_entries(std::span<const raft::Entry> entries) {
 
 void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& request) {
   if (entry.index <= applied_) return;
-  if (entry.index != applied_ + 1) diverged(entry, "an entry before it is missing");
+  if (entry.index != applied_ + 1) diverged(entry, "the preceding entry is missing");
   {
     const mvcc::Backend::Hold hold(p_.backend);
     const bool fresh = entry.index.value() > p_.backend.consistent_index();
@@ -168,7 +168,7 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
     } else if (entry.type == raft::EntryType::kNormal) {
       apply_normal(entry, request, fresh);
     } else {
-      diverged(entry, "ConfChangeV2 entries are not used by any release of etcd");
+      diverged(entry, "it is a ConfChangeV2 entry, which no etcd release writes");
     }
   }
   applied_ = entry.index;
@@ -183,13 +183,13 @@ void ApplyLoop::enter_fresh(const raft::Entry& entry) {
   attached_ = true;
   const auto stale = membership_.attach(p_.backend);
   if (!stale) diverged(entry, stale.error().message);
-  tell_promotions(*stale);
+  log_promotions(*stale);
   store_versions();
 }
 
-/// Logs promotions in etcd's words, which operators search for. `stale`: learners in the db that
-/// were just corrected.
-void ApplyLoop::tell_promotions(const std::vector<raft::NodeId>& stale) {
+/// Logs promotions with etcd's messages, which operators search for. `stale` lists the members that
+/// the database wrongly recorded as learners and that were just corrected.
+void ApplyLoop::log_promotions(const std::vector<raft::NodeId>& stale) {
   for (const raft::NodeId id : stale) {
     const bool replayed = promoted_before_.erase(id) > 0;
     logger_.warn(replayed ? "Forcibly apply member promotion request in v3store"
@@ -202,8 +202,8 @@ void ApplyLoop::tell_promotions(const std::vector<raft::NodeId>& stale) {
   }
 }
 
-/// What bucket `meta` holds beside the index: confState from 3.5 on, storageVersion from 3.6 on
-/// once the cluster has agreed on such a version.
+/// Writes the version-dependent keys of bucket `meta`: confState from 3.5 on, and storageVersion
+/// once the cluster version is 3.6 or later.
 void ApplyLoop::store_versions() {
   if (level_ >= CompatLevel::k35) {
     p_.backend.put(schema::BucketId::kMeta, schema::kConfStateKey,
@@ -217,14 +217,14 @@ void ApplyLoop::store_versions() {
 void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>& request,
                              bool fresh) {
   if (entry.data.empty()) {
-    if (status_.is_leader && entry.term.value() == status_.term) take_the_lead();
+    if (status_.is_leader && entry.term.value() == status_.term) on_became_leader();
     return;
   }
   if (!request) diverged(entry, request.error().message);
   const MonoTime start = member_.clock().now();
-  const bool fine = apply_request(*request, fresh);
+  const bool succeeded = apply_request(*request, fresh);
   const Duration took = member_.clock().now() - start;
-  status_.apply_times.add(op_of(*request), fine, took);
+  status_.apply_times.add(op_of(*request), succeeded, took);
   if (took > member_.config.warning_apply_duration) note_slow(entry, *request, took);
 }
 
@@ -239,7 +239,7 @@ void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, D
                 {"size", std::uint64_t{entry.data.size()}}});
 }
 
-/// Returns: whether it did what it asked for.
+/// Returns whether the request succeeded.
 bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
   if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) {
     apply_legacy(*legacy);
@@ -267,17 +267,18 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
     return true;
   }
   Applier::Answer answer = applier_.apply(request, applied_ + 1);
-  const bool fine = answer.has_value();
-  if (!fine && answer.error().code == Code::kCorruption) {
-    member_.env.process.fatal("db is damaged: " + answer.error().message);
+  const bool succeeded = answer.has_value();
+  if (!succeeded && answer.error().code == Code::kCorruption) {
+    member_.env.process.fatal("the database is corrupt: " + answer.error().message +
+                              "; see docs/guides/repair.md");
   }
-  if (!fine && answer.error() == errors::no_space()) p_.listener.out_of_space();
+  if (!succeeded && answer.error() == errors::no_space()) p_.listener.out_of_space();
   p_.waiters.answer(request.id, std::move(answer));
-  return fine;
+  return succeeded;
 }
 
 /// A new leader has now applied all earlier terms, so it may expire leases and decide the version.
-void ApplyLoop::take_the_lead() {
+void ApplyLoop::on_became_leader() {
   p_.lessor.promote(member_.config.election_timeout);
   p_.listener.leads();
 }
@@ -300,7 +301,7 @@ void ApplyLoop::apply_legacy(const LegacyRequest& request) {
 
 void ApplyLoop::note_v2_key(const std::string& path) {
   if (std::exchange(v2_key_seen_, true)) return;
-  logger_.warn("the log has v2 keys, which this member neither keeps nor serves",
+  logger_.warn("ignoring v2 API keys in the raft log: Truss does not store or serve them",
                {{"first", std::string_view(path)}});
 }
 
@@ -322,9 +323,9 @@ void ApplyLoop::set_version(const std::string& version) {
   if (agreed && before && *agreed < *before) note_lower_version(*before, *agreed);
 }
 
-/// From now on an older release may open this directory: nothing of the newer one may be in its
-/// way, in the db or in the log after the newest snapshot. Source: etcdserver ForceSnapshot and
-/// storage/schema/migration.go.
+/// After the cluster version is lowered, an older release may open this directory. Neither the
+/// database nor the log after the newest snapshot may then hold anything that it cannot read.
+/// Source: etcdserver ForceSnapshot and storage/schema/migration.go.
 void ApplyLoop::note_lower_version(const Version& before, const Version& now) {
   logger_.info("Cluster version downgrade detected, forcing snapshot",
                {{"prev-cluster-version", before.text()}, {"new-cluster-version", now.text()}});
@@ -337,8 +338,8 @@ void ApplyLoop::note_lower_version(const Version& before, const Version& now) {
 void ApplyLoop::set_downgrade(const schema::Downgrade& info) {
   membership_.set_downgrade(info);
   if (info.enabled) {
-    logger_.info("the cluster is to be downgraded", {{"target-version", info.target_version},
-                                                     {"server-version", server_version(level_)}});
+    logger_.info("cluster downgrade enabled", {{"target-version", info.target_version},
+                                               {"server-version", server_version(level_)}});
   }
 }
 
@@ -350,7 +351,9 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
     auto parsed = cluster::parse_member_json(change->context.view());
     if (!parsed) diverged(entry, parsed.error().message);
     context = *std::move(parsed);
-    if (context.member.id != change->node_id) diverged(entry, "its node and context ids differ");
+    if (context.member.id != change->node_id)
+      diverged(entry,
+               "the node ID of the membership change differs from the member ID in its context");
     context.member.is_learner = change->type == raft::ConfChangeType::kAddLearnerNode;
   }
   const std::uint64_t id = change->id;
@@ -371,13 +374,13 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
   p_.waiters.answer(id, std::move(response));
 }
 
-/// Tells the transport of a peer's coming, going or new URLs.
+/// Notifies the transport that a peer was added or removed, or that its URLs changed.
 void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
   Transport& transport = member_.env.transport;
-  const bool goes = change.type == raft::ConfChangeType::kRemoveNode;
+  const bool removed = change.type == raft::ConfChangeType::kRemoveNode;
   if (peer.id == member_.id) {
-    if (goes) p_.removal.leave("its removal was applied", kLeaveAfter);
-  } else if (goes) {
+    if (removed) p_.removal.leave("this member applied the log entry that removes it", kLeaveAfter);
+  } else if (removed) {
     transport.remove_peer(peer.id);
   } else if (change.type == raft::ConfChangeType::kUpdateNode) {
     transport.update_peer(peer.id, peer.peer_urls);
@@ -386,8 +389,8 @@ void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
   }
 }
 
-/// A snapshot is due every `snapshot_count` entries. It is also due after a raise to 3.6 or a
-/// downgrade, so that the next release never replays entries that it can't read.
+/// A snapshot is due every `snapshot_count` entries. It is also due after an upgrade to 3.6 or a
+/// downgrade, so that the next release never replays entries that it cannot read.
 void ApplyLoop::snapshot_if_due() {
   const bool raised = legacy_seen_ && attached_ && level_ >= CompatLevel::k36;
   const std::uint64_t most = status_.snapshot_wanted ? 0 : snapshot_count_;
@@ -395,13 +398,13 @@ void ApplyLoop::snapshot_if_due() {
   status_.snapshot_wanted = false;
   snapshot_index_ = applied_;
   legacy_seen_ = lowered_ = false;
-  // A db that is behind its own snapshot is refused by every release.
+  // Every release refuses to start with a database that is older than its snapshot.
   membership_.touch();
   p_.snapshots.save(present_snapshot());
 }
 
 void ApplyLoop::diverged(const raft::Entry& entry, const std::string& why) const {
-  const std::string what = "can't apply log entry " + std::to_string(entry.index.value()) +
+  const std::string what = "cannot apply log entry " + std::to_string(entry.index.value()) +
                            " of term " + std::to_string(entry.term.value()) + ": " + why;
   member_.env.process.fatal(what);
   std::abort();  // fatal() never returns, but a virtual call does not tell the compiler

@@ -14,37 +14,38 @@
 
 namespace truss::server {
 
-/// Takes committed entries in order. Those about members and versions change the membership; all
-/// others go to the Applier. Then it answers the waiting client. All changes of one entry go into
-/// one bolt transaction, with its consistent index.
+/// Applies committed entries in order. Entries about members and versions change the membership;
+/// all others go to the Applier. The loop then responds to the waiting client. All changes of one
+/// entry go into one bolt transaction, together with the consistent index.
 ///
-/// Entries at or below the db's consistent index (a replay after a restart) change the membership
-/// in memory only: the db has them.
+/// Entries at or below the database's consistent index are replayed after a restart. They change
+/// only the in-memory membership, because the database already contains their effects.
 ///
-/// A snapshot received from the leader comes in the same order; a newer one behind it takes its
-/// place. While its database is being opened, or a batch is being committed for a snapshot to be
-/// sent, nothing else is applied.
+/// A snapshot from the leader is queued like entries, and a newer queued snapshot replaces it.
+/// Nothing is applied while a received database is being opened, or while a batch is being
+/// committed for an outgoing snapshot.
 ///
-/// To save a thread switch, the thread that committed a few small puts may apply them itself. That
-/// thread also carries heartbeats, so this holds only for puts that don't read the db, and only
-/// while the last job took less than a millisecond.
+/// To save a thread switch, the thread that committed a few small puts may apply them inline. That
+/// thread also sends heartbeats, so it does this only for puts that do not read the database, and
+/// only if the previous job took less than a millisecond.
 ///
-/// Full-behaviour: waits while the backend has no room; raft's quota of handed-out bytes bounds
-/// what queues up meanwhile.
+/// Backpressure: the loop waits while the backend's batch is full. Raft's limit on unapplied bytes
+/// bounds the queue in the meantime.
 /// Lives on: apply executor; the functions of StateMachine may be called from any thread.
 class ApplyLoop final : public StateMachine {
  public:
   static constexpr std::size_t kMaxSends = 16;
 
-  /// What else applying brings about: Upkeep sees to it. Thread: apply; each only posts.
+  /// Receives the events that background maintenance (Upkeep) reacts to. Thread: apply; an
+  /// implementation must only post work.
   class Listener {
    public:
     virtual ~Listener() = default;
     /// This member applied the first entry of a term that it leads.
     virtual void leads() = 0;
-    /// A received snapshot has become the state.
+    /// A snapshot from the leader has replaced this member's state.
     virtual void snapshot_installed() = 0;
-    /// The quota was passed: a NOSPACE alarm should be raised.
+    /// The quota was exceeded, so a NOSPACE alarm should be raised.
     virtual void out_of_space() = 0;
   };
   struct Parts {
@@ -61,7 +62,7 @@ class ApplyLoop final : public StateMachine {
     Snapshots& snapshots;
     Removal& removal;
     Listener& listener;
-    raft::SnapshotMark snapshot;  ///< of the newest `.snap`; entries after it come
+    raft::SnapshotMark snapshot;  ///< the newest `.snap` file; applying starts after it
   };
   explicit ApplyLoop(Parts parts);
 
@@ -70,8 +71,8 @@ class ApplyLoop final : public StateMachine {
 
  private:
   void turn();
-  void go_on();
-  /// `light`: by whoever committed it, if the apply thread sleeps.
+  void schedule_next();
+  /// Schedules a turn. If `light` is true and the apply thread is idle, the caller runs it inline.
   void schedule(bool light = false);
   /// Nothing is applied until resume().
   void pause() { paused_ = true; }
@@ -80,12 +81,12 @@ class ApplyLoop final : public StateMachine {
   void apply_entries(std::span<const raft::Entry> entries);
   void apply_entry(const raft::Entry& entry, const Result<LogRequest>& request);
   void enter_fresh(const raft::Entry& entry);
-  void tell_promotions(const std::vector<raft::NodeId>& stale);
+  void log_promotions(const std::vector<raft::NodeId>& stale);
   void apply_normal(const raft::Entry& entry, const Result<LogRequest>& request, bool fresh);
   void note_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
   bool apply_request(const LogRequest& request, bool fresh);
   bool apply_to_data(const LogRequest& request);
-  void take_the_lead();
+  void on_became_leader();
   void apply_conf_change(const raft::Entry& entry);
   void note_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
@@ -115,18 +116,18 @@ class ApplyLoop final : public StateMachine {
   LiveStatus& status_;
   const CompatLevel level_;
   Applier applier_;
-  std::vector<Result<LogRequest>> requests_;  // of apply_entries(), kept for its memory
+  std::vector<Result<LogRequest>> requests_;  // reused by apply_entries()
   const std::uint64_t snapshot_count_;
   raft::Index applied_;
   raft::Term term_;  // of the last entry applied
   raft::Index snapshot_index_;
-  bool attached_ = false;                   // the membership writes to bolt
-  std::set<raft::NodeId> promoted_before_;  // by entries that the db has already
-  bool legacy_seen_ = false;                // a v2 request lies in the log after the snapshot
-  bool v2_key_seen_ = false;                // and one wrote a key, which was said
-  bool lowered_ = false;  // the cluster version went down: a snapshot should say so
+  bool attached_ = false;                   // whether membership changes are written to bolt
+  std::set<raft::NodeId> promoted_before_;  // learners promoted by replayed entries
+  bool legacy_seen_ = false;                // the log has a v2 request after the snapshot
+  bool v2_key_seen_ = false;                // the warning about v2 keys was logged
+  bool lowered_ = false;                    // the cluster version was lowered, so a snapshot is due
   bool paused_ = false;
-  std::atomic<bool> brief_{true};  // the last job was
+  std::atomic<bool> last_job_fast_{true};  // whether the last job took at most a millisecond
 
   std::mutex mutex_;  // guards the mailbox below
   std::deque<ApplyJob> jobs_;

@@ -102,7 +102,7 @@ void ApplyLoop::begin_install(raft::Snapshot snapshot) {
 void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {
   const auto before = membership_.members();
   if (const Result<> loaded = load_installed(snapshot); !loaded) {
-    member_.env.process.fatal("can't take over the leader's snapshot at index " +
+    member_.env.process.fatal("cannot install the leader's snapshot at index " +
                               std::to_string(snapshot.metadata.index.value()) + ": " +
                               loaded.error().message);
   }

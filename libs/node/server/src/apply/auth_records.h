@@ -5,7 +5,8 @@
 
 namespace truss::server {
 
-/// The auth store's records among all others. Thread: apply, or the start's.
+/// Stores the auth store's records in the backend. Thread: apply, or the thread that starts the
+/// server.
 class AuthRecords final : public auth::AuthBackend {
  public:
   explicit AuthRecords(mvcc::Backend& backend) : backend_(backend) {}

@@ -46,7 +46,7 @@ Result<> Permissions::check_in_txn(const auth::AuthInfo& by,
   return rule_ == Rule::k34 ? Result<>() : check(by, request);
 }
 
-/// Both branches, taken or not.
+/// Checks the operations of one txn branch. Both branches are checked, whichever is taken.
 Result<> Permissions::check_all(const auth::AuthInfo& by,
                                 const std::vector<mvcc::RequestOp>& ops) const {
   for (const mvcc::RequestOp& op : ops) {
@@ -57,7 +57,7 @@ Result<> Permissions::check_all(const auth::AuthInfo& by,
           } else if constexpr (requires { check_in_txn(by, request); }) {
             return check_in_txn(by, request);
           } else {
-            return check(by, request);  // an operation that nothing is said about doesn't compile
+            return check(by, request);  // fails to compile for an operation without a check
           }
         },
         op.op));
@@ -65,7 +65,7 @@ Result<> Permissions::check_all(const auth::AuthInfo& by,
   return {};
 }
 
-/// Who may write everything is asked nothing about single keys.
+/// A user who may write every key needs no check of the lease's individual keys.
 Result<> Permissions::check_lease(const auth::AuthInfo& by, lease::LeaseId lease) const {
   if (!store_.enabled() || lease == lease::kNoLease) return {};
   if (rule_ == Rule::kStrict && store_.is_admin_permitted(by)) return {};

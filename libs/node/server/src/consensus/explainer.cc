@@ -31,12 +31,12 @@ void Explainer::look_for_leader(const raft::Status& status, MonoTime now) {
   const Duration since = now - *leaderless_since_;
   if (since < next_word_) return;
   next_word_ = 2 * since;
-  logger_.warn("there is no leader", {{"reason", raft::reason(status.no_leader)},
-                                      {"seconds", seconds(since)},
-                                      {"term", status.hard_state.term.value()},
-                                      {"voters", std::uint64_t{status.config.voters.size()}},
-                                      {"votes", std::uint64_t{status.votes.granted}},
-                                      {"refusals", std::uint64_t{status.votes.refused}}});
+  logger_.warn("this member has no leader", {{"reason", raft::reason(status.no_leader)},
+                                             {"seconds", seconds(since)},
+                                             {"term", status.hard_state.term.value()},
+                                             {"voters", std::uint64_t{status.config.voters.size()}},
+                                             {"votes", std::uint64_t{status.votes.granted}},
+                                             {"refusals", std::uint64_t{status.votes.refused}}});
 }
 
 /// Whether to log a follower's state. Appends in flight are normal unless it lacks many entries.
@@ -59,14 +59,15 @@ void Explainer::look_at_peer(const raft::PeerStatus& peer) {
   if (why == raft::LagReason::kNone) {
     logger_.info("a follower has caught up", {{"remote-peer-id", id}});
   } else {
-    logger_.warn("a follower lags",
+    logger_.warn("a follower is lagging behind the leader",
                  {{"remote-peer-id", id}, {"reason", raft::reason(why)}, {"entries", peer.behind}});
   }
 }
 
 void Explainer::stopped_leading(const raft::BasicStatus& status) {
-  logger_.info("stopped leading", {{"reason", raft::reason(status.stepped_down)},
-                                   {"term", status.hard_state.term.value()}});
+  logger_.info(
+      "this member is no longer the leader",
+      {{"reason", raft::reason(status.stepped_down)}, {"term", status.hard_state.term.value()}});
 }
 
 }  // namespace truss::server

@@ -11,14 +11,14 @@
 namespace truss::server {
 namespace {
 
-constexpr std::size_t kMostHeldMessages = 64;
+constexpr std::size_t kMaxHeldMessages = 64;
 
 bool comes_from_leader(const raft::Message& message) {
   using enum raft::MessageType;
   return message.type == kApp || message.type == kHeartbeat || message.type == kSnap;
 }
 
-/// The founding entries are of term 1.
+/// Whether a candidate's log extends beyond the bootstrap entries, which all have term 1.
 bool asks_vote_with_history(const raft::Message& message) {
   using enum raft::MessageType;
   return (message.type == kVote || message.type == kPreVote) && message.log_term > raft::Term{1};
@@ -34,18 +34,18 @@ LostDataGuard::LostDataGuard(const ThisMember& member, RaftLoop& loop, Log log, 
 
 bool LostDataGuard::examine(raft::Message& message) {
   const bool follows = comes_from_leader(message);
-  if (member_.status.is_leader || (follows && log_ == Log::kFoundedEarlier)) {
+  if (member_.status.is_leader || (follows && log_ == Log::kBootstrappedEarlier)) {
     log_ = Log::kTrusted;
     return false;
   }
   if (!follows && !asks_vote_with_history(message)) return false;
   if (held_.empty()) ask(message.from);
-  if (held_.size() < kMostHeldMessages) held_.push_back(std::move(message));
+  if (held_.size() < kMaxHeldMessages) held_.push_back(std::move(message));
   return true;
 }
 
-/// The sender, or the other founders if it came after them.
-std::vector<Member> LostDataGuard::witnesses(raft::NodeId sender) const {
+/// Returns the members to ask: the sender or, if it joined later, the other initial members.
+std::vector<Member> LostDataGuard::members_to_ask(raft::NodeId sender) const {
   for (const Member& other : member_.other_members()) {
     if (other.id == sender) return {other};
   }
@@ -59,18 +59,18 @@ std::vector<Member> LostDataGuard::witnesses(raft::NodeId sender) const {
 void LostDataGuard::ask(raft::NodeId sender) {
   using Poll = PeerPoll<PeerMembers>;
   Poll::begin(
-      witnesses(sender),
+      members_to_ask(sender),
       [this](const std::string& url, Poll::Answer answer) {
         member_.env.queries.members(url, member_.poll_timeout(), std::move(answer));
       },
       [this](std::vector<Result<PeerMembers>> answers) {
-        loop_.run([this, all = std::move(answers)] { judge(all); });
+        loop_.run([this, all = std::move(answers)] { check_responses(all); });
       });
 }
 
-/// Without an answer a leader is followed, as it was elected without this member, but no vote is
-/// given: the candidate will ask again.
-void LostDataGuard::judge(const std::vector<Result<PeerMembers>>& answers) {
+/// If no member responds, this member follows a leader, which was elected without its vote, but
+/// does not vote. The candidate will ask again.
+void LostDataGuard::check_responses(const std::vector<Result<PeerMembers>>& answers) {
   std::vector<raft::Message> held = std::exchange(held_, {});
   if (member_.stopping || log_ == Log::kTrusted || member_.status.is_leader) return;
   bool heard = false;
@@ -78,7 +78,7 @@ void LostDataGuard::judge(const std::vector<Result<PeerMembers>>& answers) {
     if (!answer || answer->cluster != member_.cluster) continue;
     heard = true;
     for (const Member& listed : answer->members) {
-      if (listed.id == member_.id && has_run(listed)) return found_lost();
+      if (listed.id == member_.id && has_run(listed)) return on_data_lost();
     }
   }
   if (!heard) std::erase_if(held, asks_vote_with_history);
@@ -86,9 +86,9 @@ void LostDataGuard::judge(const std::vector<Result<PeerMembers>>& answers) {
   for (raft::Message& message : held) step_(std::move(message));
 }
 
-void LostDataGuard::found_lost() {
-  if (log_ == Log::kFoundedEarlier) return report();
-  // Should the mark fail, the next start still gives no vote.
+void LostDataGuard::on_data_lost() {
+  if (log_ == Log::kBootstrappedEarlier) return report();
+  // If the marker cannot be written, the member still does not vote after its next start.
   (void)make_mark(member_.env.files, lost_data_mark(member_.config));
   member_.env.process.fatal(lost_data_advice(member_.config, member_.id));
 }

@@ -10,43 +10,44 @@ namespace truss::server {
 
 class RaftLoop;
 
-/// Keeps a member that lost its data from voting: it could elect one that lacks acknowledged
-/// writes.
+/// Prevents a member that lost its data from voting, because its vote could elect a leader that
+/// lacks acknowledged writes.
 ///
-/// A start on an empty directory asks the others whether this member has run before. If none of
-/// them answers, it can't tell a new cluster from a wiped disk. So as long as the log holds the
-/// founding entries alone, messages that show a longer history wait until their sender is asked.
+/// A member that starts on an empty directory asks the others whether it has run before. If none
+/// responds, it cannot distinguish a new cluster from a wiped disk. While its log holds only the
+/// bootstrap entries, the guard therefore holds back messages that show a longer history, until it
+/// has asked their sender.
 ///
 /// Lives on: raft executor.
 class LostDataGuard {
  public:
   enum class Log : std::uint8_t {
     kTrusted,
-    kFoundedNow,      ///< by this start
-    kFoundedEarlier,  ///< what the others know of this member may come from that run
+    kBootstrappedNow,      ///< bootstrapped by this start
+    kBootstrappedEarlier,  ///< bootstrapped by an earlier run, which the other members may remember
   };
   using Step = std::function<void(raft::Message)>;
 
-  /// `step` gets the messages that have waited.
+  /// `step` receives the messages that were held back, once they are released.
   LostDataGuard(const ThisMember& member, RaftLoop& loop, Log log, Step step);
 
-  /// True if it takes `message` away, for now or for good.
+  /// Returns true if the guard holds back or drops `message`.
   bool intercepts(raft::Message& message) { return log_ != Log::kTrusted && examine(message); }
-  /// Says once that the data is lost, and what to do.
+  /// Logs, only once, that the data is lost and how to replace the member.
   void report();
 
  private:
   bool examine(raft::Message& message);
-  std::vector<Member> witnesses(raft::NodeId sender) const;
+  std::vector<Member> members_to_ask(raft::NodeId sender) const;
   void ask(raft::NodeId sender);
-  void judge(const std::vector<Result<PeerMembers>>& answers);
-  void found_lost();
+  void check_responses(const std::vector<Result<PeerMembers>>& answers);
+  void on_data_lost();
 
   const ThisMember& member_;
   RaftLoop& loop_;
   Log log_;
   const Step step_;
-  std::vector<raft::Message> held_;  ///< not empty while it asks
+  std::vector<raft::Message> held_;  ///< non-empty while a query is in flight
   bool reported_ = false;
 };
 

@@ -28,7 +28,7 @@ void ProposalQueue::propose(raft::RawNode& node) {
   for (const Proposal& p : fresh_) batch.push_back(p.data);
   const auto taken = node.propose(batch);
   for (Proposal& p : fresh_) {
-    if (!taken && !fail_for_good(p.id, taken.error())) parked_.push_back(std::move(p));
+    if (!taken && !fail_if_permanent(p.id, taken.error())) parked_.push_back(std::move(p));
   }
   fresh_.clear();
 }
@@ -37,11 +37,11 @@ void ProposalQueue::propose_changes(raft::RawNode& node) {
   for (raft::ConfChange& change : std::exchange(changes_, {})) {
     if (!waiters_.waiting(change.id)) continue;
     const auto taken = node.propose_conf_change(change);
-    if (!taken && !fail_for_good(change.id, taken.error())) add(std::move(change));
+    if (!taken && !fail_if_permanent(change.id, taken.error())) add(std::move(change));
   }
 }
 
-bool ProposalQueue::fail_for_good(std::uint64_t id, raft::Refusal refusal) {
+bool ProposalQueue::fail_if_permanent(std::uint64_t id, raft::Refusal refusal) {
   if (refusal == raft::Refusal::kNoLeader || refusal == raft::Refusal::kTransferring) return false;
   waiters_.answer(id, fail(Code::kUnknown, "raft proposal dropped"));
   return true;

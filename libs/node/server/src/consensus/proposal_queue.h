@@ -9,22 +9,22 @@
 
 namespace truss::server {
 
-/// Proposals that raft has not taken yet, in the order they came. While there is no leader to take
-/// them they are parked, for as long as their clients wait. One that raft refuses for good is
-/// answered.
+/// Proposals that raft has not accepted yet, in arrival order. While there is no leader, they are
+/// parked for as long as their clients wait. A proposal that raft rejects permanently fails with an
+/// error.
 ///
 /// Lives on: raft thread.
 class ProposalQueue {
  public:
   struct Proposal {
-    std::uint64_t id;  ///< of its waiter
+    std::uint64_t id;  ///< the request ID under which the client waits
     SharedBytes data;
   };
   explicit ProposalQueue(Waiters& waiters) : waiters_(waiters) {}
 
   void add(std::vector<Proposal> fresh);
   void add(raft::ConfChange change) { changes_.push_back(std::move(change)); }
-  /// How many were added since the last propose() or park().
+  /// Returns the number of proposals added since the last propose() or park().
   std::size_t fresh() const { return fresh_.size(); }
   bool empty() const { return fresh_.empty() && parked_.empty(); }
   bool has_changes() const { return !changes_.empty(); }
@@ -36,12 +36,12 @@ class ProposalQueue {
   void park();
 
  private:
-  /// False if the same proposal may be taken a little later; else it answers the client.
-  bool fail_for_good(std::uint64_t id, raft::Refusal refusal);
+  /// Fails the request and returns true, unless raft may accept the same proposal later.
+  bool fail_if_permanent(std::uint64_t id, raft::Refusal refusal);
 
   Waiters& waiters_;
   std::vector<Proposal> fresh_;
-  std::deque<Proposal> parked_;  // older than all fresh ones; their clients may have left
+  std::deque<Proposal> parked_;  // older than `fresh_`; their clients may have timed out
   std::vector<raft::ConfChange> changes_;
 };
 

@@ -15,10 +15,10 @@ void RaftLoop::note_disk(bool dead, MonoTime now) {
   status_.disk_dead = dead;
   handing_over_since_.reset();
   node_->allow_campaigns(!dead);
-  if (!dead) return logger_.warn("the disk of the write-ahead log answers again", {});
+  if (!dead) return logger_.warn("the disk of the write-ahead log is responding again", {});
   logger_.error(
-      "the disk of the write-ahead log does not answer; this member can't lead until it "
-      "does",
+      "the disk of the write-ahead log is not responding; this member cannot be the leader until "
+      "the disk recovers",
       {{"waiting", std::chrono::duration<double>(disk_.waiting(now)).count()},
        {"leads", soft_.role == raft::Role::kLeader}});
 }
@@ -27,12 +27,14 @@ void RaftLoop::give_up_lead(MonoTime now) {
   const auto candidates = node_->transfer_candidates();
   if (!handing_over_since_ && !candidates.empty()) {
     handing_over_since_ = now;
-    logger_.error("handing leadership over: the disk of this leader is dead",
+    logger_.error("transferring leadership because this leader's disk is not responding",
                   {{"to", id_text(candidates.front())}});
     return node_->transfer_leader(candidates.front());
   }
   if (handing_over_since_ && now - *handing_over_since_ <= election_timeout_) return;
-  logger_.error("stepping down: the disk of this leader is dead, and nobody took over", {});
+  logger_.error(
+      "stepping down because this leader's disk is not responding and no other member took over",
+      {});
   handing_over_since_.reset();
   node_->step_down();
 }

@@ -65,7 +65,8 @@ void RaftLoop::apply_conf_change(raft::ConfChange change) {
     if (auto conf = node_->apply_conf_change(change)) {
       conf_ = *std::move(conf);
     } else {
-      logger_.error("refused a membership change of the log", {{"error", conf.error().message}});
+      logger_.error("raft rejected a committed membership change",
+                    {{"error", conf.error().message}});
     }
   });
 }
@@ -132,7 +133,8 @@ void RaftLoop::note_tick(MonoTime now) {
 
 void RaftLoop::note_lost(std::uint64_t messages) {
   status_.messages_lost.fetch_add(messages, std::memory_order_relaxed);
-  logger_.warn("dropped messages of peers: too many wait", {{"messages", messages}});
+  logger_.warn("dropped messages from peers because the raft queue is full",
+               {{"messages", messages}});
 }
 
 /// Raft drops proposals during a transfer of leadership, so forwarded ones are kept until it is
@@ -148,7 +150,7 @@ void RaftLoop::step(raft::Message message) {
   const auto taken = node_->step(std::move(message));
   if (taken) return;
   if (taken.error() == raft::Refusal::kLogTooShort) return lost_data_.report();
-  logger_.debug("refused a raft message",
+  logger_.debug("rejected a raft message",
                 {{"reason", std::string_view(raft::reason(taken.error()))}});
 }
 

@@ -106,7 +106,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void receive_all(std::vector<raft::Message> messages) override;
   void report_unreachable(raft::NodeId peer) override;
   void report_snapshot(raft::NodeId peer, bool delivered) override;
-  void removed() override { removal_.leave("a peer said so", Duration{}); }
+  void removed() override { removal_.leave("a peer reported the removal", Duration{}); }
   void appended(std::vector<WalThread::Job> jobs) override;
 
  private:

@@ -13,7 +13,8 @@ void RaftLoop::divert_snapshot(raft::Message message) {
   }
   snapshot_sends_.began(peer, message.snapshot.metadata.index);
   if (machine_->send_snapshot(std::move(message))) return;
-  logger_.warn("dropped a snapshot: too many wait to be sent", {{"to", id_text(peer)}});
+  logger_.warn("dropped an outgoing snapshot because too many snapshots are waiting to be sent",
+               {{"to", id_text(peer)}});
   report_snapshot(peer, false);
 }
 

@@ -1,15 +1,15 @@
 #include "consensus/raft_loop.h"
 
-/// How the raft loop is set up, from the member's configuration and its log, and begins.
+/// Creates the raft loop from the member's configuration and log, and starts it.
 namespace truss::server {
 namespace {
 
-/// A leader that can't commit refuses proposals beyond this.
+/// A leader that cannot commit rejects proposals once this many bytes are uncommitted.
 constexpr std::uint64_t kMaxUncommittedBytes = std::uint64_t{512} << 20;
-/// Unacknowledged appends to one peer. Below the transport's queue, which drops the excess: raft
-/// would then read and send the same entries again after each answer.
+/// The limit on unacknowledged appends to one peer. It is smaller than the transport's queue, which
+/// drops the excess; otherwise raft would read and resend the same entries after each response.
 constexpr std::uint64_t kMaxInflightBytes = 8 << 20;
-/// Entries; what 3.6 and later do.
+/// The number of entries between in-memory snapshots, as in etcd 3.6 and later.
 constexpr std::uint64_t kMemorySnapshotEvery = 100;
 
 raft::Config raft_config(const ThisMember& member, raft::Index applied) {
@@ -30,12 +30,13 @@ raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   return config;
 }
 
-/// An empty log is that of a member that joined, which the cluster did not know as started.
+/// Classifies the log for LostDataGuard. An empty log is trusted: it belongs to a joining member,
+/// and the cluster confirmed that this member had never started.
 LostDataGuard::Log kind_of_log(const raft::MemoryStorage& log, bool fresh) {
-  const bool founded =
+  const bool bootstrapped =
       log.first_index() == raft::Index{1} && log.term(log.last_index()) == raft::Term{1};
-  if (!founded) return LostDataGuard::Log::kTrusted;
-  return fresh ? LostDataGuard::Log::kFoundedNow : LostDataGuard::Log::kFoundedEarlier;
+  if (!bootstrapped) return LostDataGuard::Log::kTrusted;
+  return fresh ? LostDataGuard::Log::kBootstrappedNow : LostDataGuard::Log::kBootstrappedEarlier;
 }
 
 }  // namespace
@@ -46,7 +47,7 @@ Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
   std::unique_ptr<RaftLoop> loop(new RaftLoop(std::move(parts)));
   TRUSS_ASSIGN(loop->node_,
                raft::RawNode::create(config, *loop->storage_, member.env.random, member.logger()));
-  // A sole member need not wait for a leader, so it skips most of the first election time-out.
+  // A sole member need not wait for a leader, so it skips most of the first election timeout.
   const bool advance = member.members()->size() == 1;
   for (std::uint64_t i = 1; advance && i < config.election_tick; ++i) loop->node_->tick();
   loop->conf_ = loop->node_->conf_state();

@@ -6,23 +6,23 @@
 
 namespace truss::server {
 
-/// Committed entries, with what raft wants to hear back once they are applied; or a snapshot of the
-/// leader, durable in the log, to be taken over.
+/// Work for the state machine: either committed entries, with the messages to return to raft once
+/// they are applied, or a snapshot from the leader that is already durable in the log.
 struct ApplyJob {
   std::vector<raft::Entry> entries;
   std::vector<raft::Message> responses;
   raft::Snapshot snapshot{};  ///< empty: none
 };
 
-/// What the members agree on entries for: the raft paper's state machine, as raft sees it. Here it
-/// is the ApplyLoop.
+/// The replicated state machine of the raft paper, as the raft loop sees it. ApplyLoop implements
+/// it.
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
-  /// Entries are committed: applies them, in the order of the calls. Thread: raft.
+  /// Applies committed entries or a snapshot, in the order of the calls. Thread: raft.
   virtual void apply(ApplyJob job) = 0;
-  /// A follower is to get a snapshot: fills the MsgSnap with the state as it is when its turn
-  /// comes, and sends it. False, and nothing taken: not now. Thread: raft.
+  /// Queues a MsgSnap for a follower. When its turn comes, the message is filled with the current
+  /// state and sent. Returns false if the message cannot be queued now. Thread: raft.
   virtual bool send_snapshot(raft::Message message) = 0;
 };
 

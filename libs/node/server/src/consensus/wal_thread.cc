@@ -66,7 +66,8 @@ void WalThread::snapshot_installed(raft::Index index) {
   executor_.post([this, index] {
     wal_->release_to(index);
     if (const auto gone = snapshotter_.release_databases(index); !gone) {
-      logger_.warn("failed to delete received databases", {{"error", gone.error().message}});
+      logger_.warn("failed to delete obsolete snapshot databases (.snap.db files)",
+                   {{"error", gone.error().message}});
     }
   });
 }
@@ -152,8 +153,8 @@ void WalThread::open_gates() {
 void WalThread::write_snapshot(const raft::Snapshot& snapshot) {
   const raft::SnapshotMetadata& meta = snapshot.metadata;
   if (const auto saved = snapshotter_.save(snapshot); !saved) {
-    process_.fatal("can't save the snapshot at index " + std::to_string(meta.index.value()) + ": " +
-                   saved.error().message);
+    process_.fatal("cannot save the snapshot at index " + std::to_string(meta.index.value()) +
+                   ": " + saved.error().message);
   }
   wal_->save_snapshot({meta.index, meta.term}, conf_state_in_log_ ? &meta.conf_state : nullptr);
 }

@@ -40,7 +40,8 @@ std::optional<CorruptionVerdict> judge_hashes(raft::NodeId self, const mvcc::Has
                                               const std::vector<PeerHash>& others) {
   if (before.hash != after.hash && before.current_revision == after.current_revision &&
       before.compact_revision == after.compact_revision) {
-    return CorruptionVerdict{self, "its own hash changed at one revision"};
+    return CorruptionVerdict{self,
+                             "the leader computed two different hashes for the same revision"};
   }
   for (const PeerHash& other : others) {
     if (!other.answer) continue;
@@ -48,18 +49,18 @@ std::optional<CorruptionVerdict> judge_hashes(raft::NodeId self, const mvcc::Has
     if (hash.current_revision > after.current_revision) {
       return CorruptionVerdict{other.member,
                                "revision from follower must be less than or equal to leader's: " +
-                                   std::to_string(hash.current_revision) + ", here " +
+                                   std::to_string(hash.current_revision) + ", leader has " +
                                    std::to_string(after.current_revision)};
     }
     if (hash.compact_revision > after.compact_revision) {
       return CorruptionVerdict{
           other.member, "compact revision from follower must be less than or equal to leader's: " +
-                            std::to_string(hash.compact_revision) + ", here " +
+                            std::to_string(hash.compact_revision) + ", leader has " +
                             std::to_string(after.compact_revision)};
     }
     if (hash.compact_revision == before.compact_revision && hash.hash != before.hash) {
       return CorruptionVerdict{other.member, "same compact revision then hashes must match: " +
-                                                 std::to_string(hash.hash) + ", here " +
+                                                 std::to_string(hash.hash) + ", leader has " +
                                                  std::to_string(before.hash) + ", at revision " +
                                                  std::to_string(before.hash_revision)};
     }

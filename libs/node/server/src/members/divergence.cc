@@ -8,17 +8,17 @@
 namespace truss::server {
 namespace {
 
-/// How a key changed last; zeros where it is missing.
+/// The last change of a key on one member. All fields are zero if the member lacks the key.
 struct StoredChange {
   std::int64_t revision = 0;
-  std::uint32_t record_hash = 0;  ///< of `sub` as well
+  std::uint32_t record_hash = 0;  ///< also covers `sub`
   std::int64_t sub = 0;
 
   friend bool operator==(const StoredChange&, const StoredChange&) = default;
 };
-/// Of each member.
+/// The last change of one key on each member.
 using StoredChanges = std::vector<StoredChange>;
-/// The beginning of a key, and the hash of all of it.
+/// Identifies a key by its first bytes and the hash of the whole key.
 using SlotKeyName = std::pair<std::string, std::uint32_t>;
 
 /// The first key beyond the end of a truncated list: from there on, absence from a list proves
@@ -33,7 +33,7 @@ std::optional<std::string> first_unknown(const std::vector<MemberKeys>& members)
   return first;
 }
 
-std::map<SlotKeyName, StoredChanges> side_by_side(const std::vector<MemberKeys>& members) {
+std::map<SlotKeyName, StoredChanges> changes_by_key(const std::vector<MemberKeys>& members) {
   const auto unknown = first_unknown(members);
   std::map<SlotKeyName, StoredChanges> keys;
   for (std::size_t i = 0; i < members.size(); ++i) {
@@ -47,7 +47,8 @@ std::map<SlotKeyName, StoredChanges> side_by_side(const std::vector<MemberKeys>&
   return keys;
 }
 
-std::optional<StoredChange> held_by_most(const StoredChanges& changes, std::size_t cluster_size) {
+std::optional<StoredChange> majority_change(const StoredChanges& changes,
+                                            std::size_t cluster_size) {
   for (const StoredChange& change : changes) {
     const auto same = std::count(changes.begin(), changes.end(), change);
     if (2 * static_cast<std::size_t>(same) > cluster_size) return change;
@@ -76,15 +77,15 @@ std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& membe
   return out;
 }
 
-std::vector<Divergence> judge_keys(const std::vector<MemberKeys>& members,
-                                   std::size_t cluster_size) {
+std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
+                                         std::size_t cluster_size) {
   std::map<raft::NodeId, std::vector<std::pair<std::int64_t, std::string>>> found;
   std::map<raft::NodeId, std::vector<WrongRecord>> records;
-  for (const auto& [name, changes] : side_by_side(members)) {
+  for (const auto& [name, changes] : changes_by_key(members)) {
     const bool alike = std::equal(changes.begin() + 1, changes.end(), changes.begin());
     if (alike) continue;
     const std::pair<std::int64_t, std::string> key = {first_change(changes), name.first};
-    const auto right = held_by_most(changes, cluster_size);
+    const auto right = majority_change(changes, cluster_size);
     if (!right) found[raft::kNoNode].push_back(key);
     for (std::size_t i = 0; right && i < members.size(); ++i) {
       if (changes[i] == *right) continue;

@@ -7,8 +7,8 @@
 #include "truss/cluster/slots.h"
 #include "truss/raft/types.h"
 
-/// Which keys do members hold differently at one revision, and who of them is wrong? The majority
-/// tells, key by key.
+/// Finds the keys on which members differ at one revision. For each key, the majority decides which
+/// members are wrong.
 namespace truss::server {
 
 struct MemberSlots {
@@ -20,22 +20,23 @@ std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& membe
 
 struct MemberKeys {
   raft::NodeId member;
-  cluster::SlotKeys found;  ///< all of the same slots
+  cluster::SlotKeys found;  ///< every member reports the same slots
 };
-/// A record that a member has stored otherwise than most.
+/// A record that a member stores with a different value than the majority.
 struct WrongRecord {
   std::int64_t revision = 0;
   std::int64_t sub = 0;
-  raft::NodeId right;  ///< who has it as most do
+  raft::NodeId right;  ///< a member that has the majority's value
 };
-/// The keys that a member lacks, has alone, or holds otherwise than most members do.
+/// The keys on which one member differs from the majority: missing, extra or with another value.
 struct Divergence {
-  raft::NodeId member;               ///< kNoNode: no majority agrees, so any may be wrong
-  std::vector<std::string> keys;     ///< their beginnings; those first that changed first
-  std::vector<WrongRecord> records;  ///< of those among them that changed when they should have
+  raft::NodeId member;               ///< kNoNode if no majority agrees, so any member may be wrong
+  std::vector<std::string> keys;     ///< the first bytes of each key, earliest change first
+  std::vector<WrongRecord> records;  ///< the records that have the right revision but a wrong value
 };
-/// \param cluster_size  how many members there are: more than half must agree on a key
-std::vector<Divergence> judge_keys(const std::vector<MemberKeys>& members,
-                                   std::size_t cluster_size);
+/// Compares the members' keys and returns the differences, grouped by the member that is wrong.
+/// \param cluster_size  the number of members; more than half of them must agree on a key
+std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
+                                         std::size_t cluster_size);
 
 }  // namespace truss::server

@@ -6,7 +6,7 @@
 
 namespace truss::server {
 
-/// Makes an empty file, whose being there tells the next start something. Durability: on disk.
+/// Creates an empty marker file for the next start to find. The file is durable on return.
 inline Result<> make_mark(FileSystem& files, const std::string& path) {
   TRUSS_TRY(files.open(path, {.write = true, .create = true}));
   return files.sync_dir(parent_path(path));

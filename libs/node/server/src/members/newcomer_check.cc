@@ -8,18 +8,20 @@
 namespace truss::server {
 namespace {
 
-/// Well within etcdctl's five seconds.
+/// The probe's timeout, well within etcdctl's default timeout of five seconds.
 constexpr Duration kNewcomerTimeout = std::chrono::seconds(2);
-/// Longer than Kubernetes' longest pause between two starts of a pod that fails.
-constexpr Duration kInsistWithin = std::chrono::minutes(10);
+/// A request that is repeated within this time skips the check. The time is longer than Kubernetes'
+/// maximum restart backoff.
+constexpr Duration kOverrideWindow = std::chrono::minutes(10);
 
-/// What speaks against a URL; empty: nothing. A connection that breaks or stays silent does not:
-/// proxies and forwarded ports behave so until the member runs.
-std::string objection_to(const Result<PeerMembers>& answer) {
-  if (answer) return "a member of cluster " + id_text(answer->cluster) + " runs there already";
+/// Returns why a probed URL looks wrong, or an empty string if it may be right. A connection that
+/// breaks or stays silent may be right: proxies and forwarded ports do that until the member runs.
+std::string url_problem(const Result<PeerMembers>& answer) {
+  if (answer)
+    return "a member of cluster " + id_text(answer->cluster) + " is already running at this URL";
   const Error& error = answer.error();
   if (error.code == Code::kNotFound || error.code == Code::kUnknown) {
-    return "what answers there is no peer port; is it the port for clients?";
+    return "the server at this URL is not a peer listener; check that this is not the client port";
   }
   const std::size_t dial = error.message.find("dial tcp ");
   const bool failed = error.code == Code::kUnavailable && dial != std::string::npos;
@@ -39,11 +41,14 @@ void NewcomerCheck::check(const std::vector<std::string>& urls, DoneCallback don
       [this](const std::string& url, Poll::Answer answer) {
         member_.env.queries.members(url, kNewcomerTimeout, std::move(answer));
       },
-      [this, urls, done = std::move(done)](
-          const std::vector<Result<PeerMembers>>& answers) mutable { done(judge(urls, answers)); });
+      [this, urls,
+       done = std::move(done)](const std::vector<Result<PeerMembers>>& answers) mutable {
+        done(check_responses(urls, answers));
+      });
 }
 
-/// A URL that a member has already is left to the log, which refuses it in etcd's words.
+/// Whether the URLs must be probed. A URL that is already in use is not probed, because applying
+/// the change rejects it with etcd's error.
 bool NewcomerCheck::needed(const std::vector<std::string>& urls) {
   const auto members = member_.members();
   for (const Member& known : *members) {
@@ -54,31 +59,34 @@ bool NewcomerCheck::needed(const std::vector<std::string>& urls) {
     }
   }
   const std::lock_guard lock(mutex_);
-  return urls != refused_ || member_.clock().now() - refused_at_ > kInsistWithin;
+  return urls != refused_ || member_.clock().now() - refused_at_ > kOverrideWindow;
 }
 
-/// One URL that may be right is enough.
-Result<> NewcomerCheck::judge(const std::vector<std::string>& urls,
-                              const std::vector<Result<PeerMembers>>& answers) {
+/// Accepts the new member if at least one of its URLs may be right.
+Result<> NewcomerCheck::check_responses(const std::vector<std::string>& urls,
+                                        const std::vector<Result<PeerMembers>>& answers) {
   std::string tried;
   for (std::size_t i = 0; i < urls.size(); ++i) {
-    const std::string objection = objection_to(answers[i]);
-    if (objection.empty()) {
+    const std::string problem = url_problem(answers[i]);
+    if (problem.empty()) {
       member_.logger().warn(
-          "adding a second voter: nothing is written until it runs; if its URL is wrong, restart "
-          "this member once with --force-new-cluster",
+          "adding a second voting member: the cluster accepts no writes until the new member is "
+          "running; if its peer URL is wrong, restart this member once with --force-new-cluster",
           {{"peer-urls", urls}});
       return {};
     }
-    tried += (tried.empty() ? "" : ", ") + urls[i] + " (" + objection + ")";
+    tried += (tried.empty() ? "" : ", ") + urls[i] + " (" + problem + ")";
   }
-  member_.logger().warn("rejecting member add request; its peer URLs look wrong",
-                        {{"tried", tried}});
+  member_.logger().warn(
+      "rejecting member add request; the new member's peer URLs appear to be wrong",
+      {{"tried", tried}});
   const std::lock_guard lock(mutex_);
   refused_ = urls;
   refused_at_ = member_.clock().now();
   return fail(Code::kFailedPrecondition,
-              "etcdserver: member not added, since all writes would wait for it: tried " + tried +
+              "etcdserver: member not added, because its peer URL appears to be wrong and all "
+              "writes would block until the member runs: tried " +
+                  tried +
                   "; correct the URL, add it with --learner, or repeat this request within ten "
                   "minutes to add it anyway");
 }

@@ -8,24 +8,25 @@
 
 namespace truss::server {
 
-/// Asks at the URLs of a second voter before it is added. From then on nothing is committed without
-/// it, not even its removal, so a mistyped URL would end all writes.
+/// Probes the peer URLs of a second voter before it is added. Once it is added, nothing commits
+/// without it, not even its removal, so a mistyped URL would block all writes.
 ///
-/// A member is started after it was added: a host that refuses the connection is as it should be.
-/// And since a host may come into being only afterwards, a repeated request passes.
+/// A member is started after it has been added, so a refused connection is expected and passes. A
+/// host may also be created only afterwards, so a repeated request always passes.
 ///
 /// Thread: any.
 class NewcomerCheck {
  public:
   explicit NewcomerCheck(const ThisMember& member) : member_(member) {}
 
-  /// Calls `done` once, maybe inside the call. Errors: kFailedPrecondition with what was tried.
+  /// Calls `done` once, possibly inside the call. Errors: kFailedPrecondition, listing each URL and
+  /// what is wrong with it.
   void check(const std::vector<std::string>& urls, DoneCallback done);
 
  private:
   bool needed(const std::vector<std::string>& urls);
-  Result<> judge(const std::vector<std::string>& urls,
-                 const std::vector<Result<PeerMembers>>& answers);
+  Result<> check_responses(const std::vector<std::string>& urls,
+                           const std::vector<Result<PeerMembers>>& answers);
 
   const ThisMember& member_;
   std::mutex mutex_;  ///< guards those below

@@ -7,7 +7,7 @@
 
 namespace truss::server {
 
-/// Paths of a data directory. Format: architecture of `<data-dir>/member/{snap,wal}`.
+/// The paths inside a data directory, which has etcd's layout: `<data-dir>/member/{snap,wal}`.
 struct DataDir {
   explicit DataDir(const Config& config)
       : data(config.data_dir),

@@ -36,7 +36,7 @@ class PeerPoll final : public std::enable_shared_from_this<PeerPoll<T>> {
       : members_(std::move(members)),
         question_(std::move(question)),
         done_(std::move(done)),
-        answers_(members_.size(), fail(Code::kUnavailable, "it has no peer URL")),
+        answers_(members_.size(), fail(Code::kUnavailable, "the member has no peer URL")),
         open_(members_.size()) {}
 
  private:

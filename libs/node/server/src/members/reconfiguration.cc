@@ -14,10 +14,10 @@ constexpr Duration kHealthInterval = std::chrono::seconds(5);
 std::size_t quorum(std::size_t voters) { return voters / 2 + 1; }
 
 template <class Test>
-std::vector<std::string> ids_unless(const std::vector<Member>& members, Test is_fine) {
+std::vector<std::string> ids_unless(const std::vector<Member>& members, Test passes) {
   std::vector<std::string> ids;
   for (const Member& member : members) {
-    if (!is_fine(member)) ids.push_back(id_text(member.id));
+    if (!passes(member)) ids.push_back(id_text(member.id));
   }
   return ids;
 }
@@ -33,8 +33,8 @@ Reconfiguration::Reconfiguration(std::vector<Member> members, raft::NodeId self,
   }
 }
 
-/// 3.4.23 wants every voter connected; later releases a quorum of the larger cluster, in which the
-/// new member is down.
+/// etcd 3.4.23 requires every voter to be connected. Later releases require a quorum of the
+/// enlarged cluster, counting the new member as down.
 Result<> Reconfiguration::may_add(bool learner) const {
   const std::size_t voters = voters_.size();
   const bool one_of_one = started() == 1 && voters == 1;
@@ -57,13 +57,13 @@ Result<> Reconfiguration::may_remove(raft::NodeId id) const {
   return require_connected(connected() >= quorum(remaining) + 1, "remove");
 }
 
-/// The learner counts as one more voter, and as started.
+/// The promoted learner is counted as an additional voter that has started.
 Result<> Reconfiguration::may_promote() const {
   return require_started(started() + 1 >= quorum(voters_.size() + 1), "promote");
 }
 
-Result<> Reconfiguration::require_started(bool fine, std::string_view request) const {
-  if (fine) return {};
+Result<> Reconfiguration::require_started(bool satisfied, std::string_view request) const {
+  if (satisfied) return {};
   const auto missing = ids_unless(voters_, [](const Member& m) { return m.started(); });
   logger_.warn("rejecting member " + std::string(request) +
                    " request; too few started voters would be left for a quorum",
@@ -71,12 +71,13 @@ Result<> Reconfiguration::require_started(bool fine, std::string_view request) c
   return Unexpected(errors::member_not_enough_started());
 }
 
-Result<> Reconfiguration::require_connected(bool fine, std::string_view request) const {
-  if (fine) return {};
+Result<> Reconfiguration::require_connected(bool satisfied, std::string_view request) const {
+  if (satisfied) return {};
   const auto missing = ids_unless(voters_, [this](const Member& m) { return is_connected(m); });
-  logger_.warn("rejecting member " + std::string(request) +
-                   " request; too few voters have been connected for five seconds",
-               {{"voters", std::uint64_t{voters_.size()}}, {"not-connected", missing}});
+  logger_.warn(
+      "rejecting member " + std::string(request) +
+          " request; too few voters have been connected to this member for at least five seconds",
+      {{"voters", std::uint64_t{voters_.size()}}, {"not-connected", missing}});
   return Unexpected(errors::unhealthy());
 }
 

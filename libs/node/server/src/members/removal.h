@@ -8,16 +8,16 @@
 
 namespace truss::server {
 
-/// The end of a member that was removed from the cluster for good: its owner hears of it once.
+/// Notifies the server's owner, once, that this member was permanently removed from the cluster.
 /// Thread: any.
 class Removal {
  public:
-  /// `executor` runs what the owner wants done.
+  /// `executor` runs the owner's callback.
   Removal(const ThisMember& member, Executor& executor) : member_(member), executor_(executor) {}
 
-  /// Tells the owner, `after` a delay, that this member was removed.
+  /// Logs the removal and notifies the owner after the delay `after`.
   void leave(std::string_view why, Duration after) {
-    member_.logger().warn("this member was removed from the cluster for good; stopping",
+    member_.logger().warn("this member was permanently removed from the cluster; stopping",
                           {{"local-member-id", id_text(member_.id)}, {"reason", why}});
     executor_.post_at(member_.clock().now() + after, [this] { removed_.notify(); });
   }

@@ -6,7 +6,8 @@
 namespace truss::server {
 namespace {
 
-/// 3.4 can't read a log record of 10 MiB; the rest is room for the entry around the request.
+/// etcd 3.4 cannot read a WAL record of 10 MiB. The 1024 bytes are for the entry around the
+/// request.
 constexpr std::uint32_t k34MaxRequestBytes = (10U << 20) - 1024;
 
 Config fit_for(CompatLevel level, Config config) {

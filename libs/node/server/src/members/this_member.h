@@ -12,11 +12,10 @@
 
 namespace truss::server {
 
-/// The member that this server is, as each of its parts sees it: how it was configured, who it is,
-/// where it stands, who else is there, and all outside that it touches. Outlives the parts.
-/// Thread: any, where nothing else is said.
+/// The state that all parts of the server share: configuration, IDs, raft status, membership and
+/// the environment. It outlives those parts. Thread: any, unless stated otherwise.
 struct ThisMember {
-  /// More heartbeat intervals than this between two ticks of raft, and the member slept.
+  /// If more heartbeat intervals than this pass between two raft ticks, the process was suspended.
   static constexpr int kTicksOfGap = 3;
 
   ThisMember(Config configured, const Environment& environment, raft::NodeId self,
@@ -26,9 +25,9 @@ struct ThisMember {
   Logger& logger() const { return env.logger; }
   std::shared_ptr<const std::vector<Member>> members() const { return membership.members(); }
   std::vector<Member> other_members() const;
-  /// For a question to a peer that isn't urgent: as long as a peer may take to be dialled.
+  /// The timeout for a non-urgent query to a peer. It equals the peer dial timeout.
   Duration poll_timeout() const { return std::chrono::seconds(1) + config.election_timeout; }
-  /// Its ticks have run for two election time-outs.
+  /// Whether raft has ticked without interruption for the last two election timeouts.
   bool awake() const;
 
   const Config config;
@@ -40,7 +39,7 @@ struct ThisMember {
   RequestIds request_ids;
   LiveStatus status;
   Membership membership;
-  std::atomic<bool> stopping{false};  ///< takes no more requests
+  std::atomic<bool> stopping{false};  ///< once set, new requests are rejected
 };
 
 }  // namespace truss::server

@@ -8,10 +8,10 @@
 
 namespace truss::server {
 
-/// Something that happens once, and who wants to hear of it. Thread: any.
+/// A one-time event with callbacks. Thread: any.
 class Notification {
  public:
-  /// Runs `then` when it happens, or at once if it has.
+  /// Runs `then` when the event occurs, or immediately if it has already occurred.
   void when_notified(Task then) {
     {
       const std::lock_guard lock(mutex_);
@@ -19,7 +19,7 @@ class Notification {
     }
     then();
   }
-  /// It happened; only the first time counts.
+  /// Signals the event and runs the waiting callbacks. Later calls have no effect.
   void notify() {
     std::vector<Task> waiting;
     {

@@ -3,8 +3,8 @@
 namespace truss::server {
 namespace {
 
-/// Both forms that hold a v2 request begin with its id or with itself: few entries need a closer
-/// look.
+/// A cheap filter that avoids decoding most entries. Both encodings of a v2 request start with the
+/// tag of either the request ID or the request itself.
 bool may_be_legacy(const raft::Entry& entry) {
   if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return false;
   const char first = entry.data.view().front();
@@ -25,14 +25,13 @@ Result<> refuse_v2_keys(const std::vector<raft::Entry>& entries, const std::stri
     const auto request = decode_log_request(entry.data.view());
     const auto* legacy = request ? std::get_if<LegacyRequest>(&request->op) : nullptr;
     if (legacy == nullptr || !writes_v2_key(*legacy)) continue;
-    return fail(
-        Code::kFailedPrecondition,
-        where + ": log entry " + std::to_string(entry.index.value()) + " of term " +
-            std::to_string(entry.term.value()) + " writes the v2 key " + legacy->path +
-            ", and releases since 3.6 keep no v2 keys; delete them with etcd 3.5 and let "
-            "it write a snapshot, or restore a snapshot that was saved with `etcdctl "
-            "snapshot save`: it has the v3 keys alone (etcd: detected disallowed v2 WAL for "
-            "stage --v2-deprecation=write-only)");
+    return fail(Code::kFailedPrecondition,
+                where + ": log entry " + std::to_string(entry.index.value()) + " of term " +
+                    std::to_string(entry.term.value()) + " writes the v2 key " + legacy->path +
+                    ", but compatibility level 3.6 and later do not support v2 keys; either delete "
+                    "the v2 keys with etcd 3.5 and let it write a snapshot, or restore a snapshot "
+                    "from `etcdctl snapshot save`, which contains only the v3 keys (etcd: detected "
+                    "disallowed v2 WAL for stage --v2-deprecation=write-only)");
   }
   return {};
 }

@@ -6,15 +6,15 @@
 #include "requests/log_request.h"
 #include "truss/raft/types.h"
 
-/// What clients of the v2 API left in the log of an etcd with `--enable-v2`: this member has no v2
-/// store to keep it in.
+/// Detects v2 API writes in a log from an etcd that ran with `--enable-v2`. Truss has no v2 store
+/// to apply them to.
 namespace truss::server {
 
 /// Whether the request writes a key, user or role of the v2 API.
 bool writes_v2_key(const LegacyRequest& request);
 
-/// Releases since 3.6 refuse a log that has such a request after its snapshot. Errors:
-/// kFailedPrecondition, naming the first.
+/// Fails with kFailedPrecondition if an entry writes a v2 key, and names the first such entry. etcd
+/// 3.6 and later also reject a log that has such an entry after its snapshot.
 Result<> refuse_v2_keys(const std::vector<raft::Entry>& entries, const std::string& where);
 
 }  // namespace truss::server

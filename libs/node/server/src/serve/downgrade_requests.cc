@@ -6,7 +6,7 @@
 namespace truss::server {
 namespace {
 
-/// `3.5.1` or `3.5`, without its patch.
+/// Parses `3.5.1` or `3.5` and drops the patch number.
 std::optional<Version> target_of(const std::string& text) {
   auto version = parse_version(text);
   if (!version) version = parse_version(text + ".0");
@@ -33,7 +33,7 @@ void DowngradeRequests::downgrade(DowngradeAction action, const std::string& ver
         if (!read) return done(Unexpected(std::move(read).error()));
         const std::string present = shown(member_.membership.version(), member_.level);
         const auto allowed = check(action, target);
-        // Since 3.6 there is nothing wrong with ending what has not begun.
+        // From 3.6 on, cancelling succeeds even if no downgrade is in progress.
         const bool done_already = !allowed && cancels && member_.level >= CompatLevel::k36;
         if (!allowed && !done_already) return done(Unexpected(allowed.error()));
         if (done_already || action == DowngradeAction::kValidate) return done(present);

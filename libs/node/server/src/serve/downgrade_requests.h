@@ -6,7 +6,7 @@
 
 namespace truss::server {
 
-/// Going back to the release before. Thread: any.
+/// Serves requests to downgrade the cluster to the previous release. Thread: any.
 /// Source: etcdserver/v3_server.go, etcdserver/version.
 class DowngradeRequests final : public Downgrades {
  public:
@@ -14,9 +14,9 @@ class DowngradeRequests final : public Downgrades {
       : member_(member), proposer_(proposer) {}
 
   void downgrade(DowngradeAction action, const std::string& version, VersionCallback done) override;
-  /// Whether a downgrade is on, after a linearizable read.
+  /// Reports whether a downgrade is in progress, after a linearizable read.
   void enabled(absl::AnyInvocable<void(Result<bool>)> done);
-  /// Tells all members that the cluster goes back to `target`, or with an empty one that it stays.
+  /// Replicates the start of a downgrade to `target`, or the end of one if `target` is empty.
   void set(const std::string& target, ApplyCallback done);
 
  private:

@@ -27,14 +27,15 @@ bool is_not_found(const Error& error) {
   return mvcc::errors::is(error, mvcc::errors::lease_not_found());
 }
 
-/// While leadership moves another round finds the one who knows.
-std::optional<Error> verdict_here(const Error& error) {
+/// Returns the error if it is final. After a leader change it returns nullopt, so that the request
+/// is retried.
+std::optional<Error> final_local_error(const Error& error) {
   if (mvcc::errors::is(error, mvcc::errors::not_primary_lessor())) return std::nullopt;
   if (error == errors::leader_changed()) return std::nullopt;
   return error;
 }
 
-std::optional<Error> verdict_there(const Error& error) {
+std::optional<Error> final_remote_error(const Error& error) {
   if (error.code == Code::kNotFound) return mvcc::errors::lease_not_found();
   return std::nullopt;
 }
@@ -47,7 +48,7 @@ lease::LeaseInfo info_of(cluster::PeerLease lease) {
           .keys = std::move(lease.keys)};
 }
 
-/// What goes back over HTTP.
+/// Converts a result's error to the one that a peer expects over HTTP.
 template <class T>
 Result<T> for_peer(Result<T> answer) {
   if (answer) return answer;
@@ -82,11 +83,11 @@ void LeaseRequests::revoke_expired(lease::LeaseId id, ApplyCallback done) {
 
 void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
-  // Nearly always nobody else need be asked, no other thread either.
-  if (member_.status.is_leader && surely_leads()) {
+  // Fast path: almost every renewal needs neither another member nor another thread.
+  if (member_.status.is_leader && is_certainly_leader()) {
     if (const auto ttl = p_.lessor.renew_simply(lease::LeaseId{id})) return done(*ttl);
   }
-  auto told = [done = std::move(done)](Result<std::int64_t> ttl) mutable {
+  auto respond = [done = std::move(done)](Result<std::int64_t> ttl) mutable {
     if (!ttl && is_not_found(ttl.error())) ttl = 0;
     done(std::move(ttl));
   };
@@ -96,9 +97,9 @@ void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
   question.there = [this, id](const std::string& url, Duration timeout, Ask::Callback answer) {
     member_.env.queries.lease_renew(url, id, timeout, std::move(answer));
   };
-  question.final_here = verdict_here;
-  question.final_there = verdict_there;
-  Ask::begin(member_, p_.executor, std::move(question), std::move(told));
+  question.final_here = final_local_error;
+  question.final_there = final_remote_error;
+  Ask::begin(member_, p_.executor, std::move(question), std::move(respond));
 }
 
 void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
@@ -107,19 +108,20 @@ void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
   });
 }
 
-/// Whether a renewal may be answered without asking a quorum. A cut-off leader steps down within
-/// two election time-outs, and its successor restarts every lease with a time-out to spare, so what
-/// it promised holds. That fails only if this process was suspended, or has entries yet to apply.
-/// Source: the thought of EtcdServer.ensureLeadership, which trusts the first tick after a stop.
-bool LeaseRequests::surely_leads() const {
+/// Whether a renewal may be confirmed without asking a quorum. A partitioned leader steps down
+/// within two election timeouts, and its successor restarts every lease with one extra timeout, so
+/// the confirmed TTL holds. This fails only if the process was suspended or has unapplied entries.
+/// Source: the idea of EtcdServer.ensureLeadership, which however trusts the first tick after a
+/// pause.
+bool LeaseRequests::is_certainly_leader() const {
   return member_.awake() && member_.status.applied >= member_.status.committed;
 }
 
-/// The leader may have been deposed without knowing: in doubt it asks a quorum.
+/// The leader may have been replaced without knowing it, so it asks a quorum when in doubt.
 void LeaseRequests::renew_here(std::int64_t id, TtlCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
-  if (surely_leads()) return finish_renewal(id, std::move(done));
+  if (is_certainly_leader()) return finish_renewal(id, std::move(done));
   p_.proposer.linearizable_read_notify([this, id, done = std::move(done)](Result<> read) mutable {
     if (!read) return done(Unexpected(std::move(read).error()));
     finish_renewal(id, std::move(done));
@@ -160,8 +162,8 @@ void LeaseRequests::time_to_live(std::int64_t id, bool keys, LeaseCallback done)
           answer(std::move(lease).map(info_of));
         });
   };
-  question.final_here = verdict_here;
-  question.final_there = verdict_there;
+  question.final_here = final_local_error;
+  question.final_there = final_remote_error;
   Ask::begin(member_, p_.executor, std::move(question), std::move(done));
 }
 
@@ -171,7 +173,8 @@ void LeaseRequests::time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallb
   });
 }
 
-/// Reads first if this member is behind: the lease may have been granted through another one.
+/// Does a linearizable read first if entries are unapplied, because the lease may have just been
+/// granted through another member.
 void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
@@ -184,7 +187,7 @@ void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
       });
 }
 
-/// The remaining time is right on the primary only, and stays so if it still is afterwards.
+/// Only the primary lessor knows the remaining TTL, so check that role before and after reading.
 void LeaseRequests::finish_look_up(std::int64_t id, bool keys, LeaseCallback done) {
   if (!p_.lessor.is_primary()) return done(Unexpected(mvcc::errors::not_primary_lessor()));
   auto info = p_.lessor.time_to_live(lease::LeaseId{id}, keys);

@@ -8,12 +8,13 @@
 
 namespace truss::server {
 
-/// Leases: granted and revoked by the log, renewed and looked up by the leader. Thread: any.
+/// Serves lease requests. Grants and revocations go through the log; the leader handles renewals
+/// and lookups. Thread: any.
 class LeaseRequests final : public Leases {
  public:
   struct Parts {
     ThisMember& member;
-    Executor& executor;  ///< asks the leader
+    Executor& executor;  ///< runs requests to the leader
     Proposer& proposer;
     lease::Lessor& lessor;
     const auth::AuthStore& auth_store;
@@ -25,19 +26,21 @@ class LeaseRequests final : public Leases {
   void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) override;
   void renew(std::int64_t id, TtlCallback done) override;
   void time_to_live(std::int64_t id, bool keys, LeaseCallback done) override;
-  /// For a peer that takes this member for the leader: answered here or not at all.
+  /// Serve a request that a peer forwarded to this member as the leader. It is never forwarded
+  /// again.
   void renew_for_peer(std::int64_t id, TtlCallback done);
   void time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done);
 
-  /// On nobody's behalf: its time is over.
+  /// Revokes an expired lease, acting as root if authentication is enabled.
   void revoke_expired(lease::LeaseId id, ApplyCallback done);
 
  private:
-  /// As the leader. Errors: also mvcc's lease_not_found and not_primary_lessor.
+  /// Renews a lease as the leader. Errors include mvcc's lease_not_found and not_primary_lessor.
   void renew_here(std::int64_t id, TtlCallback done);
   void finish_renewal(std::int64_t id, TtlCallback done);
-  bool surely_leads() const;
-  /// As the leader. Errors: lease_not_found, not_primary_lessor; those of a read.
+  bool is_certainly_leader() const;
+  /// Looks up a lease as the leader. Errors: lease_not_found, not_primary_lessor, and those of a
+  /// linearizable read.
   void look_up(std::int64_t id, bool keys, LeaseCallback done);
   void finish_look_up(std::int64_t id, bool keys, LeaseCallback done);
 

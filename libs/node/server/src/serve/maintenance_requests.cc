@@ -13,7 +13,7 @@ void MaintenanceRequests::raft_status(RaftCallback done) {
 }
 
 void MaintenanceRequests::defragment(DoneCallback done) {
-  // std::function wants copies; the callback can't be copied.
+  // std::function must be copyable, but the callback is not.
   auto shared = std::make_shared<OnceCallback<void>>(std::move(done));
   p_.backend.defragment([shared](Result<> result) { (*shared)(std::move(result)); });
 }

@@ -7,13 +7,13 @@
 
 namespace truss::server {
 
-/// What operators ask of this one member. Thread: any.
+/// Serves this member's status and maintenance requests. Thread: any.
 class MaintenanceRequests final : public Maintenance {
  public:
   struct Parts {
     ThisMember& member;
-    Executor& executor;          ///< reads the whole database
-    Executor& backend_executor;  ///< the only one that writes it
+    Executor& executor;          ///< runs scans of the whole database
+    Executor& backend_executor;  ///< the only executor that writes the database
     const Waiters& waiters;
     const Alarms& alarms;
     const Quota& quota;

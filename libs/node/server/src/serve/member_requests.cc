@@ -22,7 +22,8 @@ bool contains(const Error& error, const Error& text) {
   return error.message.find(text.message) != std::string::npos;
 }
 
-/// Of `POST /members/promote/<id>`. 412 stands for two errors: the body tells them apart.
+/// Maps a failure of `POST /members/promote/<id>` to the client's error, or to nullopt for a retry.
+/// Status 412 stands for two errors, which differ in the response body.
 std::optional<Error> promote_verdict(const Error& error) {
   if (error.code == Code::kNotFound) return errors::member_not_found();
   if (error.code == Code::kDeadlineExceeded) return errors::timeout();
@@ -33,7 +34,7 @@ std::optional<Error> promote_verdict(const Error& error) {
 
 }  // namespace
 
-/// What the strict checks look at, as of now.
+/// Returns the current state that the strict reconfiguration checks examine.
 Reconfiguration MemberRequests::reconfiguration() const {
   return {*member_.members(),    member_.id,    member_.env.transport,
           member_.clock().now(), member_.level, member_.logger()};
@@ -50,7 +51,7 @@ void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, Apply
     return propose_add(std::move(peer_urls), learner, std::move(done));
   }
   newcomers_.check(peer_urls, [this, peer_urls, done = std::move(done)](Result<> fit) mutable {
-    if (fit) fit = reconfiguration().may_add(false);  // another may have been added meanwhile
+    if (fit) fit = reconfiguration().may_add(false);  // a member may have been added meanwhile
     if (!fit) return done(Unexpected(std::move(fit).error()));
     propose_add(std::move(peer_urls), false, std::move(done));
   });
@@ -70,8 +71,8 @@ void MemberRequests::propose_add(std::vector<std::string> peer_urls, bool learne
                       std::move(done));
 }
 
-/// An unknown id is not refused here: it may have been added by an entry that this member has yet
-/// to apply.
+/// An unknown ID is not rejected here, because an entry that this member has not applied yet may
+/// have added it.
 void MemberRequests::remove(raft::NodeId id, ApplyCallback done) {
   if (member_.config.strict_reconfig_check) {
     if (auto allowed = reconfiguration().may_remove(id); !allowed) {
@@ -92,7 +93,7 @@ void MemberRequests::update(raft::NodeId id, std::vector<std::string> peer_urls,
 
 // --- Promotion -------------------------------------------------------------------------------
 
-/// Only the leader knows how far the learner is.
+/// Forwards the request to the leader, because only the leader knows the learner's progress.
 void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   using Ask = LeaderRequest<ApplyResponse>;
@@ -117,7 +118,8 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
   Ask::begin(member_, p_.executor, std::move(question), std::move(done));
 }
 
-/// Reads first: the learner may have been added by an entry that this member has yet to apply.
+/// Does a linearizable read first if entries are unapplied, because one of them may add the
+/// learner.
 void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done) {
   auto promote = [this, id, done = OnceCallback<ApplyResponse>(std::move(done))]() mutable {
     if (auto ready = check_learner(id); !ready) {
@@ -173,7 +175,7 @@ void MemberRequests::move_leader(raft::NodeId target, DoneCallback done) {
 
 void MemberRequests::hand_over(Executor& executor) {
   const auto list = member_.members();
-  // A leader that removed itself can't hand over: the others elect one when it is gone.
+  // A leader that removed itself cannot transfer leadership. The others hold an election instead.
   if (!member_.status.is_leader || find_member(*list, member_.id) == nullptr) return;
   raft::NodeId target = raft::kNoNode;
   MonoTime longest = MonoTime::max();

@@ -9,12 +9,12 @@
 
 namespace truss::server {
 
-/// Changes of who is in the cluster, and of who leads it. Thread: any.
+/// Serves membership changes and leadership transfers. Thread: any.
 class MemberRequests final : public Cluster {
  public:
   struct Parts {
     ThisMember& member;
-    Executor& executor;  ///< asks the leader
+    Executor& executor;  ///< runs requests to the leader
     Proposer& proposer;
     RaftLoop& raft;
     const mvcc::Store& store;
@@ -27,8 +27,8 @@ class MemberRequests final : public Cluster {
   void promote(raft::NodeId id, ApplyCallback done) override;
   void move_leader(raft::NodeId target, DoneCallback done) override;
 
-  /// A leader that stops hands over to the voter that has been connected longest, and waits for it
-  /// on the calling thread; `executor` is only what it waits by.
+  /// Called on shutdown. If this member is the leader, transfers leadership to the voter that has
+  /// been connected longest. Blocks the calling thread; `executor` is used only for waiting.
   void hand_over(Executor& executor);
 
  private:

@@ -5,8 +5,9 @@
 namespace truss::server {
 namespace {
 
-/// Peers match on the texts of etcd's inner layers, not on those that clients get.
-Error in_words_of_peers(Error error) {
+/// Rewrites an error to etcd's internal text, which peers match on and which differs from the
+/// client-facing text.
+Error to_peer_error(Error error) {
   constexpr std::string_view kPrefix = "etcdserver: ";
   if (error == errors::member_not_found()) error.message = "membership: ID not found";
   if (error == errors::member_not_learner())
@@ -35,7 +36,7 @@ void PeerRequests::lease_time_to_live(std::int64_t id, bool keys, Done<cluster::
 
 void PeerRequests::promote(raft::NodeId id, Done<std::vector<Member>> done) {
   p_.cluster.promote(id, [done = std::move(done)](Result<ApplyResponse> answer) mutable {
-    if (!answer) return done(Unexpected(in_words_of_peers(answer.error())));
+    if (!answer) return done(Unexpected(to_peer_error(answer.error())));
     const auto* changed = std::get_if<MembersResult>(&answer->result);
     done(changed != nullptr ? changed->members : std::vector<Member>());
   });
@@ -43,12 +44,12 @@ void PeerRequests::promote(raft::NodeId id, Done<std::vector<Member>> done) {
 
 void PeerRequests::hash_kv(std::int64_t revision, Done<PeerHashKv> done) {
   p_.maintenance.hash_kv(revision, [done = std::move(done)](Result<mvcc::HashKv> h) mutable {
-    if (!h) return done(Unexpected(in_words_of_peers(h.error())));
+    if (!h) return done(Unexpected(to_peer_error(h.error())));
     done(PeerHashKv{h->current_revision, h->hash, h->compact_revision, h->hash_revision});
   });
 }
 
-/// A disk that is too small should show before the transfer, not at its end.
+/// Checks the free space first, so that a transfer fails at its start and not at its end.
 Result<std::unique_ptr<snap::DbReceiver>> PeerRequests::receive_db(
     std::optional<std::uint64_t> size_bytes) {
   const Environment& env = p_.member.env;
@@ -56,8 +57,8 @@ Result<std::unique_ptr<snap::DbReceiver>> PeerRequests::receive_db(
   if (const auto room = env.free_bytes ? env.free_bytes(dir) : std::nullopt;
       room && size_bytes > room) {
     return fail(Code::kResourceExhausted, dir + ": no space left on device for a database of " +
-                                              std::to_string(*size_bytes) + " bytes, " +
-                                              std::to_string(*room) + " are free");
+                                              std::to_string(*size_bytes) + " bytes; only " +
+                                              std::to_string(*room) + " bytes are free");
   }
   TRUSS_ASSIGN(auto receiver, snap::DbReceiver::create(env.files, dir, size_bytes));
   receiver->write_on(env.runtime.make_executor("snapshot-in"));

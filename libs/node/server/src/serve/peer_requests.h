@@ -7,7 +7,7 @@
 
 namespace truss::server {
 
-/// What other members ask of this one outside of raft. Thread: any.
+/// Serves the requests of other members that are not raft messages. Thread: any.
 class PeerRequests final : public cluster::LocalMember {
  public:
   struct Parts {

@@ -10,10 +10,10 @@
 namespace truss::server {
 namespace {
 
-/// Entries that may be committed and not yet applied before new requests are refused.
+/// New requests are rejected while more than this many committed entries are waiting to be applied.
 constexpr std::uint64_t kMaxApplyLag = 5000;
 
-/// Whether NOSPACE keeps a member of that level from applying it.
+/// Whether a member at `level` rejects the operation while the NOSPACE alarm is active.
 bool takes_space(Op op, ByteView body, CompatLevel level) {
   if (op != Op::kTxn) return op == Op::kPut || op == Op::kLeaseGrant;
   const auto txn = decode_txn_request(body);
@@ -39,8 +39,9 @@ void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCall
   submit(id, std::move(data), std::move(done));
 }
 
-/// Puts that are refused when they are applied would still fill everybody's log. The read shows
-/// whether the alarm was just ended through another member. Other refusals come first, as in etcd.
+/// Rejects a write before it is logged, because writes that fail only when applied would still fill
+/// every member's log. The read shows whether the alarm was just cleared through another member. As
+/// in etcd, other errors take precedence.
 void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done) {
   linearizable_read_notify(
       [this, id, data = std::move(data), done = std::move(done)](const Result<>& current) mutable {
@@ -73,8 +74,9 @@ void Proposer::propose(raft::ConfChange change, ApplyCallback&& done) {
   p_.raft.propose(std::move(change));
 }
 
-/// A put costs at most 256 bytes more than its encoding, which has two bytes or more. So 129 times
-/// the request's size bounds its cost, and only near the quota need it be decoded.
+/// A put costs at most 256 bytes more than its encoding, which is at least two bytes long. The cost
+/// is therefore at most 129 times the request's size, so the request is decoded only near the
+/// quota.
 bool Proposer::has_space(Op op, ByteView body) const {
   if (op != Op::kPut && op != Op::kTxn && op != Op::kLeaseGrant) return true;
   if (p_.quota.available(static_cast<std::int64_t>(body.size()) * 129 + 256)) return true;
@@ -121,7 +123,8 @@ Error Proposer::timeout_error(MonoTime since) const {
   return stayed_connected(leader, since) ? errors::timeout() : errors::timeout_connection_lost();
 }
 
-/// Whether this member has been connected since then to the leader, or as leader to a quorum.
+/// Whether this member has been connected to the leader since `since` or, as the leader, to a
+/// quorum.
 bool Proposer::stayed_connected(raft::NodeId leader, MonoTime since) const {
   const auto connected = [&](raft::NodeId id) {
     const MonoTime active = member_.env.transport.active_since(id);

@@ -10,8 +10,8 @@
 
 namespace truss::server {
 
-/// Brings requests into the log, and answers each once it is applied; lets reads wait until all
-/// that was answered before them is. Thread: any.
+/// Proposes requests to the raft log and responds to each when it has been applied. Also delays
+/// linearizable reads until all previously acknowledged writes are applied. Thread: any.
 class Proposer final : public Kv {
  public:
   struct Parts {
@@ -26,18 +26,18 @@ class Proposer final : public Kv {
   using Kv::propose;
   void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) override;
   std::uint64_t next_request_id() override { return member_.request_ids.next(); }
-  /// A membership change.
+  /// Proposes a membership change.
   void propose(raft::ConfChange change, ApplyCallback&& done);
-  /// Ready bytes of an entry, with a request id of their own. `limited`: refuses what is larger
-  /// than a request may be.
+  /// Proposes an encoded entry that already contains the request ID `id`. If `limited` is true, an
+  /// entry larger than the maximum request size is rejected.
   void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true);
   void linearizable_read_notify(DoneCallback done) override;
 
   /// Raises NOSPACE for this member, then runs `done`.
   void raise_no_space(Task done);
-  /// Raises CORRUPT for a member, up to level 3.5 for nobody in particular.
+  /// Raises the CORRUPT alarm for `member`. Up to level 3.5, the alarm names no member.
   void raise_corrupt(raft::NodeId member);
-  /// What a client hears of a request made at `since` that was not answered in time.
+  /// Returns the error for a request that was made at `since` and has timed out.
   Error timeout_error(MonoTime since) const;
 
  private:

@@ -15,8 +15,9 @@ bool has_record(const StoredRecords& all, const StoredRecord& record) {
   return std::find(all.records.begin(), all.records.end(), record) != all.records.end();
 }
 
-/// \param answers  one of every other member
-StoredRecords stored_by_most(const std::vector<Result<StoredRecords>>& answers) {
+/// Returns the records that a majority of the cluster stores identically.
+/// \param answers  one response from each other member
+StoredRecords majority_records(const std::vector<Result<StoredRecords>>& answers) {
   const std::size_t cluster_size = answers.size() + 1;
   StoredRecords out;
   for (const auto& answer : answers) {
@@ -34,25 +35,27 @@ StoredRecords stored_by_most(const std::vector<Result<StoredRecords>>& answers) 
 
 void log_replacement(Logger& logger, const StoredRecord& record) {
   const auto kv = schema::decode_key_value(record.value);
-  if (!kv) return;  // the store has taken none such
+  if (!kv) return;  // the store never accepts an undecodable record
   std::string key;
   append_printable(key, kv->key.substr(0, cluster::StoredKey::kShownBytes));
-  logger.warn("replaced a stored value by the one that most members have",
+  logger.warn("repaired a stored value by replacing it with the majority's value",
               {{"key", key}, {"revision", kv->mod_revision}});
 }
 
 }  // namespace
 
-void RecordFetch::begin(StoredRecords doubted, AnswerCallback<StoredRecords> done) {
-  if (done_) return done(fail(Code::kUnavailable, "other records are being fetched"));
+void RecordFetch::begin(StoredRecords suspect, AnswerCallback<StoredRecords> done) {
+  if (done_) return done(fail(Code::kUnavailable, "another record repair is in progress"));
   done_ = std::move(done);
-  for (StoredRecord& record : doubted.records) record.value.clear();
-  // Half of what the leader waits, so that it hears the outcome also if some member is silent.
+  for (StoredRecord& record : suspect.records) record.value.clear();
+  // Wait half as long as the leader does, so that it gets the result even if a member is
+  // unresponsive.
   const Duration timeout = member_.config.request_timeout() / 2;
   PeerPoll<StoredRecords>::begin(
       member_.other_members(),
-      [this, timeout, wanted = std::move(doubted)](const std::string& url, auto reply) {
-        member_.env.queries.stored_records(url, member_.cluster, wanted, timeout, std::move(reply));
+      [this, timeout, requested = std::move(suspect)](const std::string& url, auto reply) {
+        member_.env.queries.stored_records(url, member_.cluster, requested, timeout,
+                                           std::move(reply));
       },
       [this](std::vector<Result<StoredRecords>> answers) {
         executor_.post([this, all = std::move(answers)] { take(all); });
@@ -60,7 +63,7 @@ void RecordFetch::begin(StoredRecords doubted, AnswerCallback<StoredRecords> don
 }
 
 void RecordFetch::take(const std::vector<Result<StoredRecords>>& answers) {
-  const StoredRecords agreed = stored_by_most(answers);
+  const StoredRecords agreed = majority_records(answers);
   if (agreed.records.empty()) return finish(agreed, StoredRecords{});
   store_.replace_records(agreed, [this, agreed](Result<StoredRecords> taken) {
     executor_.post([this, agreed, outcome = std::move(taken)] { finish(agreed, outcome); });
@@ -69,8 +72,10 @@ void RecordFetch::take(const std::vector<Result<StoredRecords>>& answers) {
 
 void RecordFetch::finish(const StoredRecords& agreed, Result<StoredRecords> taken) {
   if (taken && taken->records.empty()) {
-    member_.logger().warn("kept records that a peer called wrong: no majority has other values",
-                          {});
+    member_.logger().warn(
+        "did not replace records that a peer reported as wrong, because no majority has different "
+        "values",
+        {});
   }
   for (const StoredRecord& record : agreed.records) {
     if (taken && has_record(*taken, {record.key, {}})) log_replacement(member_.logger(), record);

@@ -8,9 +8,9 @@
 
 namespace truss::server {
 
-/// Mends records that somebody says are wrong here. Whoever reaches the peer port can say so, and
-/// nothing of it is believed: this member asks the others itself, at the URLs that it knows them
-/// by, and takes only what more than half of the cluster has stored alike.
+/// Repairs local records that a peer reports as wrong. Anyone who can reach the peer port can send
+/// such a report, so it is not trusted. This member asks the other members at their stored URLs,
+/// and accepts only values that more than half of the cluster stores identically.
 ///
 /// Lives on: maintenance executor.
 class RecordFetch {
@@ -18,9 +18,10 @@ class RecordFetch {
   RecordFetch(ThisMember& member, Executor& executor, mvcc::Store& store)
       : member_(member), executor_(executor), store_(store) {}
 
-  /// Answers with the keys of those of `doubted` that were replaced; their values are not looked
-  /// at. Errors: kUnavailable while another fetch goes on; the store's.
-  void begin(StoredRecords doubted, AnswerCallback<StoredRecords> done);
+  /// Calls `done` with the keys of the records in `suspect` that were replaced. The values in
+  /// `suspect` are ignored. Errors: kUnavailable while another fetch is in progress, and store
+  /// errors.
+  void begin(StoredRecords suspect, AnswerCallback<StoredRecords> done);
 
  private:
   void take(const std::vector<Result<StoredRecords>>& answers);
@@ -29,7 +30,7 @@ class RecordFetch {
   ThisMember& member_;
   Executor& executor_;
   mvcc::Store& store_;
-  AnswerCallback<StoredRecords> done_;  ///< null: no fetch goes on
+  AnswerCallback<StoredRecords> done_;  ///< null unless a fetch is in progress
 };
 
 }  // namespace truss::server

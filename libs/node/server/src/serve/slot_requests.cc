@@ -22,11 +22,11 @@ void SlotRequests::keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done) 
 void SlotRequests::records(StoredRecords request, AnswerCallback<StoredRecords> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
     StoredRecords offered;
-    StoredRecords wanted;
+    StoredRecords requested;
     for (StoredRecord& record : request.records) {
-      (record.value.empty() ? wanted : offered).records.push_back(std::move(record));
+      (record.value.empty() ? requested : offered).records.push_back(std::move(record));
     }
-    Result<StoredRecords> found = store_.stored_records(wanted);
+    Result<StoredRecords> found = store_.stored_records(requested);
     if (!found || offered.records.empty()) return done(std::move(found));
     fetch_.begin(std::move(offered), [found = *std::move(found),
                                       done = std::move(done)](Result<StoredRecords> taken) mutable {

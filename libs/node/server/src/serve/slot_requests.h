@@ -11,8 +11,8 @@
 
 namespace truss::server {
 
-/// What a leader, this one or another, asks of this member's data to find where members differ. See
-/// Maintenance. Thread: any; works on the maintenance executor.
+/// Serves the leader's queries for slot hashes, keys and records, with which the leader finds where
+/// members' data differs. Thread: any; the work runs on the maintenance executor.
 class SlotRequests {
  public:
   SlotRequests(ThisMember& member, Executor& executor, mvcc::Store& store)
@@ -28,14 +28,14 @@ class SlotRequests {
  private:
   Result<SlotHashes> find(std::int64_t revision);
   void begin_scan(std::int64_t revision);
-  /// Reads one slice, and the next ones by and by. Errors: why the scan ended.
+  /// Reads one slice and schedules the next. An error ends the scan.
   Result<> scan();
 
   ThisMember& member_;
   Executor& executor_;
   mvcc::Store& store_;
   const std::uint64_t started_;
-  std::optional<mvcc::SlotScan> scan_;  ///< under way
+  std::optional<mvcc::SlotScan> scan_;  ///< the scan in progress, if any
   ScanPace pace_{{}};
   RecordFetch fetch_{member_, executor_, store_};
 };

@@ -1,7 +1,7 @@
 #include "serve/maintenance_requests.h"
 #include "truss/server/errors.h"
 
-/// The member at one moment.
+/// Collects the member's current status and metric counters.
 namespace truss::server {
 namespace {
 
@@ -20,8 +20,8 @@ void count_backend(mvcc::Backend& backend, Counters& c) {
 
 }  // namespace
 
-/// Below 3.6 a db has no version of its own, but one that a member of 3.5 or later has written to
-/// has a term in it, and counts as of 3.5. Source: storage/schema.DetectSchemaVersion.
+/// Before 3.6, a database stores no version. A database that a member of 3.5 or later has written
+/// to contains a term and is reported as 3.5. Source: storage/schema.DetectSchemaVersion.
 std::string MaintenanceRequests::storage_version() const {
   if (member_.level < CompatLevel::k36) return {};
   const std::string agreed = member_.membership.version();

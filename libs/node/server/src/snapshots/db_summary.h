@@ -8,16 +8,18 @@
 
 namespace truss::server {
 
-/// What the db file says about itself, read without changing it.
+/// The metadata and membership stored in a database file.
 struct DbSummary {
   schema::Meta meta;
   schema::Membership membership;
 };
-/// \param txid  of the root to read; 0: the newest
+/// Reads the summary without changing the file.
+/// \param txid  the transaction whose root to read, or 0 for the newest
 /// Errors: kUnavailable if another process holds the file; kCorruption; I/O.
 Result<DbSummary> read_db_summary(FileSystem& files, const std::string& path,
                                   std::uint64_t txid = 0);
-/// What to say of a db that another process has locked; any other error as it is.
+/// Adds advice to the error for a database that another process has locked. Other errors are
+/// returned unchanged.
 Error explain_lock(const std::string& path, Error error);
 
 }  // namespace truss::server

@@ -19,12 +19,14 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
   TRUSS_ASSIGN(const DbSummary facts, read_db_summary(files, path));
   const std::uint64_t index = facts.meta.consistent_index;
   if (index < snapshot.metadata.index.value()) {
-    return refuse("its consistent index " + std::to_string(index) + " is older than its snapshot " +
+    return refuse("the received database has consistent index " + std::to_string(index) +
+                  ", which is older than its snapshot at index " +
                   std::to_string(snapshot.metadata.index.value()));
   }
   const auto version = parse_version(document.version);
   if (version && *version > version_of(level)) {
-    return refuse("the cluster is of version " + document.version + ", this member presents " +
+    return refuse("the cluster version is " + document.version +
+                  ", but this member runs at compatibility level " +
                   std::string(level_name(level)) + "; raise --compat");
   }
   return {};

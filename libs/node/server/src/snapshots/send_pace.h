@@ -9,36 +9,37 @@
 
 namespace truss::server {
 
-/// Limits the rate at which databases are sent, to protect the log's syncs. There is no limit while
-/// syncs are short or as long as usual. When they grow slow the rate drops, and then recovers step
-/// by step. The usual duration is learned while nothing is sent.
+/// Limits the rate at which snapshot databases are sent, to keep WAL syncs fast. There is no limit
+/// while syncs are short or take their usual time. When syncs slow down, the rate drops and then
+/// recovers gradually. The usual sync duration is learned mostly while nothing is being sent.
 ///
 /// Thread: any.
 class SendPace {
  public:
-  /// Of the log, since the start.
+  /// Totals of the WAL's syncs since the member started.
   struct Syncs {
     std::uint64_t count = 0;
-    double seconds = 0;  ///< that they took together
+    double seconds = 0;  ///< total duration
   };
   explicit SendPace(std::function<Syncs()> syncs) : syncs_(std::move(syncs)), last_(syncs_()) {}
 
-  /// Looks at the syncs since the last look, if there were enough. Call it every now and then.
-  void look(MonoTime now);
+  /// Updates the rate limit if enough syncs have happened since the last update. Call it
+  /// periodically.
+  void update(MonoTime now);
   /// See SnapshotSource::hold_back().
   Duration hold_back(MonoTime now, std::size_t bytes);
 
  private:
-  void judge(double sync, double rate, Duration within);
+  void adjust_rate(double sync, double rate, Duration within);
 
   const std::function<Syncs()> syncs_;
   std::mutex mutex_;  // guards all below
   Syncs last_;
-  MonoTime looked_;
-  std::uint64_t sent_ = 0;  ///< bytes since then
-  double usual_ = 0;        ///< seconds of a sync; 0: not known
-  double rate_ = 0;         ///< bytes a second at most; 0: no limit
-  MonoTime next_;           ///< under a limit: not before
+  MonoTime updated_at_;
+  std::uint64_t sent_ = 0;  ///< bytes sent since the last update
+  double usual_ = 0;        ///< usual sync duration in seconds; 0 if unknown
+  double rate_ = 0;         ///< limit in bytes per second; 0 if there is none
+  MonoTime next_;           ///< earliest time of the next send while a limit applies
 };
 
 }  // namespace truss::server

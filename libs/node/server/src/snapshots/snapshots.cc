@@ -26,11 +26,11 @@ Snapshots::Snapshots(Parts parts)
   p_.backend.set_commit_listener([this](std::uint64_t consistent_index) {
     older_root_ = newer_root_;
     newer_root_ = consistent_index;
-    pace_->look(member_.clock().now());
+    pace_->update(member_.clock().now());
   });
 }
 
-/// First the db must cover the snapshot, then the `.snap` file may exist.
+/// The database must be committed up to the snapshot's index before the `.snap` file is written.
 void Snapshots::save(raft::Snapshot snapshot) {
   p_.backend.commit([this, snapshot = std::move(snapshot)]() mutable {
     raft::Snapshot kept = snapshot;
@@ -59,8 +59,9 @@ Result<> Snapshots::send(raft::Message& message) {
   TRUSS_ASSIGN(const std::uint64_t index, image->consistent_index());
   const raft::SnapshotMetadata& meta = message.snapshot.metadata;
   if (index != meta.index.value()) {
-    return fail(Code::kInternal, "the db is at index " + std::to_string(index) +
-                                     ", the snapshot at " + std::to_string(meta.index.value()));
+    return fail(Code::kInternal, "the database is at index " + std::to_string(index) +
+                                     ", but the snapshot is at index " +
+                                     std::to_string(meta.index.value()));
   }
   member_.logger().info(
       "sending database snapshot",
@@ -71,7 +72,7 @@ Result<> Snapshots::send(raft::Message& message) {
 
 // --- Receiving -------------------------------------------------------------------------------
 
-/// Once raft has taken a snapshot there is no way back, so an unfit one must not reach it.
+/// Validates the database first, because a snapshot that raft has accepted cannot be undone.
 void Snapshots::receive(raft::Message message, std::string path, DoneCallback done) {
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {

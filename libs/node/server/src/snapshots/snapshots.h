@@ -12,13 +12,13 @@
 
 namespace truss::server {
 
-/// Snapshots of this member: saved beside the log, sent to peers, taken over from the leader.
-/// Thread: any, where nothing else is said.
+/// Saves this member's snapshots, sends snapshots to peers and installs snapshots from the leader.
+/// Thread: any, unless stated otherwise.
 class Snapshots {
  public:
   struct Parts {
     ThisMember& member;
-    Executor& executor;  ///< reads what was received
+    Executor& executor;  ///< validates received databases
     mvcc::Backend& backend;
     mvcc::Store& store;
     WalThread& wal;
@@ -26,24 +26,26 @@ class Snapshots {
   };
   explicit Snapshots(Parts parts);
 
-  /// Keeps the membership as of the snapshot's index, so that the log before it may go.
+  /// Saves the membership as of the snapshot's index, so that the log before it can be purged.
   void save(raft::Snapshot snapshot);
 
-  /// The messages' snapshots are filled in, and the database as it is in bolt now belongs to them.
+  /// Sends each snapshot message with the database as currently committed, which must match the
+  /// message's index.
   /// Thread: backend.
   void send(std::vector<raft::Message> messages);
 
-  /// Wants to see a leader's database as it comes in.
+  /// Returns a watcher that inspects a database from the leader while it is being received.
   std::shared_ptr<snap::DbWatcher> watch_database() { return received_->watch(); }
   /// See LocalMember::receive_snapshot().
   void receive(raft::Message message, std::string path, DoneCallback done);
-  /// Puts the database received with the snapshot at `index`, durable in the log, in the place of
-  /// the present one, then runs `done` on any thread.
+  /// Replaces the database with the one received for the snapshot at `index`, then runs `done` on
+  /// any thread. The snapshot must already be durable in the log.
   void install(raft::Index index, Task done);
-  /// The snapshot at `index` has become the state: forgets what it replaced.
+  /// Releases the files that the installed snapshot at `index` made obsolete.
   void installed(raft::Index index) { p_.wal.snapshot_installed(index); }
 
-  /// Consistent index of the older root of the db: a start after damage may fall back to it.
+  /// The consistent index of the database's older root, to which recovery from corruption may fall
+  /// back.
   raft::Index older_root() const { return raft::Index(older_root_.load()); }
 
  private:

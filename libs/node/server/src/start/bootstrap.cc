@@ -52,7 +52,7 @@ Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
   for (const std::string& path : {dir.data, dir.member, dir.snap, dir.wal}) {
     if (exists(files, path) && !is_directory(files, path)) {
       return fail(Code::kFailedPrecondition,
-                  path + ": is not a directory; move it away or name another --data-dir");
+                  path + ": is not a directory; move it elsewhere or choose another --data-dir");
     }
   }
   if (wal::has_wal(files, dir.wal)) return false;
@@ -61,8 +61,12 @@ Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
     TRUSS_ASSIGN(const bool has_data, has_entries(files, tmp));
     if (has_data) {
       return fail(Code::kFailedPrecondition,
-                  tmp + ": the directory was left half-created, but this log has entries; rename " +
-                      "it to " + dir.wal + " if it belongs there, or remove it");
+                  tmp +
+                      ": the data directory was left half-created, but this temporary WAL "
+                      "directory contains entries; if it is this member's WAL, rename it to " +
+                      dir.wal +
+                      "; otherwise move it out of the data directory and keep it until the cluster "
+                      "is healthy");
     }
   }
   return !exists(files, dir.db);
@@ -82,9 +86,9 @@ void check_modes(const DataDir& dir, FileSystem& files, Logger& logger) {
   for (const std::string& path : {dir.data, dir.member, dir.snap}) {
     const auto info = files.stat(path);
     if (!info || !info->directory || (info->mode & 0077) == 0) continue;
-    const std::string text = "directory \"" + path +
-                             "\" is open to others than its owner; `chmod 700` keeps them from "
-                             "the data";
+    const std::string text =
+        "directory \"" + path +
+        "\" is accessible to other users; run `chmod 700` on it to protect the data";
     logger.warn("check file permission", {{"error", text}});
   }
 }
@@ -193,7 +197,8 @@ void tidy(const DataDir& dir, raft::Index from, FileSystem& files, Logger& logge
   (void)snapshotter.load_newest();
   auto done = snapshotter.remove_orphans();
   if (done) done = snapshotter.release_databases(from);
-  if (!done) logger.warn("failed to remove orphans", {{"error", done.error().message}});
+  if (!done)
+    logger.warn("failed to remove leftover snapshot files", {{"error", done.error().message}});
 }
 
 /// A commit index alone is never synced, and etcd may never write it: after a crash the db can have
@@ -201,7 +206,7 @@ void tidy(const DataDir& dir, raft::Index from, FileSystem& files, Logger& logge
 /// examine() saw to that.
 void raise_commit(std::uint64_t applied, raft::HardState& state, Logger& logger) {
   if (applied <= state.commit.value()) return;
-  logger.info("the db has applied more than the log says is committed",
+  logger.info("raising the WAL's commit index to the index that the database has already applied",
               {{"commit", state.commit.value()}, {"consistent-index", applied}});
   state.commit = raft::Index(applied);
 }
@@ -210,7 +215,8 @@ void raise_commit(std::uint64_t applied, raft::HardState& state, Logger& logger)
 Result<> put_in_place(const std::string& received, const DataDir& dir, FileSystem& files,
                       Logger& logger) {
   if (received.empty()) return {};
-  logger.info("going over to the database received before the last end", {{"path", received}});
+  logger.info("installing the snapshot database that was received before the last shutdown",
+              {{"path", received}});
   TRUSS_TRY(files.rename(received, dir.db));
   return files.sync_dir(dir.snap);
 }
@@ -220,15 +226,17 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
   if (!verdict.root || verdict.root->damage.empty() || !verdict.received_db.empty()) return {};
   const std::string_view damage = verdict.root->damage;
   if (!verdict.root->older) {
-    logger.warn("the db's last transaction is not as it was written; there is none to go back to",
-                {{"path", std::string_view(dir.db)}, {"error", damage}});
+    logger.warn(
+        "the database's last transaction is corrupt and no earlier one is usable; starting with "
+        "the database as it is (see docs/guides/repair.md)",
+        {{"path", std::string_view(dir.db)}, {"error", damage}});
     return {};
   }
   const std::string aside = dir.db + ".broken";
   TRUSS_TRY(bolt::go_back_to(*verdict.root, files, dir.db, aside));
   logger.warn(
-      "the db's last transaction was damaged: went back to the one before it, and the log "
-      "brings back the rest",
+      "the database's last transaction was corrupt; rolled back to the previous transaction and "
+      "will recover the rest from the WAL",
       {{"path", std::string_view(dir.db)},
        {"error", damage},
        {"consistent-index", verdict.db.meta.consistent_index},
@@ -259,7 +267,8 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
                wal::open_and_read(files, process, dir.wal, from,
                                   wal_options(config, opened.level, allocator)));
   for (const std::string& finding : log.contents.report.findings) {
-    logger.warn("suspicious WAL", {{"finding", std::string_view(finding)}});
+    logger.warn("found an anomaly in the WAL; check the directory with `walctl fsck`",
+                {{"finding", std::string_view(finding)}});
   }
   if (log.repaired) logger.info("repaired WAL", {{"path", std::string_view(dir.wal)}});
   opened.wal = std::move(log.wal);
@@ -323,7 +332,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, File
   if (vacant && config.new_cluster) return found(dir, config, inquiry, files, process, allocator);
   if (vacant) return join(dir, config, inquiry, files, process, allocator);
   TRUSS_ASSIGN(Opened opened, reopen(dir, config, inquiry, files, process, logger, allocator));
-  if (config.force_new_cluster) TRUSS_TRY(force_new_cluster(opened, logger));
+  if (config.force_new_cluster) TRUSS_TRY(force_new_cluster(config, opened, logger));
   return opened;
 }
 

@@ -26,7 +26,8 @@ T wait_for(Executor& executor, Ask ask) {
   return await(executor, std::move(future));
 }
 
-/// `[::1]` for `[0:0::0001]`, `10.0.0.1` for `[::ffff:10.0.0.1]`; names in lower case.
+/// Normalizes a host: `[0:0::0001]` becomes `[::1]`, `[::ffff:10.0.0.1]` becomes `10.0.0.1`, and
+/// names become lower case.
 std::string canonical_host(const std::string& host) {
   in6_addr address{};
   if (!host.starts_with('[') ||
@@ -39,7 +40,8 @@ std::string canonical_host(const std::string& host) {
   return ipv4 ? text.substr(text.rfind(':') + 1) : "[" + text + "]";
 }
 
-/// One text for all spellings of a URL. For comparing alone: ids are made of what was written.
+}  // namespace
+
 std::string canonical_url(const std::string& written) {
   std::string url = tidy_url(written);
   if (!url.starts_with("http://") && !url.starts_with("https://")) return url;
@@ -56,8 +58,6 @@ std::vector<std::string> canonical_urls(std::vector<std::string> urls) {
   std::sort(urls.begin(), urls.end());
   return urls;
 }
-
-}  // namespace
 
 Result<PeerMembers> ClusterInquiry::members(const std::vector<std::string>& urls,
                                             Duration timeout) {

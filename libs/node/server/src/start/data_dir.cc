@@ -17,6 +17,11 @@ namespace truss::server {
 namespace {
 
 constexpr std::uint64_t kMaxSnapBytes = std::uint64_t{512} << 20;
+/// The advice for an unusable data directory, which may still be the last copy of the data.
+constexpr const char* kReplaceOrRecover =
+    "if the rest of the cluster is healthy, replace this member (see docs/guides/membership.md); "
+    "otherwise keep the data directory, which may be the last copy, and see "
+    "docs/guides/disaster-recovery.md";
 
 Unexpected refuse(const std::string& path, const std::string& why) {
   return fail(Code::kFailedPrecondition, path + ": " + why);
@@ -27,10 +32,11 @@ Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, 
                        Verdict& verdict) {
   TRUSS_ASSIGN(verdict.db, read_db_summary(files, path));
   if (verdict.db.meta.consistent_index < snapshot.metadata.index.value()) {
-    return refuse(path, "its consistent index " + std::to_string(verdict.db.meta.consistent_index) +
-                            " is older than its snapshot " +
-                            std::to_string(snapshot.metadata.index.value()) +
-                            "; remove this data directory and let the member join anew");
+    return refuse(path, "the database's consistent index " +
+                            std::to_string(verdict.db.meta.consistent_index) +
+                            " is older than its snapshot at index " +
+                            std::to_string(snapshot.metadata.index.value()) + "; " +
+                            kReplaceOrRecover);
   }
   verdict.received_db = path;
   verdict.db_exists = true;
@@ -73,11 +79,12 @@ Result<> check_reach(const DataDir& dir, FileSystem& files, const Verdict& verdi
   if (verdict.snapshot) return {};
   TRUSS_ASSIGN(const auto segments, wal::list_segments(files, dir.wal));
   if (segments.front().sequence == 0) return {};
-  return refuse(dir.db, "its consistent index " + std::to_string(verdict.db.meta.consistent_index) +
-                            " is older than every snapshot the log begins after (first segment " +
-                            segments.front().file_name() +
-                            "); put back the db that belongs to this directory, or restore from "
-                            "a snapshot");
+  return refuse(
+      dir.db,
+      "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
+          " is older than every snapshot from which the WAL can be replayed (first segment " +
+          segments.front().file_name() +
+          "); put back the database that belongs to this directory, or restore from a snapshot");
 }
 
 Result<> check_entry(const DataDir& dir, const raft::Entry& entry) {
@@ -86,7 +93,9 @@ Result<> check_entry(const DataDir& dir, const raft::Entry& entry) {
            std::to_string(entry.term.value());
   };
   if (entry.type == raft::EntryType::kConfChangeV2) {
-    return refuse(dir.wal, where() + " is a joint membership change; no release writes those");
+    return refuse(dir.wal, where() +
+                               " is a joint membership change, which no etcd release writes; check "
+                               "the directory with `walctl fsck`");
   }
   if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return {};
   const auto request = decode_log_request(entry.data.view());
@@ -116,13 +125,12 @@ Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const V
   if (mark.index == raft::Index{} || std::any_of(log.entries.begin(), log.entries.end(), covers)) {
     return {};
   }
-  return refuse(dir.db, "its consistent index " + std::to_string(verdict.db.meta.consistent_index) +
-                            " is older than the snapshot received at " +
-                            std::to_string(mark.index.value()) + ", of which " +
-                            snap::snap_file_name(mark) + " or " +
-                            snap::snap_db_file_name(mark.index) +
-                            " is missing or damaged; put them back, or remove this data directory "
-                            "and let the member join anew");
+  return refuse(
+      dir.db,
+      "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
+          " is older than the snapshot received at index " + std::to_string(mark.index.value()) +
+          ", and " + snap::snap_file_name(mark) + " or " + snap::snap_db_file_name(mark.index) +
+          " is missing or corrupt; put the files back if you have them; " + kReplaceOrRecover);
 }
 
 /// Damage in the middle of the last segment looks like its end. Cutting there would drop entries
@@ -142,8 +150,8 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
   TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, from, limits));
   if (log.metadata.empty()) {
     return refuse(dir.wal,
-                  "the log has no metadata record, its first file is empty or cut; put the "
-                  "files back, or restore from a snapshot");
+                  "the log has no metadata record because its first file is empty or truncated; "
+                  "put the original files back, or restore from a snapshot");
   }
   TRUSS_ASSIGN(verdict.identity, wal::decode_identity(log.metadata));
   drop_overtaken(log.entries, verdict.snapshot);
@@ -167,7 +175,8 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
 Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
   if (!wal::has_wal(files, dir.wal)) {
     return refuse(dir.wal, "there is no log, but " + dir.db +
-                               " exists; name the right --wal-dir, or restore from a snapshot");
+                               " exists; set --wal-dir to the directory that holds the log, or "
+                               "restore from a snapshot");
   }
   verdict.db_exists = exists(files, dir.db);
   if (verdict.db_exists || !exists(files, dir.snap)) return {};

@@ -1,9 +1,11 @@
 #include "start/force_new_cluster.h"
 
+#include <algorithm>
 #include <map>
 
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
+#include "truss/server/lost_data.h"
 
 namespace truss::server {
 namespace {
@@ -31,11 +33,31 @@ Result<std::map<raft::NodeId, Vote>> find_members(const Opened& opened) {
   return members;
 }
 
+/// Whether the snapshot or an entry removes this member. A removed ID can never be added again.
+Result<bool> was_removed(const Opened& opened) {
+  const auto& removed = opened.membership.removed;
+  if (std::find(removed.begin(), removed.end(), opened.self) != removed.end()) return true;
+  for (const raft::Entry& entry : opened.entries) {
+    if (entry.type != raft::EntryType::kConfChange) continue;
+    TRUSS_ASSIGN(const raft::ConfChange change, raft::decode_conf_change(entry.data.view()));
+    if (change.type == raft::ConfChangeType::kRemoveNode && change.node_id == opened.self)
+      return true;
+  }
+  return false;
+}
+
 }  // namespace
 
-Result<> force_new_cluster(Opened& opened, Logger& logger) {
+Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger) {
   std::erase_if(opened.entries,
                 [&](const raft::Entry& e) { return e.index > opened.hard_state.commit; });
+  TRUSS_ASSIGN(const bool removed, was_removed(opened));
+  if (removed) {
+    return fail(Code::kFailedPrecondition,
+                "--force-new-cluster cannot be used because member " + id_text(opened.self) +
+                    " was removed from its cluster; do not delete " + config.data_dir +
+                    ", which may be the last copy of the data; " + last_copy_advice(config));
+  }
   TRUSS_ASSIGN(const auto members, find_members(opened));
   std::vector<raft::ConfChange> changes;
   // A configuration must never be without a voter: this one comes before the others go.

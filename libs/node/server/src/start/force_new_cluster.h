@@ -12,8 +12,9 @@ namespace truss::server {
 /// commit, a batch interval later at most, puts it there. Only the commit index in `opened` counts,
 /// which open_data_dir() has raised to what the db has applied: the new entries must not take
 /// indexes that it would skip.
-/// Errors: kCorruption for an undecodable membership entry. Durability: the entries are on disk,
-/// and that they are committed.
-Result<> force_new_cluster(Opened& opened, Logger& logger);
+/// Errors: kCorruption for an undecodable membership entry; kFailedPrecondition, before anything is
+/// written, if this member was removed from its cluster. Durability: the entries are on disk, and
+/// that they are committed.
+Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger);
 
 }  // namespace truss::server

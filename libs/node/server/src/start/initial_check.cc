@@ -8,7 +8,8 @@
 namespace truss::server {
 namespace {
 
-/// The members as bolt has them: without a snapshot the log, not replayed yet, holds the others.
+/// Reads the members from the database. Without a snapshot, the in-memory membership is still
+/// empty, because the log has not been replayed.
 Result<std::vector<Member>> stored_members(mvcc::Backend& backend) {
   std::vector<Member> members;
   TRUSS_TRY(backend.for_each(schema::BucketId::kMembers, [&](ByteView, ByteView json) -> Result<> {
@@ -35,17 +36,19 @@ Result<> compare_with_peers(const ThisMember& member, mvcc::Backend& backend, mv
       inquiry.hashes(others, member.cluster, own.hash_revision, member.config.request_timeout());
   for (const PeerHash& other : hashes) {
     if (other.answer) continue;
-    member.logger().warn("cannot compare data with a member",
-                         {{"remote-peer-id", id_text(other.member)},
-                          {"revision", own.hash_revision},
-                          {"error", other.answer.error().message}});
+    member.logger().warn(
+        "initial corruption check skipped a member because its hash could not be fetched",
+        {{"remote-peer-id", id_text(other.member)},
+         {"revision", own.hash_revision},
+         {"error", other.answer.error().message}});
   }
   if (const auto wrong = differing(own, hashes); !wrong.empty()) {
     return fail(Code::kDataLoss,
                 id_text(member.id) + " found data inconsistency with peers: at revision " +
                     std::to_string(own.hash_revision) + " member " + id_text(wrong.front()) +
-                    " holds other keys; find out which is wrong, then remove that "
-                    "member and add it anew");
+                    " has different data; run `etcdctl endpoint hashkv --cluster` to find the "
+                    "member that differs from the majority and replace it, keeping its data "
+                    "directory until the cluster is healthy (see docs/guides/membership.md)");
   }
   member.logger().info("initial corruption checking passed; no corruption",
                        {{"local-member-id", id_text(member.id)}});

@@ -6,8 +6,9 @@
 
 namespace truss::server {
 
-/// Before anything else runs, compares the data with the other members'. Errors: kDataLoss if they
-/// differ; those of reading it. Source: etcdserver CorruptionChecker.InitialCheck.
+/// Compares this member's data with the other members' data before the server starts. Errors:
+/// kDataLoss if the data differs, and read errors. Source: etcdserver
+/// CorruptionChecker.InitialCheck.
 Result<> compare_with_peers(const ThisMember& member, mvcc::Backend& backend, mvcc::Store& store,
                             ClusterInquiry& inquiry);
 

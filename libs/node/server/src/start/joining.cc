@@ -132,8 +132,8 @@ Result<CompatLevel> choose_level(const Config& config, const std::vector<Member>
   }
   if (inquiry.downgrade_enabled(others, config.request_timeout())) {
     return fail(Code::kFailedPrecondition,
-                "the cluster is being downgraded, and this member can't join meanwhile; wait for "
-                "the end of it, or cancel it");
+                "this member cannot join while the cluster is being downgraded; wait for the "
+                "downgrade to finish, or cancel it with `etcdctl downgrade cancel`");
   }
   return config.compat.value_or(level_of(answers).value_or(kDefaultLevel));
 }

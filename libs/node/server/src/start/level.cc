@@ -16,16 +16,15 @@ Result<std::optional<CompatLevel>> level_at(const std::string& text,
   const auto version = parse_version(text);
   if (!version || version->major != 3 || version->minor > 7) {
     return fail(Code::kFailedPrecondition,
-                where + ": it is of version " + text +
-                    ", and this member knows 3.4 to 3.7; start a newer release on it");
+                where + ": the data is from version " + text +
+                    ", but this release supports only 3.4 to 3.7; use a newer release");
   }
   if (version->minor < 4) return std::nullopt;
   const auto own = CompatLevel{static_cast<std::uint8_t>(version->minor - 4)};
   if (wanted && *wanted < own) {
-    return fail(Code::kFailedPrecondition,
-                where + ": it is of version " + text + ", and --compat " +
-                    std::string(level_name(*wanted)) +
-                    " would be a downgrade; leave --compat out or raise it");
+    return fail(Code::kFailedPrecondition, where + ": the data is from version " + text +
+                                               ", so --compat " + std::string(level_name(*wanted)) +
+                                               " would be a downgrade; omit --compat or raise it");
   }
   return own;
 }

@@ -13,18 +13,20 @@ void CompactionMonitor::check() {
   ask_next();
 }
 
-/// The latest compaction that all have done settles it.
+/// Compares compactions from newest to oldest, until it finds one that all members have completed.
 void CompactionMonitor::ask_next() {
   if (left_.empty() || member_.stopping) return finish();
   const mvcc::HashKv own = left_.back();
   left_.pop_back();
-  poll_hashes(member_.env.queries, member_.other_members(), member_.cluster, own.hash_revision,
-              member_.config.request_timeout(), [this, own](std::vector<PeerHash> others) {
-                executor_.post([this, own, others = std::move(others)] { judge(own, others); });
-              });
+  poll_hashes(
+      member_.env.queries, member_.other_members(), member_.cluster, own.hash_revision,
+      member_.config.request_timeout(), [this, own](std::vector<PeerHash> others) {
+        executor_.post([this, own, others = std::move(others)] { compare_hashes(own, others); });
+      });
 }
 
-void CompactionMonitor::judge(const mvcc::HashKv& own, const std::vector<PeerHash>& others) {
+void CompactionMonitor::compare_hashes(const mvcc::HashKv& own,
+                                       const std::vector<PeerHash>& others) {
   const CompactionVerdict verdict = judge_compaction(member_.id, own, others);
   if (!verdict.differing.empty()) {
     busy_ = false;
@@ -43,8 +45,8 @@ void CompactionMonitor::judge(const mvcc::HashKv& own, const std::vector<PeerHas
   finish();
 }
 
-/// A member whose compaction was interrupted has no hash of it, so that the same may be looked at
-/// again and again in vain: the log says that once.
+/// A member whose compaction was interrupted has no hash for it, so the same compaction may be
+/// checked repeatedly without a result. It is logged only once.
 void CompactionMonitor::finish() {
   busy_ = false;
   if (std::exchange(reported_, newest_) == newest_) return;

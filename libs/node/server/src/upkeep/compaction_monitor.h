@@ -9,9 +9,9 @@
 
 namespace truss::server {
 
-/// On the leader: compares from time to time what each member found of its data at the last
-/// compactions, which all did at the same revisions, and raises the alarm CORRUPT for who differs
-/// from most. Cheaper than CorruptionMonitor: nothing is read for it.
+/// On the leader, periodically compares the hashes that members computed during recent compactions,
+/// and raises the CORRUPT alarm for members that differ from the majority. This is cheaper than
+/// CorruptionMonitor because it reads no data.
 /// Source: etcdserver/corrupt.go, CompactHashCheck.
 ///
 /// Lives on: upkeep executor.
@@ -21,22 +21,22 @@ class CompactionMonitor {
                     const mvcc::Store& store)
       : member_(member), executor_(executor), proposer_(proposer), store_(store) {}
 
-  /// Looks, if this member leads and isn't looking already.
+  /// Starts a check if this member is the leader and no check is in progress.
   void check();
 
  private:
   void ask_next();
-  void judge(const mvcc::HashKv& own, const std::vector<PeerHash>& others);
+  void compare_hashes(const mvcc::HashKv& own, const std::vector<PeerHash>& others);
   void finish();
 
   ThisMember& member_;
   Executor& executor_;
   Proposer& proposer_;
   const mvcc::Store& store_;
-  std::vector<mvcc::HashKv> left_;  ///< still to compare, the latest last
+  std::vector<mvcc::HashKv> left_;  ///< compactions still to compare, oldest first
   std::int64_t checked_ = 0;        ///< every member agreed at this revision
-  std::int64_t newest_ = 0;         ///< of those compared now
-  std::int64_t reported_ = 0;       ///< ... when the log said last that it is done
+  std::int64_t newest_ = 0;         ///< the newest compaction in the current check
+  std::int64_t reported_ = 0;       ///< the value of `newest_` when a check was last logged
   bool busy_ = false;
 };
 

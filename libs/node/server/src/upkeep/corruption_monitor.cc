@@ -43,8 +43,9 @@ void CorruptionMonitor::judge(const mvcc::HashKv& before, const mvcc::HashKv& af
     return member_.logger().info("finished peer corruption check",
                                  {{"number-of-peers-checked", checked}});
   }
-  member_.logger().error("members hold different data",
-                         {{"member-id", id_text(verdict->member)}, {"reason", verdict->why}});
+  member_.logger().error(
+      "members have different data; raising the CORRUPT alarm (see docs/guides/repair.md)",
+      {{"member-id", id_text(verdict->member)}, {"reason", verdict->why}});
   divergence_.suspect(before.hash_revision);
   proposer_.raise_corrupt(verdict->member);
 }

@@ -9,15 +9,17 @@
 namespace truss::server {
 namespace {
 
-constexpr Duration kLongest = std::chrono::hours(1);  // without a look at fresh data
-constexpr std::size_t kMostNamed = 10;                // keys in one line of the log
-constexpr std::size_t kMostSearched = 64;             // slots, of those that differ
-constexpr std::size_t kKeysAtOnce = SlotKeys::kMost / 2;
+constexpr Duration kMaxRevisionAge = std::chrono::hours(1);  // maximum age of the compared revision
+constexpr std::size_t kMaxLoggedKeys = 10;                   // keys listed in one log line
+constexpr std::size_t kMaxSearchedSlots = 64;  // differing slots searched in one round
+constexpr std::size_t kKeysPerRequest = SlotKeys::kMost / 2;
 
-/// How many slots to ask for at once so that the answers stay small; keys spread evenly over slots.
+/// Returns how many slots to query in one request so that responses stay small. Keys are spread
+/// evenly over the slots.
 std::size_t slots_to_search(std::size_t differing, std::uint64_t live_keys) {
   const std::size_t in_one = live_keys / cluster::kSlots + 1;
-  return std::min({differing, kMostSearched, std::max<std::size_t>(1, kKeysAtOnce / in_one)});
+  return std::min(
+      {differing, kMaxSearchedSlots, std::max<std::size_t>(1, kKeysPerRequest / in_one)});
 }
 
 std::string shown_key(const std::string& key) {
@@ -49,7 +51,7 @@ void DivergenceMonitor::forget() {
 
 void DivergenceMonitor::choose_revision() {
   const std::int64_t compacted = store_.compact_revision();
-  if (revision_ == 0 || member_.clock().now() - chosen_at_ > kLongest) {
+  if (revision_ == 0 || member_.clock().now() - chosen_at_ > kMaxRevisionAge) {
     compacted_ = compacted;
     compare_at(store_.current_revision());
   } else if (compacted > compacted_ && (store_.slot_hashes(compacted) || !store_.compacting())) {
@@ -83,20 +85,21 @@ bool DivergenceMonitor::was_restarted(raft::NodeId member, std::uint64_t started
   return !first && std::exchange(known->second, started) != started;
 }
 
-/// A restarted member may have come back with another file, so earlier comparisons no longer count.
+/// A restarted member may have a different database file, so a restart invalidates earlier
+/// comparisons.
 void DivergenceMonitor::take_slots(const std::vector<Member>& others,
                                    std::vector<Result<SlotHashes>> answers) {
-  Look look;
-  look.revision = revision_;
-  look.slots.push_back({member_.id, {}});
+  Round round;
+  round.revision = revision_;
+  round.slots.push_back({member_.id, {}});
   bool reading = false;
   bool restarted = false;
   for (std::size_t i = 0; i < others.size(); ++i) {
-    if (!answers[i] || answers[i]->revision != look.revision) continue;
+    if (!answers[i] || answers[i]->revision != round.revision) continue;
     restarted = was_restarted(others[i].id, answers[i]->started) || restarted;
     if (answers[i]->slots.size() == cluster::kSlots) {
-      look.others.push_back(others[i]);
-      look.slots.push_back({others[i].id, *std::move(answers[i])});
+      round.others.push_back(others[i]);
+      round.slots.push_back({others[i].id, *std::move(answers[i])});
     } else {
       reading = true;
     }
@@ -106,104 +109,109 @@ void DivergenceMonitor::take_slots(const std::vector<Member>& others,
     busy_ = false;
     return check();
   }
-  if (look.others.empty() && !reading) {
+  if (round.others.empty() && !reading) {
     busy_ = false;
     return;
   }
-  const std::int64_t revision = look.revision;
-  slots_.hashes(revision, [this, look = std::move(look)](Result<SlotHashes> own) mutable {
-    executor_.post([this, look = std::move(look), own = std::move(own)]() mutable {
-      if (!own || own->slots.empty() || look.others.empty()) {
+  const std::int64_t revision = round.revision;
+  slots_.hashes(revision, [this, round = std::move(round)](Result<SlotHashes> own) mutable {
+    executor_.post([this, round = std::move(round), own = std::move(own)]() mutable {
+      if (!own || own->slots.empty() || round.others.empty()) {
         busy_ = false;
         return;
       }
-      look.slots.front().found = *std::move(own);
-      compare(std::move(look));
+      round.slots.front().found = *std::move(own);
+      compare(std::move(round));
     });
   });
 }
 
-void DivergenceMonitor::compare(Look look) {
-  look.differing = differing_slots(look.slots);
-  if (look.differing.empty()) return finish(look, {});
-  look.searched = slots_to_search(look.differing.size(), store_.live_keys());
-  ask_keys(std::move(look));
+void DivergenceMonitor::compare(Round round) {
+  round.differing = differing_slots(round.slots);
+  if (round.differing.empty()) return finish(round, {});
+  round.searched = slots_to_search(round.differing.size(), store_.live_keys());
+  ask_keys(std::move(round));
 }
 
-void DivergenceMonitor::ask_keys(Look look) {
-  SlotKeysRequest request{look.revision, look.differing};
-  request.slots.resize(look.searched);
-  slots_.keys(std::move(request), [this, look = std::move(look)](Result<SlotKeys> own) mutable {
-    executor_.post([this, look = std::move(look), own = std::move(own)]() mutable {
-      if (own) return ask_others_for_keys(std::move(look), {member_.id, *std::move(own)});
-      busy_ = false;  // compacted by now: that revision is next
+void DivergenceMonitor::ask_keys(Round round) {
+  SlotKeysRequest request{round.revision, round.differing};
+  request.slots.resize(round.searched);
+  slots_.keys(std::move(request), [this, round = std::move(round)](Result<SlotKeys> own) mutable {
+    executor_.post([this, round = std::move(round), own = std::move(own)]() mutable {
+      if (own) return ask_others_for_keys(std::move(round), {member_.id, *std::move(own)});
+      busy_ = false;  // the revision was compacted; the next round uses the compaction's revision
     });
   });
 }
 
-void DivergenceMonitor::ask_others_for_keys(Look look, MemberKeys own) {
-  SlotKeysRequest request{look.revision, look.differing};
-  request.slots.resize(look.searched);
-  std::vector<Member> others = look.others;
+void DivergenceMonitor::ask_others_for_keys(Round round, MemberKeys own) {
+  SlotKeysRequest request{round.revision, round.differing};
+  request.slots.resize(round.searched);
+  std::vector<Member> others = round.others;
   PeerPoll<SlotKeys>::begin(
       std::move(others),
       [&queries = member_.env.queries, cluster = member_.cluster, request = std::move(request),
        timeout = member_.config.request_timeout()](const std::string& url, auto answer) {
         queries.slot_keys(url, cluster, request, timeout, std::move(answer));
       },
-      [this, look = std::move(look),
+      [this, round = std::move(round),
        own = std::move(own)](std::vector<Result<SlotKeys>> answers) mutable {
         std::vector<MemberKeys> keys = {std::move(own)};
         for (std::size_t i = 0; i < answers.size(); ++i) {
-          if (answers[i]) keys.push_back({look.others[i].id, *std::move(answers[i])});
+          if (answers[i]) keys.push_back({round.others[i].id, *std::move(answers[i])});
         }
-        executor_.post(
-            [this, look = std::move(look), keys = std::move(keys)] { judge(look, keys); });
+        executor_.post([this, round = std::move(round), keys = std::move(keys)] {
+          compare_keys(round, keys);
+        });
       });
 }
 
-void DivergenceMonitor::judge(const Look& look, const std::vector<MemberKeys>& keys) {
-  if (keys.size() < look.slots.size()) {
-    busy_ = false;  // somebody didn't answer this time
+void DivergenceMonitor::compare_keys(const Round& round, const std::vector<MemberKeys>& keys) {
+  if (keys.size() < round.slots.size()) {
+    busy_ = false;  // a member did not respond in this round
     return;
   }
   std::vector<DivergingKeys> counts;
-  for (const Divergence& found : judge_keys(keys, member_.members()->size())) {
-    const std::uint64_t all = found.keys.size() * look.differing.size() / look.searched;
+  for (const Divergence& found : find_divergences(keys, member_.members()->size())) {
+    const std::uint64_t all = found.keys.size() * round.differing.size() / round.searched;
     counts.push_back({found.member, all});
-    report(look, found, all);
+    report(round, found, all);
     repair_.begin(found, [this] { compare_at(store_.current_revision()); });
   }
-  finish(look, std::move(counts));
+  finish(round, std::move(counts));
 }
 
-void DivergenceMonitor::report(const Look& look, const Divergence& found, std::uint64_t keys) {
+void DivergenceMonitor::report(const Round& round, const Divergence& found, std::uint64_t keys) {
   std::vector<std::string> named;
   for (const std::string& key : found.keys) {
-    if (named.size() < kMostNamed) named.push_back(shown_key(key));
+    if (named.size() < kMaxLoggedKeys) named.push_back(shown_key(key));
   }
-  std::string saying = std::to_string(keys);
-  for (const std::string& key : named) saying += " " + key;
-  std::string& said = reported_[found.member];
-  if (std::exchange(said, saying) == saying) return;
+  std::string summary = std::to_string(keys);
+  for (const std::string& key : named) summary += " " + key;
+  std::string& previous = reported_[found.member];
+  if (std::exchange(previous, summary) == summary) return;
   const std::uint64_t others = keys - named.size();
   if (found.member == raft::kNoNode) {
     return member_.logger().error(
-        "members have stored keys differently, and no majority agrees",
-        {{"revision", look.revision}, {"keys", named}, {"other-keys", others}});
+        "members differ on some keys and no majority agrees on the correct values; see "
+        "docs/guides/repair.md",
+        {{"revision", round.revision}, {"keys", named}, {"other-keys", others}});
   }
-  member_.logger().error("a member has stored keys otherwise than most members",
-                         {{"member-id", id_text(found.member)},
-                          {"revision", look.revision},
-                          {"keys", named},
-                          {"other-keys", others}});
+  member_.logger().error(
+      "a member differs from the majority on some keys; wrong values are repaired automatically, "
+      "but if this error persists, see docs/guides/repair.md",
+      {{"member-id", id_text(found.member)},
+       {"revision", round.revision},
+       {"keys", named},
+       {"other-keys", others}});
 }
 
-/// Members without a fault are counted as well, so that an alert has something to look at.
-void DivergenceMonitor::finish(const Look& look, std::vector<DivergingKeys> found) {
+/// Members without differences are reported with a count of zero, so that their metric exists for
+/// alerts.
+void DivergenceMonitor::finish(const Round& round, std::vector<DivergingKeys> found) {
   busy_ = false;
   if (found.empty()) reported_.clear();
-  for (const MemberSlots& m : look.slots) {
+  for (const MemberSlots& m : round.slots) {
     const bool there = std::any_of(found.begin(), found.end(),
                                    [&](const DivergingKeys& d) { return d.member == m.member; });
     if (!there) found.push_back({m.member, 0});

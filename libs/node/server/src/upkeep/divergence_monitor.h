@@ -12,11 +12,11 @@
 
 namespace truss::server {
 
-/// On the leader: names the keys that a member stores differently from the majority, and has wrong
-/// values repaired. It compares hashes by slot at one revision, then asks for the keys of the slots
-/// that differ. Compactions yield these hashes for free; a full read is needed only under a new
-/// leader, after a member's restart, or if nobody compacts for long. Members of etcd take no part,
-/// and no alarm is raised.
+/// On the leader, logs the keys on which a member differs from the majority, and starts the repair
+/// of wrong values. It compares per-slot hashes at one revision, then requests the keys of the
+/// slots that differ. Compactions compute these hashes as a side effect, so a full scan is needed
+/// only under a new leader, after a member restarts, or after a long time without compaction. etcd
+/// members do not take part, and no alarm is raised.
 ///
 /// Lives on: upkeep executor.
 class DivergenceMonitor {
@@ -28,34 +28,34 @@ class DivergenceMonitor {
         store_(store),
         repair_(member, executor, slots) {}
 
-  /// Looks, if this member leads and isn't looking already. Any member with others beside it has
-  /// its compactions find the hashes.
+  /// Starts a comparison if this member is the leader and none is in progress. On every member that
+  /// has peers, it also makes compactions compute slot hashes.
   void check();
-  /// Members differ at `revision`: looks there next.
+  /// Makes the next comparison use `revision`, at which members are known to differ.
   void suspect(std::int64_t revision) { compare_at(revision); }
   /// See Counters. Thread: any.
   std::vector<DivergingKeys> diverging_keys() const;
 
  private:
-  /// Of those members that answered, this one first.
-  struct Look {
+  /// One round of comparison among the members that responded. This member is first in `slots`.
+  struct Round {
     std::int64_t revision = 0;
     std::vector<Member> others;
     std::vector<MemberSlots> slots;
     std::vector<std::uint32_t> differing;
-    std::size_t searched = 0;  ///< how many of these are asked for their keys
+    std::size_t searched = 0;  ///< how many differing slots are searched for keys
   };
 
   void compare_at(std::int64_t revision);
   void choose_revision();
   bool was_restarted(raft::NodeId member, std::uint64_t started);
   void take_slots(const std::vector<Member>& others, std::vector<Result<SlotHashes>> answers);
-  void compare(Look look);
-  void ask_keys(Look look);
-  void ask_others_for_keys(Look look, MemberKeys own);
-  void judge(const Look& look, const std::vector<MemberKeys>& keys);
-  void report(const Look& look, const Divergence& found, std::uint64_t keys);
-  void finish(const Look& look, std::vector<DivergingKeys> found);
+  void compare(Round round);
+  void ask_keys(Round round);
+  void ask_others_for_keys(Round round, MemberKeys own);
+  void compare_keys(const Round& round, const std::vector<MemberKeys>& keys);
+  void report(const Round& round, const Divergence& found, std::uint64_t keys);
+  void finish(const Round& round, std::vector<DivergingKeys> found);
   void forget();
 
   ThisMember& member_;
@@ -64,12 +64,12 @@ class DivergenceMonitor {
   mvcc::Store& store_;
   RecordRepair repair_;
 
-  std::int64_t revision_ = 0;  ///< to compare at; 0: not chosen
+  std::int64_t revision_ = 0;  ///< the revision to compare at; 0 if not chosen yet
   MonoTime chosen_at_{};
-  std::int64_t compacted_ = 0;  ///< the last compaction that was looked at, or came before
-  std::map<raft::NodeId, std::uint64_t> starts_;  ///< SlotHashes::started of the others
+  std::int64_t compacted_ = 0;  ///< the latest compaction that was compared or skipped
+  std::map<raft::NodeId, std::uint64_t> starts_;  ///< each peer's last SlotHashes::started
   bool busy_ = false;
-  std::map<raft::NodeId, std::string> reported_;  ///< what the log said last of each
+  std::map<raft::NodeId, std::string> reported_;  ///< the last report logged for each member
 
   mutable std::mutex mutex_;
   std::vector<DivergingKeys> diverging_;

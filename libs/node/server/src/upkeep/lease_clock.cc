@@ -19,8 +19,8 @@ ApplyCallback LeaseClock::then(void (LeaseClock::*step)()) {
   };
 }
 
-/// A leader that slept may have been deposed meanwhile, and its leases be kept alive elsewhere: in
-/// doubt it asks a quorum before it takes any away.
+/// A leader that was suspended may have been replaced, and its leases may have been renewed
+/// elsewhere. When in doubt, it asks a quorum before it revokes any lease.
 void LeaseClock::expire() {
   if (!p_.member.status.is_leader) return;
   if (p_.member.awake()) return revoke_batch();

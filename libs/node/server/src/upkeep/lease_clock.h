@@ -4,9 +4,9 @@
 
 namespace truss::server {
 
-/// What the leader does as leases run out: it revokes the expired ones and logs the time that is
-/// left to the others. Each goes batch after batch, as fast as the log takes them, so a backlog of
-/// any size holds up a client's write by one batch at most. Lives on: upkeep executor.
+/// On the leader, revokes expired leases and checkpoints the remaining TTL of the others. It
+/// proposes one batch at a time, as fast as the log accepts them, so a backlog of any size delays a
+/// client's write by at most one batch. Lives on: upkeep executor.
 class LeaseClock {
  public:
   struct Parts {
@@ -24,7 +24,8 @@ class LeaseClock {
   void expire();
   void revoke_batch();
   void checkpoint_batch();
-  /// For the last proposal of a batch: once that is applied runs `step`, unless a tick has since.
+  /// Returns the callback for a batch's last proposal. It runs `step` when the proposal is applied,
+  /// unless another tick has happened since.
   ApplyCallback then(void (LeaseClock::*step)());
 
   const Parts p_;

@@ -12,13 +12,13 @@ void RecordRepair::begin(const Divergence& found, std::function<void()> done) {
   if (busy_ || found.records.empty()) return;
   busy_ = true;
   const raft::NodeId right = found.records.front().right;
-  StoredRecords wanted;
+  StoredRecords requested;
   for (const WrongRecord& record : found.records) {
-    if (record.right != right || wanted.records.size() == StoredRecords::kMost) continue;
+    if (record.right != right || requested.records.size() == StoredRecords::kMost) continue;
     const schema::RevisionKey key({record.revision, record.sub});
-    wanted.records.push_back({std::string(key.view()), {}});
+    requested.records.push_back({std::string(key.view()), {}});
   }
-  ask(right, std::move(wanted),
+  ask(right, std::move(requested),
       [this, wrong = found.member, done = std::move(done)](Result<StoredRecords> records) {
         records ? give(wrong, *std::move(records), done) : finish(wrong, records, done);
       });
@@ -34,7 +34,8 @@ void RecordRepair::ask(raft::NodeId member, StoredRecords request,
   if (member == member_.id) return slots_.records(std::move(request), std::move(answer));
   std::vector<Member> asked = member_.other_members();
   std::erase_if(asked, [&](const Member& m) { return m.id != member; });
-  if (asked.empty()) return answer(fail(Code::kNotFound, "it was removed"));
+  if (asked.empty())
+    return answer(fail(Code::kNotFound, "the member was removed from the cluster"));
   PeerPoll<StoredRecords>::begin(
       std::move(asked),
       [&queries = member_.env.queries, cluster = member_.cluster, request = std::move(request),
@@ -56,10 +57,11 @@ void RecordRepair::finish(raft::NodeId member, const Result<StoredRecords>& take
                           const std::function<void()>& done) {
   busy_ = false;
   if (!taken) {
-    member_.logger().warn("a member couldn't be given the records that it has stored otherwise",
-                          {{"member-id", id_text(member)}, {"error", taken.error().message}});
+    member_.logger().warn(
+        "failed to repair the records in which a member differs from the majority",
+        {{"member-id", id_text(member)}, {"error", taken.error().message}});
   } else if (!taken->records.empty()) {
-    member_.logger().info("a member took the records that it had stored otherwise from another",
+    member_.logger().info("repaired the records in which a member differed from the majority",
                           {{"member-id", id_text(member)}, {"records", taken->records.size()}});
     done();
   }

@@ -7,8 +7,9 @@
 
 namespace truss::server {
 
-/// On the leader: tells a member which records it has stored otherwise than most, so that it
-/// fetches them (RecordFetch). The right ones go along, for members of releases that don't fetch.
+/// On the leader, notifies a member of the records in which it differs from the majority, so that
+/// it fetches them (RecordFetch). The correct values are included for older releases that do not
+/// fetch.
 ///
 /// Lives on: upkeep executor.
 class RecordRepair {
@@ -16,12 +17,13 @@ class RecordRepair {
   RecordRepair(ThisMember& member, Executor& executor, SlotRequests& slots)
       : member_(member), executor_(executor), slots_(slots) {}
 
-  /// Runs `done` once records were taken. What one answer has no room for is left to the next look,
-  /// and so is everything while another repair goes on.
+  /// Starts a repair and runs `done` if records were replaced. Records that do not fit in one
+  /// response, or that are found while another repair is in progress, are left for the next
+  /// comparison.
   void begin(const Divergence& found, std::function<void()> done);
 
  private:
-  /// Asks a member, which may be this one.
+  /// Sends a records request to `member`, which may be this member.
   void ask(raft::NodeId member, StoredRecords request, AnswerCallback<StoredRecords> done);
   void give(raft::NodeId member, StoredRecords records, const std::function<void()>& done);
   void finish(raft::NodeId member, const Result<StoredRecords>& taken,

@@ -9,9 +9,9 @@
 namespace truss::server {
 namespace {
 
-constexpr Duration kSpaceLook = std::chrono::milliseconds(100);
-constexpr Duration kSpaceLookWhenLow = std::chrono::milliseconds(20);
-constexpr Duration kSpaceConsultation = std::chrono::seconds(1);
+constexpr Duration kPollInterval = std::chrono::milliseconds(100);
+constexpr Duration kPollIntervalWhenLow = std::chrono::milliseconds(20);
+constexpr Duration kPeerPollInterval = std::chrono::seconds(1);
 constexpr Duration kBetweenShrinks = std::chrono::seconds(30);
 constexpr std::uint64_t kLeastShrinkBytes = 64 << 10;
 constexpr std::uint64_t kCompactionRoomStep = 16 << 20;
@@ -35,7 +35,7 @@ std::string no_space_request(AlarmAction action, raft::NodeId member) {
 
 }  // namespace
 
-bool SpaceMonitor::wanted(const ThisMember& member) {
+bool SpaceMonitor::is_needed(const ThisMember& member) {
   return member.env.reserve != nullptr || member.config.auto_disarm;
 }
 
@@ -46,24 +46,25 @@ SpaceMonitor::SpaceMonitor(Parts parts)
       marked_(exists(member_.env.files, mark_)) {}
 
 void SpaceMonitor::start() {
-  p_.executor.post([this] { look(); });
+  p_.executor.post([this] { poll(); });
 }
 
-void SpaceMonitor::look() {
+void SpaceMonitor::poll() {
   if (member_.stopping) return;
   if (keeps_reserve(member_)) {
     const Disk db = examine(member_.dir.member);
     const Disk log = examine(member_.dir.wal);
-    publish(log.want > db.want ? log : db);
+    publish(log.shortage > db.shortage ? log : db);
   }
   const MonoTime now = member_.clock().now();
-  if (!busy_ && now >= next_consultation_) {
-    next_consultation_ = now + kSpaceConsultation;
-    if (want_ >= Want::kFull || (member_.config.auto_disarm && alarm_is_on())) shrink_db(now);
-    consult();
+  if (!busy_ && now >= next_peer_poll_) {
+    next_peer_poll_ = now + kPeerPollInterval;
+    if (shortage_ >= Shortage::kFull || (member_.config.auto_disarm && alarm_is_on()))
+      shrink_db(now);
+    review_alarm();
   }
-  p_.executor.post_at(now + (want_ == Want::kNone ? kSpaceLook : kSpaceLookWhenLow),
-                      [this] { look(); });
+  p_.executor.post_at(now + (shortage_ == Shortage::kNone ? kPollInterval : kPollIntervalWhenLow),
+                      [this] { poll(); });
 }
 
 // --- This member's disks ---------------------------------------------------------------------
@@ -74,11 +75,12 @@ SpaceMonitor::Disk SpaceMonitor::examine(const std::string& dir) {
   const std::uint64_t reserve = reserve_on(*room);
   member_.env.reserve->hold(dir, reserve);
   const std::uint64_t all = room->free_bytes + room->held_bytes;
-  return {want_of(*room, reserve), dir, all - std::min(all, reserve), reserve};
+  return {shortage_of(*room, reserve), dir, all - std::min(all, reserve), reserve};
 }
 
-/// A log segment, and a tenth of the db for the pages that deletions and a compaction write before
-/// they free any. A small disk must stay usable: at most a tenth of it.
+/// By default, the reserve is one WAL segment plus a tenth of the database, for the pages that
+/// deletes and compactions write before they free any. It is at most a tenth of the disk, so that a
+/// small disk stays usable.
 std::uint64_t SpaceMonitor::reserve_on(const DiskRoom& room) const {
   const Config& config = member_.config;
   if (config.disk_reserve_bytes > 0) return static_cast<std::uint64_t>(config.disk_reserve_bytes);
@@ -86,49 +88,54 @@ std::uint64_t SpaceMonitor::reserve_on(const DiskRoom& room) const {
   return std::min(config.wal_segment_bytes + steps * kCompactionRoomStep, room.size_bytes / 10);
 }
 
-/// It takes more space to leave a state than to stay out of it, so that none comes and goes.
-SpaceMonitor::Want SpaceMonitor::want_of(const DiskRoom& room, std::uint64_t reserve) const {
+/// Leaving a state requires more free space than entering it, so that the state does not flap.
+SpaceMonitor::Shortage SpaceMonitor::shortage_of(const DiskRoom& room,
+                                                 std::uint64_t reserve) const {
   const std::uint64_t all = room.free_bytes + room.held_bytes;
   const std::uint64_t spare = all - std::min(all, room.owed_bytes);
   const std::uint64_t eighth = reserve / 8;
-  if (all < eighth / 2) return Want::kSpent;
-  if (spare < reserve / 2) return Want::kHalfSpent;
-  if (spare < reserve + (want_ >= Want::kFull ? 2 : 1) * eighth) return Want::kFull;
-  if (spare / (want_ >= Want::kLow ? 4 : 3) < reserve) return Want::kLow;
-  return Want::kNone;
+  if (all < eighth / 2) return Shortage::kSpent;
+  if (spare < reserve / 2) return Shortage::kHalfSpent;
+  if (spare < reserve + (shortage_ >= Shortage::kFull ? 2 : 1) * eighth) return Shortage::kFull;
+  if (spare / (shortage_ >= Shortage::kLow ? 4 : 3) < reserve) return Shortage::kLow;
+  return Shortage::kNone;
 }
 
 void SpaceMonitor::publish(const Disk& disk) {
-  const Want before = std::min(std::exchange(want_, disk.want), Want::kFull);
-  const bool full = want_ >= Want::kFull;
+  const Shortage before = std::min(std::exchange(shortage_, disk.shortage), Shortage::kFull);
+  const bool full = shortage_ >= Shortage::kFull;
   if (!full) dispensable_ = false;
   member_.status.disk_free_bytes = disk.free_bytes;
-  member_.status.disk_low = want_ >= Want::kLow;
+  member_.status.disk_low = shortage_ >= Shortage::kLow;
   member_.status.disk_full = full;
-  pause_appends(want_ >= (dispensable_ ? Want::kHalfSpent : Want::kSpent));
-  if (before == std::min(want_, Want::kFull)) return;
-  next_consultation_ = {};
+  pause_appends(shortage_ >= (dispensable_ ? Shortage::kHalfSpent : Shortage::kSpent));
+  if (before == std::min(shortage_, Shortage::kFull)) return;
+  next_peer_poll_ = {};
   const auto say = [&](LogLevel level, std::string_view message) {
     member_.logger().log(level, message,
                          {{"path", disk.dir},
                           {"free-bytes", disk.free_bytes},
                           {"reserve-bytes", disk.reserve_bytes}});
   };
-  if (want_ < before) return say(LogLevel::kInfo, "the disk has space again");
+  if (shortage_ < before) return say(LogLevel::kInfo, "the disk has free space again");
   member_.status.snapshot_wanted = true;
-  if (!full) return say(LogLevel::kWarn, "the disk is nearly full; puts will be refused soon");
+  if (!full)
+    return say(LogLevel::kWarn,
+               "the disk is nearly full; free some space, or this member will soon reject puts");
   say(LogLevel::kError,
-      "the disk is full; refusing puts until there is space: free some, or delete keys and "
-      "compact");
+      "the disk is full, so this member rejects puts; free some disk space, or delete keys and "
+      "compact (see docs/guides/disk-space.md)");
 }
 
 void SpaceMonitor::pause_appends(bool paused) {
   if (member_.status.appends_paused.exchange(paused) == paused) return;
-  member_.logger().warn(paused ? "taking no entries from other members until the disk has space"
-                               : "taking entries from other members again");
+  member_.logger().warn(
+      paused ? "stopped accepting log entries from other members until the disk has free space"
+             : "resumed accepting log entries from other members");
 }
 
-/// The db's own defragmentation counts its pauses in commits, and without puts there are none.
+/// Defragments explicitly: automatic defragmentation advances with commits, and there are none
+/// while puts are rejected.
 void SpaceMonitor::shrink_db(MonoTime now) {
   const std::uint64_t size = p_.backend.size_bytes();
   const std::uint64_t in_use = p_.backend.in_use_bytes();
@@ -142,8 +149,8 @@ void SpaceMonitor::shrink_db(MonoTime now) {
 
 // --- The cluster -----------------------------------------------------------------------------
 
-void SpaceMonitor::consult() {
-  if (want_ < Want::kFull) {
+void SpaceMonitor::review_alarm() {
+  if (shortage_ < Shortage::kFull) {
     if (marked_ || (member_.config.auto_disarm && alarm_is_on() && well_below_quota())) end_alarm();
     return;
   }
@@ -159,20 +166,20 @@ void SpaceMonitor::consult() {
 
 void SpaceMonitor::decide(const std::vector<Member>& voters, const PolledVersions& answers) {
   busy_ = false;
-  if (member_.stopping || want_ < Want::kFull) return;
-  std::vector<raft::NodeId> roomy;
+  if (member_.stopping || shortage_ < Shortage::kFull) return;
+  std::vector<raft::NodeId> with_space;
   for (std::size_t i = 0; i < voters.size(); ++i) {
-    if (answers[i] && !answers[i]->disk_full) roomy.push_back(voters[i].id);
+    if (answers[i] && !answers[i]->disk_full) with_space.push_back(voters[i].id);
   }
   const auto members = member_.members();
   const bool votes = std::any_of(members->begin(), members->end(), [this](const Member& m) {
     return m.id == member_.id && !m.is_learner;
   });
-  dispensable_ = !votes || roomy.size() > (voters.size() + 1) / 2;
+  dispensable_ = !votes || with_space.size() > (voters.size() + 1) / 2;
   if (!dispensable_) return raise_alarm();
   if (marked_) end_alarm();
   if (votes && member_.status.is_leader) {
-    p_.raft.transfer_leader(roomy.front(), [](const Result<>&) {});
+    p_.raft.transfer_leader(with_space.front(), [](const Result<>&) {});
   }
 }
 
@@ -189,9 +196,11 @@ bool SpaceMonitor::well_below_quota() const {
 void SpaceMonitor::raise_alarm() {
   if (alarm_is_on() || member_.status.leader == 0) return;
   if (!std::exchange(marked_, true)) {
-    // Should the mark fail, only an alarm that outlasts this process has to be ended by hand.
+    // If the marker cannot be written, the only effect is that the alarm must be cleared manually
+    // after a restart.
     (void)make_mark(member_.env.files, mark_);
-    member_.logger().warn("raising NOSPACE: no majority of the members has disk space");
+    member_.logger().warn(
+        "raising the NOSPACE alarm because too few members have free disk space to form a quorum");
   }
   busy_ = true;
   p_.proposer.propose(
@@ -206,7 +215,7 @@ void SpaceMonitor::end_alarm() {
     busy_ = false;
     if (!ended) return;
     if (std::exchange(marked_, false)) (void)member_.env.files.remove(mark_);
-    member_.logger().info("ended this member's NOSPACE alarm: there is space again");
+    member_.logger().info("cleared this member's NOSPACE alarm because space is available again");
   };
   p_.proposer.propose(Op::kAlarm, no_space_request(AlarmAction::kDeactivate, member_.id),
                       [this, finish](const Result<ApplyResponse>& answer) {

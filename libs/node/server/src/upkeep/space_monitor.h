@@ -9,15 +9,17 @@
 
 namespace truss::server {
 
-/// Keeps the member alive on a full disk, and ends its NOSPACE alarm when space is back.
+/// Keeps the member running on a full disk, and clears its NOSPACE alarm when space is available
+/// again.
 ///
-/// A member that lives on its reserve refuses the puts that come through it. If the other voters
-/// with space are a majority, they go on without it: it hands the lead over, and takes no more
-/// entries once half of the reserve is gone. If not, it raises NOSPACE, so that the reserve is left
-/// for deletions and compactions.
+/// A member that has only its reserve left rejects the puts that it receives. If the other voters
+/// with free space form a majority, they continue without it: it transfers leadership, and stops
+/// accepting entries once half of the reserve is used. Otherwise it raises NOSPACE, which leaves
+/// the reserve for deletes and compactions.
 ///
-/// Invariant: only what enters the log, and when, depends on this disk; never how it is applied.
-/// Lives on: an executor of its own, since a disk may hang; start() on any thread.
+/// Invariant: the state of this disk affects only what enters the log and when, never how an entry
+/// is applied.
+/// Lives on: its own executor, because a disk may hang. start() may be called on any thread.
 class SpaceMonitor {
  public:
   struct Parts {
@@ -29,30 +31,30 @@ class SpaceMonitor {
     const Quota& quota;
     mvcc::Backend& backend;
   };
-  /// Whether there is anything for it to do.
-  static bool wanted(const ThisMember& member);
+  /// Whether the configuration gives the monitor anything to do.
+  static bool is_needed(const ThisMember& member);
   explicit SpaceMonitor(Parts parts);
 
   void start();
 
  private:
-  /// From kFull on: how much of the reserve is gone.
-  enum class Want : std::uint8_t { kNone, kLow, kFull, kHalfSpent, kSpent };
+  /// How short of space a disk is. The values after kFull say how much of the reserve is used.
+  enum class Shortage : std::uint8_t { kNone, kLow, kFull, kHalfSpent, kSpent };
   struct Disk {
-    Want want = Want::kNone;
+    Shortage shortage = Shortage::kNone;
     std::string dir{};
     std::uint64_t free_bytes = 0;
     std::uint64_t reserve_bytes = 0;
   };
 
-  void look();
+  void poll();
   Disk examine(const std::string& dir);
   std::uint64_t reserve_on(const DiskRoom& room) const;
-  Want want_of(const DiskRoom& room, std::uint64_t reserve) const;
+  Shortage shortage_of(const DiskRoom& room, std::uint64_t reserve) const;
   void publish(const Disk& disk);
   void pause_appends(bool paused);
   void shrink_db(MonoTime now);
-  void consult();
+  void review_alarm();
   void decide(const std::vector<Member>& voters, const PolledVersions& answers);
   bool alarm_is_on() const;
   bool well_below_quota() const;
@@ -61,12 +63,14 @@ class SpaceMonitor {
 
   const Parts p_;
   ThisMember& member_;
-  const std::string mark_;  ///< there while the alarm is the disk's, not the quota's or a client's
+  /// Path of a marker file that exists while a full disk, not the quota or a client, is the alarm's
+  /// cause.
+  const std::string mark_;
   bool marked_;
-  Want want_ = Want::kNone;
-  bool dispensable_ = false;  ///< a majority with space is there without this member
-  bool busy_ = false;         ///< a question or proposal is under way
-  MonoTime next_consultation_;
+  Shortage shortage_ = Shortage::kNone;
+  bool dispensable_ = false;  ///< the other voters with free space form a majority
+  bool busy_ = false;         ///< a query or proposal is in flight
+  MonoTime next_peer_poll_;
   MonoTime next_shrink_;
   std::uint64_t in_use_at_shrink_ = 0;
 };

@@ -14,7 +14,7 @@ constexpr Duration kCompactByCount = std::chrono::minutes(5);
 constexpr Duration kLongestInterval = std::chrono::hours(1);
 constexpr Duration kAdvanceCheck = std::chrono::milliseconds(50);
 constexpr int kAdvanceTries = 100;
-constexpr int kLooksWithoutLeader = 3;
+constexpr int kChecksWithoutLeader = 3;
 
 }  // namespace
 
@@ -28,6 +28,7 @@ Upkeep::Upkeep(Parts parts)
       corruption_(member_, executor_, p_.proposer, p_.maintenance, divergence_),
       compactions_(member_, executor_, p_.proposer, p_.store),
       lease_clock_({member_, executor_, p_.proposer, p_.leases, p_.lessor}),
+      peer_urls_(member_),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
                member_.dir.wal, member_.dir.snap, member_.config.max_wals,
                member_.config.max_snapshots, member_.config.purge_pause}) {}
@@ -42,6 +43,7 @@ void Upkeep::start() {
     lease_clock_.tick();
   });
   every(member_.config.election_timeout, [this] { watch_leader(); });
+  every(member_.config.request_timeout(), [this] { check_peer_urls(); });
   every(kVersionCheck, [this] { check_version(); });
   if (member_.config.downgrade_check_time > Duration{}) {
     every(member_.config.downgrade_check_time, [this] { versions_.end_downgrade(); });
@@ -85,12 +87,19 @@ void Upkeep::published() {
   check_version();
 }
 
-/// A member that is alone publishes first: etcd's log begins so.
+/// A single member publishes itself before it sets the cluster version, to match etcd's log.
 void Upkeep::check_version() {
   if (published_ || member_.members()->size() > 1) versions_.check();
 }
 
-/// Not needed once there is a leader; and one that is alone has stood for election already.
+/// Runs a few seconds after the start, so that a proxy that starts with the member is up. Waits for
+/// the member to catch up, unless it has no leader, which a wrong peer URL may be the reason for.
+void Upkeep::check_peer_urls() {
+  if (published_) return peer_urls_.check_once(PeerUrlCheck::State::kCaughtUp);
+  if (member_.status.leader == 0) peer_urls_.check_once(PeerUrlCheck::State::kNoLeader);
+}
+
+/// Advancing is unnecessary once there is a leader, and a single member has already campaigned.
 /// Source: etcdserver.adjustTicks.
 void Upkeep::advance_election(int tries) {
   const auto others = member_.other_members();
@@ -106,10 +115,10 @@ void Upkeep::advance_election(int tries) {
 
 // --- Time passing ----------------------------------------------------------------------------
 
-/// Once a loss. Source: v3rpc.monitorLeader.
+/// Reports each loss of the leader once. Source: v3rpc.monitorLeader.
 void Upkeep::watch_leader() {
-  looks_without_leader_ = member_.status.leader == 0 ? looks_without_leader_ + 1 : 0;
-  if (looks_without_leader_ == kLooksWithoutLeader && leader_lost_) leader_lost_();
+  checks_without_leader_ = member_.status.leader == 0 ? checks_without_leader_ + 1 : 0;
+  if (checks_without_leader_ == kChecksWithoutLeader && leader_lost_) leader_lost_();
 }
 
 void Upkeep::expire_requests() {
@@ -122,8 +131,9 @@ void Upkeep::expire_requests() {
 
 // --- Automatic compaction --------------------------------------------------------------------
 
-/// Periodic: samples the revision ten times an interval (the period, one hour at most) and compacts
-/// to the one of a period ago. By count: every five minutes. Source: etcdserver/api/v3compactor.
+/// Periodic mode samples the revision ten times per interval (the retention period, at most one
+/// hour) and compacts to the revision of one period ago. Revision mode compacts every five minutes.
+/// Source: etcdserver/api/v3compactor.
 void Upkeep::start_auto_compaction() {
   const Config& config = member_.config;
   if (config.auto_compaction_retention <= 0) return;
@@ -141,7 +151,7 @@ void Upkeep::compact_by_age(std::size_t samples) {
   revisions_.push_back(p_.store.current_revision());
   if (revisions_.size() <= samples) return;
   compact_to(revisions_.front());
-  // Sampled every tenth, compacted once an interval.
+  // Drop one interval's ten samples, so that compaction runs once per interval.
   revisions_.erase(revisions_.begin(), revisions_.begin() + 10);
 }
 

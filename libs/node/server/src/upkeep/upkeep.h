@@ -11,15 +11,16 @@
 #include "upkeep/corruption_monitor.h"
 #include "upkeep/divergence_monitor.h"
 #include "upkeep/lease_clock.h"
+#include "upkeep/peer_url_check.h"
 #include "upkeep/publisher.h"
 #include "upkeep/purger.h"
 #include "upkeep/version_monitor.h"
 
 namespace truss::server {
 
-/// What a member does by itself, from time to time: publishes its name and client URLs, agrees on
-/// the cluster version, revokes expired leases, fails requests that took too long, compacts,
-/// purges. Everything that changes state goes through the log like any client's request.
+/// A member's background maintenance: it publishes the member's name and client URLs, sets the
+/// cluster version, revokes expired leases, times out requests, compacts, and purges old files.
+/// Every change of state goes through the log, like a client's request.
 ///
 /// Lives on: upkeep executor; start() and the functions of the Listener may be called from any
 /// thread.
@@ -39,12 +40,12 @@ class Upkeep final : public ApplyLoop::Listener {
     const Snapshots& snapshots;
     lease::Lessor& lessor;
     mvcc::Store& store;
-    Notification& published;  ///< the cluster knows this member's name and client URLs
+    Notification& published;  ///< notified when this member's name and client URLs are published
   };
   explicit Upkeep(Parts parts);
 
   void start();
-  /// Time to look after the cluster version.
+  /// Checks the cluster version, because this member has become the leader.
   void leads() override;
   void snapshot_installed() override;
   void out_of_space() override;
@@ -60,7 +61,8 @@ class Upkeep final : public ApplyLoop::Listener {
   void every(Duration period, std::function<void()> job);
   void published();
   void check_version();
-  /// Skips most of the first election time-out once two peers are there.
+  void check_peer_urls();
+  /// Skips most of the first election timeout once two peers are connected.
   void advance_election(int tries);
   void watch_leader();
   void expire_requests();
@@ -78,9 +80,10 @@ class Upkeep final : public ApplyLoop::Listener {
   CorruptionMonitor corruption_;
   CompactionMonitor compactions_;
   LeaseClock lease_clock_;
+  PeerUrlCheck peer_urls_;
   Purger purger_;
   bool published_ = false;
-  int looks_without_leader_ = 0;
+  int checks_without_leader_ = 0;
   std::function<void()> leader_lost_;
   std::deque<std::int64_t> revisions_;  // sampled, oldest first
   std::int64_t compacted_to_ = 0;

@@ -8,10 +8,10 @@
 
 namespace truss::server {
 
-/// How long log entries took to apply, by what they ask for. Thread: any.
+/// Histograms of the time that log entries took to apply, by operation. Thread: any.
 class ApplyTimes {
  public:
-  /// As etcd names them.
+  /// The operation names that etcd uses as metric labels.
   static constexpr auto kOps = std::to_array<std::string_view>({"Put",
                                                                 "DeleteRange",
                                                                 "Txn",
@@ -45,9 +45,9 @@ class ApplyTimes {
     DurationCounts failed{std::chrono::microseconds(100), 20};
   };
 
-  /// \param op  place in kOps; beyond: nobody counts it
-  void add(std::size_t op, bool fine, Duration took) {
-    if (op < times_.size()) (fine ? times_[op].good : times_[op].failed).add(took);
+  /// Records one duration. `op` is an index into kOps; an index beyond kOps is ignored.
+  void add(std::size_t op, bool succeeded, Duration took) {
+    if (op < times_.size()) (succeeded ? times_[op].good : times_[op].failed).add(took);
   }
   const Times& of(std::size_t op) const { return times_[op]; }
 

@@ -7,8 +7,8 @@
 
 namespace truss::server {
 
-/// What a request to the server is answered by: runs once, on a thread of the server (or inside the
-/// call, when the answer is known at once); it must not block and must not call Server::stop().
+/// Receives the result of a request to the server. The callback runs once, on a server thread, or
+/// inside the call if the result is known immediately. It must not block or call Server::stop().
 template <class T>
 using AnswerCallback = absl::AnyInvocable<void(Result<T>)>;
 using ApplyCallback = AnswerCallback<ApplyResponse>;

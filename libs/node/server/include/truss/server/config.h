@@ -25,6 +25,11 @@ struct Config {
   std::string data_dir = "default.etcd";
   std::string wal_dir;  ///< empty: `<data_dir>/member/wal`
   std::vector<std::string> advertise_peer_urls = {"http://localhost:2380"};
+  /// Whether the operator chose `advertise_peer_urls`. Only then are they compared with the peer
+  /// URLs that the cluster has stored for this member.
+  bool advertise_peer_urls_given = false;
+  /// Where the owner of the server listens for peers. Used only for warnings; empty if unknown.
+  std::vector<std::string> listen_peer_urls;
   std::vector<std::string> advertise_client_urls = {"http://localhost:2379"};
   InitialCluster initial_cluster;  ///< empty: this member alone, at its advertised peer URLs
   std::string initial_cluster_token = "etcd-cluster";

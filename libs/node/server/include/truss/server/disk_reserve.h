@@ -7,23 +7,23 @@
 
 namespace truss::server {
 
-/// One disk at one moment.
+/// The capacity and free space of one disk at one moment.
 struct DiskRoom {
   std::uint64_t size_bytes = 0;
-  std::uint64_t free_bytes = 0;  ///< for anybody
-  std::uint64_t held_bytes = 0;  ///< for this member alone
-  std::uint64_t owed_bytes = 0;  ///< of a log segment that could not be made in advance
+  std::uint64_t free_bytes = 0;  ///< available to any process
+  std::uint64_t held_bytes = 0;  ///< reserved for this member
+  std::uint64_t owed_bytes = 0;  ///< still needed for a WAL segment that could not be preallocated
 };
 
-/// Disk space that is taken before it is needed, so that no other program can take it. Writes of
-/// the member that find the disk full draw on it. Thread: one, which may block.
+/// Disk space that is allocated in advance, so that no other program can use it. When the disk is
+/// full, the member's writes use this reserve. Thread: a single thread, which may block.
 class DiskReserve {
  public:
   virtual ~DiskReserve() = default;
-  /// Errors: the disk of the directory doesn't tell.
+  /// Returns the space on the disk that holds `dir`. Fails if the file system does not report it.
   virtual Result<DiskRoom> room(const std::string& dir) = 0;
-  /// Holds `bytes` on the disk of `dir`, or as much of it as there is. Directories on one disk
-  /// share one reserve.
+  /// Reserves `bytes` on the disk that holds `dir`, or as much as is available. Directories on the
+  /// same disk share one reserve.
   virtual void hold(const std::string& dir, std::uint64_t bytes) = 0;
 };
 

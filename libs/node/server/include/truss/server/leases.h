@@ -10,7 +10,7 @@
 
 namespace truss::server {
 
-/// Leases, wherever their leader is. Thread: any.
+/// Lease operations. Those that need the leader are forwarded to it. Thread: any.
 class Leases {
  public:
   using TtlCallback = absl::AnyInvocable<void(Result<std::int64_t>)>;
@@ -18,20 +18,20 @@ class Leases {
 
   virtual ~Leases() = default;
 
-  /// As propose of a lease grant; id 0 lets the server pick one.
+  /// Proposes a lease grant, like Kv::propose(). If `id` is 0, the server chooses the ID.
   virtual void grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
                      ApplyCallback done) = 0;
   virtual void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) = 0;
-  /// The two on behalf of nobody, see Kv::propose().
+  /// Overloads of grant() and revoke() without a user; see Kv::propose().
   void grant(std::int64_t id, std::int64_t ttl_seconds, ApplyCallback done) {
     grant(id, ttl_seconds, {}, std::move(done));
   }
   void revoke(std::int64_t id, ApplyCallback done) { revoke(id, {}, std::move(done)); }
-  /// Renews a lease, on another member through the leader. Answers the TTL in seconds, 0 if there
-  /// is no such lease.
+  /// Renews a lease; a follower forwards the request to the leader. The result is the TTL in
+  /// seconds, or 0 if the lease does not exist.
   virtual void renew(std::int64_t id, TtlCallback done) = 0;
-  /// A lease as the leader sees it, on another member asked from there. With `keys` the keys
-  /// attached to it. Errors: lease_not_found, no_leader, timeouts.
+  /// Returns the leader's view of a lease; a follower forwards the request. If `keys` is true, the
+  /// result includes the attached keys. Errors: lease_not_found, no_leader, timeouts.
   virtual void time_to_live(std::int64_t id, bool keys, LeaseCallback done) = 0;
 };
 

@@ -22,11 +22,11 @@ class DbWatcher;
 
 namespace truss::server {
 
-/// Room on the disks of log and db.
+/// How much space is left on the disks that hold the WAL and the database.
 enum class DiskSpace : std::uint8_t {
   kAmple,
-  kLow,   ///< soon full
-  kFull,  ///< only the reserve is left: this member refuses puts
+  kLow,   ///< the disk is nearly full
+  kFull,  ///< only the reserve is left, so this member rejects puts
 };
 
 /// The member at one moment, for Status RPCs, /health and metrics.
@@ -39,17 +39,18 @@ struct Status {
   bool is_learner = false;
   std::string version;          ///< of this server, `3.4.23`
   std::string cluster_version;  ///< `3.4.0`; empty until decided
-  std::string storage_version;  ///< `3.6.0`; empty below 3.6 or until the db was written to
-  schema::Downgrade downgrade;  ///< as the members agreed
+  std::string storage_version;  ///< `3.6.0`; empty below level 3.6 or before the first write
+  schema::Downgrade downgrade;  ///< the replicated downgrade state
   std::int64_t db_size_bytes = 0;
   std::int64_t db_in_use_bytes = 0;
-  std::int64_t quota_bytes = 0;     ///< as in effect: default filled in, negative when off
+  std::int64_t quota_bytes = 0;     ///< the effective quota; negative if disabled
   std::vector<std::string> errors;  ///< `etcdserver: no leader`, text forms of alarms
   DiskSpace disk_space = DiskSpace::kAmple;
-  std::uint64_t disk_free_bytes = 0;  ///< beside the reserve; meaningful unless kAmple
+  std::uint64_t disk_free_bytes = 0;  ///< excluding the reserve; meaningful unless kAmple
 };
 
-/// How many keys a member has stored otherwise than most members; kNoNode: no majority agrees.
+/// The number of keys on which a member differs from the majority. `member` is kNoNode for keys on
+/// which no majority agrees.
 struct DivergingKeys {
   raft::NodeId member;
   std::uint64_t keys = 0;
@@ -57,14 +58,14 @@ struct DivergingKeys {
   friend bool operator==(const DivergingKeys&, const DivergingKeys&) = default;
 };
 
-/// Counters for /metrics; all since start.
-/// How often the log changed who is in the cluster, by what etcd's v2 store calls it.
+/// Counts of applied membership changes, named after the operations of etcd's v2 store.
 struct MembershipWrites {
   std::uint64_t created = 0;
   std::uint64_t set = 0;
   std::uint64_t deleted = 0;
 };
 
+/// Values for /metrics. Counts are totals since the member started.
 struct Counters {
   std::uint64_t proposals_committed = 0;
   std::uint64_t proposals_applied = 0;
@@ -76,10 +77,10 @@ struct Counters {
   std::uint64_t leases_expired = 0;
   std::uint64_t wal_syncs = 0;
   std::uint64_t wal_bytes_written = 0;
-  std::uint64_t slow_read_indexes = 0;  ///< rounds without an answer in time
+  std::uint64_t slow_read_indexes = 0;  ///< read-index rounds that got no response in time
   std::uint64_t late_heartbeats = 0;    ///< sent more than an interval late
-  std::uint64_t messages_lost = 0;      ///< of peers: too many waited for the raft thread
-  std::uint64_t learners_promoted = 0;  ///< while leading
+  std::uint64_t messages_lost = 0;      ///< peer messages dropped because the raft queue was full
+  std::uint64_t learners_promoted = 0;  ///< promotions made while this member was the leader
   MembershipWrites membership_writes;
   bool applying_snapshot = false;
   bool defragmenting = false;
@@ -98,11 +99,11 @@ struct Counters {
   DurationCounts::Sample snap_sync_durations;
   DurationCounts::Sample snap_save_durations;
   const ApplyTimes* apply_times = nullptr;  ///< lives as long as the server
-  /// On the leader: of each member whose data could be compared, as of the last time.
+  /// On the leader, the latest result for each member whose data could be compared.
   std::vector<DivergingKeys> diverging_keys;
 };
 
-/// What operators ask of one member. Thread: any.
+/// Status and maintenance operations of one member. Thread: any.
 class Maintenance {
  public:
   using HashKvCallback = absl::AnyInvocable<void(Result<mvcc::HashKv>)>;
@@ -113,21 +114,21 @@ class Maintenance {
 
   virtual Status status() const = 0;
   virtual Counters counters() const = 0;
-  /// What raft says of itself: why there is no leader, and on the leader how far each member is.
-  /// Takes a turn of the raft loop, so that an answer also tells that it turns. After stop() there
-  /// is none.
+  /// Reports raft's status: why there is no leader and, on the leader, each member's progress. The
+  /// callback runs on the raft loop, so a response also proves that the loop is alive. It is never
+  /// called after stop().
   virtual void raft_status(RaftCallback done) = 0;
-  /// Ascending by member, then type.
+  /// Returns the active alarms, sorted by member and then by type.
   virtual std::vector<AlarmMember> alarms() const = 0;
 
-  /// Makes the database file as small as its content. Reads and writes go on.
+  /// Shrinks the database file to the size of its content. Reads and writes continue meanwhile.
   virtual void defragment(DoneCallback done) = 0;
-  /// CRC of the whole database but its consistent index.
+  /// Computes the CRC of the whole database, excluding its consistent index.
   virtual void hash(HashCallback done) = 0;
   /// CRC of the history up to `revision` (0: current).
   virtual void hash_kv(std::int64_t revision, HashKvCallback done) = 0;
-  /// A copy of everything applied before the call. Waits for a commit of the database.
-  /// Thread: any but the server's own and those that must not block.
+  /// Opens a snapshot of everything applied before the call. Blocks until the database commits, so
+  /// it must not be called on a server thread or on any other thread that must not block.
   virtual Result<std::unique_ptr<SnapshotReader>> open_snapshot() = 0;
 };
 

@@ -10,21 +10,21 @@
 
 namespace truss::server {
 
-/// Whether a user may do all that a request would do. The log's entries are judged by this when
-/// they are applied, on every member alike, so the answer depends on the release that the cluster
-/// runs: kStrict judges as the latest does, for what a client asks of this member.
+/// Checks whether a user is permitted to do everything that a request would do. Log entries are
+/// checked when they are applied and must get the same result on every member, so the rule depends
+/// on the cluster's release. Requests that only this member serves use kStrict, the latest rule.
 ///
 /// The errors are those of AuthStore::is_put_permitted(). Thread: any.
 /// Source: server/etcdserver/apply/apply_auth.go.
 class Permissions {
  public:
   enum class Rule : std::uint8_t {
-    k34,  ///< 3.4.23: within a txn neither nested ones nor leases nor previous values are judged
+    k34,      ///< 3.4.23: inside a txn, nested txns, leases and previous values are not checked
     kStrict,  ///< 3.5 and later
   };
   Permissions(const auth::AuthStore& store, const lease::Lessor& lessor, Rule rule)
       : store_(store), lessor_(lessor), rule_(rule) {}
-  /// The rule of log entries.
+  /// Returns the rule for checking log entries at compatibility level `level`.
   static Rule rule_of(CompatLevel level) {
     return level == CompatLevel::k34 ? Rule::k34 : Rule::kStrict;
   }
@@ -33,8 +33,8 @@ class Permissions {
   Result<> check(const auth::AuthInfo& by, const mvcc::PutRequest& request) const;
   Result<> check(const auth::AuthInfo& by, const mvcc::DeleteRangeRequest& request) const;
   Result<> check(const auth::AuthInfo& by, const mvcc::TxnRequest& request) const;
-  /// Whether every key that the lease holds, if there is such a lease, may be written: who revokes
-  /// it deletes them, and who attaches a key may make it unrevokable for others.
+  /// Checks that the user may write every key attached to the lease, if the lease exists. Revoking
+  /// a lease deletes its keys, and attaching a key can prevent other users from revoking it.
   Result<> check_lease(const auth::AuthInfo& by, lease::LeaseId lease) const;
 
  private:

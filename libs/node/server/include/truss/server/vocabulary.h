@@ -6,7 +6,7 @@
 #include "truss/cluster/release.h"
 #include "truss/cluster/transport.h"
 
-/// The words of libs/cluster that the server speaks throughout.
+/// Names from libs/cluster that are used throughout the server.
 namespace truss::server {
 
 using cluster::ClusterId;
