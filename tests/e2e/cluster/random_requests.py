@@ -1,4 +1,4 @@
-"""Random requests over a few keys, so that they meet each other. In the gateway's JSON, with bytes as they are."""
+"""Random requests for the JSON gateway. They use few keys, so that they often conflict."""
 import random
 
 KEYS = [b"k%02d" % i for i in range(40)]
@@ -6,7 +6,7 @@ LEASES = [5, 6]
 
 
 class Requests(random.Random):
-    revision = 1  # about where the cluster is
+    revision = 1  # The revision of the latest compaction.
 
     def span(self):
         key = self.choice(KEYS)
@@ -33,7 +33,7 @@ class Requests(random.Random):
         return {**self.span(), "target": 0, "result": self.randrange(4), "version": self.randrange(3)}
 
     def txn(self, daring, depth=0):
-        """`daring`: also such as split or end a cluster if a member of etcd takes them."""
+        """With `daring`, the result may be a transaction that makes an etcd member diverge or crash if it is sent to that member."""
         def op():
             kind = self.choices(["put", "delete_range", "range", "txn"], [6, 1, 3 * (daring or depth > 0), depth < 2])[0]
             make = {"put": self.put, "delete_range": lambda: self.delete(daring), "range": self.range,
@@ -43,7 +43,7 @@ class Requests(random.Random):
                 "success": [op() for _ in range(self.randint(1, 3))], "failure": [op() for _ in range(self.randrange(3))]}
 
     def write(self, daring):
-        """A path and its request."""
+        """Returns a path and its request."""
         return self.choices([("kv/put", self.put()), ("kv/txn", self.txn(daring)), ("kv/deleterange", self.delete(True)),
                              ("lease/grant", {"ID": self.choice(LEASES), "TTL": 10**6}),
                              ("lease/revoke", {"ID": self.choice(LEASES)})], [16, 28, 2, 3, 1])[0]

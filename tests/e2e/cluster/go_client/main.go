@@ -1,4 +1,9 @@
-package lab
+// This program uses etcd's Go client to send every kind of request through every member of a cluster:
+//
+//	go_client --endpoints A,B,C [--rounds N]
+//
+// It has no go.mod, because test_mixed.py builds it once with the client of each etcd release.
+package main
 
 import (
 	"bytes"
@@ -7,6 +12,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -21,6 +27,13 @@ type driver struct {
 	members   []*clientv3.Client
 	all       *clientv3.Client
 	passed    int
+}
+
+func main() {
+	if err := drive(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 }
 
 func drive(args []string) error {

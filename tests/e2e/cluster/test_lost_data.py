@@ -1,0 +1,71 @@
+"""A member whose data directory was wiped refuses to start under its old identity, and returns with --rejoin."""
+import re
+
+from e2e.cluster.workloads import assert_same_hashes
+from harness import ETCD, truss, wait_for
+from harness.plugin import Scenario
+
+
+def assert_exits_with(member, pattern):
+    assert member.wait() == 1 and re.search(pattern, member.last_line), member.last_line
+
+
+class TestLostData(Scenario):
+    def prepare(self):
+        self.cluster = self.lab.cluster(ETCD, truss("3.4"), truss("3.4"))
+        self.etcd, self.member = self.cluster[0], self.cluster[2]
+        self.etcd.put("kept", "value")
+        self.old_id = self.member.id
+        self.advice = f"already been bootstrapped.*--rejoin.*etcdctl member remove {self.old_id:x}"
+
+    def assert_rejoins_as_a_new_voter(self, *flags):
+        def new_voters():
+            members = self.etcd.call("cluster/member/list")["members"]
+            return [member for member in members if int(member["ID"]) != self.old_id and member.get("name") and not member.get("isLearner")]
+        self.member.launch("--rejoin", *flags).wait_for_log("votes again")
+        wait_for(lambda: len(new_voters()) == 3, "three started voters without the old ID")
+
+    def test_rejoin_does_not_replace_a_running_member(self):
+        twin = self.lab.member(truss("3.4"), *self.cluster.flags, name=self.member.name, start=False)
+        twin.initial_cluster = self.cluster.initial_cluster
+        assert_exits_with(twin.launch("--rejoin"), "m2 is running")
+
+    def test_a_wiped_member_refuses_to_join(self):
+        self.member.stop()
+        self.member.wipe()
+        self.member.initial_state = "existing"
+        assert_exits_with(self.member.launch(), self.advice)
+
+    def test_a_wiped_member_refuses_to_bootstrap(self):
+        self.member.initial_state = "new"
+        assert_exits_with(self.member.launch(), self.advice)
+
+    def test_the_refused_starts_wrote_nothing(self):
+        assert not self.member.data.exists()
+
+    def test_a_member_that_reached_no_peer_at_startup_exits_when_one_responds(self):
+        for peer in self.cluster[:2]:
+            peer.pause()
+        self.member.launch().wait_for_log("started the server")
+        for peer in self.cluster[:2]:
+            peer.resume()
+        assert_exits_with(self.member, self.advice)
+
+    def test_rejoin_brings_the_member_back_with_all_data(self):
+        self.assert_rejoins_as_a_new_voter()
+        self.member.wait_serving()
+        assert_same_hashes(self.cluster)
+
+    def test_rejoin_does_nothing_if_the_member_has_data(self):
+        self.old_id = self.member.id
+        assert self.member.restart("--rejoin").id == self.old_id
+
+    def test_rejoin_needs_a_login_if_auth_is_enabled(self):
+        wait_for(self.etcd.revision, "a leader")
+        self.etcd.enable_auth("secret")
+        self.member.stop()
+        self.member.wipe()
+        assert_exits_with(self.member.launch("--rejoin"), "--rejoin-user")
+
+    def test_rejoin_reads_a_password_file_with_a_byte_order_mark_and_crlf(self):
+        self.assert_rejoins_as_a_new_voter("--rejoin-user=root", "--rejoin-password-file", self.lab.write("password", "\ufeffsecret\r\n"))
