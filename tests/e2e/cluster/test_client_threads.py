@@ -7,18 +7,18 @@ import json
 import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPSConnection
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from e2e.cluster.workloads import assert_rejected, error_of
-from harness import TRUSS, ClientTls, etcd_program, unb64, wait_for
+from harness import TRUSS, ClientTls, Response, b64, etcd_program, unb64, wait_for
 from harness.plugin import Scenario
 
 pytestmark = pytest.mark.tsan
 
-THREADS, GATEWAY_CLIENTS, GRPC_CLIENTS, WATCHERS, ROUNDS = 4, 12, 6, 9, 5
+THREADS, GATEWAY_CLIENTS, GRPC_CLIENTS, WATCHERS, ROUNDS = 4, 18, 6, 9, 15
 
 
 def wakeups(member):
@@ -28,9 +28,21 @@ def wakeups(member):
             for task, name in tasks.items() if name.startswith("net-")}
 
 
+def connect(member):
+    """Returns a handle of the member that has its own token and keeps one connection open."""
+    def http(path, body, headers, timeout):
+        connection.request("POST", path, json.dumps(body, default=b64), headers)
+        response = connection.getresponse()
+        return Response(response.status, response.headers, response.read())
+
+    connection, client = HTTPSConnection(member.endpoint, timeout=60, context=member.client_tls.context), copy.copy(member)
+    client.http = http
+    return client
+
+
 def gateway_client(member, name):
-    """Uses a new TLS connection for each request. Returns how often it incremented the shared counter."""
-    client, increments = copy.copy(member), 0
+    """Returns how often this client incremented the shared counter."""
+    client, increments = connect(member), 0
     client.log_in("app", "secret")
     for number in range(ROUNDS):
         client.put(f"app/{name}", str(number))
@@ -68,8 +80,7 @@ def events_of(watcher):
 class TestClientThreads(Scenario):
     def prepare(self):
         tls = copy.copy(self.lab.mutual_tls)
-        anonymous = ClientTls(tls.client.ca)  # The gateway rejects client certificates that name a user, so clients present none.
-        tls.client = SimpleNamespace(flags=anonymous.flags, context=anonymous.context)  # One context is much cheaper than one per request.
+        tls.client = ClientTls(tls.client.ca)  # The gateway rejects client certificates that name a user, so clients present none.
         tls.flags = [flag for flag in tls.flags if not flag.startswith(("--client-cert-auth", "--trusted-ca-file"))]
         # No request is retried, so the election timeout must outlast the stalls that a sanitizer causes.
         self.cluster = self.lab.cluster(TRUSS, TRUSS, TRUSS, tls=tls, flags=[f"--client-threads={THREADS}", "--election-timeout=5000"])
@@ -112,7 +123,7 @@ class TestClientThreads(Scenario):
 
     def test_every_client_thread_did_work(self):
         for member, before in self.wakeups.items():
-            assert len({name for (name, task), count in wakeups(member).items() if count > before[name, task] + ROUNDS}) == THREADS
+            assert len({name for (name, task), count in wakeups(member).items() if count > before[name, task] + 5}) == THREADS
 
     def test_members_stop_cleanly_with_open_watches(self):
         for member in self.cluster:

@@ -3,27 +3,24 @@ import contextlib
 import re
 import signal
 import socket
-import sys
 
 import pytest
 
 from e2e.cluster.workloads import assert_rejected
-from harness import BIN, ETCD, SOURCE, etcdctl, is_listening, snapctl, truss, wait_for
+from harness import BIN, ETCD, etcdctl, is_listening, name_server, snapctl, truss, wait_for
 from harness.faults import bind_mount
 
 pytestmark = pytest.mark.isolated
 
 
 @pytest.fixture(scope="module", autouse=True)
-def name_server(module_lab):
+def dns(module_lab):
     """Resolves m*.example.test to 127.0.0.1, and never responds for a name that contains "dead"."""
     hosts = "127.0.0.1 localhost\n::1 several.test\n127.0.0.3 several.test\n127.0.0.2 several.test\n"
     bind_mount(module_lab, module_lab.write("hosts", hosts), "/etc/hosts")
     # A program that waits for the C library's resolver waits 150 seconds.
     bind_mount(module_lab, module_lab.write("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n"), "/etc/resolv.conf")
-    server = module_lab.spawn(sys.executable, SOURCE / "tests/interop/name_server.py")
-    server.wait_for_log("ready")
-    return server
+    return name_server.start(module_lab)
 
 
 def named_url(member):
@@ -65,9 +62,9 @@ def test_snapctl_skips_a_dead_address(lab, member, silent):
 
 
 @pytest.mark.parametrize("name, words", [("member", ["--data-dir=data"]), ("gateway", ["gateway", "start"])], ids=["member", "gateway"])
-def test_sigterm_interrupts_srv_discovery(lab, name_server, name, words):
+def test_sigterm_interrupts_srv_discovery(lab, dns, name, words):
     process = lab.spawn(BIN / "member", *words, f"--discovery-srv=dead-{name}.test", cwd=lab.dir)
-    name_server.wait_for_log(f"dead-{name}.test")
+    dns.wait_for_log(f"dead-{name}.test")
     assert process.stop() in (-signal.SIGTERM, 128 + signal.SIGTERM)
 
 
