@@ -36,7 +36,7 @@ mkdir -p "$root/etc/pki/tls/certs"
 echo 'hosts: myhostname resolve [!UNAVAIL=return] files dns' >"$root/etc/nsswitch.conf"
 echo 'nameserver 127.0.0.1' >"$root/etc/resolv.conf"
 echo '127.0.0.1 by-file.example.test' >"$root/etc/hosts"
-python3 "$TRUSS_SOURCE/tests/interop/name_server.py" _etcd-server-ssl._tcp.example.test:2380,2480,2580 >"$WORK/names" &
+python3 "$TRUSS_SOURCE/tests/harness/name_server.py" _etcd-server-ssl._tcp.example.test:2380,2480,2580 >"$WORK/names" &
 soon grep -q ready "$WORK/names"
 "$TRUSS_SOURCE/scripts/certificates" "$root/pki" 'member=*.example.test,example.test'
 opening=(strace -D -f -qq -A -o "$WORK/opened" --seccomp-bpf -e trace=openat chroot "$root")

@@ -1,0 +1,63 @@
+"""The log has the lines that operators search for in etcd's log, and the reason for every exit."""
+import re
+import signal
+
+import pytest
+
+from harness import ETCD, TRUSS, truss
+
+KINDS = [ETCD, truss("3.4")]
+MESSAGES = ["starting an etcd server", "finished scheduled compaction", '"defragmenting"', "sending database snapshot to client",
+            "successfully sent database snapshot to client", "received signal; shutting down"]
+FIELDS = {
+    "finished scheduled compaction": "compact-revision took",
+    "finished defragmenting": "current-db-size-bytes current-db-size-in-use-bytes took",
+    "starting an etcd server": "name data-dir heartbeat-interval election-timeout listen-client-urls initial-cluster quota-backend-bytes "
+                               "max-request-bytes auto-compaction-mode",
+}
+
+
+@pytest.fixture(scope="module")
+def stopped(module_lab):
+    """Returns a server of each kind that has done some maintenance and has then been stopped."""
+    members = {kind: module_lab.member(kind) for kind in KINDS}
+    for member in members.values():
+        for value in "123":
+            member.put("a", value)
+        member.call("kv/compaction", revision=3, physical=True)
+        member.call("maintenance/defragment")
+        member.ctl("snapshot", "save", module_lab.unique_path("snapshot"))
+        member.stop()
+    return members
+
+
+@pytest.mark.parametrize("kind", KINDS, ids=str)
+@pytest.mark.parametrize("message", MESSAGES)
+def test_message(stopped, kind, message):
+    assert message in stopped[kind].log
+
+
+@pytest.mark.parametrize("message", FIELDS)
+def test_fields(stopped, message):
+    record = next(record for record in stopped[truss("3.4")].records if message in record["msg"])
+    assert set(FIELDS[message].split()) <= set(record)
+
+
+@pytest.mark.parametrize("kind", KINDS, ids=str)
+def test_an_invalid_value_is_reported_in_the_log_file(lab, kind):
+    assert lab.member(kind, start=False).launch(f"--log-outputs={lab.dir}/log", "--election-timeout=1").wait() == 1
+    assert "election-timeout[1ms]" in (lab.dir / "log").read_text()
+
+
+@pytest.mark.parametrize("kind", KINDS, ids=str)
+def test_a_log_file_that_cannot_be_opened_is_reported(lab, kind):
+    member = lab.member(kind, start=False).launch(f"--log-outputs={lab.dir}")
+    assert member.wait() == 1
+    assert f"open {lab.dir}: is a directory" in member.log
+    assert not kind.is_truss or len(member.log.splitlines()) == 1
+
+
+@pytest.mark.parametrize("name", ["SIGABRT", "SIGSEGV", "SIGBUS"])
+def test_a_fatal_signal_is_reported_in_the_log_file(lab, name):
+    lab.member(TRUSS, f"--log-outputs={lab.dir}/log").stop(signal.Signals[name])
+    assert re.search(f'"level":"fatal".*{name}', (lab.dir / "log").read_text())

@@ -1,0 +1,52 @@
+"""The readiness notification, and the exit codes that the systemd unit relies on."""
+import contextlib
+import re
+import socket
+
+import pytest
+
+from e2e.config.servers import FAST_ELECTION, ON_NEWER_RELEASES, Case, Server
+from harness import SOURCE, TIMEOUT, truss
+
+UNIT = (SOURCE / "packaging/truss-member.service").read_text()
+UNIT_VARIABLES = dict(re.findall(r"^Environment=(TRUSS_\w+)=(\w+)$", UNIT, re.M))
+NO_RESTART = int(re.search(r"^RestartPreventExitStatus=(\d+)$", UNIT, re.M)[1])
+
+
+def exit_code(lab, **settings):
+    return Server(lab, truss("3.6"), Case(**settings)).process.wait()
+
+
+def fill_queue(lab, path):
+    """Returns how many messages the socket accepted. A sender's own buffer may fill first, so it repeats until a new sender fails."""
+    sender, count = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), 0
+    lab.defer(sender.close)
+    with contextlib.suppress(BlockingIOError):
+        while sender.sendto(b"x", socket.MSG_DONTWAIT, path):
+            count += 1
+    return count + fill_queue(lab, path) if count else 0
+
+
+@ON_NEWER_RELEASES
+def test_ready_is_sent_when_a_full_queue_has_room_again(lab, kind):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(path := str(lab.dir / "notify"))
+        systemd.settimeout(TIMEOUT)
+        queued = fill_queue(lab, path)
+        lab.member(kind, *FAST_ELECTION, env={"NOTIFY_SOCKET": path}).wait_for_log("strongly discouraged")
+        assert [systemd.recv(99) for _ in range(queued + 1)][-1] == b"READY=1"
+
+
+@pytest.mark.parametrize("name, value", [("MAX_WALS", "many"), ("LOG_FORMAT", "x"), ("AUTO_COMPACTION_MODE", "x"), ("DISCOVERY_TOKEN", "t")])
+def test_the_unit_does_not_restart_after_an_invalid_variable(lab, name, value):
+    assert exit_code(lab, variables={f"ETCD_{name}": value}) == 1
+    assert exit_code(lab, variables={f"ETCD_{name}": value} | UNIT_VARIABLES) == NO_RESTART
+
+
+def test_the_unit_does_not_restart_after_an_invalid_config_file(lab):
+    assert exit_code(lab, config="max-wals: many", variables=UNIT_VARIABLES) == NO_RESTART
+
+
+def test_the_unit_restarts_if_a_port_is_in_use(lab):
+    with socket.create_server(("127.0.0.1", port := lab.port())):
+        assert exit_code(lab, flags=[f"--listen-peer-urls=http://127.0.0.1:{port}"], variables=UNIT_VARIABLES) == 1

@@ -1,0 +1,72 @@
+"""Unfinished requests on many connections together hold at most an eighth of --memory-limit."""
+import contextlib
+import select
+import socket
+import struct
+
+import pytest
+
+from e2e.security.exposure import MIB, NOT_SANITIZED, peer_headers
+from e2e.security.http2 import PUT, RANGE, Http2, data, field, fields, message
+from e2e.security.plain_http import connect, head, offer, request, status_of, websocket, websocket_message
+from harness import TRUSS, b64, wait_for
+
+pytestmark = NOT_SANITIZED
+FITTING, SENT = 16, 32  # These are numbers of requests, each of about 1 MiB.
+FILLING = b"x" * 1_000_000
+JSON_START = b'{"key":"' + FILLING
+LONG = {"Content-Length": 2 * MIB}
+HTTP1 = {"headers": b"GET / HTTP/1.1\r\n" + b"a: b\r\n" * 15000, "bodies": head("/v3/kv/put", LONG) + JSON_START,
+         "streams": head("/v3/watch", LONG) + JSON_START}
+HTTP2 = {"headers": ([fields(RANGE) + field("a", "x" * 16000)] * 62, b""), "bodies": ([fields("/v3/kv/put", "application/json")], JSON_START),
+         "streams": ([fields("/v3/watch", "application/json")], JSON_START), "grpc messages": ([fields(PUT)], message(FILLING)[:-1])}
+PEER = {"raft messages": ("/raft", b""), "snapshot envelopes": ("/raft/snapshot", struct.pack(">Q", MIB)),
+        "snapshot headers": ("/raft/snapshot/chunks", struct.pack(">II", MIB, 0))}
+
+
+@pytest.fixture
+def member(lab):
+    return lab.member(TRUSS, f"--memory-limit={8 * FITTING * MIB}", "--raft-read-timeout=10m")
+
+
+def assert_bounded(member, sockets, rejected):
+    wait_for(lambda: rejected() >= SENT - FITTING - 1, "the requests that do not fit to be rejected")
+    assert rejected() < SENT
+    member.put("small", "is served meanwhile")
+    for link in sockets:
+        with contextlib.suppress(OSError):  # The member may have closed it first.
+            link.shutdown(socket.SHUT_RDWR)
+    large = request("POST", "/v3/kv/range", body=b'{"key":"YQ==","unknown":"%s"}' % b64("x" * MIB).encode())
+    wait_for(lambda: status_of(member.client_port, large) == 200, "the memory to be released")
+
+
+def assert_http1_bounded(member, dial, start):
+    sockets = []
+    for _ in range(SENT):
+        sockets.append(dial())
+        offer(sockets[-1], start)
+    assert_bounded(member, sockets, lambda: len(select.select(sockets, [], [], 0)[0]))
+
+
+@pytest.mark.parametrize("start", HTTP1.values(), ids=HTTP1)
+def test_http1(member, start):
+    assert_http1_bounded(member, lambda: connect(member.client_port), start)
+
+
+def test_websockets(member):
+    assert_http1_bounded(member, lambda: websocket(member.client_port, "/v3/watch"), websocket_message(JSON_START)[:-1])
+
+
+@pytest.mark.parametrize("path, start", PEER.values(), ids=PEER)
+def test_peer_port(member, path, start):
+    assert_http1_bounded(member, lambda: connect(member.peer_port), head(path, peer_headers(member) | LONG) + start + FILLING)
+
+
+@pytest.mark.parametrize("blocks, start", HTTP2.values(), ids=HTTP2)
+def test_http2(member, blocks, start):
+    links = [Http2(member.client_port) for _ in range(SENT)]
+    for link in links:
+        for block in blocks:
+            link.send(data(link.open(block), start))
+        link.settle()
+    assert_bounded(member, [link.link for link in links], lambda: sum(bool(link.ended) for link in links))
