@@ -1,0 +1,77 @@
+"""etcd and Truss start on each other's snapshots, whether snapctl or etcdctl restores them."""
+import types
+
+import pytest
+
+from e2e.repair.directories import QUICK
+from harness import ETCD, GatewayError, etcdctl, snapctl, truss
+
+KINDS = [ETCD, truss("3.4")]
+each_kind = pytest.mark.parametrize("kind", KINDS, ids=lambda kind: f"to-{kind}")
+
+
+def state(member):
+    revision = member.revision()
+    return revision, member.hash_kv(revision), member.call("kv/range", key=b"\0", range_end=b"\0")["kvs"]
+
+
+@pytest.fixture(scope="module", params=KINDS, ids=lambda kind: f"from-{kind}")
+def saved(request, module_lab):
+    """A snapshot that etcdctl saved. It has several versions of keys, deletions, a lease and a compaction."""
+    member, file = module_lab.member(request.param, *QUICK), module_lab.unique_path("snapshot", ".db")
+    for number in range(1, 41):
+        member.put(f"key/{number % 17}", f"value {number}")
+    member.call("kv/deleterange", key=b"key/3")
+    member.put("leased", "v", lease=member.call("lease/grant", TTL=5000)["ID"])
+    member.call("kv/compaction", revision=30, physical=True)
+    member.put("big", "x" * 90000)
+    member.call("kv/deleterange", key=b"key/4")
+    made = types.SimpleNamespace(file=file, data=member.data, state=state(member), revision=member.revision(), hash=member.hash_kv())
+    member.ctl("snapshot", "save", file)
+    member.stop()
+    return made
+
+
+def test_hashkv_of_the_snapshot_and_of_the_directory_is_the_members(saved):
+    assert [snapctl("hashkv", path, "-o", "json").json["hash"] for path in (saved.file, saved.data)] == [saved.hash] * 2
+
+
+def test_verify_accepts_the_snapshot(saved):
+    snapctl("verify", saved.file, code=0)
+
+
+def test_status_matches_etcdctl(saved):
+    assert snapctl("status", saved.file, "-o", "json").out.startswith(etcdctl("snapshot", "status", saved.file, "-w", "json").out.rstrip("}\n"))
+    assert snapctl("status", saved.file, "-o", "table").out == etcdctl("snapshot", "status", saved.file, "-w", "table").out
+
+
+@each_kind
+@pytest.mark.parametrize("restore", [snapctl, lambda *words: etcdctl("snapshot", *words)], ids=["snapctl", "etcdctl"])
+def test_one_member(lab, saved, kind, restore):
+    member = lab.member(kind, *QUICK, start=False)
+    restore("restore", saved.file, *member.identity_flags, "--initial-cluster-token=restored")
+    assert state(member.start()) == saved.state
+    member.put("after", "restore")
+    assert member.restart().get("after") == "restore"
+
+
+@each_kind
+def test_three_members(lab, saved, kind):
+    cluster = lab.cluster(kind, kind, kind, start=False)
+    for member in cluster:
+        member.initial_cluster = cluster.initial_cluster
+        snapctl("restore", saved.file, *member.identity_flags)
+    assert [state(member) for member in cluster.start()] == [saved.state] * 3
+    cluster[2].put("after", "three")
+    assert cluster.assert_same_hashes()[0] == saved.revision + 1
+
+
+def test_a_bumped_revision_keeps_the_keys_and_compacts_the_old_revisions(lab, saved):
+    member = lab.member(ETCD, *QUICK, start=False)
+    snapctl("restore", saved.file, *member.identity_flags, "--bump-revision=1000000", "--mark-compacted")
+    for member.kind in KINDS:
+        assert member.restart().revision() >= 1000000
+        with pytest.raises(GatewayError, match="compacted"):
+            member.get("key/1", revision=saved.revision - 1)
+        assert member.get("leased") == "v"
+        member.put("bumped", str(member.kind))
