@@ -92,7 +92,8 @@ def make_originals(lab, kind):
     segmented  `full` with its WAL in many small segments
     purged     `segmented` without the segments that etcd would have purged
     """
-    member = lab.member(kind, *QUICK, "--snapshot-count=30")
+    # ETCD_VERIFY would make etcd commit one more transaction when it stops.
+    member = lab.member(kind, *QUICK, "--snapshot-count=30", env={"ETCD_VERIFY": None})
     put_keys(member, "key", 1, 75)
     member.stop()
     full = DataDir(member.data)

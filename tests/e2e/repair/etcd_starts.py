@@ -11,7 +11,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from e2e.repair.directories import QUICK, DataDir  # noqa: E402
+from e2e.repair.directories import DataDir  # noqa: E402
 from harness import ETCD, SOURCE, Lab, Unavailable, etcd, wait_for  # noqa: E402
 
 # A member has started if it serves, learns that it was removed, or keeps looking for the other members of its cluster.
@@ -22,7 +22,7 @@ SEARCHING = re.compile("starting a new election|prober detected unhealthy status
 def start_failure(lab, kind, directory):
     """Starts etcd on a copy of a directory. Returns None if it starts, and its log if it exits."""
     copy = DataDir(directory).copy(lab.unique_path("copy"))
-    member = lab.member(kind, *QUICK, data=copy.path, env={"ETCD_VERIFY": None}, start=False).launch()
+    member = lab.member(kind, data=copy.path, env={"ETCD_VERIFY": None}, start=False).launch()
     wait_for(lambda: not member.running or SETTLED.search(member.log) or len(SEARCHING.findall(member.log)) > 1, f"{member} to start or exit")
     started = member.running or SETTLED.search(member.log)
     member.kill()
