@@ -218,7 +218,8 @@ TEST_CASE("a member of a real cluster of three starts and waits for the others")
   CHECK(server->maintenance().status().leader == raft::kNoNode);
   CHECK(server->maintenance().status().applied == raft::Index(380));
   std::vector<std::string> ids;
-  for (const Member& member : *server->members()) ids.push_back(id_text(member.id));
+  const auto members = server->members();
+  for (const Member& member : *members) ids.push_back(id_text(member.id));
   CHECK(ids ==
         std::vector<std::string>{"15f69813d71a9369", "95b01bcc5da1ac85", "c028dbc95b91c270"});
   CHECK(server->members()->front().name == "c3");

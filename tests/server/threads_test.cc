@@ -127,6 +127,31 @@ TEST_CASE("many threads put and read at once; a restart finds all of it") {
   again.server->stop();
 }
 
+TEST_CASE("the status can be read while the membership changes") {
+  const test_support::TempDir dir;
+  RealMember member(dir.path());
+  std::atomic<bool> done{false};
+  std::atomic<int> wrong{0};
+  {
+    Thread reader("reader", [&] {
+      while (!done) wrong += member.server->maintenance().status().is_learner ? 1 : 0;
+    });
+    for (int port = 1; port <= 100; ++port) {
+      Latch updated(1);
+      member.server->cluster().update(member.server->member_id(),
+                                      {"http://127.0.0.1:" + std::to_string(port)},
+                                      [&](const Result<ApplyResponse>& response) {
+                                        wrong += response ? 0 : 1;
+                                        updated.down();
+                                      });
+      updated.wait();
+    }
+    done = true;
+  }
+  CHECK(wrong == 0);
+  member.server->stop();
+}
+
 TEST_CASE("a stop in the middle of traffic answers every request once") {
   const test_support::TempDir dir;
   RealMember member(dir.path());

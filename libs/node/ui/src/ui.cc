@@ -195,7 +195,8 @@ std::vector<Member> Ui::Impl::members(const raft::Status& seen, const History& p
   const raft::NodeId leader = server.maintenance().status().leader;
   const auto links = peers();
   std::vector<Member> out;
-  for (const server::Member& m : *server.members()) {
+  const auto members = server.members();  // Keeps the list alive if the membership changes.
+  for (const server::Member& m : *members) {
     Member member{.id = server::id_text(m.id), .name = m.name, .clients = m.client_urls};
     member.self = m.id == server.member_id();
     member.leader = m.id == leader;

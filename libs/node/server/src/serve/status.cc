@@ -37,7 +37,8 @@ Status MaintenanceRequests::status() const {
   s.committed = member_.status.committed_index();
   s.applied = member_.status.applied_index();
   s.is_leader = member_.status.is_leader;
-  for (const Member& member : *member_.members()) {
+  const auto members = member_.members();  // Keeps the list alive if the membership changes.
+  for (const Member& member : *members) {
     if (member.id == member_.id) s.is_learner = member.is_learner;
   }
   s.version = server_version(member_.level);
