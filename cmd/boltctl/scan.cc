@@ -25,6 +25,21 @@ bool is_wanted(const ScanWanted& wanted, const bolt::KeyValue& kv) {
          record->key.starts_with(wanted.key);
 }
 
+/// Returns the pairs of etcd's `key` bucket if `kv` is that bucket and it is stored inline, which
+/// is the case in a very small database. Such a bucket has no page of its own to scan.
+std::vector<bolt::KeyValue> inline_revisions(const Image& image, const bolt::KeyValue& kv) {
+  std::vector<bolt::KeyValue> revisions;
+  if (!kv.is_bucket || kv.key != "key") return revisions;
+  const auto bucket = as_bucket(image, kv);
+  if (!bucket || bucket->root != 0) return revisions;
+  // Like the rest of the scan, this keeps whatever is readable in a corrupt bucket.
+  (void)for_each_pair(image, *bucket, false, [&](const bolt::KeyValue& revision) {
+    revisions.push_back(revision);
+    return true;
+  });
+  return revisions;
+}
+
 /// Prints pairs with the page they are on.
 class Findings {
  public:
@@ -83,8 +98,11 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
     const std::vector<ByteView> path =
         reached ? census.buckets[census.owner[id]].path : std::vector<ByteView>{"key"};
     const std::string use = known ? use_name(census.pages[id]) : "past the last page";
-    for (const bolt::KeyValue& kv : leaf->pairs)
+    for (const bolt::KeyValue& kv : leaf->pairs) {
       if (is_wanted(wanted, kv)) findings.add(id, use, path, kv);
+      for (const bolt::KeyValue& revision : inline_revisions(image, kv))
+        if (is_wanted(wanted, revision)) findings.add(id, use, {"key"}, revision);
+    }
     id += reached ? leaf->pages : 1;
   }
   findings.finish();

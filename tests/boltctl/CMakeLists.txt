@@ -6,7 +6,8 @@ truss_test(boltctl
     documents_test.cc
     golden_test.cc
     other_programs_test.cc
-  LINK boltctl_commands bolttool bolt tool common common_testing truss_test_support)
+    scan_test.cc
+  LINK boltctl_commands bolttool schema bolt tool common common_testing truss_test_support)
 truss_test(boltctl_surgery
   SOURCES
     page_test.cc
