@@ -83,7 +83,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
                {{"error", started.error().message}});
     return 1;
   }
-  (*started)->rejoin.promote(*(*started)->server);
+  if ((*started)->options.rejoin) (*started)->rejoin.promote(*(*started)->server);
   const int signal = member::wait_for_stop_signal();
   if ((*started)->removed) {
     logger.warn("the member has been permanently removed from the cluster; exiting", {});

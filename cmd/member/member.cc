@@ -82,7 +82,7 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   TRUSS_TRY(member->tls.load(member->options));
   {
     const EndAtStopSignal impatient;  // these wait for name servers and peers
-    TRUSS_TRY(member->rejoin.prepare(member->queries));
+    if (member->options.rejoin) TRUSS_TRY(member->rejoin.prepare());
     TRUSS_TRY(member->bind());
     TRUSS_TRY(member->start_server());
   }

@@ -6,8 +6,6 @@
 #include "member_tls.h"
 #include "options.h"
 #include "profiles.h"
-#include "rejoin.h"
-#include "reserving_files.h"
 #include "sd_notify.h"
 #include "signals.h"
 #include "truss/api/api.h"
@@ -23,6 +21,9 @@
 #include "truss/peer/address_check.h"
 #include "truss/peer/queries.h"
 #include "truss/peer/transport.h"
+#include "truss/recovery/gradual_removal.h"
+#include "truss/recovery/rejoin.h"
+#include "truss/recovery/reserving_files.h"
 #include "truss/server/server.h"
 #include "truss/ui/ui.h"
 
@@ -39,7 +40,10 @@ struct Member {
   Logger& logger;
   ThreadRuntime runtime;
   PosixFileSystem files;
-  ReservingFiles data_files{runtime};  ///< log and db: they alone draw on the reserve
+  recovery::GradualRemoval gradual_removal{files, runtime};
+  recovery::PosixVolumes volumes;
+  /// Only the WAL and the database use the disk reserve.
+  recovery::ReservingFiles data_files{gradual_removal, volumes};
   SystemProcess process;
   SeededRandom random{entropy64()};
   MemoryCeiling memory{options.api.memory_limit, runtime.clock(), anonymous_memory};
@@ -50,7 +54,11 @@ struct Member {
   peer::Transport peers;  ///< what the server sends to peers, and they to it
   peer::Queries queries{peer_thread, runtime, [this] { return tls.peer_calls(); },
                         options.peer_local_address};
-  Rejoin rejoin{options, files, runtime.clock(), logger, sleep_unless_stopped};
+  recovery::Rejoin rejoin{
+      options.server,
+      {files, runtime.clock(), logger, queries, peer_thread,
+       recovery::grpc_connector(files, runtime.clock(), options.rejoin_credentials),
+       sleep_unless_stopped}};
 
   // Ports are bound before any data is touched, and served when the member is ready.
   peer::AddressCheck peer_addresses{runtime};  ///< whether peers call from where they should

@@ -2,21 +2,10 @@
 
 #include <utility>
 
+#include "truss/common/url.h"
 #include "truss/net/self_signed.h"
 
 namespace truss::member {
-namespace {
-
-/// Returns the host of a URL without brackets: `::1` for `https://[::1]:2380`.
-std::string host_of(const std::string& url) {
-  std::string host = url.substr(url.find("://") + 3);
-  host.erase(std::min(host.rfind(':'), host.size()));
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return host;
-}
-
-}  // namespace
-
 Result<> MemberTls::load(const Options& options) {
   TlsSettings settings = options.tls;
   net::TlsOptions clients = options.client_tls;
@@ -49,7 +38,7 @@ Result<> MemberTls::load(const Options& options) {
 Result<> MemberTls::make_self_signed(net::TlsOptions& tls, const std::string& directory,
                                      const std::vector<std::string>& urls, std::uint64_t years) {
   std::vector<std::string> hosts;
-  for (const std::string& url : urls) hosts.push_back(host_of(url));
+  for (const std::string& url : urls) hosts.push_back(std::string(split_url(url).host_port().host));
   TRUSS_ASSIGN(const auto own, net::self_signed_certificate(files_, directory, hosts, years));
   if (own.made) {
     logger_.warn("automatically generate certificates",

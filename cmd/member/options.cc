@@ -58,16 +58,25 @@ void set_api(const Settings& s, Options& out) {
   out.net.keepalive_timeout = Duration(s.duration("grpc-keepalive-timeout"));
 }
 
-Result<RejoinOptions> rejoin_options(const Settings& s) {
-  RejoinOptions out{s.flag("rejoin"), s.text("rejoin-user"), s.text("rejoin-password-file"),
-                    s.text("rejoin-cert-file"), s.text("rejoin-key-file")};
-  if (out.user.empty() != out.password_file.empty()) {
+/// Unless a flag says otherwise, --rejoin uses the TLS files with which the member calls its peers.
+Result<> set_rejoin(const Settings& s, Options& out) {
+  out.rejoin = s.flag("rejoin");
+  recovery::Credentials& credentials = out.rejoin_credentials;
+  credentials.user = s.text("rejoin-user");
+  credentials.password_file = s.text("rejoin-password-file");
+  if (credentials.user.empty() != credentials.password_file.empty()) {
     return refused("--rejoin-user and --rejoin-password-file must be set together");
   }
-  if (out.cert_file.empty() != out.key_file.empty()) {
+  const bool own_certificate = !s.text("rejoin-cert-file").empty();
+  if (own_certificate == s.text("rejoin-key-file").empty()) {
     return refused("--rejoin-cert-file and --rejoin-key-file must be set together");
   }
-  return out;
+  const net::TlsOptions& peer = out.tls.peer_calls;
+  credentials.tls.ca_file = out.client_tls.ca_file.empty() ? peer.ca_file : out.client_tls.ca_file;
+  credentials.tls.cert_file = own_certificate ? s.text("rejoin-cert-file") : peer.cert_file;
+  credentials.tls.key_file = own_certificate ? s.text("rejoin-key-file") : peer.key_file;
+  credentials.tls.skip_verify = out.tls.auto_clients;
+  return {};
 }
 
 Result<Options> build(Settings& s) {
@@ -86,7 +95,7 @@ Result<Options> build(Settings& s) {
   set_api(s, out);
   TRUSS_TRY(set_log(s, out));
   set_process(s, out);
-  TRUSS_ASSIGN(out.rejoin, rejoin_options(s));
+  TRUSS_TRY(set_rejoin(s, out));
   TRUSS_TRY(set_observation(s, out));
   out.warnings = std::move(s.warnings);
   return out;

@@ -9,18 +9,10 @@
 #include "truss/api/api.h"
 #include "truss/common/log.h"
 #include "truss/net/server.h"
+#include "truss/recovery/membership_client.h"
 #include "truss/server/config.h"
 
 namespace truss::member {
-
-/// Whether a member that lost its data replaces itself, and as which client it asks for that.
-struct RejoinOptions {
-  bool wanted = false;
-  std::string user;  ///< empty: no login
-  std::string password_file;
-  std::string cert_file;  ///< empty: the one that is shown to peers
-  std::string key_file;
-};
 
 /// Everything a member is started with.
 struct Options {
@@ -29,7 +21,8 @@ struct Options {
   net::ServerOptions net;
   net::TlsOptions client_tls;  ///< of https URLs for clients and metrics
   TlsSettings tls;
-  RejoinOptions rejoin;
+  bool rejoin = false;  ///< replace this member automatically if it has lost its data
+  recovery::Credentials rejoin_credentials;
   std::size_t client_threads = 0;        ///< 0: by the number of processors
   std::uint64_t snapshot_send_rate = 0;  ///< bytes a second to one peer; 0: no limit
   Duration raft_read_timeout = std::chrono::seconds(5);   ///< longest silence of a peer

@@ -29,6 +29,7 @@ truss_library(common
     src/text.cc
     src/thread_executor.cc
     src/turn_end.cc
+    src/url.cc
     src/version.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)

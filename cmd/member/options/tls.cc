@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "options/urls.h"
+#include "truss/common/url.h"
 
 namespace truss::member {
 namespace {
@@ -128,7 +129,6 @@ Result<> set_clients(Settings& s, Options& options) {
 }
 
 /// Strips the scheme: returns `localhost:2380` for `https://localhost:2380`.
-std::string address_of(const std::string& url) { return url.substr(url.find("://") + 3); }
 
 Result<> set_peers(Settings& s, Options& options) {
   TlsSettings& out = options.tls;
@@ -143,7 +143,7 @@ Result<> set_peers(Settings& s, Options& options) {
   if (secure != nullptr && has_certificate(tls)) {
     TRUSS_TRY(check_files(tls, call_cert, call_key));
   } else if (secure != nullptr && !out.auto_peers) {
-    return refused("cannot listen on TLS for " + address_of(*secure) +
+    return refused("cannot listen on TLS for " + std::string(split_url(*secure).rest) +
                    ": KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)");
   }
   out.peer_calls = tls;

@@ -4,6 +4,7 @@
 
 #include "truss/api/urls.h"
 #include "truss/common/bytes.h"
+#include "truss/common/url.h"
 
 namespace truss::member {
 namespace {
@@ -62,8 +63,6 @@ std::string own_address(const std::vector<std::string>& urls) {
   return {};
 }
 
-bool wants_tls(const std::string& url) {
-  return url.starts_with("https://") || url.starts_with("unixs://");
-}
+bool wants_tls(const std::string& url) { return split_url(url).is_tls(); }
 
 }  // namespace truss::member

@@ -1,5 +1,6 @@
 #include "proxy/proxy_tls.h"
 
+#include "truss/common/url.h"
 #include "truss/net/certificate_subject.h"
 #include "truss/net/self_signed.h"
 
@@ -18,9 +19,7 @@ Result<> check_no_common_name(const net::TlsFiles& texts, const net::TlsOptions&
 }
 
 std::string listening_host(const std::string& address) {
-  std::string host = address.substr(0, address.rfind(':'));
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return host;
+  return std::string(split_host_port(address).host);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "members/peer_poll.h"
 #include "start/cluster_inquiry.h"
+#include "truss/common/url.h"
 
 namespace truss::server {
 namespace {
@@ -24,20 +25,19 @@ std::vector<Member> one_target_per_url(const Urls& urls) {
   return targets;
 }
 
-struct HostPort {
+struct PeerAddress {
   std::string host;  ///< `localhost` for every loopback address
   std::string port;
 
-  bool is_wildcard() const { return host == "0.0.0.0" || host == "[::]"; }
+  bool is_wildcard() const { return host == "0.0.0.0" || host == "::"; }
 };
 
-HostPort host_port(const std::string& url) {
+PeerAddress host_port(const std::string& url) {
   const std::string canonical = canonical_url(url);
-  const std::string address = canonical.substr(canonical.rfind('/') + 1);
-  const std::size_t colon = address.rfind(':');
-  const std::string host = address.substr(0, colon);
-  const bool loopback = host.starts_with("127.") || host == "[::1]";
-  return {loopback ? "localhost" : host, address.substr(colon + 1)};
+  const auto address = split_url(canonical).host_port();
+  const bool loopback = address.host.starts_with("127.") || address.host == "::1";
+  return {loopback ? "localhost" : std::string(address.host),
+          std::string(address.port.value_or(""))};
 }
 
 /// Whether `test(stored, listen)` holds for any stored URL and listen URL.
@@ -51,11 +51,11 @@ bool any_pair(const Urls& stored, const Urls& listen, Test test) {
   return false;
 }
 
-bool is_served_by(const HostPort& stored, const HostPort& listen) {
+bool is_served_by(const PeerAddress& stored, const PeerAddress& listen) {
   return stored.port == listen.port && (listen.is_wildcard() || stored.host == listen.host);
 }
 
-bool is_same_machine(const HostPort& stored, const HostPort& listen) {
+bool is_same_machine(const PeerAddress& stored, const PeerAddress& listen) {
   return stored.host == listen.host || stored.host == "localhost";
 }
 

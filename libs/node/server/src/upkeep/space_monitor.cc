@@ -70,29 +70,29 @@ void SpaceMonitor::poll() {
 // --- This member's disks ---------------------------------------------------------------------
 
 SpaceMonitor::Disk SpaceMonitor::examine(const std::string& dir) {
-  const auto room = member_.env.reserve->room(dir);
-  if (!room) return {};
-  const std::uint64_t reserve = reserve_on(*room);
+  const auto usage = member_.env.reserve->usage(dir);
+  if (!usage) return {};
+  const std::uint64_t reserve = reserve_on(*usage);
   member_.env.reserve->hold(dir, reserve);
-  const std::uint64_t all = room->free_bytes + room->held_bytes;
-  return {shortage_of(*room, reserve), dir, all - std::min(all, reserve), reserve};
+  const std::uint64_t all = usage->free_bytes + usage->held_bytes;
+  return {shortage_of(*usage, reserve), dir, all - std::min(all, reserve), reserve};
 }
 
 /// By default, the reserve is one WAL segment plus a tenth of the database, for the pages that
 /// deletes and compactions write before they free any. It is at most a tenth of the disk, so that a
 /// small disk stays usable.
-std::uint64_t SpaceMonitor::reserve_on(const DiskRoom& room) const {
+std::uint64_t SpaceMonitor::reserve_on(const DiskUsage& usage) const {
   const Config& config = member_.config;
   if (config.disk_reserve_bytes > 0) return static_cast<std::uint64_t>(config.disk_reserve_bytes);
   const std::uint64_t steps = p_.backend.size_bytes() / 10 / kCompactionRoomStep + 1;
-  return std::min(config.wal_segment_bytes + steps * kCompactionRoomStep, room.size_bytes / 10);
+  return std::min(config.wal_segment_bytes + steps * kCompactionRoomStep, usage.size_bytes / 10);
 }
 
 /// Leaving a state requires more free space than entering it, so that the state does not flap.
-SpaceMonitor::Shortage SpaceMonitor::shortage_of(const DiskRoom& room,
+SpaceMonitor::Shortage SpaceMonitor::shortage_of(const DiskUsage& usage,
                                                  std::uint64_t reserve) const {
-  const std::uint64_t all = room.free_bytes + room.held_bytes;
-  const std::uint64_t spare = all - std::min(all, room.owed_bytes);
+  const std::uint64_t all = usage.free_bytes + usage.held_bytes;
+  const std::uint64_t spare = all - std::min(all, usage.missing_segment_bytes);
   const std::uint64_t eighth = reserve / 8;
   if (all < eighth / 2) return Shortage::kSpent;
   if (spare < reserve / 2) return Shortage::kHalfSpent;

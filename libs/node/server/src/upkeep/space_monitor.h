@@ -49,8 +49,8 @@ class SpaceMonitor {
 
   void poll();
   Disk examine(const std::string& dir);
-  std::uint64_t reserve_on(const DiskRoom& room) const;
-  Shortage shortage_of(const DiskRoom& room, std::uint64_t reserve) const;
+  std::uint64_t reserve_on(const DiskUsage& usage) const;
+  Shortage shortage_of(const DiskUsage& usage, std::uint64_t reserve) const;
   void publish(const Disk& disk);
   void pause_appends(bool paused);
   void shrink_db(MonoTime now);

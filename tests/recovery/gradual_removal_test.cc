@@ -1,4 +1,4 @@
-#include "gradual_removal.h"
+#include "truss/recovery/gradual_removal.h"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -13,20 +13,20 @@
 
 namespace {
 
-using truss::member::GradualRemoval;
+using truss::recovery::GradualRemoval;
 
-/// A file of five steps, seen by a descriptor that doesn't count as having it open.
-struct DoomedFile {
+/// A file that takes five steps to free. `handle` observes it without counting as an open file.
+struct LargeFile {
   static constexpr std::uint64_t kBytes = 5 * GradualRemoval::kStepBytes;
 
-  DoomedFile() {
+  LargeFile() {
     std::ofstream(path).put('x');
     std::filesystem::resize_file(path, kBytes);
     handle = ::open(path.c_str(), O_PATH | O_CLOEXEC);
   }
-  ~DoomedFile() { ::close(handle); }
-  DoomedFile(const DoomedFile&) = delete;
-  DoomedFile& operator=(const DoomedFile&) = delete;
+  ~LargeFile() { ::close(handle); }
+  LargeFile(const LargeFile&) = delete;
+  LargeFile& operator=(const LargeFile&) = delete;
 
   std::uint64_t size() const {
     struct stat info {};
@@ -44,13 +44,13 @@ struct DoomedFile {
 
 }  // namespace
 
-TEST_CASE("a large file loses its name at once, and its blocks in steps once it is closed") {
-  DoomedFile file;
+TEST_CASE("a large file is unlinked immediately, and freed in steps after it is closed") {
+  LargeFile file;
   std::ifstream reader(file.path);
   REQUIRE(file.removal.remove(file.path));
   CHECK_FALSE(std::filesystem::exists(file.path));
   file.world.run_for(3 * GradualRemoval::kPause);
-  CHECK(file.size() == DoomedFile::kBytes);
+  CHECK(file.size() == LargeFile::kBytes);
   reader.close();
   for (std::uint64_t steps = 4; steps > 0; --steps) {
     file.world.run_for(GradualRemoval::kPause);
@@ -59,8 +59,8 @@ TEST_CASE("a large file loses its name at once, and its blocks in steps once it 
   CHECK_FALSE(file.removal.remove(file.path));
 }
 
-TEST_CASE("a removed file that others can read stays whole") {
-  DoomedFile file;
+TEST_CASE("a removed file that others can read is not truncated") {
+  LargeFile file;
   std::ifstream reader;
   std::string removed = file.path;
   SUBCASE("open") { reader.open(file.path); }
@@ -70,5 +70,5 @@ TEST_CASE("a removed file that others can read stays whole") {
   }
   REQUIRE(file.removal.remove(removed));
   file.world.run_for(std::chrono::minutes(1));
-  CHECK(file.size() == DoomedFile::kBytes);
+  CHECK(file.size() == LargeFile::kBytes);
 }

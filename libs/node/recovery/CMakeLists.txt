@@ -1,0 +1,9 @@
+truss_library(recovery
+  SOURCES
+    src/gradual_removal.cc
+    src/membership_client.cc
+    src/posix_volumes.cc
+    src/rejoin.cc
+    src/reserving_files.cc
+    src/volume_reserve.cc
+  PUBLIC common cluster client net server)

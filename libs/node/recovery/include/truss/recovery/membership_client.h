@@ -1,0 +1,41 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "truss/client/client.h"
+#include "truss/cluster/member.h"
+#include "truss/common/file_system.h"
+#include "truss/net/tls.h"
+
+namespace truss::recovery {
+
+/// A blocking connection to the membership API of one member. The methods are those of
+/// client::Client, and return the same errors.
+class MembershipClient {
+ public:
+  virtual ~MembershipClient() = default;
+  virtual Result<std::vector<client::Member>> members() = 0;
+  virtual Result<> add_learner(const std::vector<std::string>& peer_urls) = 0;
+  virtual Result<> remove(std::uint64_t id) = 0;
+  virtual Result<> promote(std::uint64_t id) = 0;
+};
+
+/// Connects to a client URL. Fails with kUnavailable if the member there belongs to another
+/// cluster than `cluster`.
+using MembershipConnector = std::function<Result<std::unique_ptr<MembershipClient>>(
+    const std::string& url, cluster::ClusterId cluster)>;
+
+/// How a member identifies itself to the client API of the other members.
+struct Credentials {
+  net::TlsOptions tls;  ///< used for https and unixs URLs
+  std::string user;     ///< empty: do not log in
+  std::string password_file;
+};
+
+/// Returns a connector that uses gRPC. It reads the credential files for each connection.
+MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials credentials);
+
+}  // namespace truss::recovery

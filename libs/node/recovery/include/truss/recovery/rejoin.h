@@ -1,0 +1,71 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "truss/cluster/peer_queries.h"
+#include "truss/common/executor.h"
+#include "truss/common/file_system.h"
+#include "truss/common/log.h"
+#include "truss/recovery/membership_client.h"
+#include "truss/server/server.h"
+
+namespace truss::recovery {
+
+/// Implements `--rejoin`. A member that has lost its data removes its old identity from the
+/// cluster, joins as a learner, and requests promotion if it was a voter. It uses the client API,
+/// so the other members may be etcd, and their permission and quorum checks apply.
+///
+/// A marker file in the data directory lets the next start continue an interrupted rejoin. Without
+/// that file, a member that the cluster does not list never adds itself, because an operator
+/// removed it on purpose.
+///
+/// Thread: one that may block, and that is not the thread of `Environment::executor`.
+class Rejoin {
+ public:
+  struct Environment {
+    FileSystem& files;
+    Clock& clock;
+    Logger& logger;
+    cluster::PeerQueries& queries;
+    Executor& executor;  ///< the executor on which `queries` complete
+    MembershipConnector connect;
+    /// Sleeps for the given time. Returns false if the process has been asked to stop.
+    std::function<bool(Duration)> sleep;
+  };
+
+  /// prepare() changes `config`, which the server must then be started with.
+  Rejoin(server::Config& config, Environment env);
+
+  /// Call this before the ports are bound. If the member has lost its data, obtains a new identity
+  /// and configures the member to join with it. Errors: one line with the failed step and advice.
+  Result<> prepare();
+  /// Call this when the server is running. Requests promotion until the member is a voter again or
+  /// the process is asked to stop. Returns immediately if no promotion is pending.
+  void promote(const server::Server& self);
+
+ private:
+  using Request = std::function<Result<>(MembershipClient&)>;
+
+  bool has_data() const;
+  bool is_self(const std::vector<std::string>& peer_urls) const;
+  std::vector<cluster::PeerMembers> member_lists_at(const std::vector<std::string>& urls) const;
+  std::optional<cluster::PeerMembers> find_cluster() const;
+  Result<> check_not_running() const;
+  Result<> begin(bool voter);
+  Result<> replace_identity(MembershipClient& client);
+  void configure_join(const std::vector<client::Member>& members);
+  Result<> send_with_retries(const cluster::PeerMembers& known, const Request& request);
+  Result<> send_to_any_voter(const cluster::PeerMembers& known, const Request& request);
+
+  server::Config& config_;
+  const Environment env_;
+  const std::string member_dir_;
+  const std::string wal_dir_;
+  const std::string voter_marker_;
+  const std::string learner_marker_;
+};
+
+}  // namespace truss::recovery

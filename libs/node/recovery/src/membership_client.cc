@@ -1,0 +1,59 @@
+#include "truss/recovery/membership_client.h"
+
+#include <utility>
+
+#include "truss/client/endpoint.h"
+#include "truss/common/saved_text.h"
+
+namespace truss::recovery {
+namespace {
+
+constexpr std::uint64_t kMaxPasswordBytes = 4096;
+
+Result<std::string> read_password(FileSystem& files, const std::string& path) {
+  const auto text = read_file(files, path, kMaxPasswordBytes).map(decode_saved_text);
+  if (!text) return fail(Code::kInvalidArgument, "--rejoin-password-file: " + text.error().message);
+  return text->substr(0, text->find_first_of("\r\n"));
+}
+
+class GrpcMembershipClient final : public MembershipClient {
+ public:
+  explicit GrpcMembershipClient(std::unique_ptr<client::Client> client)
+      : client_(std::move(client)) {}
+
+  Result<std::vector<client::Member>> members() override { return client_->members(); }
+  Result<> add_learner(const std::vector<std::string>& peer_urls) override {
+    return client_->add_member(peer_urls, true).map([](std::uint64_t) {});
+  }
+  Result<> remove(std::uint64_t id) override { return client_->remove_member(id); }
+  Result<> promote(std::uint64_t id) override { return client_->promote_member(id); }
+
+ private:
+  const std::unique_ptr<client::Client> client_;
+};
+
+}  // namespace
+
+MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials credentials) {
+  return [&files, &clock, credentials = std::move(credentials)](
+             const std::string& url,
+             cluster::ClusterId cluster) -> Result<std::unique_ptr<MembershipClient>> {
+    client::ClientOptions options;
+    if (client::scheme_wants_tls(url).value_or(false)) {
+      TRUSS_ASSIGN(options.channel.tls, net::TlsContext::load(files, credentials.tls));
+    }
+    auto client = std::make_unique<client::Client>(clock, url, options);
+    if (!credentials.user.empty()) {
+      TRUSS_ASSIGN(const std::string password, read_password(files, credentials.password_file));
+      TRUSS_TRY(client->authenticate(credentials.user, password));
+    }
+    // On this machine, an advertised URL such as http://localhost:2379 may reach another cluster.
+    TRUSS_ASSIGN(const client::Status status, client->status());
+    if (status.header.cluster_id != cluster.value()) {
+      return fail(Code::kUnavailable, "the member at " + url + " belongs to a different cluster");
+    }
+    return std::make_unique<GrpcMembershipClient>(std::move(client));
+  };
+}
+
+}  // namespace truss::recovery
