@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "truss/common/url.h"
+
 namespace truss::peerbench {
 namespace {
 
@@ -78,11 +80,9 @@ Result<std::uint64_t> parse_count(const std::string& text, Bounds bounds) {
 Result<std::string> parse_url(const std::string& text) {
   std::string url = text;
   while (url.ends_with('/')) url.pop_back();
-  const std::size_t host = url.find("://") + 3;
-  const std::size_t colon = url.rfind(':');
-  const bool http = url.starts_with("http://") || url.starts_with("https://");
-  const bool whole = http && url.find('/', host) == std::string::npos && colon > host;
-  if (whole && parse_count(url.substr(colon + 1), {1, 65535})) return url;
+  const UrlParts parts = split_url(url);
+  if (parts.is_http() && parts.is_host_and_port() && parse_port(*parts.host_port().port) != 0)
+    return url;
   return fail(
       Code::kInvalidArgument,
       "invalid URL \"" + text + "\" (examples: http://10.0.0.1:2380, https://10.0.0.1:2380)");

@@ -4,6 +4,7 @@
 
 #include "archive_options.h"
 #include "session.h"
+#include "truss/common/log_text.h"
 #include "truss/schema/readable.h"
 #include "truss/snaptool/hash_kv.h"
 #include "truss/snaptool/status.h"
@@ -39,7 +40,7 @@ std::string status_text(const snaptool::Status& s) {
       .add("revision", "revision", s.revision)
       .add("total keys", "totalKey", s.total_keys)
       .add("live keys", "liveKeys", s.live_keys)
-      .add("total size", "totalSize", si_bytes(s.total_bytes))
+      .add("total size", "totalSize", size_text(s.total_bytes))
       .add("storage version", "version", s.version.empty() ? "before 3.6" : s.version)
       .add("sha256", "sha256", s.hashed ? "verified" : "not checked");
   return record.text();
@@ -62,7 +63,7 @@ std::string status_json(const snaptool::Status& s) {
 std::string status_table(const snaptool::Status& s) {
   const std::vector<std::string> titles = {"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"};
   const std::vector<std::string> cells = {hex(s.hash), std::to_string(s.revision),
-                                          std::to_string(s.total_keys), si_bytes(s.total_bytes)};
+                                          std::to_string(s.total_keys), size_text(s.total_bytes)};
   std::string line = "+", head = "|", row = "|";
   for (std::size_t i = 0; i < titles.size(); ++i) {
     const std::size_t width = std::max(titles[i].size(), cells[i].size());

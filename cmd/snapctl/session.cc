@@ -82,16 +82,4 @@ std::string json_line(const std::function<void(tool::JsonWriter&)>& fill) {
   return out + "\n";
 }
 
-std::string si_bytes(std::uint64_t bytes) {
-  static constexpr std::array<const char*, 7> kUnits = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-  double value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; value >= 1000 && unit + 1 < kUnits.size(); ++unit) value /= 1000;
-  value = std::floor(value * 10 + 0.5) / 10;
-  char text[32];
-  const bool whole = bytes < 10 || value >= 10;
-  std::snprintf(text, sizeof text, whole ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
-  return text;
-}
-
 }  // namespace truss::snapctl

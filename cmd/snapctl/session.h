@@ -66,9 +66,6 @@ void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv);
 /// `{…}` and a line end: `fill` writes the fields.
 std::string json_line(const std::function<void(tool::JsonWriter&)>& fill);
 
-/// Bytes as etcdctl shows them, in powers of ten: `45 kB`, `7.9 MB`.
-std::string si_bytes(std::uint64_t bytes);
-
 // Each adds one group of commands to the root. Their variables live as long as what they return.
 using Holder = std::shared_ptr<void>;
 Holder add_inspect_commands(tool::Command& root, Session& session);

@@ -7,6 +7,7 @@
 #include "session.h"
 #include "truss/cluster/initial_cluster.h"
 #include "truss/cluster/member.h"
+#include "truss/common/url.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/lock_holder.h"
@@ -36,13 +37,8 @@ std::string token_of(const std::string& given, const waltool::Evidence& evidence
 }
 
 Result<> check_url(const std::string& url) {
-  const std::size_t scheme = url.find("://");
-  const bool known = url.starts_with("http://") || url.starts_with("https://");
-  const std::string host = known ? url.substr(scheme + 3) : "";
-  const std::size_t port = host.rfind(':');
-  if (known && port != std::string::npos && port > 0 && port + 1 < host.size() &&
-      host.find('/') == std::string::npos)
-    return {};
+  const UrlParts parts = split_url(url);
+  if (parts.is_http() && parts.is_host_and_port()) return {};
   return fail(Code::kInvalidArgument,
               "--members: invalid peer URL " + truss::quoted(url) + " (example: http://host:2380)");
 }
@@ -101,6 +97,10 @@ void print(Session& session, tool::Console& console, const NewCluster& cluster,
 }
 
 Result<int> undo(Session& session, const RememberOptions& options, tool::Console& console) {
+  if (options.dry_run) {
+    return fail(Code::kInvalidArgument,
+                "--undo cannot be combined with --dry-run; remove --dry-run to revert the change");
+  }
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   const auto& env = session.environment;
   auto steps = waltool::undo_remember(session.files, env.names, env.process, where, options.undo);
@@ -182,8 +182,8 @@ void add_remember(tool::Command& root, Session& session) {
       .option("--undo", "FILE", "revert an earlier run, using the remember.undo file that it wrote",
               &options->undo, tool::Hint::kFile)
       .flag("-n,--dry-run",
-            "print the steps of the membership change without changing any file; --undo "
-            "ignores this flag and does change files",
+            "print the steps of the membership change without changing any file; cannot "
+            "be combined with --undo",
             &options->dry_run)
       .example("Recover as a single-member cluster:",
                "walctl remember --members s1=http://10.0.0.1:2380 /var/lib/etcd/s1")

@@ -10,6 +10,7 @@ truss_test(common
     log_test.cc
     memory_ceiling_test.cc
     text_test.cc
+    url_test.cc
     values_test.cc
     zeros_test.cc
   LINK common common_testing)

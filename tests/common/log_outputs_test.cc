@@ -228,3 +228,10 @@ TEST_CASE("log text: times and sizes as etcd writes them") {
       {9, "9 B"}, {20480, "20 kB"}, {2147483648, "2.1 GB"}, {999, "999 B"}, {1000, "1.0 kB"}};
   for (const auto& [bytes, text] : sizes) CHECK(size_text(bytes) == text);
 }
+
+TEST_CASE("binary sizes have one decimal and never round up to 1024") {
+  CHECK(truss::binary_size_text(1023) == "1023 B");
+  CHECK(truss::binary_size_text(1536) == "1.5 KiB");
+  CHECK(truss::binary_size_text(1024 * 1024 - 1) == "1.0 MiB");
+  CHECK(truss::binary_size_text(~0ULL) == "16.0 EiB");
+}

@@ -72,7 +72,7 @@ struct Corpus {
     X509_VERIFY_PARAM* const rules = X509_STORE_CTX_get0_param(context.get());
     X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_PARTIAL_CHAIN);
     X509_VERIFY_PARAM_set_auth_level(rules, 1);
-    const ChainTrouble trouble = check_chain(*context, usage);
+    const ChainError trouble = check_chain(*context, usage);
     CHECK(trouble.text.empty() == trouble.go.empty());
     return trouble.go.empty() ? "ok" : trouble.go.substr(0, trouble.go.find(": current time"));
   }

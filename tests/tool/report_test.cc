@@ -65,7 +65,7 @@ TEST_CASE("report: sizes for people") {
   CHECK(human_bytes(0) == "0 B");
   CHECK(human_bytes(1023) == "1023 B");
   CHECK(human_bytes(1536) == "1.5 KiB");
-  CHECK(human_bytes(~std::uint64_t{0}) == "16384.0 PiB");
+  CHECK(human_bytes(~std::uint64_t{0}) == "16.0 EiB");
 }
 
 TEST_CASE("progress: nothing before 500 ms, then ten lines a second, wiped at the end") {

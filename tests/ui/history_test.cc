@@ -67,11 +67,6 @@ TEST_CASE("round trips show from the first probe on") {
 }
 
 TEST_CASE("numbers have a unit and three significant digits") {
-  CHECK(bytes_text(0) == "0 B");
-  CHECK(bytes_text(1536) == "1.50 KiB");
-  CHECK(bytes_text(1023 * 1024 + 1000) == "1.00 MiB");
-  CHECK(bytes_text(2147483648) == "2.00 GiB");
-  CHECK(bytes_text(~0ULL) == "16384 PiB");
   CHECK(count_text(999) == "999");
   CHECK(count_text(1234567) == "1,234,567");
   CHECK(seconds_text(0.00027) == "0.27 ms");

@@ -312,6 +312,10 @@ TEST_CASE("remember: what it is given is checked, and a dry run changes nothing"
   const std::string before = state_of(dir);
   CHECK(run({"remember", dir}).code == 2);
   CHECK(run({"remember", "--members", "s1", dir}).code == 2);
+  CHECK(run({"remember", "--members", "s1=http://a:port", dir}).code == 2);
+  const Run undo = run({"remember", "--dry-run", "--undo", dir + "/member/remember.undo", dir});
+  CHECK(undo.code == 2);
+  CHECK(undo.err.find("--undo cannot be combined with --dry-run") != std::string::npos);
   CHECK(run({"remember", "--members", "s1=ftp://a:1", dir}).code == 2);
   CHECK(run({"remember", "--members", "a=http://a:1,b=http://b:1", dir}).code == 2);
   CHECK(run({"remember", "--members", "a=http://a:1,b=http://a:1", "--name", "a", dir}).code == 2);

@@ -48,4 +48,14 @@ std::string size_text(std::uint64_t bytes) {
   return out;
 }
 
+std::string binary_size_text(std::uint64_t bytes) {
+  static constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+  std::size_t unit = 0;
+  auto value = static_cast<double>(bytes);
+  for (; value >= 1023.95; ++unit) value /= 1024;  // Rounding must not give 1024.0.
+  char out[32];
+  std::snprintf(out, sizeof out, unit == 0 ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
+  return out;
+}
+
 }  // namespace truss

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 
+#include "truss/common/url.h"
 #include "truss/net/http_client.h"
 #include "truss/net/resolver.h"
 #include "truss/peer/text.h"
@@ -79,28 +80,24 @@ net::HttpCall post(std::string url, std::string body) {
 }
 
 /// `http://`, `host`, `:2380/…` of a URL.
-struct UrlParts {
+struct UrlAroundHost {
   std::string scheme;
   std::string host;
   std::string rest;
 };
 
-Result<UrlParts> split(const std::string& url) {
-  const std::size_t scheme = url.find("://");
-  if (scheme == std::string::npos)
-    return fail(Code::kInvalidArgument, "invalid URL (no scheme): " + url);
-  const std::size_t start = scheme + 3;
-  std::size_t end = url.find_first_of(":/?#", start);
-  if (url.compare(start, 1, "[") == 0) {
-    end = url.find(']', start);
-    if (end != std::string::npos) ++end;
-  }
-  if (end == std::string::npos) end = url.size();
-  if (end == start) return fail(Code::kInvalidArgument, "no host in URL: " + url);
-  return UrlParts{url.substr(0, start), url.substr(start, end - start), url.substr(end)};
+Result<UrlAroundHost> split(const std::string& url) {
+  const auto parts = split_url(url);
+  if (parts.scheme.empty()) return fail(Code::kInvalidArgument, "invalid URL (no scheme): " + url);
+  const auto port = parts.host_port().port;
+  const std::string host(
+      parts.authority.substr(0, parts.authority.size() - (port ? port->size() + 1 : 0)));
+  if (host.empty()) return fail(Code::kInvalidArgument, "no host in URL: " + url);
+  return UrlAroundHost{std::string(parts.scheme) + "://", host,
+                       std::string(parts.rest.substr(host.size()))};
 }
 
-Result<std::string> with_address(const UrlParts& url, const net::NameRecords& found) {
+Result<std::string> with_address(const UrlAroundHost& url, const net::NameRecords& found) {
   if (!found) {
     const bool stopped = found.error().code == Code::kCanceled;
     return fail(stopped ? Code::kCanceled : Code::kUnavailable, found.error().message);

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "truss/common/bytes.h"
+#include "truss/common/url.h"
 
 namespace truss::peer {
 namespace {
@@ -20,35 +21,13 @@ std::optional<std::uint64_t> parse_number(std::string_view text, int base) {
   return value;
 }
 
-bool is_port(std::string_view text) {
-  const auto port = parse_number(text, 10);
-  return port && *port <= 65535;
-}
-
-/// `host:port`, `[::1]:port`.
-bool is_host_and_port(std::string_view text) {
-  const std::size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos || colon == 0 || !is_port(text.substr(colon + 1))) {
-    return false;
-  }
-  std::string_view host = text.substr(0, colon);
-  if (host.starts_with('[')) {
-    if (!host.ends_with(']')) return false;
-    host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
-    return false;
-  }
-  return !host.empty() && std::all_of(host.begin(), host.end(), [](char c) {
-    return c > ' ' && c < 0x7f && c != '/' && c != '?' && c != '#' && c != '@' && c != '\\' &&
-           c != '[' && c != ']';
-  });
-}
-
-bool is_peer_url(std::string_view url) {
-  for (const std::string_view scheme : {"http://", "https://", "unix://", "unixs://"}) {
-    if (url.starts_with(scheme)) return is_host_and_port(url.substr(scheme.size()));
-  }
-  return false;
+bool is_peer_url(std::string_view text) {
+  const UrlParts url = split_url(text);
+  const std::string_view host = url.host_port().host;
+  return (url.is_http() || url.is_unix()) && url.is_host_and_port() &&
+         std::all_of(host.begin(), host.end(), [](char c) {
+           return c > ' ' && c < 0x7f && c != '@' && c != '\\' && c != '[' && c != ']';
+         });
 }
 
 /// No leading zeros, as the semver parser wants it.

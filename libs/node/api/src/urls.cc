@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/common/spelling.h"
+#include "truss/common/url.h"
 
 namespace truss::api {
 namespace {
@@ -12,11 +13,8 @@ Unexpected bad(std::string text) { return fail(Code::kInvalidArgument, std::move
 bool is_unix(std::string_view scheme) { return scheme == "unix" || scheme == "unixs"; }
 
 bool has_port(std::string_view host) {
-  const auto colon = host.rfind(':');
-  if (colon == std::string_view::npos) return false;
-  const std::string_view name = host.substr(0, colon);
-  const bool bracketed = name.starts_with('[') && name.ends_with(']');
-  return bracketed || name.find(':') == std::string_view::npos;
+  const HostPort address = split_host_port(host);
+  return address.port && !address.ambiguous;
 }
 
 bool all_digits(std::string_view text) {
@@ -27,10 +25,10 @@ bool all_digits(std::string_view text) {
 
 Result<Url> parse_url(std::string_view text) {
   const auto quoted_text = "parse \"" + std::string(text) + "\": ";
-  const auto colon = text.find("://");
-  if (colon == 0 || text.starts_with(':')) return bad(quoted_text + "missing protocol scheme");
+  if (text.starts_with(':')) return bad(quoted_text + "missing protocol scheme");
+  const UrlParts parts = split_url(text);
   Url url;
-  if (colon == std::string_view::npos) {
+  if (parts.scheme.empty()) {
     if (const auto first = text.find(':'); first != std::string_view::npos) {
       if (text[0] >= '0' && text[0] <= '9') {
         return bad(quoted_text + "first path segment in URL cannot contain colon");
@@ -40,14 +38,12 @@ Result<Url> parse_url(std::string_view text) {
     }
     return url;
   }
-  url.scheme = text.substr(0, colon);
-  std::string_view rest = text.substr(colon + 3);
-  const auto slash = is_unix(url.scheme) ? std::string_view::npos : rest.find('/');
-  url.host = rest.substr(0, slash);
-  if (slash != std::string_view::npos) url.path = rest.substr(slash);
-  const auto port = url.host.rfind(':');
-  if (!is_unix(url.scheme) && has_port(url.host) && !all_digits(url.host.substr(port + 1))) {
-    return bad(quoted_text + "invalid port \"" + url.host.substr(port) + "\" after host");
+  url.scheme = parts.scheme;
+  url.host = parts.is_unix() ? parts.rest : parts.rest.substr(0, parts.rest.find('/'));
+  url.path = parts.rest.substr(url.host.size());
+  const std::string port(split_host_port(url.host).port.value_or(""));
+  if (!parts.is_unix() && has_port(url.host) && !all_digits(port)) {
+    return bad(quoted_text + "invalid port \":" + port + "\" after host");
   }
   return url;
 }

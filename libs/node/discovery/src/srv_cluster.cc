@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "truss/common/url.h"
 #include "truss/net/resolver.h"
 
 namespace truss::discovery {
@@ -24,10 +25,9 @@ Result<std::string> resolved_address(const net::NameRecords& found, const std::s
 }
 
 Result<std::string> resolve(const std::string& host_port) {
-  const std::size_t colon = host_port.rfind(':');
-  std::string host = host_port.substr(0, colon);
-  const std::string port = colon == std::string::npos ? "0" : host_port.substr(colon + 1);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const HostPort address = split_host_port(host_port);
+  const std::string host(address.host);
+  const std::string port(address.port.value_or("0"));
   return resolved_address(net::Resolver().await(net::LookupKind::kAddresses, {host}).front(), port);
 }
 
@@ -86,7 +86,7 @@ Result<std::string> initial_cluster_by_srv(SrvLookup& lookup, const std::string&
                                            const std::vector<std::string>& urls) {
   Search search{lookup, domain, own_name, {}};
   for (const std::string& url : urls) {
-    TRUSS_ASSIGN(const std::string address, resolve(url.substr(url.find("://") + 3)));
+    TRUSS_ASSIGN(const std::string address, resolve(std::string(split_url(url).rest)));
     search.own_urls[address] = url;
   }
   const auto secure = members_of(search, service_name("etcd-server-ssl", suffix), "https");

@@ -1,20 +1,16 @@
 #include "truss/proxy/endpoint.h"
 
-#include <algorithm>
-
 #include "truss/common/spelling.h"
+#include "truss/common/url.h"
 
 namespace truss::proxy {
 
 Endpoint parse_endpoint(const std::string& text, bool secure) {
   const std::string url = tidy_url(text);
-  const std::size_t end = url.find("://");
-  if (end == std::string::npos) return {url, secure};
-  const std::string scheme = url.substr(0, end);
-  std::string rest = url.substr(end + 3);
-  if (scheme.starts_with("unix")) return {"unix:" + rest, scheme == "unixs"};
-  rest.erase(std::min(rest.find('/'), rest.size()));
-  return {rest, scheme == "https"};
+  const UrlParts parts = split_url(url);
+  if (parts.scheme.empty()) return {url, secure};
+  if (parts.is_unix()) return {"unix:" + std::string(parts.rest), parts.is_tls()};
+  return {std::string(parts.authority), parts.is_tls()};
 }
 
 }  // namespace truss::proxy

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/common/url.h"
 #include "truss/net/resolver.h"
 
 namespace truss::proxy {
@@ -9,20 +10,18 @@ namespace {
 
 constexpr Duration kOwnAddressLimit = std::chrono::seconds(2);
 
-struct HostPort {
+struct TcpAddress {
   std::string host;
   std::string port;
 };
 
-Result<HostPort> split(const std::string& address) {
-  const std::size_t colon = address.rfind(':');
-  if (colon == std::string::npos || colon + 1 == address.size()) {
+Result<TcpAddress> split(const std::string& address) {
+  const auto parts = split_host_port(address);
+  if (!parts.port || parts.port->empty()) {
     return fail(Code::kInvalidArgument, "address " + address + ": missing port in address");
   }
-  std::string host = address.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  if (host.empty() || host == "::") host = "0.0.0.0";  // all three mean "every address"
-  return HostPort{std::move(host), address.substr(colon + 1)};
+  const bool wildcard = parts.host.empty() || parts.host == "::";  // the same as 0.0.0.0
+  return TcpAddress{wildcard ? "0.0.0.0" : std::string(parts.host), std::string(*parts.port)};
 }
 
 /// Treats a name server failure as "no addresses for now". Only a nonexistent name is an error.
@@ -36,11 +35,11 @@ net::NameRecords known_addresses(const net::NameRecords& found) {
 
 Result<> check_not_self(const std::vector<std::string>& targets,
                         const std::string& listen_address) {
-  TRUSS_ASSIGN(const HostPort here, split(listen_address));
+  TRUSS_ASSIGN(const TcpAddress here, split(listen_address));
   std::vector<std::string> suspects;
   std::vector<std::string> hosts;
   for (const std::string& target : targets) {
-    TRUSS_ASSIGN(const HostPort there, split(target));
+    TRUSS_ASSIGN(const TcpAddress there, split(target));
     if (there.port != here.port) continue;
     suspects.push_back(target);
     hosts.push_back(there.host);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "truss/common/url.h"
+
 namespace truss::ui {
 namespace {
 
@@ -28,9 +30,10 @@ std::string url_list(const Overview& now, std::vector<std::string> Member::*urls
 
 /// Returns a view of the host in an http or https URL. The view is empty for other URLs.
 std::string_view web_host(std::string_view url) {
-  if (!url.starts_with("http://") && !url.starts_with("https://")) return {};
-  url.remove_prefix(url.find('/') + 2);
-  return url.substr(0, url.starts_with('[') ? url.find(']') + 1 : url.find(':'));
+  const UrlParts parts = split_url(url);
+  if (!parts.is_http()) return {};
+  const auto port = parts.host_port().port;  // An IPv6 address keeps its brackets.
+  return parts.authority.substr(0, parts.authority.size() - (port ? port->size() + 1 : 0));
 }
 
 bool serves_clients_on(const Member& m, std::string_view host) {

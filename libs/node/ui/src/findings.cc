@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "addresses.h"
+#include "truss/common/log_text.h"
 #include "truss/ui/overview.h"
 #include "units.h"
 
@@ -86,7 +87,8 @@ void add_alarms(const Overview& now, std::vector<Finding>& out) {
            "The consistency check suspects the data of member " +
                shortened(alarm.member, kNameBytes) +
                ". The leader's log messages have the details.",
-           "Stop that member, remove it from the cluster, add it again with an empty data "
+           "Stop that member and keep a copy of its data directory, in case it is the correct one. "
+           "Then remove it from the cluster, add it again with an empty data "
            "directory, then disarm the alarm. Keep the old data directory for analysis.",
            {etcdctl(now, "endpoint hashkv"), etcdctl(now, "alarm disarm")}});
     } else {
@@ -197,11 +199,11 @@ void add_space(const Overview& now, std::vector<Finding>& out) {
   std::vector<std::string> commands;
   if (!fragmented) commands.push_back(etcdctl(now, "compact " + std::to_string(s.revision)));
   commands.push_back(etcdctl(now, "defrag"));
-  const std::string free = bytes_text(s.file_bytes - std::min(s.used_bytes, s.file_bytes));
+  const std::string free = binary_size_text(s.file_bytes - std::min(s.used_bytes, s.file_bytes));
   out.push_back(
       {full ? kDanger : kNotice,
-       full ? "The database is near its quota: " + bytes_text(s.file_bytes) + " of " +
-                  bytes_text(s.quota_bytes)
+       full ? "The database is near its quota: " + binary_size_text(s.file_bytes) + " of " +
+                  binary_size_text(s.quota_bytes)
             : "At least half of the database file is unused: " + free,
        fragmented
            ? "The file contains " + free + " of free pages, which new data will reuse."
@@ -222,7 +224,7 @@ void add_disk_space(const Overview& now, std::vector<Finding>& out) {
   out.push_back({s.disk_full ? kStopped : kDanger,
                  s.disk_full
                      ? "The disk is full: this member rejects puts"
-                     : "The disk is nearly full: " + bytes_text(s.disk_free_bytes) + " left",
+                     : "The disk is nearly full: " + binary_size_text(s.disk_free_bytes) + " left",
                  s.disk_full ? "The member is running on its disk reserve. It accepts puts again "
                                "when space is available."
                              : "When the disk is full, this member will reject puts.",

@@ -4,6 +4,7 @@
 #include "charts.h"
 #include "html.h"
 #include "style.h"
+#include "truss/common/log_text.h"
 #include "truss/common/version.h"
 #include "truss/ui/overview.h"
 #include "units.h"
@@ -196,7 +197,7 @@ Html latency(const Overview& now) {
 Html legend(Markup key, Markup name, std::uint64_t bytes) {
   Html out;
   out << "<span><svg class=key>" << key << "</svg>" << name << " ";
-  return out.text(bytes_text(bytes)) << "</span>";
+  return out.text(binary_size_text(bytes)) << "</span>";
 }
 
 Html key_groups(const Space& space) {
@@ -215,7 +216,7 @@ Html key_groups(const Space& space) {
     out.text(group.prefix.empty() ? rest : shortened(group.prefix, kShownBytes))
         << "<td class=num>";
     out.text(count_text(group.keys)) << "<td class=num>";
-    out.text(bytes_text(group.bytes)) << "<td width=\"25%\">";
+    out.text(binary_size_text(group.bytes)) << "<td width=\"25%\">";
     out << bar({{static_cast<double>(group.bytes) / most, 0}}) << "</tr>";
   }
   return out << "</table></div>";
@@ -236,8 +237,8 @@ Html space(const Overview& now) {
   const auto share = [&](std::uint64_t bytes) { return static_cast<double>(bytes) / whole; };
   Html out;
   out << "<section class=wide><h2>Database size</h2><span class=big>";
-  out.text(bytes_text(s.file_bytes)) << "</span> <span class=soft>";
-  out.text(s.quota_bytes == 0 ? "(no quota)" : "of " + bytes_text(s.quota_bytes) + " quota")
+  out.text(binary_size_text(s.file_bytes)) << "</span> <span class=soft>";
+  out.text(s.quota_bytes == 0 ? "(no quota)" : "of " + binary_size_text(s.quota_bytes) + " quota")
       << "</span>";
   out << bar({{share(live), 0}, {share(history), 2}, {share(free), 1}}) << "<div class=legend>"
       << legend("<rect class=s0 width=12 height=12 />", "current keys, about", live)

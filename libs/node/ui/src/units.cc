@@ -15,18 +15,6 @@ std::string three_digits(double value) {
 
 }  // namespace
 
-std::string bytes_text(std::uint64_t bytes) {
-  if (bytes < 1024) return std::to_string(bytes) + " B";
-  auto value = static_cast<double>(bytes);
-  const char* unit = "";
-  for (const char* next : {"KiB", "MiB", "GiB", "TiB", "PiB"}) {
-    if (value < 1023.5) break;
-    value /= 1024;
-    unit = next;
-  }
-  return three_digits(value) + " " + unit;
-}
-
 std::string count_text(std::uint64_t count) {
   std::string out = std::to_string(count);
   for (std::size_t at = out.size(); at > 3; at -= 3) out.insert(at - 3, 1, ',');

@@ -7,7 +7,6 @@
 /// Formats numbers for display. Sizes and times have three significant digits and a unit.
 namespace truss::ui {
 
-std::string bytes_text(std::uint64_t bytes);  ///< `1.50 GiB`
 std::string count_text(std::uint64_t count);  ///< `12,345,678`
 std::string seconds_text(double seconds);     ///< `0.270 ms`
 std::string rate_text(double a_second);       ///< `1,234 /s`

@@ -1,6 +1,7 @@
 #include "truss/client/endpoint.h"
 
 #include "truss/common/spelling.h"
+#include "truss/common/url.h"
 
 namespace truss::client {
 
@@ -10,11 +11,10 @@ std::string dial_address(std::string_view endpoint) {
     url.erase(0, url.find(':') + 1);
     return "unix:" + url.substr(url.starts_with("//") ? 2 : 0);
   }
-  const std::size_t scheme_end = url.find("://");
-  if (scheme_end == std::string::npos) return url;
-  url.erase(0, scheme_end + 3);
-  const std::string authority = url.substr(0, url.find('/'));
-  return authority.substr(authority.rfind('@') + 1);
+  const UrlParts parts = split_url(url);
+  if (parts.scheme.empty()) return url;
+  const std::string_view authority = parts.rest.substr(0, parts.rest.find('/'));
+  return std::string(authority.substr(authority.rfind('@') + 1));
 }
 
 std::optional<bool> scheme_wants_tls(std::string_view endpoint) {

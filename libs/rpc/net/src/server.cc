@@ -18,6 +18,7 @@
 #include "io/rejection_log.h"
 #include "tls/tls_stream.h"
 #include "truss/common/check.h"
+#include "truss/common/url.h"
 #include "truss/net/protocol_sniffer.h"
 
 namespace truss::net {
@@ -25,13 +26,6 @@ namespace {
 
 /// etcd's, of every TLS port.
 constexpr Duration kTlsHandshakeTimeout = std::chrono::seconds(10);
-
-/// `127.0.0.1:40112` without its port, `[::1]:40112` also without brackets.
-std::string host_of(const std::string& peer) {
-  std::string host = peer.substr(0, peer.rfind(':'));
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return host;
-}
 
 std::unique_ptr<ByteStream> open_stream(int fd, const ListenAddress& port) {
   if (port.tls && port.plain_too) return std::make_unique<EitherStream>(port.tls(), fd);
@@ -176,7 +170,8 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
     log->add(port->rejection, peer, why);
   };
   if (!port->check) return;
-  hooks.admit = [port, host = host_of(peer)](const ByteStream& stream, auto done) {
+  hooks.admit = [port, host = std::string(split_host_port(peer).host)](const ByteStream& stream,
+                                                                       auto done) {
     if (!stream.common_name()) return done({});
     port->check(stream.rejection().names, host, std::move(done));
   };

@@ -1,68 +1,39 @@
 #include "auth_records.h"
 
-#include <vector>
+#include "truss/schema/auth.h"
 
-#include "truss/common/coding.h"
-
-// Format: authpb.User {1 name, 2 password (bcrypt), 3 roles}, authpb.Role {1 name, 2 permissions},
-// authpb.Permission {1 type, 2 key, 3 range end}. The key of the pair is the name.
 namespace truss::bolttool {
 namespace {
 
-struct UserRecord {
-  ByteView name;
-  ByteView hash;
-  std::vector<ByteView> roles;
-};
+using schema::AuthRole;
+using schema::AuthUser;
+using schema::Permission;
 
-struct Permission {
-  std::uint64_t type = 0;
-  ByteView key;
-  ByteView range_end;
-};
-
-struct RoleRecord {
-  ByteView name;
-  std::vector<Permission> permissions;
-};
-
-std::optional<UserRecord> decode_user(const bolt::KeyValue& kv) {
-  UserRecord user;
-  PbReader in(kv.value);
-  while (in.next()) {
-    if (in.field() == 1) user.name = in.bytes();
-    if (in.field() == 2) user.hash = in.bytes();
-    if (in.field() == 3) user.roles.push_back(in.bytes());
-  }
-  if (!in.ok() || user.name != kv.key) return std::nullopt;
-  return user;
+/// A record is valid only if it is stored under its own name.
+template <class Record>
+std::optional<Record> stored_under(ByteView key, Result<Record> record) {
+  if (!record || record->name != key) return std::nullopt;
+  return *std::move(record);
 }
 
-bool decode_permission(ByteView bytes, Permission& out) {
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) out.type = in.varint();
-    if (in.field() == 2) out.key = in.bytes();
-    if (in.field() == 3) out.range_end = in.bytes();
-  }
-  return in.ok();
+std::optional<AuthUser> decode_user(const bolt::KeyValue& kv) {
+  return stored_under(kv.key, schema::decode_auth_user(kv.value));
 }
 
-std::optional<RoleRecord> decode_role(const bolt::KeyValue& kv) {
-  RoleRecord role;
-  PbReader in(kv.value);
-  while (in.next()) {
-    if (in.field() == 1) role.name = in.bytes();
-    if (in.field() != 2) continue;
-    if (!decode_permission(in.bytes(), role.permissions.emplace_back())) in.mark_bad();
-  }
-  if (!in.ok() || role.name != kv.key) return std::nullopt;
-  return role;
+std::optional<AuthRole> decode_role(const bolt::KeyValue& kv) {
+  return stored_under(kv.key, schema::decode_auth_role(kv.value));
 }
 
-std::string type_text(std::uint64_t type) {
-  constexpr const char* kTypes[] = {"READ", "WRITE", "READWRITE"};
-  return type < std::size(kTypes) ? kTypes[type] : "type " + std::to_string(type);
+std::string type_text(schema::PermissionType type) {
+  switch (type) {
+    case schema::PermissionType::kRead:
+      return "READ";
+    case schema::PermissionType::kWrite:
+      return "WRITE";
+    case schema::PermissionType::kReadWrite:
+      return "READWRITE";
+  }
+  return "type " + std::to_string(static_cast<std::int32_t>(type));
 }
 
 /// The range end that clients send for all keys that begin with `prefix`.
@@ -81,15 +52,15 @@ std::string range_text(const Permission& p) {
   return "[" + truss::quoted(p.key) + ", " + truss::quoted(p.range_end) + ")";
 }
 
-std::string user_text(const UserRecord& user) {
+std::string user_text(const AuthUser& user) {
   std::string out;
   for (const ByteView role : user.roles)
     out += (out.empty() ? "roles " : ", ") + truss::quoted(role);
   return (out.empty() ? "no roles" : out) +
-         (user.hash.empty() ? "; no password" : "; password set");
+         (user.password.empty() ? "; no password" : "; password set");
 }
 
-std::string role_text(const RoleRecord& role) {
+std::string role_text(const AuthRole& role) {
   std::string out;
   for (const Permission& p : role.permissions) {
     out += (out.empty() ? "" : "; ") + type_text(p.type) + " " + range_text(p);
@@ -98,13 +69,13 @@ std::string role_text(const RoleRecord& role) {
   return role.name == "root" ? "all permissions" : "no permissions";
 }
 
-void write_user(tool::JsonWriter& json, const UserRecord& user) {
+void write_user(tool::JsonWriter& json, const AuthUser& user) {
   json.key("roles").begin_array();
   for (const ByteView role : user.roles) json.value(role);
-  json.end_array().field("passwordSet", !user.hash.empty());
+  json.end_array().field("passwordSet", !user.password.empty());
 }
 
-void write_role(tool::JsonWriter& json, const RoleRecord& role) {
+void write_role(tool::JsonWriter& json, const AuthRole& role) {
   json.key("permissions").begin_array();
   for (const Permission& p : role.permissions) {
     json.begin_object().field("type", type_text(p.type)).bytes("key", p.key);
@@ -139,7 +110,7 @@ bool write_auth(tool::JsonWriter& json, ByteView bucket, const bolt::KeyValue& k
 
 bool holds_password(const bolt::KeyValue& kv) {
   const auto user = decode_user(kv);
-  return user && user->hash.starts_with("$2");
+  return user && user->password.starts_with("$2");
 }
 
 }  // namespace truss::bolttool

@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "one_line.h"
+#include "truss/common/url.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "words.h"
@@ -344,11 +345,7 @@ std::string subject_of(const Diagnosis& diagnosis) {
 }
 
 /// `10.0.0.2` of `http://10.0.0.2:2380`.
-std::string host_of(const std::string& url) {
-  const std::size_t host = url.find("://") + 3;
-  const std::string out = url.substr(host, url.rfind(':') - host);
-  return out.starts_with('[') ? out.substr(1, out.size() - 2) : out;
-}
+std::string host_of(const std::string& url) { return std::string(split_url(url).host_port().host); }
 
 std::vector<std::string> look_at_link(const std::string& url, const Findings& findings) {
   for (const PeerFindings& peer : findings.peers) {

@@ -6,6 +6,7 @@
 
 #include "truss/cluster/member.h"
 #include "truss/common/spelling.h"
+#include "truss/common/url.h"
 #include "truss/snaptool/restore.h"
 #include "truss/tool/next.h"
 
@@ -23,28 +24,16 @@ std::vector<std::string> split(std::string_view text, char separator) {
   }
 }
 
-bool valid_port(std::string_view text) {
-  unsigned port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  return error == std::errc() && end == text.data() + text.size() && port <= 65535;
-}
-
 /// Source: types.NewURLs.
 Result<> check_url(const std::string& url) {
   const auto bad = [&](const char* why) {
     return fail(Code::kInvalidArgument, "peer URL " + truss::quoted(url) + why);
   };
-  const std::size_t colon = url.find("://");
-  const std::string_view scheme = std::string_view(url).substr(0, colon);
-  if (colon == std::string::npos ||
-      (scheme != "http" && scheme != "https" && scheme != "unix" && scheme != "unixs")) {
-    return bad(" must use http, https, unix or unixs");
-  }
-  const std::string_view rest = std::string_view(url).substr(colon + 3);
-  if (scheme.starts_with("unix")) return rest.empty() ? bad(" has no address") : Result<>();
-  if (rest.find_first_of("/?#") != std::string_view::npos) return bad(" must not contain a path");
-  const std::size_t port = rest.rfind(':');
-  if (port == std::string_view::npos || !valid_port(rest.substr(port + 1))) {
+  const UrlParts parts = split_url(url);
+  if (parts.is_unix()) return parts.rest.empty() ? bad(" has no address") : Result<>();
+  if (!parts.is_http()) return bad(" must use http, https, unix or unixs");
+  if (!parts.path.empty()) return bad(" must not contain a path");
+  if (!parse_port(parts.host_port().port.value_or(""))) {
     return bad(" must be of the form http://host:port");
   }
   return {};

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "truss/common/check.h"
+#include "truss/common/log_text.h"
 
 namespace truss::tool {
 namespace {
@@ -183,14 +184,6 @@ std::string Record::render(Format format) const {
   return out + "\n";
 }
 
-std::string human_bytes(std::uint64_t bytes) {
-  constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-  auto value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < std::size(kUnits); ++unit) value /= 1024;
-  char text[32];
-  std::snprintf(text, sizeof text, unit == 0 ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
-  return text;
-}
+std::string human_bytes(std::uint64_t bytes) { return binary_size_text(bytes); }
 
 }  // namespace truss::tool

@@ -12,5 +12,7 @@ namespace truss {
 std::string duration_text(Duration time);
 /// Formats a size with decimal units (1 kB is 1000 bytes): `20 kB`, `2.1 GB`.
 std::string size_text(std::uint64_t bytes);
+/// Formats a size with binary units (1 KiB is 1024 bytes): `17 B`, `1.5 GiB`.
+std::string binary_size_text(std::uint64_t bytes);
 
 }  // namespace truss

@@ -4,17 +4,10 @@
 
 #include <algorithm>
 
+#include "truss/common/url.h"
 #include "truss/net/http_text.h"
 
 namespace truss::api {
-namespace {
-
-std::string_view after_scheme(std::string_view url) {
-  const auto at = url.find("://");
-  return at == std::string_view::npos ? url : url.substr(at + 3);
-}
-
-}  // namespace
 
 bool allows(const std::vector<std::string>& list, std::string_view name) {
   return list.empty() || std::any_of(list.begin(), list.end(), [&](const auto& item) {
@@ -23,9 +16,7 @@ bool allows(const std::vector<std::string>& list, std::string_view name) {
 }
 
 std::string_view host_name(std::string_view authority) {
-  const std::string_view host = after_scheme(authority);
-  if (host.starts_with('[')) return host.substr(1, host.find(']') - 1);
-  return host.substr(0, host.rfind(':'));
+  return split_host_port(split_url(authority).rest).host;
 }
 
 bool is_ip_or_localhost(std::string_view host) {
@@ -42,7 +33,7 @@ bool has_foreign_origin(const net::HttpRequest& request, const std::vector<std::
   if (allows(cors, std::string(origin) + (origin.starts_with("https:") ? ":443" : ":80")))
     return false;
   // WebSocket libraries send the server's own address as the origin.
-  return !net::same_but_for_case(after_scheme(origin), request.header("host"));
+  return !net::same_but_for_case(split_url(origin).rest, request.header("host"));
 }
 
 }  // namespace truss::api

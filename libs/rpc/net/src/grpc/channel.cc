@@ -17,8 +17,7 @@ namespace {
 /// What a certificate has to name: the host of `host:port` or `[v6]:port`.
 std::string certified_host(const std::string& address) {
   if (address.starts_with("unix:")) return "localhost";
-  const std::string host = address.substr(0, address.rfind(':'));
-  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+  return split_address(address).first;
 }
 
 /// Whether it is `name:port`, which takes a look-up.

@@ -151,7 +151,7 @@ void GrpcServerSession::open_web(CallState& call) {
     request.headers.emplace_back("content-type", call.head.content_type);
   }
   split_target(request);
-  Http2Home& home = *this;
+  Http2ExchangeOwner& home = *this;
   call.web = std::make_unique<Http2Exchange>(
       Http2Exchange::Place{table_, options_, clock_, mailbox_}, home, call, std::move(request));
 }

@@ -34,7 +34,7 @@ enum class WebRequests : std::uint8_t {
 /// routes of HTTP/1 (Http2Exchange).
 ///
 /// Lives on: one net thread.
-class GrpcServerSession final : public Session, private Http2Handler, private Http2Home {
+class GrpcServerSession final : public Session, private Http2Handler, private Http2ExchangeOwner {
  public:
   GrpcServerSession(const ServiceTable& table, const ServerOptions& options, Clock& clock,
                     std::shared_ptr<Mailbox> mailbox, RemoteEnd remote, SessionOwner& owner,

@@ -30,7 +30,8 @@ std::vector<HeaderField> views_of(const Metadata& fields) {
 
 }  // namespace
 
-Http2Exchange::Http2Exchange(Place place, Http2Home& home, Http2Stream& stream, HttpRequest request)
+Http2Exchange::Http2Exchange(Place place, Http2ExchangeOwner& home, Http2Stream& stream,
+                             HttpRequest request)
     : place_(std::move(place)),
       home_(home),
       stream_(stream),

@@ -14,9 +14,9 @@
 namespace truss::net {
 
 /// The operations that an Http2Exchange needs from the session that owns its stream.
-class Http2Home {
+class Http2ExchangeOwner {
  public:
-  virtual ~Http2Home() = default;
+  virtual ~Http2ExchangeOwner() = default;
   virtual Http2Session& http2() = 0;
   /// Returns false while too much response data is queued for a client that is not reading.
   virtual bool reply_room() const = 0;
@@ -41,7 +41,7 @@ class Http2Exchange final : public HttpCarrier {
     std::shared_ptr<Mailbox> mailbox;
   };
   /// Created once the request's headers have been received and parsed into `request`.
-  Http2Exchange(Place place, Http2Home& home, Http2Stream& stream, HttpRequest request);
+  Http2Exchange(Place place, Http2ExchangeOwner& home, Http2Stream& stream, HttpRequest request);
   ~Http2Exchange() override;
 
   void data(ByteView bytes);
@@ -69,7 +69,7 @@ class Http2Exchange final : public HttpCarrier {
   void reset(Http2Code code);
 
   const Place place_;
-  Http2Home& home_;
+  Http2ExchangeOwner& home_;
   Http2Stream& stream_;
   HttpRequest request_;
   const HttpTarget target_;

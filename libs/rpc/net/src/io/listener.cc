@@ -70,17 +70,15 @@ Result<SocketAddress> socket_address(const std::string& host, const std::string&
 }
 
 Result<SocketAddress> tcp_address(const std::string& text, bool passive) {
-  const std::size_t colon = text.rfind(':');
-  if (colon == std::string::npos) {
+  const HostPort parts = split_host_port(text);
+  if (!parts.port) {
     return fail(Code::kInvalidArgument, "address " + text + ": missing port in address");
   }
-  std::string host = text.substr(0, colon);
-  const std::string port = text.substr(colon + 1);
-  if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
-    host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string::npos) {
+  if (parts.ambiguous) {
     return fail(Code::kInvalidArgument, "address " + text + ": too many colons in address");
   }
+  std::string host(parts.host);
+  const std::string port(*parts.port);
   if (host.empty()) host = passive ? "0.0.0.0" : "127.0.0.1";
   auto address = socket_address(host, port);
   if (address) return address;

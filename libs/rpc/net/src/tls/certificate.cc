@@ -97,7 +97,7 @@ bool certificate_name_matches(std::string_view pattern, std::string_view host) {
   return host_label > 0 && same_letters(pattern.substr(label), host.substr(host_label));
 }
 
-std::string host_trouble(const CertificateNames& names, const std::string& host) {
+std::string host_error(const CertificateNames& names, const std::string& host) {
   const std::string address = address_of(host);
   const bool found =
       address.empty()
@@ -125,7 +125,7 @@ std::string certificate_refusal(const X509& certificate,
   const CertificateNames names = names_of(certificate);
   const bool welcome =
       hosts.empty() || std::any_of(hosts.begin(), hosts.end(), [&](const std::string& host) {
-        return host_trouble(names, host).empty();
+        return host_error(names, host).empty();
       });
   return welcome ? "" : "its certificate is for " + listed(names) + ", which is not allowed";
 }
@@ -144,7 +144,7 @@ std::string common_name_of(const X509& certificate) {
   return out;
 }
 
-std::string chain_trouble(X509_STORE_CTX& chain) {
+std::string chain_error(X509_STORE_CTX& chain) {
   const int error = X509_STORE_CTX_get_error(&chain);
   const X509* certificate = X509_STORE_CTX_get_current_cert(&chain);
   if (certificate == nullptr) return X509_verify_cert_error_string(error);

@@ -21,7 +21,7 @@ bool certificate_name_matches(std::string_view pattern, std::string_view host);
 /// Returns the reason why a certificate is not valid for `host`, or an empty string if it is valid.
 /// `host` is a DNS name or an IP address without brackets. As in Go, only subject alternative names
 /// are considered.
-std::string host_trouble(const CertificateNames& names, const std::string& host);
+std::string host_error(const CertificateNames& names, const std::string& host);
 
 /// Checks a certificate against the allowed common names and hosts. Returns the reason for
 /// rejecting it, or an empty string if it is allowed. An empty list imposes no restriction.
@@ -34,6 +34,6 @@ std::string certificate_refusal(const X509& certificate,
 std::string common_name_of(const X509& certificate);
 
 /// Describes why X509_verify_cert() rejected a chain: which certificate failed, and how.
-std::string chain_trouble(X509_STORE_CTX& chain);
+std::string chain_error(X509_STORE_CTX& chain);
 
 }  // namespace truss::net

@@ -127,19 +127,19 @@ bool ends_at_same_name_ca(X509_STORE_CTX& context, std::uint32_t usage) {
   return false;
 }
 
-std::string go_time_trouble(const ASN1_TIME* bound, std::string_view relation) {
+std::string go_time_error(const ASN1_TIME* bound, std::string_view relation) {
   const OpensslPtr<ASN1_TIME, ASN1_TIME_free> now(X509_gmtime_adj(nullptr, 0));
   return "x509: certificate has expired or is not yet valid: current time " + utc_text(now.get()) +
          " is " + std::string(relation) + " " + utc_text(bound);
 }
 
-std::string go_trouble(X509_STORE_CTX& context) {
+std::string go_error(X509_STORE_CTX& context) {
   const X509* const certificate = X509_STORE_CTX_get_current_cert(&context);
   switch (X509_STORE_CTX_get_error(&context)) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-      return go_time_trouble(X509_get0_notAfter(certificate), "after");
+      return go_time_error(X509_get0_notAfter(certificate), "after");
     case X509_V_ERR_CERT_NOT_YET_VALID:
-      return go_time_trouble(X509_get0_notBefore(certificate), "before");
+      return go_time_error(X509_get0_notBefore(certificate), "before");
     case X509_V_ERR_INVALID_PURPOSE:
       return "x509: certificate specifies an incompatible key usage";
     case X509_V_ERR_PATH_LENGTH_EXCEEDED:
@@ -177,7 +177,7 @@ void find_issuers_by_signature(X509_STORE* store) {
   X509_STORE_set_check_issued(store, has_signed);
 }
 
-ChainTrouble check_chain(X509_STORE_CTX& context, std::uint32_t usage) {
+ChainError check_chain(X509_STORE_CTX& context, std::uint32_t usage) {
   X509_VERIFY_PARAM* const rules = X509_STORE_CTX_get0_param(&context);
   X509_VERIFY_PARAM_set_purpose(rules, X509_PURPOSE_ANY);
   X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
@@ -186,7 +186,7 @@ ChainTrouble check_chain(X509_STORE_CTX& context, std::uint32_t usage) {
   const bool is_complete = X509_verify_cert(&context) == 1 || ends_at_same_name_ca(context, usage);
   X509_STORE_CTX_set_app_data(&context, nullptr);
   if (is_complete && check_uses(context, usage) == X509_V_OK) return {};
-  ChainTrouble trouble{chain_trouble(context), go_trouble(context)};
+  ChainError trouble{chain_error(context), go_error(context)};
   X509_STORE_CTX_set_error(&context, error_of_alert(X509_STORE_CTX_get_error(&context)));
   return trouble;
 }

@@ -8,7 +8,7 @@
 namespace truss::net {
 
 /// The reason why a certificate chain was rejected.
-struct ChainTrouble {
+struct ChainError {
   std::string text;  ///< which certificate failed and how; empty if the chain is valid
   std::string go;    ///< the error text of Go's crypto/x509, which etcd users search logs for
 };
@@ -24,6 +24,6 @@ void find_issuers_by_signature(X509_STORE* store);
 /// \param usage  XKU_SSL_CLIENT or XKU_SSL_SERVER
 /// \return the reason for rejection, if any. On rejection, the error in `chain` is set so that
 /// OpenSSL sends the same TLS alert as Go.
-ChainTrouble check_chain(X509_STORE_CTX& chain, std::uint32_t usage);
+ChainError check_chain(X509_STORE_CTX& chain, std::uint32_t usage);
 
 }  // namespace truss::net

@@ -140,13 +140,13 @@ int judge_peer_certificate(X509_STORE_CTX* chain, void*) {
 bool TlsStream::judge(X509_STORE_CTX& chain) {
   if (context_->impl().skip_verify) return true;
   const bool is_server = SSL_is_server(ssl_.get()) == 1;
-  ChainTrouble trouble = check_chain(chain, is_server ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
+  ChainError trouble = check_chain(chain, is_server ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
   if (!trouble.text.empty()) {
     return refuse(chain, X509_STORE_CTX_get_error(&chain), std::move(trouble.text),
                   "tls: failed to verify certificate: " + trouble.go);
   }
   if (!is_server) {  // clients have no host
-    std::string wrong_host = host_trouble(names_of(*X509_STORE_CTX_get0_cert(&chain)), host_);
+    std::string wrong_host = host_error(names_of(*X509_STORE_CTX_get0_cert(&chain)), host_);
     if (!wrong_host.empty()) {
       return refuse(chain, X509_V_ERR_HOSTNAME_MISMATCH, std::move(wrong_host), {});
     }
