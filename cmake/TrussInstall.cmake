@@ -84,7 +84,7 @@ if(BUILD_SHARED_LIBS)
   configure_package_config_file(cmake/TrussConfig.cmake.in ${CMAKE_BINARY_DIR}/TrussConfig.cmake
     INSTALL_DESTINATION ${truss_config_dir})
   write_basic_package_version_file(${CMAKE_BINARY_DIR}/TrussConfigVersion.cmake
-    COMPATIBILITY SameMinorVersion)
+    COMPATIBILITY AnyNewerVersion)
   install(FILES ${CMAKE_BINARY_DIR}/TrussConfig.cmake ${CMAKE_BINARY_DIR}/TrussConfigVersion.cmake
     DESTINATION ${truss_config_dir} COMPONENT development)
 endif()
