@@ -27,13 +27,13 @@ function(truss_for_processes)
 endfunction()
 
 set(TRUSS_TEST_FOLDERS
-  common tool measure raft wal snap bolt schema auth mvcc net client peer server api ui proxy discovery member
+  common tool measure raft wal snap bolt schema auth mvcc net client peer server api ui proxy discovery recovery member
   walctl snapctl archive boltctl peerbench
-  golden sim fuzz interop cluster e2e bench conformance scripts releases packages)
+  sim fuzz cluster e2e bench conformance scripts packages)
 foreach(folder IN LISTS TRUSS_TEST_FOLDERS)
   if(folder STREQUAL "bench")
     add_subdirectory(${folder} EXCLUDE_FROM_ALL)  # no test: the scripts there build what they run
-  elseif(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
+  else()
     add_subdirectory(${folder})
   endif()
 endforeach()

@@ -22,7 +22,7 @@ const std::string& oracle() {
       printf("SKIPPED: no Go, so no bbolt to compare with\n");
       return {};
     }
-    const std::string in = "cd '" + truss::test_support::source_dir() + "/tests/interop/bbolt' && ";
+    const std::string in = "cd '" + truss::test_support::source_dir() + "/tests/bolt/bbolt' && ";
     const std::string out = truss::test_support::program_dir() + "/bbolt";
     const std::string log = out + ".log";
     if (shell(in + "go mod download >" + log + " 2>&1") != 0) {

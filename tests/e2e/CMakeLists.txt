@@ -39,3 +39,7 @@ foreach(file IN LISTS files)
     endif()
   endif()
 endforeach()
+
+add_executable(rewrite_log rewrite_log.cc)
+target_link_libraries(rewrite_log PRIVATE truss_wal truss_snap truss_flags)
+truss_for_processes(rewrite_log)

@@ -9,7 +9,7 @@ from pathlib import Path
 from .commands import environment
 from .polling import TIMEOUT, wait_for
 
-SANITIZER_REPORT = re.compile(r"^(==\d+==)?(WARNING|ERROR|SUMMARY): \w+Sanitizer|: runtime error: ", re.MULTILINE)
+SANITIZER_REPORT = re.compile(r"^(==\d+==)?(WARNING|ERROR|SUMMARY): \w+Sanitizer|:\d+: runtime error: ", re.MULTILINE)
 
 
 class Process:

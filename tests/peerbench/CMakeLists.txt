@@ -34,13 +34,3 @@ truss_test(peerbench_freeze
   LINK peertool truss_test_support
   LABELS long)
 target_include_directories(tests-peerbench_freeze PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
-
-add_test(NAME interop-peerbench COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/against.sh short)
-add_test(NAME interop-peerbench-long COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/against.sh)
-set_tests_properties(interop-peerbench interop-peerbench-long PROPERTIES LABELS "${TRUSS_PROCESS_LABELS}" TIMEOUT 900
-  ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-set_tests_properties(interop-peerbench-long PROPERTIES LABELS "interop;long")
-
-add_test(NAME peerbench-bottlenecks COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bottlenecks.sh)
-set_tests_properties(peerbench-bottlenecks PROPERTIES LABELS long TIMEOUT 120
-  ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")

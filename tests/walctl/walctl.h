@@ -43,9 +43,9 @@ inline void check_start(const std::vector<std::string>& words, int code, const s
     if (!word.starts_with("/") || !tried.insert(words[0] + word).second) continue;
     const bool not_yet =
         said.find("etcd 3.7 cannot start on this directory yet") != std::string::npos;
-    const std::string command = truss::test_support::source_dir() + "/tests/interop/etcd-starts " +
-                                std::string(not_yet ? "--not-3.7 '" : "'") + word +
-                                "' >&2 </dev/null";
+    const std::string command =
+        truss::test_support::source_dir() + "/tests/e2e/repair/etcd_starts.py " +
+        std::string(not_yet ? "--not-3.7 '" : "'") + word + "' >&2 </dev/null";
     const int status = std::system(command.c_str());
     const int end = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     if (end == 77) MESSAGE("SKIPPED: real etcd is not unpacked");
