@@ -1,7 +1,7 @@
 #!/bin/bash
 # archive.sh ARCHIVE: its programs in a root that has nothing else, and beside settings that name modules of another C library.
 source "$(dirname "$0")/../scripts/isolated.sh"
-source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need_oracle
 need python3 strace

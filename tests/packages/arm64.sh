@@ -1,6 +1,6 @@
 #!/bin/bash
 # arm64.sh ARCHIVE: the programs for arm64 under emulation, in turn with this machine's on one data directory.
-source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need_oracle
 need qemu-aarch64-static

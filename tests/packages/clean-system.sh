@@ -4,7 +4,7 @@
 #   bookworm, trixie   Debian 12, 13
 #   like-noble         Debian 13 with GCC 13 and the flags that are built into the compiler of Ubuntu 24.04
 # TRUSS_CCACHE names a folder of ccache to share with it.
-source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 [ "$(id -u)" = 0 ] || skip "a system is installed by root"
 need debootstrap unshare
@@ -36,10 +36,10 @@ check "it installs and builds" there "${lines[0]} --version"
 check "the tests pass" there "./scripts/test $(shift && echo "${*@Q}")"
 check "it serves" says $'greeting\nhello' there "ip link set lo up; export ETCDCTL_COMMAND_TIMEOUT=120s ETCDCTL_DIAL_TIMEOUT=120s
   ${lines[0]} 2>/dev/null & $(printf '%s\n' "${lines[@]:1}")" --net
-check "it is installed by hand" says "etcd Version" there "$(block operating by-hand); /usr/local/bin/member --version"
+check "it is installed by hand" says "etcd Version" there "$(block guides/install by-hand); /usr/local/bin/member --version"
 if [ "$1" = bookworm ]; then
-  check "archive and packages are made" there "$(block packages make); ls build/archives/*.tar.gz build/static-amd64/packages/*.deb"
-  check "the benchmark runs" there "$(block large-clusters measure) --nodes 2000 --rate 1000 --seconds 1; test -s million.svg"
+  check "archive and packages are made" there "$(block guides/install make); ls build/archives/*.tar.gz build/static-amd64/packages/*.deb"
+  check "the benchmark runs" there "$(block reference/large-clusters measure) --nodes 2000 --rate 1000 --seconds 1; test -s million.svg"
 fi
 [ "$failed" -gt 0 ] || rm -rf --one-file-system "$root"
 finish

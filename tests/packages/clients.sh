@@ -1,6 +1,6 @@
 #!/bin/bash
-# clients.sh [LANGUAGE...]: the clients of docs/quick-starts.md as they stand there, but for the port. Needs their registries.
-source "$(dirname "$0")/../interop/lib.sh"
+# clients.sh [LANGUAGE...]: the clients of docs/guides/connect-clients.md as they stand there, but for the port. Needs their registries.
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need_oracle
 unset GOMAXPROCS
@@ -9,7 +9,7 @@ declare -A tools=([go]=go [python]=python3 [java]=mvn [node]=npm [rust]=cargo)
 
 greets() (
   mkdir "$WORK/$1" && cd "$WORK/$1" && ctl del greeting || exit 1
-  said=$(timeout 900 bash -ec "$(block quick-starts "$1" | sed "s/2379/$CLIENT_PORT/")") && [ "$said" = hello ] &&
+  said=$(timeout 900 bash -ec "$(block guides/connect-clients "$1" | sed "s/2379/$CLIENT_PORT/")") && [ "$said" = hello ] &&
     says hello ctl get greeting
 )
 

@@ -3,7 +3,7 @@
 # from what `cmake --install` lays down. Each of its programs runs.
 set -uo pipefail
 build=$1 source=$(cd "$(dirname "$0")/../.." && pwd)
-source "$source/tests/interop/lib.sh"
+source "$source/tests/scripts/lib.sh"
 passed=0 failed=0
 need_oracle # its etcdctl says when the member is ready
 

@@ -3,7 +3,7 @@
 # in place of the registry's, and the image's command serves clients. Needs root and the registry of Debian's packages.
 set -uo pipefail
 build=$(realpath "$1")
-source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/lib.sh"
 passed=0 failed=0
 check() { # check WHAT COMMAND...
   local what=$1

@@ -1,7 +1,7 @@
 #!/bin/bash
-# manual.sh PACKAGES_DIR [IMAGE]: the commands of the manual, in blocks and in its sentences, typed on a clean Debian machine. Those
-# of the quick starts and of backups.md have scripts of their own. Needs root, debootstrap and the registry of Debian.
-source "$(dirname "$0")/../interop/lib.sh"
+# manual.sh PACKAGES_DIR [IMAGE]: runs the blocks of the manual that need apt, systemd or a container engine, and the commands in its
+# sentences, on a clean Debian machine. tests/e2e/manual runs the other blocks. Needs root, debootstrap and the Debian package registry.
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 source "$(dirname "$0")/machine.sh"
 [ "$(id -u)" = 0 ] || skip "packages are installed by root"
@@ -29,15 +29,15 @@ boot "$root" "$WORK/machine" || exit 1
 typed "apt install ${helpers[*]}; for i in 1 2 3 8 9; do ip address add 10.0.0.\$i/32 dev lo; done; echo 10.0.0.9 HOST >>/etc/hosts" &>"$WORK/log" ||
   { tail "$WORK/log"; exit 1; }
 
-# --- packages.md ---------------------------------------------------------------------------------------------------------------------
-check "the packages are installed" says OK typed "$(block packages debs)"
+# --- install.md, migrate-from-etcd.md, containers.md ---------------------------------------------------------------------------------
+check "the packages are installed" says OK typed "$(block guides/install debs; block guides/install install-check)"
 typed 'mkdir /mnt/fast; printf "#!/bin/sh\nprintf \"[Service]\\\\nReadWritePaths=/mnt/fast\\\\n\" >\$1\n" >editor; chmod +x editor'
-check "the unit is edited" typed "EDITOR=/packages/editor script -eqc '$(block packages edit)' /dev/null </dev/null; systemctl restart truss-member"
+check "the unit is edited" typed "EDITOR=/packages/editor script -eqc '$(block guides/install edit)' /dev/null </dev/null; systemctl restart truss-member"
 check "and has the directory" says /mnt/fast typed "systemctl show -P ReadWritePaths truss-member"
 check "Debian's etcd comes" typed "apt purge truss-member; apt install etcd-server; etcdctl put from etcd"
-check "it is taken over" typed "$(block packages take-over); etcdctl put back truss"
+check "it is taken over" typed "$(block guides/migrate-from-etcd migrate-install; block guides/migrate-from-etcd take-over); etcdctl put back truss"
 check "by member" runs_etcd_service /usr/bin/member
-check "and given back" typed "$(block packages give-back)"
+check "and given back" typed "$(block guides/migrate-from-etcd give-back)"
 check "to etcd" runs_etcd_service /usr/bin/etcd
 check "with all" says $'back\ntruss\nfrom\netcd' typed "etcdctl get --prefix ''"
 
@@ -47,44 +47,37 @@ if [ -n "$image" ]; then
     printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: /run/registry}}\nhttp: {addr: \"127.0.0.1:5001\"}\n' >registry.yml" &>"$WORK/log"
   serve registry "docker-registry serve /packages/registry.yml"
   soon typed "curl -s localhost:5001/v2/" >/dev/null
-  check "the image is loaded and pushed" typed "$(block packages load | sed s/REGISTRY/localhost:5001/)"
+  check "the image is loaded and pushed" typed "$(block guides/containers load; block guides/containers push | sed s/REGISTRY/localhost:5001/)"
   check "podman knows it" says localhost/truss typed "podman images"
   check "and runs it" typed "podman run -d --name c --network host --cgroups disabled --ulimit host localhost/truss:\$(podman images --format '{{.Tag}}') \
     etcd $(at 10.0.0.8) --initial-cluster default=http://10.0.0.8:2380"
   check "with etcdctl inside" soon typed "podman exec c etcdctl --endpoints 10.0.0.8:2379 endpoint health"
   check "the registry has both processors" says arm64 typed "skopeo inspect --raw docker://localhost:5001/truss:\$(podman images --format '{{.Tag}}')"
-  check "containerd takes it" says localhost/truss: typed "cd build/archives; $(grep -o 'ctr -n [^`]*' "$TRUSS_SOURCE/docs/quick-starts.md"); ctr -n k8s.io images ls -q"
+  check "containerd takes it" says localhost/truss: typed "cd build/archives; $(grep -o 'ctr -n [^`]*' "$TRUSS_SOURCE/docs/guides/kubernetes.md"); ctr -n k8s.io images ls -q"
 fi
 
-# --- proxies.md, security.md: a member at HOST, and three that meet there ------------------------------------------------------------
-serve host "$(block security browsers) $(at 10.0.0.9) --initial-cluster default=http://10.0.0.9:2380"
-ask_host() { typed "curl -so /dev/null -w %{http_code} -H 'Host: $1' -H 'Origin: $2' -d '{\"key\":\"aw==\"}' 10.0.0.9:2379/v3/kv/range"; }
-check "a listed page is served" soon says 200 ask_host db.example https://console.example:443
-check "another is not" says 403 ask_host db.example https://other.example
-check "a size is set" typed "$(block proxies discovery | head -n 1)"
-for i in 1 2 3; do serve "s$i" "$(block proxies discovery | sed -n "2{s/s1/s$i/; s|….*|$(at 10.0.0.$i)|p}")"; done
-check "three founders meet" soon says "10.0.0.3:2379 is healthy" typed "etcdctl --endpoints 10.0.0.1:2379 endpoint health --cluster"
+# --- a cluster with the addresses that the manual's sentences use -------------------------------------------------------------------
+for i in 1 2 3; do
+  serve "s$i" "member --name s$i $(at 10.0.0.$i) --initial-cluster s1=http://10.0.0.1:2380,s2=http://10.0.0.2:2380,s3=http://10.0.0.3:2380"
+done
+check "three members start" soon says "10.0.0.3:2379 is healthy" typed "etcdctl --endpoints 10.0.0.1:2379 endpoint health --cluster"
 
 # --- files with the names that the manual gives them ---------------------------------------------------------------------------------
-inside systemctl stop host
 serve host "member $(at 10.0.0.9) --initial-cluster default=http://10.0.0.9:2380"
 typed "mkdir /files" && check "files are made" soon typed "cd /files; rm -rf ./*; export ETCDCTL_ENDPOINTS=HOST:2379
   for key in KEY PREFIX/1 P/1; do etcdctl put \$key value; done; snapctl save FILE --endpoints HOST:2379; etcdctl del P/1
   timeout --preserve-status 3 snapctl archive --endpoints HOST:2379 --to ARCHIVE; snapctl verify ARCHIVE"
 inside systemctl kill --signal STOP host
 typed "cd /files; ln -s /packages/docs; cp -a /run/host/default.etcd DIR; cp -a DIR DATA-DIR
-  cp DIR/member/snap/db db; for name in A B BACKUP; do cp FILE \$name; done"
+  cp DIR/member/snap/db db; for name in A B BACKUP backup.db; do cp FILE \$name; done"
 inside systemctl kill --signal CONT host
 # anew TEXT: in a copy of those
 anew() { typed "rm -rf /tmp/files; cp -a /files /tmp; cd /tmp/files; $1"; }
 
-check "operating: remember" anew "cp -a DIR /var/lib/etcd/s2; $(block operating remember)"
-check "repair: what stands apart" anew "boltctl surgery rename-bucket db --bucket key --as lost+found --to salvaged.db; $(block repair salvaged)"
-
 # --- the commands in sentences and tables --------------------------------------------------------------------------------------------
 in_sentences() {
-  cat "$TRUSS_SOURCE"/README.md "$TRUSS_SOURCE"/docs/*.md | awk '/^```/ { fenced = !fenced; next } !fenced' | tr '\n' ' ' | grep -o '`[^`]*`' |
-    tr -d '`' | grep -E '^((wal|snap|bolt)ctl|peerbench|man|curl) |^member (--|gateway|grpc-proxy)' | grep -v ' …' | sort -u
+  cat "$TRUSS_SOURCE"/README.md "$TRUSS_SOURCE"/docs/{,*/}*.md | awk '/^ *```/ { fenced = !fenced; next } !fenced' | tr '\n' ' ' | grep -o '`[^`]*`' |
+    tr -d '`' | grep -E '^((wal|snap|bolt)ctl|peerbench|man|curl) |^member (--|gateway|grpc-proxy)' | grep -vE ' …| COMMAND ' | sort -u
 }
 # is_known WORDS...: a command that is only named is there, with these flags
 is_known() {

@@ -1,12 +1,12 @@
 #!/bin/bash
-# three-machines.sh PACKAGES_DIR [ARCHIVE]: "Three machines", "TLS" and "Restore" of docs/quick-starts.md, and the archive's service of
-# docs/packages.md, typed on clean Debian machines with systemd. Needs root, debootstrap and the registry of Debian.
-source "$(dirname "$0")/../interop/lib.sh"
+# three-machines.sh PACKAGES_DIR [ARCHIVE]: follows the guides for installation, clusters, TLS, snapshots and upgrades on clean Debian
+# machines with systemd. Needs root, debootstrap and the Debian package registry.
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 source "$(dirname "$0")/machine.sh"
 [ "$(id -u)" = 0 ] || skip "packages are installed by root"
 need debootstrap unshare nsenter ip
-root=$TRUSS_SOURCE/build/clean-root names=(a b c) machines=() cgroups=() exports=''
+root=$TRUSS_SOURCE/build/clean-root names=(m1 m2 m3) machines=() cgroups=() exports=''
 
 halt_all() {
   local i
@@ -44,8 +44,9 @@ on_all() {
   for i in "${typists[@]}"; do wait "$i" || rc=1; done
   return $rc
 }
-page() { local name; for name; do block quick-starts "$name"; done; }
-one_cluster() { [ "$(on 0 "$(page health)" 2>&1 | grep -c 'is healthy')" = 3 ]; }
+# page GUIDE NAME...: prints these blocks of a guide
+page() { local name; for name in "${@:2}"; do block "guides/$1" "$name"; done; }
+one_cluster() { [ "$(on 0 "$(page run-a-cluster health)" 2>&1 | grep -c 'is healthy')" = 3 ]; }
 
 [ -x "$root/lib/systemd/systemd" ] || make_root "$root" systemd systemd-sysv dbus || skip "debootstrap can't reach Debian"
 rm -rf "$root/packages"
@@ -53,31 +54,30 @@ mkdir "$root/packages"
 cp "$1"/truss-{libs,member,tools}_*.deb "${@:2}" "$root/packages" || exit 1
 debs=("$root"/packages/*.deb)
 download "$root" "${debs[@]#"$root"}" etcd-client || skip "apt can't reach Debian"
-ln -s "$TRUSS_SOURCE/scripts" "$WORK/scripts"
-check "certificates are made" env -C "$WORK" bash -Pec "export SHELLOPTS; $(page certificates)"
+check "certificates are made" env -C "$WORK" bash -ec "$(page tls tls-ca tls-script certificates)"
 cp -r "$WORK/pki" "$root/packages"
 
 boot_all
-check "installed before the settings" on_all "$(page install settings; echo systemctl restart truss-member)"
-check "the log says so" soon says "this member is a cluster of its own" on 0 "journalctl -u truss-member"
-check "begun anew" on_all "$(page anew)"
+check "installed before the settings" on_all "$(page run-a-cluster install settings cluster-restart)"
 check "they are one cluster" soon one_cluster
+check "the upgrade command runs" on 0 "$(page upgrade upgrade-install)"
+check "the downgrade command runs" on 0 "$(page upgrade downgrade-install)"
 
 boot_all
-exports=$(page tls-client)
-check "installed with TLS" on_all "$(page settings tls install)"
+exports=$(page tls tls-client)
+check "installed with TLS" on_all "$(page run-a-cluster settings; page tls tls tls-new-cluster; page run-a-cluster install)"
 check "they are one cluster" soon one_cluster
-check "a snapshot is saved" on 0 "etcdctl put greeting hello; $(page save); etcdctl put greeting spoilt"
+check "a snapshot is saved" on 0 "etcdctl put greeting hello; $(page snapshots save snapshot-verify); etcdctl put greeting spoilt"
 for i in 1 2; do on 0 "cat backup.db" | on "$i" "cat >backup.db"; done
-on_all "systemctl stop truss-member"
-check "and restored" on_all "$(page restore)"
+on_all "$(page snapshots restore-stop)"
+check "and restored" on_all "$(page snapshots restore restore-start)"
 check "they are one cluster again" soon one_cluster
 check "with what was saved" says hello on 2 "etcdctl get greeting"
 
 if [ $# -gt 1 ]; then
   boot_all
   exports=''
-  check "the archive is installed" on 0 "$(block packages unpack; block packages enable)"
-  check "and its service answers" on 0 "$(page save)"
+  check "the archive is installed" on 0 "$(page install unpack enable)"
+  check "and its service answers" on 0 "$(page snapshots save snapshot-verify)"
 fi
 finish

@@ -4,5 +4,3 @@ add_test(NAME scripts-count-cases
 add_test(NAME scripts-first-minutes COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/first-minutes.sh)
 set_tests_properties(scripts-first-minutes PROPERTIES LABELS "${TRUSS_PROCESS_LABELS}" TIMEOUT 900
   ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-
-add_test(NAME scripts-manual-blocks COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/manual-blocks.sh ${CMAKE_SOURCE_DIR})

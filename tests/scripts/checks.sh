@@ -1,4 +1,4 @@
-# Sourced after tests/interop/lib.sh: counted checks, and the blocks of the manual. Bash.
+# Sourced after lib.sh: counted checks, and the blocks of the manual. Bash.
 passed=0 failed=0
 
 skip() { echo "SKIPPED: $*"; exit 0; }

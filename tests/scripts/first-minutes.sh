@@ -1,7 +1,7 @@
 #!/bin/bash
-# scripts/run and scripts/cluster3 as a newcomer meets them: what they and docs/proxies.md say to type is typed.
+# scripts/run and scripts/cluster3 as a newcomer meets them: the test runs the commands that they suggest.
 source "$(dirname "$0")/isolated.sh"
-source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/lib.sh"
 source "$(dirname "$0")/checks.sh"
 need_oracle
 export TRUSS_BIN TRUSS_DATA="$WORK/my data" PATH=$TRUSS_BIN:$ORACLE:$PATH ETCDCTL_COMMAND_TIMEOUT=60s
@@ -29,10 +29,6 @@ check "cluster3 starts" begin cluster3 --listen-metrics-urls http://127.0.0.1:90
 check "its hints work" soon type_hints 'export|etcdctl'
 check "each member has metrics" curl -sf --fail-early http://127.0.0.1:9{0,1,2}00/metrics
 check "its page" page_is_there
-for proxy in gateway grpc-proxy; do
-  bash -c "$(block proxies $proxy | head -n 1)" >"$WORK/$proxy.log" 2>&1 &
-  check "the example of $proxy" soon says hello bash -c "$(block proxies $proxy | tail -n 1)"
-done
 type_hints kill
 check "a member's end is told" soon grep "t1 exited" "$screen"
 stop_server

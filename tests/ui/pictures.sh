@@ -2,8 +2,8 @@
 # pictures.sh BUILD_DIR: has headless Chromium draw /ui as BUILD_DIR/ui/*.png: made-up clusters, wide, on a phone and in the dark, and
 # the page of a running member that holds keys which would like to be markup. Fails if one of them runs a script.
 set -uo pipefail
-source "$(dirname "$0")/../interop/lib.sh"
-out=$(realpath "$1")/ui browser=${CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome)}
+source "$(dirname "$0")/../scripts/lib.sh"
+out=$(realpath "$1")/ui browser=${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium || command -v chromium-browser || command -v google-chrome)}
 [ -n "$browser" ] || { echo "SKIPPED: no Chromium"; exit 0; }
 need_oracle
 mkdir -p "$out"

@@ -1,0 +1,73 @@
+"""Follows connect-clients.md, proxies.md, monitoring.md, disk-space.md, tuning.md, upgrade.md and troubleshooting.md."""
+import re
+
+import pytest
+
+from e2e.manual.machines import machines, on_each, rolling, start_cluster
+from e2e.manual.pages import block
+from harness.plugin import Scenario
+
+pytestmark = pytest.mark.isolated
+
+
+class TestOperation(Scenario):
+    def prepare(self):
+        *self.members, self.application = machines(self.lab, 1, 2, 3, 9)
+        self.m1 = self.members[0]
+        on_each(self.members, "settings")
+        for machine in self.members:
+            machine.shell("echo ETCD_QUOTA_BACKEND_BYTES=2000000 >>/etc/truss/member.conf")
+        on_each(self.members, "metrics-enable", "cluster-restart")
+        self.m1.repeat("health", until=lambda output: output.count("is healthy") == 3)
+
+    def test_clients(self):
+        assert '"value":"aGVsbG8="' in self.m1.follow("client-etcdctl", "client-curl")
+
+    def test_proxies(self):
+        self.application.follow("gateway", "grpc-proxy")
+        self.application.repeat("gateway-check")
+        self.application.repeat("grpc-proxy-check")
+
+    def test_monitoring(self):
+        assert self.m1.follow("metrics-check").endswith(" 1\n")
+        assert '"health":"true"' in self.m1.follow("health-check")
+        self.m1.follow("log-warnings", "troubleshoot-log", "troubleshoot-status")
+
+    def test_alerts_use_existing_metrics(self):
+        metrics = self.m1.shell("curl -s 10.0.0.1:2381/metrics")
+        # truss_diverging_keys is left out, because a member exports it only while keys differ.
+        names = re.findall(r"\betcd_\w+", block("truss-alerts.yml").text)
+        assert names and [name for name in names if name not in metrics] == []
+
+    def test_nospace_alarm(self):
+        assert "database space exceeded" in self.m1.shell("while printf %0500000d 0 | etcdctl put large; do :; done")
+        self.m1.repeat("alarm-list", until=lambda output: "NOSPACE" in output)
+        self.m1.follow("space-top")
+        self.m1.shell("etcdctl del large")
+        assert self.m1.follow("compact", "defrag", "alarm-disarm").endswith("OK\n")
+
+    def test_raise_the_level(self):
+        self.m1.follow("upgrade-version")
+        on_each(self.members, "quota", "tuning-memory")
+        rolling(self.members, "level-raise")
+        self.m1.repeat("level-raised", until=lambda output: '"etcdcluster":"3.7' in output)
+
+    def test_lower_the_level(self):
+        self.m1.follow("level-lower")
+        self.m1.repeat("level-lowered", until=lambda output: output.count('"etcdcluster":"3.6.0","storage":"3.6') == 3)
+        rolling(self.members, "level-restart")
+        assert self.m1.follow("level-lowered").count('"etcdserver":"3.6') == 3
+
+    def test_timeouts_and_tracing(self):
+        log = self.m1.follow("tuning-timeouts", "tracing-enable", "rolling-restart", "troubleshoot-log") + self.m1.shell("journalctl")
+        assert '"election-timeout":"3s"' in log and "unrecognized environment variable" not in log
+
+
+@pytest.mark.long
+def test_measurements_of_full_length(lab):
+    """Follows the steps of hardware.md and tuning.md that measure for a long time."""
+    members = machines(lab, 1, 2, 3)
+    start_cluster(members)
+    for name in "hardware-doctor", "tuning-measure":
+        output = members[0].follow(name)
+        assert "--election-timeout" in output and not re.search("exit code [^1]", output)

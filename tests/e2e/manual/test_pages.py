@@ -1,0 +1,64 @@
+"""Checks that links resolve, that quoted messages exist, and that some test runs every block of commands in the manual."""
+import collections
+import os
+import re
+from pathlib import Path
+
+from e2e.manual.pages import GUIDES, MANUAL, anchors, blocks, local_links
+from harness.programs import SOURCE
+
+COMMAND = re.compile(r"^ *(member|walctl|snapctl|boltctl|peerbench|etcdctl|apt|systemctl|cmake|curl|export|podman|\./scripts/\S*|tests/\S*) ",
+                     re.MULTILINE)
+# The links of a template are relative to the page that is generated from it.
+PUBLISHED_IN = {SOURCE / "tests/bench/gates/template.md": SOURCE / "docs/reference"}
+
+
+def files(top, *suffixes):
+    for directory, subdirectories, names in os.walk(top):
+        subdirectories[:] = [name for name in subdirectories if not name.startswith(".") and Path(directory, name) != SOURCE / "build"]
+        yield from (Path(directory, name) for name in names if name.endswith(suffixes))
+
+
+def test_links_and_anchors_resolve():
+    broken = []
+    for page in files(SOURCE, ".md"):
+        for link in local_links(page):
+            path, _, anchor = link.partition("#")
+            target = PUBLISHED_IN.get(page, page.parent) / path if path else page
+            if not target.exists() or (anchor and target.suffix == ".md" and anchor not in anchors(target)):
+                broken.append(f"{page.relative_to(SOURCE)}: {link}")
+    assert not broken, "\n".join(broken)
+
+
+def test_the_index_lists_every_guide():
+    assert {f"guides/{page.name}" for page in GUIDES.glob("*.md")} - set(local_links(SOURCE / "docs/README.md")) == set()
+
+
+def test_block_names_are_unique():
+    counts = collections.Counter(block.name for page in MANUAL for block in blocks(page) if block.name)
+    assert [name for name, count in counts.items() if count > 1] == []
+
+
+def test_blocks_of_commands_have_names():
+    unnamed = [f"{page.relative_to(SOURCE)}: {block.text}" for page in MANUAL for block in blocks(page)
+               if not block.name and block.language in ("", "sh", "bash") and COMMAND.search(block.text)]
+    assert not unnamed, "start these blocks with ```sh NAME, and run them in a test:\n" + "\n".join(unnamed)
+
+
+def test_some_test_runs_each_block():
+    """A test must mention the page. A Python test gives the block's name in quotes, and a shell script passes it to a function."""
+    tests = {path: path.read_text() for path in files(SOURCE / "tests", ".py", ".sh")}
+    unused = []
+    for page in MANUAL:
+        for name in (block.name for block in blocks(page) if block.language == "sh" and block.name):
+            patterns = {".py": f'"{name}"', ".sh": rf"\b(block \S+|page|on_node)( [a-z-]+)* {name}(?![a-z-])|\[{name}\]="}
+            if not any(page.stem in text and re.search(patterns[path.suffix], text) for path, text in tests.items()):
+                unused.append(f"{page.relative_to(SOURCE)}: {name}")
+    assert not unused, "no test runs these blocks:\n" + "\n".join(unused)
+
+
+def test_troubleshooting_quotes_current_messages():
+    sources = "".join(path.read_text() for top in ("libs", "cmd") for path in files(SOURCE / top, ".cc", ".h"))
+    sources = re.sub(r'"\s+"', "", sources) + " ".join(os.strerror(number).lower() for number in range(1, 120))
+    quoted = re.findall(r"^\| `([^`]+)` \|", (GUIDES / "troubleshooting.md").read_text(), re.MULTILINE)
+    assert quoted and [message for message in quoted if message not in sources] == []

@@ -1,0 +1,53 @@
+"""Follows snapshots.md, snapctl.md and disaster-recovery.md."""
+import pytest
+
+from e2e.manual.machines import await_health, machines, on_each, start_cluster
+from harness.plugin import Scenario
+
+pytestmark = pytest.mark.isolated
+
+
+class TestRecovery(Scenario):
+    def prepare(self):
+        self.m1, *self.others = self.members = machines(self.lab, 1, 2, 3)
+        start_cluster(self.members)
+
+    def lose_the_quorum(self):
+        for machine in self.others:
+            machine.shell("systemctl stop truss-member; rm -r /var/lib/truss/default")
+        self.m1.follow("recovery-stop", "recovery-copy")
+
+    def test_snapctl(self):
+        self.m1.follow("snapctl-prepare", "snapctl-status", "snapctl-extract", "snapctl-diff", "snapctl-undelete-preview")
+        assert self.m1.value("/app/owner") == ""
+        self.m1.follow("snapctl-undelete")
+        assert (self.m1.value("/app/owner"), self.m1.value("/app/color")) == ("alice", "green")
+
+    def test_walctl_remember(self):
+        self.lose_the_quorum()
+        self.m1.follow("recovery-survey", "snapctl-cut")
+        assert "alice" in self.m1.shell("snapctl extract cut.db")
+        for machine in self.others:
+            self.m1.send(machine, "survivor.tar.gz")
+            machine.follow("recovery-unpack")
+        on_each(self.members, "remember", "recovery-start")
+        await_health(self.m1)
+        self.m1.follow("recovery-check")
+        assert self.others[1].value("/app/owner") == "alice"
+
+    def test_save_and_restore(self):
+        self.m1.follow("save", "snapshot-verify")
+        self.m1.shell("etcdctl put /app/owner mallory")
+        for machine in self.others:
+            self.m1.send(machine, "backup.db")
+        on_each(self.members, "restore-stop")
+        on_each(self.members, "restore", "restore-start")
+        await_health(self.m1)
+        assert [machine.value("/app/owner") for machine in self.members] == ["alice"] * 3
+
+    def test_force_new_cluster(self):
+        self.lose_the_quorum()
+        assert len(self.m1.follow("force-start", "force-check").splitlines()) == 1
+        self.m1.follow("force-remove")
+        assert "FORCE" not in self.m1.path("/etc/truss/member.conf").read_text()
+        assert self.m1.value("/app/owner") == "alice"
