@@ -18,14 +18,6 @@ std::vector<std::string> hosts_in(const net::NameRecords& found) {
   return out;
 }
 
-std::vector<std::string> system_names_of(const std::string& address) {
-  return hosts_in(net::Resolver().await(net::LookupKind::kNames, {address}).front());
-}
-
-std::vector<std::string> system_addresses_of(const std::string& name) {
-  return hosts_in(net::Resolver().await(net::LookupKind::kAddresses, {name}).front());
-}
-
 bool has(const std::vector<std::string>& all, const std::string& one) {
   return std::find(all.begin(), all.end(), one) != all.end();
 }
@@ -56,11 +48,9 @@ bool any_name_matches(const std::vector<std::string>& patterns,
 struct AddressCheck::Inquiry {
   std::vector<std::string> hosts;
   std::string address;
-  std::function<void(std::string trouble)> done;  ///< null once it has been called
+  std::function<void(std::string error)> done;  ///< null once it has been called
   std::size_t open = 0;
 };
-
-NameLookups NameLookups::of_system() { return {system_names_of, system_addresses_of}; }
 
 AddressCheck::AddressCheck(Runtime& runtime) : AddressCheck(runtime, NameLookups{}) {}
 
@@ -75,7 +65,7 @@ AddressCheck::~AddressCheck() {
 }
 
 void AddressCheck::check(const net::CertificateNames& names, const std::string& address,
-                         std::function<void(std::string trouble)> done) {
+                         std::function<void(std::string error)> done) {
   if (names.hosts.empty() && names.addresses.empty()) return done({});
   if (has(names.addresses, address)) return done({});
   if (names.hosts.empty()) {

@@ -35,9 +35,6 @@ Error timeout_leader_fail() {
 Error timeout_connection_lost() {
   return make(Code::kUnavailable, "request timed out, possibly due to connection lost");
 }
-Error timeout_wait_applied() {
-  return make(Code::kUnavailable, "request timed out, waiting for the applied index took too long");
-}
 Error unhealthy() { return make(Code::kUnavailable, "unhealthy cluster"); }
 Error member_exists() { return make(Code::kFailedPrecondition, "member ID already exist"); }
 Error peer_url_exists() { return make(Code::kFailedPrecondition, "Peer URLs already exists"); }
@@ -70,7 +67,6 @@ Error downgrade_in_process() {
   return make(Code::kFailedPrecondition, "cluster has a downgrade job in progress");
 }
 Error no_downgrade() { return make(Code::kFailedPrecondition, "no inflight downgrade job"); }
-Error not_capable() { return make(Code::kFailedPrecondition, "not capable"); }
 Error not_supported_for_learner() {
   return make(Code::kFailedPrecondition, "rpc not supported for learner");
 }

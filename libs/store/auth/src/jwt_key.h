@@ -35,8 +35,6 @@ class JwtKey {
                              std::string_view private_pem);
 
   const SignMethod& method() const { return *method_; }
-  /// Returns false if this member has only the public key.
-  bool can_sign() const { return can_sign_; }
   /// Returns the raw signature in JWT's format. For ECDSA, that is r followed by s.
   Result<std::string> sign(std::string_view text) const;
   bool verify(std::string_view text, std::string_view signature) const;

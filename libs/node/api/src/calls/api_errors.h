@@ -33,7 +33,6 @@ inline Error invalid_client_api_version() {
   return make(Code::kInvalidArgument, "etcdserver: invalid client api version");
 }
 inline Error no_leader() { return make(Code::kUnavailable, "etcdserver: no leader"); }
-inline Error watch_canceled() { return make(Code::kCanceled, "etcdserver: watch canceled"); }
 /// Nobody hears it: for the counters.
 inline Error client_left() { return make(Code::kCanceled, "context canceled"); }
 /// Of a member with --memory-limit alone. Source: its first words are etcd's ErrTooManyRequests.

@@ -263,9 +263,6 @@ Result<mvcc::TxnRequest> decode_txn_request(ByteView body) {
 Result<mvcc::PutRequest> decode_put_request(ByteView body) {
   return decode_body<mvcc::PutRequest>(body, "PutRequest");
 }
-Result<CompactionRequest> decode_compaction_request(ByteView body) {
-  return decode_body<CompactionRequest>(body, "CompactionRequest");
-}
 
 bool is_blind_put(ByteView data, bool secured) {
   FieldReader in(data);

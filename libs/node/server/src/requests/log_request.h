@@ -86,6 +86,5 @@ bool is_blind_put(ByteView data, bool secured);
 /// The request inside a txn's op field. Errors: kCorruption.
 Result<mvcc::TxnRequest> decode_txn_request(ByteView body);
 Result<mvcc::PutRequest> decode_put_request(ByteView body);
-Result<CompactionRequest> decode_compaction_request(ByteView body);
 
 }  // namespace truss::server

@@ -25,7 +25,6 @@ class Proposer final : public Kv {
 
   using Kv::propose;
   void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) override;
-  std::uint64_t next_request_id() override { return member_.request_ids.next(); }
   /// Proposes a membership change.
   void propose(raft::ConfChange change, ApplyCallback&& done);
   /// Proposes an encoded entry that already contains the request ID `id`. If `limited` is true, an

@@ -13,12 +13,11 @@
 
 namespace truss::peer {
 
-/// Forward and reverse DNS lookups. Thread: any thread that may block.
+/// Replacements for the forward and reverse DNS lookups. An empty function uses the resolver.
 struct NameLookups {
   /// Returns all names of an address, without trailing dots.
   std::function<std::vector<std::string>(const std::string& address)> names_of;
   std::function<std::vector<std::string>(const std::string& name)> addresses_of;
-  static NameLookups of_system();
 };
 
 /// Checks that a peer connects from a host that its certificate names: either one of the
@@ -41,7 +40,7 @@ class AddressCheck {
   /// error text. `done` runs immediately if no lookup is needed, and otherwise on an internal
   /// thread.
   void check(const net::CertificateNames& names, const std::string& address,
-             std::function<void(std::string trouble)> done);
+             std::function<void(std::string error)> done);
 
  private:
   struct Inquiry;

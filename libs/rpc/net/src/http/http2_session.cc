@@ -383,10 +383,6 @@ void Http2Session::pull(std::string& out, std::size_t limit_bytes) {
   pull_target_ = nullptr;
 }
 
-bool Http2Session::wants_write() const {
-  return !failed_ && nghttp2_session_want_write(native_->session) != 0;
-}
-
 bool Http2Session::finished() const {
   return failed_ || closing_ ||
          (nghttp2_session_want_read(native_->session) == 0 &&

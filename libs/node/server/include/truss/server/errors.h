@@ -24,7 +24,6 @@ Error stopped();                    ///< Unavailable
 Error timeout();                    ///< Unavailable
 Error timeout_leader_fail();        ///< Unavailable
 Error timeout_connection_lost();    ///< Unavailable
-Error timeout_wait_applied();       ///< Unavailable
 Error unhealthy();                  ///< Unavailable
 Error member_exists();              ///< FailedPrecondition
 Error peer_url_exists();            ///< FailedPrecondition
@@ -40,7 +39,6 @@ Error downgrade_target();           ///< InvalidArgument
 Error downgrade_no_version();       ///< FailedPrecondition
 Error downgrade_in_process();       ///< FailedPrecondition
 Error no_downgrade();               ///< FailedPrecondition
-Error not_capable();                ///< FailedPrecondition
 Error not_supported_for_learner();  ///< FailedPrecondition
 
 }  // namespace truss::server::errors

@@ -24,8 +24,6 @@ class Kv {
   void propose(Op op, ByteView body, ApplyCallback&& done) {
     propose(op, body, {}, std::move(done));
   }
-  /// A fresh unique request id (etcd's scheme: member id, milliseconds, counter).
-  virtual std::uint64_t next_request_id() = 0;
 
   /// Calls `done` when this member has applied every write acknowledged before the call, and a
   /// quorum has confirmed the leader. A read of the store is then linearizable. Concurrent calls

@@ -114,8 +114,6 @@ class Http2Session {
   /// Appends output to `out` until there is none or `out` holds `limit_bytes` (exceeded by at most
   /// one frame).
   void pull(std::string& out, std::size_t limit_bytes);
-  /// True if pull would give something.
-  bool wants_write() const;
   /// True when the session is over: send what pull gives, then close.
   bool finished() const;
 
