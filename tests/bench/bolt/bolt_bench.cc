@@ -1,6 +1,6 @@
 // CPU per operation of libs/bolt beside the real bbolt 1.3.6, same operations on the same file
 // shapes. Usage: truss_bolt_bench [OPERATIONS [BATCH [BBOLT_PROGRAM [VALUE_BYTES]]]]; the program
-// is what tests/interop/bbolt builds, or truss_lmdb_bench. Both run without syncs: the disk is not
+// is what tests/bolt/bbolt builds, or truss_lmdb_bench. Both run without syncs: the disk is not
 // what is measured.
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-// LMDB in the operations of bolt_bench.cc, with the arguments of tests/interop/bbolt:
+// LMDB in the operations of bolt_bench.cc, with the arguments of tests/bolt/bbolt:
 //   truss_lmdb_bench bench FILE put-seq|put-random|get-random|iterate OPERATIONS BATCH
 //   [VALUE_BYTES]
 // prints processor nanoseconds an operation. Nothing is synced.

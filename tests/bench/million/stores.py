@@ -1,99 +1,74 @@
-"""The stores that are measured, and the load on them."""
+"""The stores that the benchmark measures, and the program that sends their load."""
 import collections
 import contextlib
-import glob
 import json
-import socket
 import subprocess
 import time
+from pathlib import Path
 
-from gates import machine, servers
+from suite import machine, servers
 
-
-class Store(servers.Server):
-    """A member of ours or of etcd; `cluster` lists them all."""
-    keeps_history = True
-    start_seconds = 900  # it may have to read gigabytes, or be sent them
-
-    def __init__(self, program, data, cluster):
-        super().__init__("etcd", data)
-        self.program, self.cluster = program, cluster
-
-    def command(self):
-        everybody = ",".join(f"m{m.peer}=http://127.0.0.1:{m.peer}" for m in self.cluster)
-        return self.program + super().command()[1:] + [
-            f"--name=m{self.peer}", f"--initial-cluster={everybody}", f"--quota-backend-bytes={64 << 30}"]
-
-    def status(self):
-        return json.loads(self.request("POST", "/v3/maintenance/status", "{}"))
-
-    def leads(self):
-        status = self.status()
-        return status.get("leader") == status["header"]["member_id"]
-
-    def seconds_by_thread(self):
-        out = collections.Counter()
-        for task in glob.glob(f"/proc/{self.process.pid}/task/*"):
-            with contextlib.suppress(OSError), open(f"{task}/comm", encoding="utf-8") as name, open(f"{task}/schedstat", encoding="utf-8") as times:
-                out[name.read().strip()] += int(times.read().split()[0]) / 1e9
-        return out
+from harness import is_listening
 
 
-class MemEtcd(Store):
-    """Alone, and with its default of no syncs."""
-    keeps_history = False
+class MemEtcd(servers.Server):
+    """mem_etcd runs as a single server and keeps no history. It uses its default settings, so it does not sync."""
 
-    def command(self):
-        return self.program + [f"--port={self.port}", f"--metrics-port={self.peer}", f"--wal-dir={self.data}"]
+    def command_line(self):
+        return [self.kind.program, *self.flags, f"--port={self.client_port}", f"--metrics-port={self.peer_port}", f"--wal-dir={self.data}"]
 
-    def healthy(self):
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.port)) == 0
-
-    def leads(self):
-        return True
+    def serves(self):
+        return is_listening(self.client_port)
 
 
-@contextlib.contextmanager
-def started(kind, program, folder, count):
-    """Healthy members, the leader first."""
-    members = []
-    members.extend(kind(program, f"{folder}/{i}", members) for i in range(count))
-    try:
-        for member in members:
-            member.launch()
-        for member in members:
-            member.wait_healthy()
-        yield sorted(members, key=lambda m: not m.leads())
-    finally:
-        for member in members:
-            member.stop()
+def start(lab, implementation, command, count):
+    """Starts a store and returns its healthy members, with the leader first. `command` is the program and its additional flags."""
+    kind, flags = servers.Program(implementation, path=command[0]), command[1:]
+    if implementation == "mem_etcd":
+        server = lab.member(kind, server_class=MemEtcd, start=False)
+        server.flags = flags
+        return [server.start()]
+    cluster = lab.cluster(*[kind] * count, flags=[f"--quota-backend-bytes={64 << 30}", *flags])
+    return [cluster.leader(), *cluster.followers()]
+
+
+def cpu_seconds_by_thread(member):
+    """Returns the CPU time of a member's threads, added up by thread name."""
+    seconds = collections.Counter()
+    for task in Path(f"/proc/{member.pid}/task").glob("*"):
+        with contextlib.suppress(OSError):
+            seconds[(task / "comm").read_text().strip()] += int((task / "schedstat").read_text().split()[0]) / 1e9
+    return seconds
 
 
 class Load(subprocess.Popen):
-    """truss_million, whose commands stand in main.cc."""
+    """Controls the program truss_million. main.cc describes its commands."""
 
     def __init__(self, nodes, members):
-        super().__init__([f"{machine.BIN}/truss_million", str(nodes)] + [m.address for m in members],
+        super().__init__([f"{machine.BIN}/truss_million", str(nodes), *(member.endpoint for member in members)],
                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.members = members
 
-    def ask(self, command):
+    def execute(self, command):
         print(command, file=self.stdin, flush=True)
         return json.loads(self.stdout.readline())
 
     def timed(self, command):
-        start, cpu = time.monotonic(), self.members[0].cpu()
-        self.ask(command)
-        return {"seconds": round(time.monotonic() - start, 1), "processor_seconds": round(self.members[0].cpu() - cpu, 1)}
+        """Executes a command, and returns the elapsed time and the first member's CPU time."""
+        start, cpu = time.monotonic(), self.members[0].cpu_seconds()
+        self.execute(command)
+        return {"seconds": round(time.monotonic() - start, 1), "processor_seconds": round(self.members[0].cpu_seconds() - cpu, 1)}
 
     def during(self, work, rate, churn=False):
-        """Renews while `work` runs. Microseconds are processor time per renewal: of each member, and of the first one's threads."""
-        self.ask(f"rate {rate} {int(churn)}")
-        start, before = time.monotonic(), [m.seconds_by_thread() for m in self.members]
+        """Renews `rate` leases per second while the function `work` runs, and returns the statistics of that period.
+
+        member_us is each member's CPU time per renewal, in microseconds. thread_us splits the first member's value by thread.
+        """
+        self.execute(f"rate {rate} {int(churn)}")
+        start, before = time.monotonic(), [cpu_seconds_by_thread(member) for member in self.members]
         work()
-        out = self.ask("rate 0 0")
-        seconds, used = time.monotonic() - start, [m.seconds_by_thread() - was for m, was in zip(self.members, before)]
+        out = self.execute("rate 0 0")
+        seconds, used = time.monotonic() - start, [cpu_seconds_by_thread(member) - earlier for member, earlier in zip(self.members, before)]
         scale = 1e6 / max(out["renewals"], 1)
         return {**out, "seconds": round(seconds, 1), "per_second": round(out["renewals"] / seconds),
                 "member_us": [round(sum(threads.values()) * scale, 1) for threads in used],

@@ -1,18 +1,21 @@
 """Called by run: alternates both tools and compares their medians."""
 import os
-import re
 import shutil
-import socket
 import statistics
 import subprocess
 import sys
-import tempfile
-import time
 
-ROOT, KEYS, VALUE_BYTES = sys.argv[1], sys.argv[2], sys.argv[3]
-BIN, ORACLE = f"{ROOT}/build/release/bin", f"{ROOT}/build/oracle/root/usr/bin"
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from suite import servers  # noqa: E402
+
+from harness import snapctl  # noqa: E402
+from harness.programs import BIN, ORACLE  # noqa: E402
+
+KEYS, VALUE_BYTES = sys.argv[1:3]
 ROUNDS, PARTS = int(os.environ["ROUNDS"]), os.environ["PARTS"].split()
-WORK = tempfile.mkdtemp(prefix="snapshots-", dir=os.environ.get("TMPDIR", "/var/tmp"))
+LAB = servers.Lab()
+WORK = LAB.dir
 
 
 def measured(command, clean=(), codes=(0,)):
@@ -41,62 +44,26 @@ def compare(name, ours, theirs, clean=()):
     print(f"{name:8} ratio: time {ratios[0]:.3f}  CPU {ratios[1]:.3f}  memory {ratios[2]:.3f}", flush=True)
 
 
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
-
-
-def served(kind, snapshot):
-    """Starts a member on the snapshot; returns process and end point."""
-    client, peer, data = free_port(), free_port(), f"{WORK}/{kind}"
-    url = f"http://127.0.0.1:{peer}"
-    subprocess.run([f"{BIN}/snapctl", "restore", snapshot, "--name", "b", "--data-dir", data, "--initial-cluster",
-                    f"b={url}", "--initial-advertise-peer-urls", url], check=True, stdout=subprocess.DEVNULL)
-    program = [f"{ORACLE}/etcd"] if kind == "etcd" else [f"{BIN}/member", "--compat", "3.4"]
-    flags = ["--name", "b", "--data-dir", data, "--initial-cluster", f"b={url}", "--initial-advertise-peer-urls", url,
-             "--listen-peer-urls", url, "--listen-client-urls", f"http://127.0.0.1:{client}",
-             "--advertise-client-urls", f"http://127.0.0.1:{client}", "--quota-backend-bytes", "8000000000"]
-    process = subprocess.Popen(program + flags, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    end_point = f"127.0.0.1:{client}"
-    for _ in range(600):
-        got = subprocess.run([f"{ORACLE}/etcdctl", "--endpoints", end_point, "get", "x"], check=False,
-                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        if got.returncode == 0:
-            return process, end_point
-        time.sleep(0.1)
-    process.kill()
-    sys.exit(f"{kind} does not answer")
-
-
-def cpu_of(pid):
-    with open(f"/proc/{pid}/stat", encoding="utf-8") as file:
-        fields = re.sub(r"^.*\) ", "", file.read()).split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def save_each(snapshot):
     """Each tool from each server."""
     size = os.path.getsize(snapshot) / 1e6
     for kind in ("etcd", "member"):
-        process, end_point = served(kind, snapshot)
-        try:
+        member = LAB.server(kind)
+        snapctl("restore", snapshot, *member.identity_flags, timeout=None)
+        with member:
             for who in ("etcdctl", "snapctl"):
                 if who == "etcdctl":
-                    command = [f"{ORACLE}/etcdctl", "--endpoints", end_point, "--command-timeout", "300s", "snapshot", "save"]
+                    command = [f"{ORACLE}/etcdctl", "--endpoints", member.endpoint, "--command-timeout", "300s", "snapshot", "save"]
                 else:
-                    command = [f"{BIN}/snapctl", "save", "--endpoints", end_point]
-                rows, before = [], cpu_of(process.pid)
+                    command = [f"{BIN}/snapctl", "save", "--endpoints", member.endpoint]
+                rows, before = [], member.cpu_seconds()
                 for _ in range(ROUNDS):
                     rows.append(measured(command + [f"{WORK}/saved.db"]))
-                server = (cpu_of(process.pid) - before) / ROUNDS
+                server = (member.cpu_seconds() - before) / ROUNDS
                 wall, cpu, peak = [statistics.median(column) for column in zip(*rows)]
                 print(f"save     {who} from {kind}: {size / wall:5.0f} MB/s  {wall:5.2f} s  {cpu:5.2f} s CPU  {peak:6.1f} MB "
                       f"peak  server {server:5.2f} s CPU", flush=True)
-        finally:
-            process.terminate()
-            process.wait()
-            shutil.rmtree(f"{WORK}/{kind}", ignore_errors=True)
+        member.wipe()
 
 
 def main():
@@ -124,7 +91,5 @@ def main():
         save_each(a)
 
 
-try:
+with LAB:
     main()
-finally:
-    shutil.rmtree(WORK, ignore_errors=True)

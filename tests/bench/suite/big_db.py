@@ -1,12 +1,26 @@
 """Large databases: start, memory after it, snapshot streams, compaction, bulk fill."""
+import os
 import shutil
 import time
 
 from . import machine
 from .parts import Pairs, Part, Table
-from .servers import Server, restored
 
 VALUE_BYTES = 256
+
+
+def restored(folder, keys, value_bytes):
+    """Restores one database of `keys` keys, from /registry/000000000000 upward, for each server. Returns the data directories."""
+    db, snapshot = f"{folder}/made.db", f"{folder}/made.snapshot"
+    machine.run([f"{machine.BIN}/truss_make_db", db, str(keys), str(value_bytes)])
+    machine.run([f"{machine.BIN}/snapctl", "cut", db, snapshot])
+    os.remove(db)
+    out = {kind: f"{folder}/{kind}" for kind in ("ours", "etcd")}
+    for data in out.values():
+        machine.run([f"{machine.BIN}/snapctl", "restore", snapshot, "--name", "bench", "--data-dir", data,
+                     "--initial-cluster", "bench=http://127.0.0.1:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1"])
+    os.remove(snapshot)
+    return out
 
 
 def table(title, columns, results):
@@ -32,11 +46,11 @@ def start(settings):
     part.commands.append(f"truss_make_db FILE {keys} {VALUE_BYTES}; snapctl cut; snapctl restore; then each server, on its own copy")
 
     def once(kind):
-        server = Server(kind, data[kind])
-        seconds = server.start()
+        server = settings.lab.server(kind, data[kind])
+        seconds = server.timed_start()
         try:
             time.sleep(0.3)
-            return seconds, server.cpu(), server.anonymous_mib() * 2**20 / keys
+            return seconds, server.cpu_seconds(), server.anonymous_mib() * 2**20 / keys
         finally:
             server.stop()
 
@@ -58,15 +72,16 @@ def snapshot(settings):
     data = restored(settings.folder, keys, VALUE_BYTES)
     command = [f"{machine.BIN}/truss_bench", "snapshot", "--address"]
     part.commands.append(f"{machine.shown(command)} ADDRESS     # reads the stream and throws it away")
-    servers = {kind: Server(kind, path) for kind, path in data.items()}
+    servers = {kind: settings.lab.server(kind, path) for kind, path in data.items()}
     for server in servers.values():
         server.start()
 
     def once(kind):
-        before = servers[kind].cpu()
-        streams = machine.run_json(command + [servers[kind].address])
+        before = servers[kind].cpu_seconds()
+        streams = machine.run_json(command + [servers[kind].endpoint])
         megabytes = streams["bytes"] / 1e6
-        return megabytes / streams["seconds"], (servers[kind].cpu() - before) / megabytes * 1e3, streams["client_cpu_seconds"] / megabytes * 1e3
+        server_cpu = servers[kind].cpu_seconds() - before
+        return megabytes / streams["seconds"], server_cpu / megabytes * 1e3, streams["client_cpu_seconds"] / megabytes * 1e3
 
     try:
         results = in_turns(part, settings, once)
@@ -81,10 +96,10 @@ def snapshot(settings):
 
 def until_idle(server, start_time):
     """Processor seconds of a server, and the time since `start_time`, at the end of its background work."""
-    used, since = server.cpu(), time.monotonic()
+    used, since = server.cpu_seconds(), time.monotonic()
     while time.monotonic() - since < 0.8:
         time.sleep(0.05)
-        now = server.cpu()
+        now = server.cpu_seconds()
         if now - used > 0.02:  # its clock ticks cost less
             used, since = now, time.monotonic()
     return used, since - start_time
@@ -99,12 +114,12 @@ def compaction(settings):
         folder = f"{settings.folder}/compaction"
         shutil.rmtree(folder, ignore_errors=True)
         shutil.copytree(made[kind], folder)
-        with Server(kind, folder) as server:
-            server.etcdctl("del", "/registry/", f"/registry/{keys // 2:012d}")
+        with settings.lab.server(kind, folder) as server:
+            server.ctl("del", "/registry/", f"/registry/{keys // 2:012d}")
             time.sleep(0.5)
-            before, start_time = server.cpu(), time.monotonic()
+            before, start_time = server.cpu_seconds(), time.monotonic()
             # It answers when all is deleted: a cheap compaction looks idle between its slices.
-            server.etcdctl("compaction", "--physical", str(server.revision()))
+            server.ctl("compaction", "--physical", str(server.revision()))
             used, seconds = until_idle(server, start_time)
             used -= before
         shutil.rmtree(folder)
@@ -129,14 +144,15 @@ def fill(settings):
         data = f"{settings.folder}/fill-{kind}"
         shutil.rmtree(data, ignore_errors=True)
         try:
-            with Server(kind, data) as server:
+            with settings.lab.server(kind, data) as server:
                 watch = machine.Watch()
-                machine.run(command + ["--address", server.address])
-                return server.anonymous_mib(), watch.seconds(), server.cpu()
+                machine.run(command + ["--address", server.endpoint])
+                return server.anonymous_mib(), watch.seconds(), server.cpu_seconds()
         finally:
             shutil.rmtree(data, ignore_errors=True)
 
     results = in_turns(part, settings, once)
     part.gates["fill-memory"] = column(results, 0, "MiB")
-    part.tables.append(table(f"{keys} keys of 1 KiB in transactions of 128 puts, 16 clients", ["Anonymous memory (MiB)", "Elapsed time (s)", "CPU time (s)"], results))
+    part.tables.append(table(f"{keys} keys of 1 KiB in transactions of 128 puts, 16 clients",
+                             ["Anonymous memory (MiB)", "Elapsed time (s)", "CPU time (s)"], results))
     return part

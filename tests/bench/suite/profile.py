@@ -6,7 +6,6 @@ import shutil
 
 from . import machine
 from .parts import Part, Table
-from .servers import Server
 
 # Kernel samples go by the system call they are in; samples of user space by the library, and within libc by what is done.
 CALLS = re.compile(r"^(?:__x64_sys_|__se_sys_|__do_sys_|ksys_)(\w+)")
@@ -57,15 +56,15 @@ def samples(path):
 
 def profiled(settings, kind, op):
     data, record, report = f"{settings.folder}/profile-{kind}", f"{settings.folder}/perf.data", f"{settings.folder}/bench.json"
-    load = [f"{machine.BIN}/truss_bench", "run", "--address", None, "--ops", op, "--clients", "16" if op == "range100" else "4" if op == "watch" else "64", "--seconds", "4"]
+    clients = {"range100": "16", "watch": "4"}.get(op, "64")
+    load = [f"{machine.BIN}/truss_bench", "run", "--address", None, "--ops", op, "--clients", clients, "--seconds", "4"]
     try:
-        with Server(kind, data) as server:
-            load[3] = server.address
+        with settings.lab.server(kind, data) as server:
+            load[3] = server.endpoint
             if op != "put":  # fresh: what filled it is gone
-                machine.run([f"{machine.BIN}/truss_bench", "run", "--address", server.address, "--ops", op, "--clients", "64", "--seconds", "0.1"])
-                server.stop()
-                server.start()
-            machine.run(["perf", "record", "-q", "-F", "997", "-g", "-o", record, "-p", str(server.process.pid), "--", *load])
+                machine.run([f"{machine.BIN}/truss_bench", "run", "--address", server.endpoint, "--ops", op, "--clients", "64", "--seconds", "0.1"])
+                server.restart()
+            machine.run(["perf", "record", "-q", "-F", "997", "-g", "-o", record, "-p", str(server.pid), "--", *load])
     finally:
         shutil.rmtree(data, ignore_errors=True)
     costs, symbols, threads = collections.Counter(), collections.Counter(), collections.Counter()

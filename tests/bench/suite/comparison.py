@@ -7,7 +7,7 @@ from xml.sax.saxutils import escape
 
 MARGIN, ROW_HEIGHT, TOP, WIDTH = 20, 48, 122, 820
 PANELS = [("cpu", "CPU time", 250), ("disk", "Bytes written to disk", 530)]  # JSON key, title, x of the axis
-UNIT = 110  # length of a bar whose ratio is 1
+UNIT = 110  # The length of a bar whose ratio is 1.
 # The colors are from Okabe and Ito's color-blind-safe palette.
 STYLE = """<style>text{font:14px system-ui,sans-serif;fill:#20242a}.title{font-size:18px;font-weight:600}.strong{font-weight:600}
 .soft{fill:#5d6570;font-size:12px}.page{fill:#fff}.less{fill:#0072b2}.more{fill:#d55e00}.similar{fill:#8a929c}.spread{opacity:.45}
@@ -67,6 +67,7 @@ def draw(results, path):
     for _, name, x in PANELS:
         out += [text(x, TOP - 34, name, "strong"), text(x + UNIT, TOP - 14, "etcd = 1", "soft", "middle"),
                 f'<line x1="{x + UNIT}" y1="{TOP - 8}" x2="{x + UNIT}" y2="{bottom}"/>']
-    out.append(text(MARGIN, bottom + 24, "Blue: Truss uses less. Orange: Truss uses more. Gray: about equal. A lighter bar end shows the range between runs.", "soft"))
+    legend = "Blue: Truss uses less. Orange: Truss uses more. Gray: about equal. A lighter bar end shows the range between runs."
+    out.append(text(MARGIN, bottom + 24, legend, "soft"))
     with open(path, "w", encoding="utf-8") as file:
         file.write("\n".join([*out, "</svg>", ""]))

@@ -1,23 +1,23 @@
 """System calls of a server per put, counted by the kernel (perf stat) while 64 clients put."""
 import os
 import shutil
+import signal
 
 from . import machine
 from .parts import Pairs, Part, Table
-from .servers import Server
 
 
 def counted(part, settings, kind):
     data, counts = f"{settings.folder}/calls-{kind}", f"{settings.folder}/counts"
     shutil.rmtree(data, ignore_errors=True)
     try:
-        with Server(kind, data) as server:
+        with settings.lab.server(kind, data) as server:
             before = server.revision()
-            load = [f"{machine.BIN}/truss_bench", "run", "--address", server.address, "--ops", "put", "--clients", "64", "--seconds",
+            load = [f"{machine.BIN}/truss_bench", "run", "--address", server.endpoint, "--ops", "put", "--clients", "64", "--seconds",
                     str(settings.seconds)]
-            command = ["perf", "stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p", str(server.process.pid)]
+            command = ["perf", "stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p", str(server.pid)]
             if not part.commands:
-                part.commands.append(f"perf stat -e raw_syscalls:sys_enter -p PID {machine.shown(load).replace(server.address, 'ADDRESS')}")
+                part.commands.append(f"perf stat -e raw_syscalls:sys_enter -p PID {machine.shown(load).replace(server.endpoint, 'ADDRESS')}")
             machine.run(command + ["-o", counts, "--", *load])
             puts = server.revision() - before
     finally:
@@ -31,17 +31,13 @@ def counted(part, settings, kind):
 def by_name(settings, kind):
     """Calls per put by name, from strace, which slows everything: shares, not figures."""
     data, counts = f"{settings.folder}/calls-{kind}", f"{settings.folder}/counts"
-    import signal
-    import subprocess
     try:
-        with Server(kind, data) as server:
+        with settings.lab.server(kind, data) as server:
             before = server.revision()
-            trace = subprocess.Popen(["strace", "-c", "-f", "-q", "-o", counts, "-p", str(server.process.pid)],
-                                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-            machine.run([f"{machine.BIN}/truss_bench", "run", "--address", server.address, "--ops", "put", "--clients", "64", "--seconds", "1"])
+            trace = settings.lab.spawn("strace", "-c", "-f", "-q", "-o", counts, "-p", server.pid)
+            machine.run([f"{machine.BIN}/truss_bench", "run", "--address", server.endpoint, "--ops", "put", "--clients", "64", "--seconds", "1"])
             puts = server.revision() - before
-            trace.send_signal(signal.SIGINT)
-            trace.wait()
+            trace.stop(signal.SIGINT)
     finally:
         shutil.rmtree(data, ignore_errors=True)
     with open(counts, encoding="utf-8") as file:
@@ -60,6 +56,6 @@ def measure(settings):
     if machine.have("strace"):
         names = {kind: by_name(settings, kind) for kind in ("ours", "etcd")}
         every = sorted(set(names["ours"]) | set(names["etcd"]), key=lambda n: -max(k.get(n, 0) for k in names.values()))
-        part.tables.append(Table("System calls per put under strace, which slows both servers and reduces batching", ["System call", "ours", "etcd"],
-                                 [[n, names["ours"].get(n, 0), names["etcd"].get(n, 0)] for n in every[:12]]))
+        part.tables.append(Table("System calls per put under strace, which slows both servers and reduces batching",
+                                 ["System call", "ours", "etcd"], [[n, names["ours"].get(n, 0), names["etcd"].get(n, 0)] for n in every[:12]]))
     return part

@@ -1,5 +1,4 @@
 """The machine, its noise, and programs run on it."""
-import contextlib
 import datetime
 import json
 import os
@@ -8,14 +7,14 @@ import subprocess
 import sys
 import time
 
-ROOT = os.path.realpath(f"{os.path.dirname(os.path.abspath(__file__))}/../../..")
-BIN = f"{ROOT}/build/release/bin"
-ETCD = f"{ROOT}/build/oracle/root/usr/bin/etcd"
-ETCDCTL = f"{ROOT}/build/oracle/root/usr/bin/etcdctl"
+import harness
+from harness.programs import ORACLE
+
+ROOT, BIN, ETCD = str(harness.SOURCE), str(harness.BIN), str(ORACLE / "etcd")
 TICK = os.sysconf("SC_CLK_TCK")
 MOST_FOREIGN = 0.35  # cores; a noisier run is repeated twice at most
 
-live = set()  # process ids of servers that run
+servers = []  # Every servers.Server adds itself, so that its CPU time is not mistaken for noise.
 
 
 def now():
@@ -38,13 +37,6 @@ def say(line):
     print(line, file=sys.stderr, flush=True)
 
 
-def cpu_of(pid):
-    """Seconds of processor of a process that runs."""
-    with open(f"/proc/{pid}/stat", encoding="utf-8") as file:
-        fields = file.read().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / TICK
-
-
 def busy():
     with open("/proc/stat", encoding="utf-8") as file:
         user, nice, system, _, _, irq, soft = map(int, file.readline().split()[1:8])
@@ -52,9 +44,9 @@ def busy():
 
 
 def used():
-    """Seconds of processor of this process and all its children, also those that run."""
-    total = sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
-    return total + sum(cpu_of(pid) for pid in live)
+    """Returns the CPU seconds of this process, of its children that have exited, and of the running servers."""
+    running = sum(server.cpu_seconds() for server in servers if server.running)
+    return running + sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
 
 
 class Watch:
@@ -116,10 +108,16 @@ def have(program):
     return any(os.access(f"{folder}/{program}", os.X_OK) for folder in os.environ["PATH"].split(":"))
 
 
-@contextlib.contextmanager
-def built_with_go(folder, to):
-    """Program of a Go module of ours at `to`, or None: no Go, or no module proxy."""
-    environment = dict(os.environ, GOFLAGS="-mod=readonly")
-    done = have("go") and subprocess.run(["go", "build", "-o", to, "."], cwd=f"{ROOT}/{folder}", env=environment, check=False,
-                                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).returncode == 0
-    yield to if done else None
+def build(targets):
+    """Fetches etcd and builds the given targets of the release preset. Does nothing if TRUSS_BIN selects other programs."""
+    if "TRUSS_BIN" not in os.environ:
+        script = f"source {ROOT}/scripts/lib/common.sh; install_missing build test run; oracle || exit 1; build release {targets}"
+        subprocess.run(["bash", "-c", script], check=True)
+
+
+def go_program(directory):
+    """Builds a Go module of this repository and returns the program's path. Returns None without Go or a module proxy."""
+    try:
+        return str(harness.go_program(harness.SOURCE / directory))
+    except harness.Unavailable:
+        return None

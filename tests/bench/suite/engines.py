@@ -8,12 +8,12 @@ from .parts import Pairs, Part, Table
 
 def wal(settings):
     part = Part("wal")
-    with machine.built_with_go("tests/bench/wal-go", f"{settings.folder}/wal-go") as theirs:
-        if theirs is None:
-            part.skipped = "no Go, or no module proxy, to build etcd's wal package with"
-            return part
-        appends(part, settings, theirs)
-        replay(part, settings, theirs)
+    theirs = machine.go_program("tests/bench/wal-go")
+    if theirs is None:
+        part.skipped = "no Go, or no module proxy, to build etcd's wal package with"
+        return part
+    appends(part, settings, theirs)
+    replay(part, settings, theirs)
     return part
 
 
@@ -52,8 +52,8 @@ def replay(part, settings, theirs):
                for f in (lambda x: entries / x["seconds"] / 1e6, lambda x: x["cpu_seconds"] / entries * 1e6, lambda x: x["peak_mb"])]
     part.gates["wal-replay"] = Pairs("M entries/s", columns[0].ours, columns[0].theirs)
     part.commands.append(f"wal-go make LOG {entries} 220; truss_wal_bench read LOG; wal-go read LOG")
-    part.tables.append(Table(f"Replay of {entries} puts of 220 B, from the page cache", ["", "", "Million entries/s", "CPU µs per entry", "Peak memory (MB)"],
-                             compared("", *columns)))
+    part.tables.append(Table(f"Replay of {entries} puts of 220 B, from the page cache",
+                             ["", "", "Million entries/s", "CPU µs per entry", "Peak memory (MB)"], compared("", *columns)))
     shutil.rmtree(log)
 
 
@@ -70,12 +70,12 @@ def bolt(settings):
     part = Part("bolt")
     operations = 100_000 if settings.quick else 500_000
     command = [f"{machine.BIN}/truss_bolt_bench", str(operations), "1000"]
-    part.commands.append(f"{machine.shown(command)} BBOLT 256     # BBOLT: go build of tests/interop/bbolt, or truss_lmdb_bench")
-    with machine.built_with_go("tests/interop/bbolt", f"{settings.folder}/bbolt") as bbolt:
-        if bbolt is None:
-            part.skipped = "no Go, or no module proxy, to build bbolt with"
-            return part
-        runs = [machine.quiet(part, lambda: bolt_rows(command + [bbolt, "256"])) for _ in range(settings.pairs)]
+    part.commands.append(f"{machine.shown(command)} BBOLT 256     # BBOLT: go build of tests/bolt/bbolt, or truss_lmdb_bench")
+    bbolt = machine.go_program("tests/bolt/bbolt")
+    if bbolt is None:
+        part.skipped = "no Go, or no module proxy, to build bbolt with"
+        return part
+    runs = [machine.quiet(part, lambda: bolt_rows(command + [bbolt, "256"])) for _ in range(settings.pairs)]
     lmdb = f"{machine.BIN}/truss_lmdb_bench"
     beside = [machine.quiet(part, lambda: bolt_rows(command + [lmdb, "256"])) for _ in range(settings.pairs)] if os.path.exists(lmdb) else []
     out = Table(f"{operations} keys of 17 B with values of 256 B, 1000 puts per transaction, no syncs. CPU nanoseconds per operation",
@@ -105,5 +105,6 @@ def floor(settings):
                      best["server_cpu_us"], best["generator_cpu_us"], best["syncs"]])
     part.commands.append("truss_floor FOLDER CONNECTIONS DEPTH SECONDS [nosync]")
     part.tables.append(Table("epoll, 300 B framed requests, one append and one fdatasync a poll, 30 B answers",
-                             ["connections x depth", "Operations/s", "p50 (ms)", "p99 (ms)", "Server CPU µs/op", "generator us/op", "WAL syncs/op"], rows))
+                             ["connections x depth", "Operations/s", "p50 (ms)", "p99 (ms)", "Server CPU µs/op", "generator us/op", "WAL syncs/op"],
+                             rows))
     return part

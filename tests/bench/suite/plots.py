@@ -42,14 +42,21 @@ def latency(rows):
     left, top, width, height = 70, 40, 520, 240
     most_x, values = max(r[0] for r in rows) * 1.05, [v for r in rows for v in r[1:] if v > 0]
     low, high = math.floor(math.log10(min(values))), math.ceil(math.log10(max(values)))
-    x = lambda rate: left + width * rate / most_x
-    y = lambda value: top + height * (high - math.log10(max(value, 1e-6))) / max(high - low, 1)
+
+    def x(rate):
+        return left + width * rate / most_x
+
+    def y(value):
+        return top + height * (high - math.log10(max(value, 1e-6))) / max(high - low, 1)
+
     out = [text(left, 18, "p99 put latency: one member, no TLS, fixed request rate (ms)"), bar(left, top, width, height, SOFT)]
     out += [part for power in range(low, high + 1) for part in
             (line(left, y(10**power), left + width, y(10**power), "#d0d0d0"), text(left - 6, y(10**power) + 4, f"{10**power:g}", "end"))]
     for column, name, color in ((1, "Truss", OURS), (2, "etcd 3.4.23", THEIRS)):
         points = " ".join(f"{x(r[0]):.1f},{y(r[column]):.1f}" for r in rows)
-        out += [f'<polyline fill="none" stroke="{color}" stroke-width="2" points="{points}"/>', text(x(rows[-1][0]) - 4, y(rows[-1][column]) - 6, name, "end")]
+        out += [f'<polyline fill="none" stroke="{color}" stroke-width="2" points="{points}"/>',
+                text(x(rows[-1][0]) - 4, y(rows[-1][column]) - 6, name, "end")]
         out += [f'<circle cx="{x(r[0]):.1f}" cy="{y(r[column]):.1f}" r="3" fill="{color}"/>' for r in rows]
-    out += [text(x(r[0]), top + height + 16, f"{r[0]:.0f}", "middle") for r in rows] + [text(left + width, top + height + 32, "puts per second", "end")]
+    out += [text(x(r[0]), top + height + 16, f"{r[0]:.0f}", "middle") for r in rows]
+    out.append(text(left + width, top + height + 32, "puts per second", "end"))
     return document(left + width + 40, top + height + 44, out)
