@@ -40,10 +40,10 @@ on_node raise
 check "kubeadm: until it is raised" soon says '"storageVersion":"3.6' in_pod endpoint status -w json
 check "kubeadm: with its data" says hello in_pod get greeting
 
-# --- the sidecar of docs/backups.md; a folder stands in for its bucket, and a probe waits for the first base ------------------------
+# --- the sidecar of docs/guides/continuous-backup.md; a folder stands in for its bucket, and a probe waits for the first base ------------------------
 mkdir -p "$WORK/etc/truss"
 "$TRUSS_BIN/snapctl" keygen "$WORK/etc/truss/archive.key" >/dev/null
-block backups sidecar | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | /usr/bin/python3 -c '
+block guides/continuous-backup sidecar | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | /usr/bin/python3 -c '
 import sys, yaml
 pod, more = yaml.safe_load(open(sys.argv[1])), yaml.safe_load(sys.stdin)
 more["containers"][0]["startupProbe"] = {"exec": {"command": "snapctl restore --dry-run --from /var/tmp/archive --decrypt-with /archive/archive.key".split()}}

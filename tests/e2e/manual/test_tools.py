@@ -83,6 +83,9 @@ def test_review_lost_and_found(machine):
 @pytest.mark.long
 def test_peerbench(machine):
     """These commands saturate the CPU for seconds. Exit code 1 only means that the machine is slow."""
-    assert not re.search("exit code [^1]", machine.follow("peerbench-doctor", lines=1))
-    machine.follow("peerbench-channels", "peerbench-heartbeat", "peerbench-mix", "peerbench-baseline", "peerbench-second-run", lines=1)
-    assert not re.search("exit code [^1]", machine.follow("peerbench-compare", lines=1))
+    phrases = {"peerbench-doctor": "--election-timeout=", "peerbench-channels": "msgapp", "peerbench-heartbeat": "p99", "peerbench-mix": "msgapp",
+               "peerbench-baseline": "", "peerbench-second-run": "", "peerbench-compare": "95% CI low"}
+    for name, phrase in phrases.items():
+        output = machine.follow(name, lines=0)
+        assert phrase in output and not re.search("exit code [^1]", output), output
+    assert "<svg" in machine.path("gaps.svg").read_text()
