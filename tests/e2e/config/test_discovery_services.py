@@ -17,7 +17,8 @@ def test_https_without_a_ca_flag_trusts_the_system_cas(lab, kind):
     flags = *NO_INITIAL_CLUSTER, "--discovery-token=t", f"--discovery-endpoints={url}"
     lab.member(kind, *flags, env={"SSL_CERT_FILE": ca.cert})
     assert registry.count() == 2
-    lab.member(kind, *flags, env={"SSL_CERT_FILE": lab.certificates.ca("other").cert}, start=False).launch().wait_for_log("authority")
+    distrustful = lab.member(kind, *flags, env={"SSL_CERT_FILE": lab.certificates.ca("other").cert}, start=False)
+    distrustful.launch().wait_for_log("signed by an untrusted CA" if kind.is_truss else "authority")
 
 
 @ON_NEWER_RELEASES

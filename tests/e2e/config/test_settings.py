@@ -23,7 +23,8 @@ pytestmark = pytest.mark.isolated  # Some settings make a server fall back to th
 RELEASE = os.environ.get("TRUSS_RELEASE", "3.4")
 FLAGS = [flag for flag in flag_table.read(SOURCE) if RELEASE in flag.releases]
 COMMON = [case for generate in (cases.numbers, cases.twins, cases.files) for case in generate(FLAGS, RELEASE)]
-RARE = [case for generate in (cases.spellings, cases.places, cases.at_random) for case in generate(FLAGS, RELEASE)]
+SHARED_FLAGS = [flag for flag in FLAGS if flag.name != "client-threads"]  # etcd ignores this name in a file or a variable.
+RARE = [case for generate in (cases.spellings, cases.places, cases.at_random) for case in generate(SHARED_FLAGS, RELEASE)]
 CASES = [pytest.param(case, id=case.name, marks=[pytest.mark.long] * (index % 3 > 0 or index >= len(COMMON)))
          for index, case in enumerate(COMMON + RARE)]
 

@@ -68,6 +68,7 @@ class Http2:
         self.goaway, self.closed, self.unacknowledged = None, False, 1
         self.send(PREFACE * is_client + frame(SETTINGS, 0, 0, settings))
         if is_client:
+            self.read_until(lambda: self.unacknowledged == 0)  # Go's server acknowledges several pending SETTINGS frames only once.
             self.settle()
         else:
             self.input.read(len(PREFACE))
