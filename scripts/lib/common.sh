@@ -27,7 +27,7 @@ archive_of() { echo "$TRUSS_ROOT/build/archives/truss-$(truss_version)-linux-$1.
 check_archs() {
   local arch
   for arch in "$@"; do
-    case $arch in amd64 | arm64) ;; *) say "no such processor: $arch; name amd64, arm64 or both"; exit 2 ;; esac
+    case $arch in amd64 | arm64) ;; *) say "unknown architecture \"$arch\"; use amd64, arm64 or both"; exit 2 ;; esac
   done
 }
 
@@ -83,7 +83,7 @@ build_progress() {
   local line said=$((SECONDS - 20)) now
   while IFS= read -r line; do
     [[ $line =~ ^\[([0-9]+)/([0-9]+)\]\ .*(libs|cmd|tests)/([a-z_]+)/ ]] || continue
-    now="built ${BASH_REMATCH[1]} of ${BASH_REMATCH[2]} parts, now ${BASH_REMATCH[3]}/${BASH_REMATCH[4]}"
+    now="build step ${BASH_REMATCH[1]} of ${BASH_REMATCH[2]}: ${BASH_REMATCH[3]}/${BASH_REMATCH[4]}"
     if [ -t 2 ]; then
       printf '\r\033[Ktruss: %s' "$now" >&2
     elif [ $((SECONDS - said)) -ge 20 ]; then

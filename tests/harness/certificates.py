@@ -85,7 +85,7 @@ class ClientTls:
     @property
     def flags(self):
         """The flags for etcdctl and for the Truss tools."""
-        trust = [f"--cacert={self.ca.cert}"] if self.ca else ["--insecure-skip-tls-verify"]
+        trust = [f"--cacert={self.ca.cert}"] if self.ca else ["--insecure-skip-tls-verify", "--insecure-transport=false"]
         return trust + ([f"--cert={self.certificate.cert}", f"--key={self.certificate.key}"] if self.certificate else [])
 
     @property

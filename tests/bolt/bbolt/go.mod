@@ -1,4 +1,4 @@
-module truss/tests/interop/bbolt
+module truss/tests/bolt/bbolt
 
 go 1.17
 

@@ -7,13 +7,9 @@ import pytest
 from harness import ETCD, ClientTls, run, truss
 
 
-class UnverifiedTls(ClientTls):
-    flags = ["--insecure-skip-tls-verify", "--insecure-transport=false"]  # etcdctl 3.4 ignores the first flag without the second.
-
-
 @pytest.fixture(scope="module")
 def cluster(module_lab):
-    tls = types.SimpleNamespace(flags=["--auto-tls", "--peer-auto-tls"], client=UnverifiedTls(None), peer=ClientTls(None))
+    tls = types.SimpleNamespace(flags=["--auto-tls", "--peer-auto-tls"], client=ClientTls(None), peer=ClientTls(None))
     return module_lab.cluster(truss("3.4"), ETCD, truss("3.4"), tls=tls)
 
 
