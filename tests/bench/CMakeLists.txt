@@ -4,7 +4,7 @@ add_custom_target(benches)
 # Servers to measure, and load for them.
 add_library(truss_bench_load STATIC
   group.cc load.cc open_load.cc requests.cc subject.cc users.cc wire.cc)
-target_link_libraries(truss_bench_load PUBLIC truss_client truss_measure truss_net truss_test_channels truss_flags)
+target_link_libraries(truss_bench_load PUBLIC truss_client truss_measure truss_net truss_test_channels truss_test_servers truss_flags)
 
 # A program to be run by hand or by tests/bench/run, not a test.
 add_executable(truss_bench main.cc report.cc)

@@ -1,12 +1,9 @@
 #include "subject.h"
 
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <netinet/in.h>
-#include <signal.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -30,20 +27,6 @@ sockaddr_in loopback(int port) {
   out.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   out.sin_port = htons(static_cast<std::uint16_t>(port));
   return out;
-}
-
-/// A port that was free a moment ago.
-int free_port() {
-  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in address = loopback(0);
-  socklen_t size = sizeof(address);
-  int port = 0;
-  if (::bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0 &&
-      ::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0) {
-    port = ntohs(address.sin_port);
-  }
-  ::close(fd);
-  return port;
 }
 
 std::string slurp(const std::string& path) {
@@ -75,19 +58,6 @@ double cpu_of(pid_t pid) {
 double metric(const std::string& text, const std::string& name) {
   const std::size_t at = text.find("\n" + name + " ");
   return at == std::string::npos ? 0 : std::atof(text.c_str() + at + name.size() + 2);
-}
-
-[[noreturn]] void exec(const std::vector<std::string>& command, const std::string& log) {
-  const int fd = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
-  ::dup2(fd, 1);
-  ::dup2(fd, 2);
-  std::vector<char*> argv;
-  for (const std::string& word : command) argv.push_back(const_cast<char*>(word.c_str()));
-  argv.push_back(nullptr);
-  ::setenv("ETCD_UNSUPPORTED_ARCH", "", 1);
-  ::execv(argv[0], argv.data());
-  std::perror(argv[0]);
-  ::_exit(127);
 }
 
 }  // namespace
@@ -136,12 +106,9 @@ Result<std::string> http_get(const std::string& address, const std::string& path
 
 Subject::Subject(SubjectSpec spec, std::string folder, std::string seat)
     : spec_(std::move(spec)),
-      seat_(std::move(seat)),
-      data_(std::move(folder) + "/" + spec_.name + "-" + seat_),
-      address_("127.0.0.1:" + std::to_string(free_port())),
-      tls_address_("127.0.0.1:" + std::to_string(free_port())),
-      peer_address_("127.0.0.1:" + std::to_string(free_port())),
-      advertised_(peer_address_) {
+      data_(std::move(folder) + "/" + spec_.name + "-" + seat),
+      tls_address_("127.0.0.1:" + std::to_string(test_support::unused_port())),
+      process_(std::move(seat), data_ + "/data", data_ + "/log") {
   std::filesystem::remove_all(data_);
   std::filesystem::create_directories(data_);
 }
@@ -152,23 +119,12 @@ Subject::~Subject() {
   std::filesystem::remove_all(data_, ignored);
 }
 
-std::vector<std::string> Subject::command() const {
-  const std::string client = "http://" + address_;
-  const std::string peer = "http://" + peer_address_;
-  std::vector<std::string> out = {
-      spec_.program,
-      "--name=" + seat_,
-      "--data-dir=" + data_ + "/data",
-      "--listen-client-urls=" + client + (spec_.tls_folder.empty() ? "" : "," + load_address()),
-      "--advertise-client-urls=" + client,
-      "--listen-peer-urls=" + peer,
-      "--initial-advertise-peer-urls=http://" + advertised_,
-      "--initial-cluster=" + (initial_cluster_.empty() ? seat_and_url() : initial_cluster_),
-      existing_ ? "--initial-cluster-state=existing" : "--initial-cluster-state=new",
-      "--logger=zap",
-      "--log-level=warn",
-      "--quota-backend-bytes=8589934592"};
+std::vector<std::string> Subject::flags() const {
+  std::vector<std::string> out = {"--log-level=warn", "--quota-backend-bytes=8589934592"};
+  // A benchmark measures the number of threads that Truss chooses for this machine.
+  if (test_support::is_truss(spec_.program)) out.push_back("--client-threads=0");
   if (!spec_.tls_folder.empty()) {
+    out.push_back("--listen-client-urls=http://" + address() + "," + load_address());
     out.push_back("--cert-file=" + spec_.tls_folder + "/server.pem");
     out.push_back("--key-file=" + spec_.tls_folder + "/server.key");
     out.push_back("--trusted-ca-file=" + spec_.tls_folder + "/ca.pem");
@@ -179,12 +135,7 @@ std::vector<std::string> Subject::command() const {
 }
 
 std::string Subject::load_address() const {
-  return spec_.tls_folder.empty() ? address_ : "https://" + tls_address_;
-}
-
-void Subject::join(std::string initial_cluster, bool existing) {
-  initial_cluster_ = std::move(initial_cluster);
-  existing_ = existing;
+  return spec_.tls_folder.empty() ? address() : "https://" + tls_address_;
 }
 
 Result<void> Subject::start() {
@@ -192,53 +143,31 @@ Result<void> Subject::start() {
   return wait_until_up();
 }
 
-Result<void> Subject::launch() {
-  const std::vector<std::string> words = command();
-  pid_ = ::fork();
-  if (pid_ < 0) return fail_errno("fork", errno);
-  if (pid_ == 0) exec(words, data_ + "/log");
-  return {};
-}
+Result<void> Subject::launch() { return process_.start(spec_.program, flags()); }
 
 Result<void> Subject::wait_until_up() {
   const auto deadline = std::chrono::steady_clock::now() + kStartPatience;
-  while (std::chrono::steady_clock::now() < deadline && alive()) {
-    const auto health = http_get(address_, "/health");
+  while (std::chrono::steady_clock::now() < deadline && process_.alive()) {
+    const auto health = http_get(address(), "/health");
     if (health && health->find("\"health\":\"true\"") != std::string::npos) return {};
     std::this_thread::sleep_for(kPoll);
   }
   return fail(Code::kUnavailable, spec_.program + " did not start: " + log_tail());
 }
 
-bool Subject::alive() const { return pid_ > 0 && ::waitpid(pid_, nullptr, WNOHANG) == 0; }
-
 std::string Subject::log_tail() const {
-  const std::string log = slurp(data_ + "/log");
+  const std::string log = slurp(process_.log());
   return log.substr(log.size() - std::min<std::size_t>(log.size(), 400));
 }
 
-void Subject::stop() {
-  if (pid_ <= 0) return;
-  ::kill(pid_, SIGTERM);
-  const auto deadline = std::chrono::steady_clock::now() + kStopPatience;
-  while (std::chrono::steady_clock::now() < deadline) {
-    if (::waitpid(pid_, nullptr, WNOHANG) != 0) {
-      pid_ = -1;
-      return;
-    }
-    std::this_thread::sleep_for(kPoll);
-  }
-  ::kill(pid_, SIGKILL);
-  ::waitpid(pid_, nullptr, 0);
-  pid_ = -1;
-}
+void Subject::stop() { process_.stop(kStopPatience); }
 
 Result<Usage> Subject::usage() const {
-  TRUSS_ASSIGN(const std::string metrics, http_get(address_, "/metrics"));
-  const std::string status = slurp("/proc/" + std::to_string(pid_) + "/status");
+  TRUSS_ASSIGN(const std::string metrics, http_get(address(), "/metrics"));
+  const std::string status = slurp("/proc/" + std::to_string(pid()) + "/status");
   if (status.empty()) return fail(Code::kUnavailable, spec_.name + " has died: " + log_tail());
   Usage out;
-  out.cpu_seconds = cpu_of(pid_);
+  out.cpu_seconds = cpu_of(pid());
   out.rss_anon_kib = status_kib(status, "RssAnon");
   out.rss_file_kib = status_kib(status, "RssFile");
   out.wal_fsyncs =

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "truss/common/error.h"
+#include "truss/test_support/server_process.h"
 
 namespace truss::bench {
 
@@ -43,38 +44,33 @@ class Subject {
   Result<void> launch();
   Result<void> wait_until_up();
   /// Members of its cluster, `name=url,…`, and whether that runs already; alone if not called.
-  void join(std::string initial_cluster, bool existing = false);
+  void join(std::string initial_cluster, bool existing = false) {
+    process_.join(std::move(initial_cluster), existing);
+  }
   /// `name=url`, this member's part of it. The ports are chosen by now.
-  std::string seat_and_url() const { return seat_ + "=http://" + advertised_; }
+  std::string seat_and_url() const { return process_.cluster_entry(); }
   /// Peers find it at this port of loopback: a proxy's.
-  void advertise_peer(int port) { advertised_ = "127.0.0.1:" + std::to_string(port); }
+  void advertise_peer(int port) { process_.advertise_peer_port(port); }
   /// SIGTERM, and SIGKILL after ten seconds.
   void stop();
-  const std::string& address() const { return address_; }
+  const std::string& address() const { return process_.client_address(); }
   /// Where load goes: the address, or `https://` and another.
   std::string load_address() const;
-  const std::string& peer_address() const { return peer_address_; }
+  const std::string& peer_address() const { return process_.peer_address(); }
   const std::string& data() const { return data_; }
-  pid_t pid() const { return pid_; }
+  pid_t pid() const { return process_.pid(); }
   const std::string& name() const { return spec_.name; }
   /// Errors: kUnavailable if it has died or /metrics doesn't answer.
   Result<Usage> usage() const;
 
  private:
-  bool alive() const;
   std::string log_tail() const;
-  std::vector<std::string> command() const;
+  std::vector<std::string> flags() const;
 
   SubjectSpec spec_;
-  std::string seat_;
   std::string data_;
-  std::string initial_cluster_;
-  bool existing_ = false;
-  std::string address_;
   std::string tls_address_;
-  std::string peer_address_;
-  std::string advertised_;
-  pid_t pid_ = -1;
+  test_support::ServerProcess process_;
 };
 
 /// Seconds that all processors of the machine together were busy since boot.

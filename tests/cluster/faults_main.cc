@@ -31,12 +31,8 @@ struct Options {
   int timeouts = 3;
 };
 
-bool is_ours(const std::string& program) {
-  return std::filesystem::path(program).filename() == "member";
-}
-
 bool some_real(const Options& options) {
-  return !std::all_of(options.members.begin(), options.members.end(), is_ours);
+  return !std::all_of(options.members.begin(), options.members.end(), test_support::is_truss);
 }
 
 std::vector<MemberSpec> specs_of(const Options& options) {
@@ -45,7 +41,7 @@ std::vector<MemberSpec> specs_of(const Options& options) {
     MemberSpec spec{options.members[i % options.members.size()], options.flags};
     spec.flags.push_back("--heartbeat-interval=" + std::to_string(kHeartbeatMs));
     spec.flags.push_back("--election-timeout=" + std::to_string(kElectionMs));
-    if (is_ours(spec.program)) {
+    if (test_support::is_truss(spec.program)) {
       spec.flags.insert(spec.flags.end(), options.ours_flags.begin(), options.ours_flags.end());
     }
     out.push_back(std::move(spec));

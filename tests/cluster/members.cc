@@ -13,79 +13,52 @@ namespace {
 constexpr auto kCallPatience = std::chrono::milliseconds(300);
 constexpr auto kPoll = std::chrono::milliseconds(20);
 
-std::string url(int port) { return "http://127.0.0.1:" + std::to_string(port); }
-
 }  // namespace
 
-Members::Members(Clock& clock, std::vector<MemberSpec> specs, std::string folder)
-    : clock_(clock), folder_(std::move(folder)), slots_(specs.size()) {
-  std::filesystem::create_directories(folder_);
-  std::vector<Links::Ports> ports;
+Members::Members(Clock& clock, std::vector<MemberSpec> specs, const std::string& folder)
+    : clock_(clock), slots_(specs.size()) {
+  std::filesystem::create_directories(folder);
+  std::vector<Links::Ports> ports(specs.size());
+  std::string initial_cluster;
   for (std::size_t i = 0; i < specs.size(); ++i) {
     Slot& slot = slots_[i];
     slot.spec = std::move(specs[i]);
-    slot.name = "m" + std::to_string(i + 1);
-    slot.client_port = tool::free_port();
-    slot.endpoint = "127.0.0.1:" + std::to_string(slot.client_port);
-    slot.peer_ports = {tool::free_port(), tool::free_port()};
-    ports.push_back(slot.peer_ports);
+    const std::string name = "m" + std::to_string(i + 1);
+    const std::string data_dir = folder + "/" + name;
+    slot.process = std::make_unique<test_support::ServerProcess>(name, data_dir, data_dir + ".log");
+    ports[i].listens = slot.process->peer_port();
+    ports[i].dialled = test_support::unused_port();
+    slot.process->advertise_peer_port(ports[i].dialled);
+    initial_cluster += (i == 0 ? "" : ",") + slot.process->cluster_entry();
     client::ClientOptions options;
     options.timeout = kCallPatience;
-    slot.client = std::make_unique<client::Client>(clock, slot.endpoint, options);
+    slot.client = std::make_unique<client::Client>(clock, slot.process->client_address(), options);
   }
+  for (Slot& slot : slots_) slot.process->join(initial_cluster);
   links_ = std::make_unique<Links>(std::move(ports));
 }
 
 Members::~Members() {
-  for (Slot& slot : slots_) slot.process.kill9();
-}
-
-std::vector<std::string> Members::command(const Slot& slot) const {
-  std::string all;
-  for (const Slot& other : slots_) {
-    all += (all.empty() ? "" : ",") + other.name + "=" + url(other.peer_ports.dialled);
-  }
-  std::vector<std::string> out = {slot.spec.program,
-                                  "--name=" + slot.name,
-                                  "--data-dir=" + folder_ + "/" + slot.name,
-                                  "--listen-client-urls=" + url(slot.client_port),
-                                  "--advertise-client-urls=" + url(slot.client_port),
-                                  "--listen-peer-urls=" + url(slot.peer_ports.listens),
-                                  "--initial-advertise-peer-urls=" + url(slot.peer_ports.dialled),
-                                  "--initial-cluster=" + all,
-                                  "--initial-cluster-token=truss-cluster-test",
-                                  "--logger=zap",
-                                  "--log-outputs=stderr"};
-  out.insert(out.end(), slot.spec.flags.begin(), slot.spec.flags.end());
-  return out;
-}
-
-std::string Members::log_of(std::size_t index) const {
-  return folder_ + "/" + slots_[index].name + ".log";
+  for (Slot& slot : slots_) slot.process->kill9();
 }
 
 void Members::start(std::size_t index) {
   Slot& slot = slots_[index];
-  const auto started = slot.process.start(command(slot), log_of(index));
+  const auto started = slot.process->start(slot.spec.program, slot.spec.flags);
   TRUSS_CHECK(started.has_value(), "a member of the test's cluster could not be started");
-  links_->set_pid(index, slot.process.pid());
+  links_->set_pid(index, slot.process->pid());
 }
 
 void Members::start_all() {
   for (std::size_t i = 0; i < slots_.size(); ++i) start(i);
 }
 
-void Members::pause(std::size_t index) { slots_[index].process.signal(SIGSTOP); }
-void Members::resume(std::size_t index) { slots_[index].process.signal(SIGCONT); }
-
-std::optional<int> Members::stop(std::size_t index, Duration patience) {
-  slots_[index].process.signal(SIGTERM);
-  return slots_[index].process.wait(patience);
-}
+void Members::pause(std::size_t index) { slots_[index].process->signal(SIGSTOP); }
+void Members::resume(std::size_t index) { slots_[index].process->signal(SIGCONT); }
 
 std::vector<std::string> Members::endpoints() const {
   std::vector<std::string> out;
-  for (const Slot& slot : slots_) out.push_back(slot.endpoint);
+  for (const Slot& slot : slots_) out.push_back(slot.process->client_address());
   return out;
 }
 
@@ -118,7 +91,7 @@ std::optional<Members::Leader> Members::agreed_leader(const std::vector<std::siz
 }
 
 bool Members::listens(std::size_t index) const {
-  return tool::is_listening(slots_[index].peer_ports.listens);
+  return tool::is_listening(slots_[index].process->peer_port());
 }
 
 bool Members::all_serve(Duration patience) {

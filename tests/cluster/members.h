@@ -7,7 +7,7 @@
 
 #include "links.h"
 #include "truss/client/client.h"
-#include "truss/tool/child_process.h"
+#include "truss/test_support/server_process.h"
 
 namespace truss::cluster {
 
@@ -22,22 +22,21 @@ struct MemberSpec {
 class Members {
  public:
   /// Data and logs go below `folder`.
-  Members(Clock& clock, std::vector<MemberSpec> specs, std::string folder);
+  Members(Clock& clock, std::vector<MemberSpec> specs, const std::string& folder);
   ~Members();  ///< kill -9
 
   void start(std::size_t index);
   void start_all();
-  void kill9(std::size_t index) { slots_[index].process.kill9(); }
+  void kill9(std::size_t index) { slots_[index].process->kill9(); }
   void pause(std::size_t index);
   void resume(std::size_t index);
-  /// SIGTERM. Returns: the exit status, or nullopt if it doesn't end within `patience`.
-  std::optional<int> stop(std::size_t index, Duration patience);
-  bool alive(std::size_t index) { return slots_[index].process.alive(); }
+  bool alive(std::size_t index) { return slots_[index].process->alive(); }
 
   std::size_t size() const { return slots_.size(); }
-  const std::string& endpoint(std::size_t index) const { return slots_[index].endpoint; }
+  const std::string& endpoint(std::size_t index) const {
+    return slots_[index].process->client_address();
+  }
   std::vector<std::string> endpoints() const;
-  std::string log_of(std::size_t index) const;
   Links& links() { return *links_; }
   /// For calls to one member; they give up after 300 ms.
   client::Client& client(std::size_t index) { return *slots_[index].client; }
@@ -59,18 +58,11 @@ class Members {
  private:
   struct Slot {
     MemberSpec spec;
-    std::string name;
-    std::string endpoint;
-    int client_port = 0;
-    Links::Ports peer_ports;
-    tool::ChildProcess process;
+    std::unique_ptr<test_support::ServerProcess> process;
     std::unique_ptr<client::Client> client;
   };
 
-  std::vector<std::string> command(const Slot& slot) const;
-
   Clock& clock_;
-  const std::string folder_;
   std::vector<Slot> slots_;
   std::unique_ptr<Links> links_;
 };

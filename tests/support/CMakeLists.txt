@@ -12,3 +12,8 @@ target_link_libraries(truss_test_support PUBLIC truss_common PRIVATE truss_flags
 add_library(truss_test_channels STATIC channels.cc)
 target_include_directories(truss_test_channels PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include)
 target_link_libraries(truss_test_channels PUBLIC truss_net truss_common PRIVATE truss_flags)
+
+# The launcher of Truss and etcd server processes.
+add_library(truss_test_servers STATIC server_process.cc)
+target_include_directories(truss_test_servers PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include)
+target_link_libraries(truss_test_servers PUBLIC truss_tool truss_common PRIVATE truss_flags)

@@ -3,6 +3,8 @@
 //   truss_kill9 --member PROGRAM --dir FOLDER [--rounds N] [--seed N] [--compat LEVEL] [--etcd
 //   PROGRAM]
 
+#include <signal.h>
+
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -13,7 +15,8 @@
 #include <vector>
 
 #include "client.h"
-#include "process.h"
+#include "truss/common/check.h"
+#include "truss/test_support/server_process.h"
 #include "writer.h"
 
 namespace truss::kill9 {
@@ -35,7 +38,7 @@ class Torture {
   explicit Torture(Options options)
       : options_(std::move(options)),
         random_(options_.seed),
-        server_(options_.dir + "/data", options_.dir + "/log") {
+        server_("kill9", options_.dir + "/data", options_.dir + "/log") {
     for (int i = 0; i < 8; ++i) writers_.push_back(std::make_unique<Writer>(i, random_.next()));
   }
 
@@ -58,10 +61,22 @@ class Torture {
   }
 
  private:
+  void start_server(const std::string& program, const std::vector<std::string>& flags) {
+    const auto started = server_.start(program, flags);
+    TRUSS_CHECK(started.has_value(), started.error().message);
+  }
+
+  /// Sends SIGTERM, and returns whether the server exited with 0 or by that signal, as etcd does.
+  bool stop_server() {
+    if (!server_.alive()) return false;
+    const int status = server_.stop(std::chrono::seconds(10)).value_or(-1);
+    return status == 0 || status == 128 + SIGTERM;
+  }
+
   void start_member() {
-    server_.start(options_.member,
-                  {"--compat=" + options_.compat, "--heartbeat-interval=20",
-                   "--election-timeout=200", "--snapshot-count=1000", "--log-level=warn"});
+    start_server(options_.member,
+                 {"--compat=" + options_.compat, "--heartbeat-interval=20",
+                  "--election-timeout=200", "--snapshot-count=1000", "--log-level=warn"});
   }
 
   void kill_at_start() {
@@ -74,7 +89,7 @@ class Torture {
   std::string one_round() {
     start_member();
     net::IoThread thread("load", clock_);
-    net::Channel channel(thread, clock_, server_.address());
+    net::Channel channel(thread, clock_, server_.client_address());
     if (std::string wrong = check(channel); !wrong.empty()) return wrong;
     for (const auto& writer : writers_) {
       thread.post([&writer, &channel] { writer->start(channel); });
@@ -155,25 +170,25 @@ class Torture {
   std::string last_start() {
     start_member();
     if (std::string wrong = check_fresh(); !wrong.empty()) return wrong;
-    if (!server_.stop()) return "no good end after SIGTERM";
+    if (!stop_server()) return "no good end after SIGTERM";
     if (options_.etcd.empty()) return {};
-    server_.start(options_.etcd, {"--logger=zap", "--log-outputs=stderr"});
+    start_server(options_.etcd, {});
     if (std::string wrong = check_fresh(); !wrong.empty()) return "real etcd: " + wrong;
-    server_.stop();
+    stop_server();
     std::printf("real etcd agrees\n");
     return {};
   }
 
   std::string check_fresh() {
     net::IoThread thread("check", clock_);
-    net::Channel channel(thread, clock_, server_.address());
+    net::Channel channel(thread, clock_, server_.client_address());
     return check(channel);
   }
 
   const Options options_;
   SeededRandom random_;
   SystemClock clock_;
-  ServerProcess server_;
+  test_support::ServerProcess server_;
   std::vector<std::unique_ptr<Writer>> writers_;
   std::int64_t hashed_revision_ = 0;  // of the last check; 0: none to compare with
   std::uint32_t hash_ = 0;
