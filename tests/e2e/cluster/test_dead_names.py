@@ -81,8 +81,8 @@ def test_a_proxy_serves_through_its_other_endpoint(lab, member, kind):
     pytest.param("http://typo.test:2380", "tried http://typo.test:2380 .*no such host", id="unknown-name"),
     pytest.param("http://dead.example.test:2380", "lookup dead.example.test: i/o timeout", id="dead-name"),
     pytest.param("http://127.0.0.3:{0.client_port}", "i/o timeout", id="silent-host"),
-    pytest.param("{0.client_url}", "no peer port", id="client-port"),
-    pytest.param("http://localhost:{0.peer_port}", "runs there already", id="itself-by-another-name"),
+    pytest.param("{0.client_url}", "not a peer listener", id="client-port"),
+    pytest.param("http://localhost:{0.peer_port}", "is already running at this URL", id="itself-by-another-name"),
 ])
 def test_member_add_rejects_a_wrong_url_and_writes_continue(member, url, error):
     with silent_host(member.client_port):

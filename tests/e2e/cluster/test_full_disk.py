@@ -122,7 +122,7 @@ class TestMixedCluster(Scenario):
         wait_until_accepting(self.etcd)
 
     def test_the_full_member_falls_behind_instead_of_exiting(self):
-        wait_for(lambda: put_megabyte(self.etcd) and "taking no entries" in self.first.log, "the member to pause replication")
+        wait_for(lambda: put_megabyte(self.etcd) and "stopped accepting log entries" in self.first.log, "the member to pause replication")
 
     def test_the_full_member_catches_up_when_there_is_space(self):
         self.first_disk.free()

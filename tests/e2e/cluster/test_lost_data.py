@@ -22,7 +22,7 @@ class TestLostData(Scenario):
         def new_voters():
             members = self.etcd.call("cluster/member/list")["members"]
             return [member for member in members if int(member["ID"]) != self.old_id and member.get("name") and not member.get("isLearner")]
-        self.member.launch("--rejoin", *flags).wait_for_log("votes again")
+        self.member.launch("--rejoin", *flags).wait_for_log("is a voting member again")
         wait_for(lambda: len(new_voters()) == 3, "three started voters without the old ID")
 
     def test_rejoin_does_not_replace_a_running_member(self):
