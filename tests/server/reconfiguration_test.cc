@@ -356,3 +356,17 @@ TEST_CASE("a change of members waits for a leader as any request does") {
   cluster.run_until([&] { return cluster[other]->maintenance().status().leader == raft::kNoNode; });
   CHECK(cluster.add(other, "d"));
 }
+
+TEST_CASE("a membership change that immediately follows the response to another is not dropped") {
+  truss::server::testing::PeerCluster cluster(1);
+  REQUIRE(cluster["a"].run_until_ready());
+  Cluster& membership = cluster["a"]->cluster();
+  const raft::NodeId self = cluster.id("a");
+  const auto second = cluster.await<ApplyResponse>([&](auto done) {
+    membership.update(self, {"http://a:2"}, [&, done = std::move(done)](const auto& first) mutable {
+      CHECK(first);
+      membership.update(self, {"http://a:3"}, std::move(done));
+    });
+  });
+  CHECK_MESSAGE(second, (second ? "" : second.error().message));
+}

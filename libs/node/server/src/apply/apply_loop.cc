@@ -141,6 +141,9 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   }
   if (several) p_.store.gather_events(false);
   p_.raft.applied(applied_, std::move(job.responses));
+  for (auto& [id, response] : std::exchange(conf_responses_, {})) {
+    p_.waiters.answer(id, std::move(response));
+  }
   snapshot_if_due();
   const Duration took = member_.clock().now() - start;
   last_job_fast_.store(took <= kMaxInlineApply, std::memory_order_relaxed);
@@ -168,7 +171,7 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
     } else if (entry.type == raft::EntryType::kNormal) {
       apply_normal(entry, request, fresh);
     } else {
-      diverged(entry, "it is a ConfChangeV2 entry, which no etcd release writes");
+      diverged(entry, "the entry has the type ConfChangeV2, which no etcd release writes");
     }
   }
   applied_ = entry.index;
@@ -353,14 +356,15 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
     context = *std::move(parsed);
     if (context.member.id != change->node_id)
       diverged(entry,
-               "the node ID of the membership change differs from the member ID in its context");
+               "the membership change names two different members, one in its node ID field and "
+               "one in its context field");
     context.member.is_learner = change->type == raft::ConfChangeType::kAddLearnerNode;
   }
   const std::uint64_t id = change->id;
   if (const auto allowed = membership_.check(*change, context); !allowed) {
     change->node_id = raft::kNoNode;
     p_.raft.apply_conf_change(*std::move(change));
-    p_.waiters.answer(id, Unexpected(allowed.error()));
+    conf_responses_.emplace_back(id, Unexpected(allowed.error()));
     return;
   }
   membership_.apply(*change, context);
@@ -371,7 +375,7 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
   p_.raft.apply_conf_change(*std::move(change));
   ApplyResponse response{p_.store.current_revision(),
                          MembersResult{*membership_.members(), context.member}};
-  p_.waiters.answer(id, std::move(response));
+  conf_responses_.emplace_back(id, std::move(response));
 }
 
 /// Notifies the transport that a peer was added or removed, or that its URLs changed.
@@ -379,7 +383,10 @@ void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
   Transport& transport = member_.env.transport;
   const bool removed = change.type == raft::ConfChangeType::kRemoveNode;
   if (peer.id == member_.id) {
-    if (removed) p_.removal.leave("this member applied the log entry that removes it", kLeaveAfter);
+    if (removed)
+      p_.removal.leave(
+          "this member has been removed from the cluster by a committed membership change",
+          kLeaveAfter);
   } else if (removed) {
     transport.remove_peer(peer.id);
   } else if (change.type == raft::ConfChangeType::kUpdateNode) {

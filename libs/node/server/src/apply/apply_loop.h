@@ -117,6 +117,9 @@ class ApplyLoop final : public StateMachine {
   const CompatLevel level_;
   Applier applier_;
   std::vector<Result<LogRequest>> requests_;  // reused by apply_entries()
+  /// Responses to membership changes, by request ID. They are sent after raft has been told the
+  /// applied index, because until then raft would silently drop the client's next change.
+  std::vector<std::pair<std::uint64_t, Result<ApplyResponse>>> conf_responses_;
   const std::uint64_t snapshot_count_;
   raft::Index applied_;
   raft::Term term_;  // of the last entry applied
