@@ -137,6 +137,12 @@ std::optional<Exit> add_variables(Settings& settings, const std::vector<std::str
                      "variable or disable flag)");
     }
     if (value.empty()) continue;
+    if (value.ends_with('\r')) {
+      settings.warnings.push_back(
+          {"the value of an environment variable ends with a carriage "
+           "return; convert the settings file to Unix line endings",
+           "environment-variable", name});
+    }
     if (auto fine = Settings::check(*flag, value); !fine) {
       return refusal("invalid value " + truss::quoted(value) + " for " + name + ": " +
                      fine.error().message);

@@ -162,6 +162,14 @@ TEST_CASE("flags: the last repeat wins; variables fill in; unknown ones are warn
   CHECK(s.warnings[0].value == "ETCD_WHAT");  // its value may be a secret
 }
 
+TEST_CASE("flags: a variable from a file with Windows line endings causes a warning") {
+  const Settings s = settings_of({}, {"ETCD_DATA_DIR=/d\r"});
+  CHECK(s.text("data-dir") == "/d\r");  // etcd would have created this directory too.
+  REQUIRE(s.warnings.size() == 1);
+  CHECK(s.warnings[0].message.find("carriage return") != std::string::npos);
+  CHECK(s.warnings[0].value == "ETCD_DATA_DIR");
+}
+
 TEST_CASE("flags: variables that only earlier releases know are passed over") {
   const Settings today = settings_of({}, {"ETCD_ENABLE_V2=true", "ETCD_PROXY=on"});
   CHECK_FALSE(today.given("enable-v2"));

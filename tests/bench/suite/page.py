@@ -69,7 +69,7 @@ def section(name, part):
     out = [f"### {heading}", "", introduction, ""]
     if part is None or part.skipped:
         return out + [f"This benchmark was skipped: {part.skipped}." if part else "This benchmark has not been run.", ""]
-    source = f"Measured with `tests/bench/report {name}` at commit {part.commit}, on {part.machine.rsplit(', Linux', 1)[0]}."
+    source = f"Measured with `tests/bench/report {name}` at commit {part.commit}, on {part.machine.rsplit(', Linux', 1)[0]} of RAM."
     if part.quick:
         source += " This was a `--quick` run with one short pair."
     if max(part.foreign, default=0) > 0.35:

@@ -33,6 +33,12 @@ class TestOperation(Scenario):
         assert '"health":"true"' in self.m1.follow("health-check")
         self.m1.follow("log-warnings", "troubleshoot-log", "troubleshoot-status")
 
+    def test_windows_line_endings_are_removed(self):
+        settings = self.m1.shell("cat /etc/truss/member.conf")
+        self.m1.shell(r"sed -i 's/$/\r/; 1s/^/\xEF\xBB\xBF/' /etc/truss/member.conf")
+        self.m1.follow("troubleshoot-line-endings")
+        assert self.m1.shell("cat /etc/truss/member.conf") == settings
+
     def test_alerts_use_existing_metrics(self):
         metrics = self.m1.shell("curl -s 10.0.0.1:2381/metrics")
         # truss_diverging_keys is left out, because a member exports it only while keys differ.
