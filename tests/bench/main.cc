@@ -140,7 +140,7 @@ Result<Sample> measure_fresh(const SubjectSpec& server, const RunOptions& option
   }
   LoadSpec load = spec;
   if (options.auth) {
-    TRUSS_ASSIGN(load.token, secure(group.addresses().front()));
+    TRUSS_ASSIGN(load.token, enable_auth(group.addresses().front()));
   }
   return measure(group.load_addresses(), &group, load);
 }
@@ -251,63 +251,68 @@ int fill(const std::string& address, std::size_t keys, std::size_t value_bytes) 
 }
 
 void add_run_options(CLI::App& app, RunOptions& options) {
-  app.add_option("--member", options.member, "our server's program");
-  app.add_option("--etcd", options.etcd, "real etcd's program");
-  app.add_option("--member-flag", options.member_flags, "a further flag for --member (repeatable)");
-  app.add_option("--etcd-flag", options.etcd_flags, "a further flag for --etcd (repeatable)");
+  app.add_option("--member", options.member, "path of the Truss server program");
+  app.add_option("--etcd", options.etcd, "path of the etcd program");
+  app.add_option("--member-flag", options.member_flags,
+                 "additional flag for the Truss server; can be repeated");
+  app.add_option("--etcd-flag", options.etcd_flags, "additional flag for etcd; can be repeated");
   app.add_option("--address", options.address,
-                 "a server that runs already, HOST:PORT or https://HOST:PORT");
-  app.add_option("--members", options.members, "servers of each cluster; counters are summed")
+                 "measure a server that is already running at HOST:PORT or https://HOST:PORT");
+  app.add_option("--members", options.members,
+                 "number of members in each cluster; their counters are added up")
       ->check(CLI::Range(1, 9));
-  app.add_option("--ops", options.ops, "what to measure")
+  app.add_option("--ops", options.ops, "operations to measure, separated by commas")
       ->delimiter(',')
       ->check(CLI::IsMember(load_ops()));
   app.add_option("--clients", options.clients,
-                 "requests under way at a time, over at most 12 connections")
+                 "numbers of concurrent requests to measure, separated by commas")
       ->delimiter(',');
-  app.add_option("--connections", options.connections, "most connections that clients share");
+  app.add_option("--connections", options.connections,
+                 "maximum number of connections that the clients share (default: 12)");
   app.add_option("--tls", options.tls,
-                 "load by TLS: a folder with ca.pem, server.pem and server.key; the clients' "
-                 "certificate is that of ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY");
-  app.add_option("--pairs", options.pairs, "alternating repetitions of each server");
-  app.add_option("--seconds", options.seconds, "measured time of one run");
+                 "use TLS with ca.pem, server.pem and server.key from this directory; the clients "
+                 "use the files in ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY");
+  app.add_option("--pairs", options.pairs, "number of runs of each server; the servers alternate");
+  app.add_option("--seconds", options.seconds, "duration of each run in seconds");
   app.add_option("--rate", options.rate,
-                 "open loop: start so many requests a second, as from many clients, and measure "
-                 "each from when it was due (--clients then only names the row)");
-  app.add_flag("--auth", options.auth,
-               "turn authentication on, and ask as a user with a permission for all keys");
+                 "send this many requests per second in an open loop, and measure latency from "
+                 "each request's scheduled time (--clients then only labels the row)");
+  app.add_flag(
+      "--auth", options.auth,
+      "enable authentication, and send requests as a user who may read and write all keys");
   app.add_option("--most-foreign", options.most_foreign,
-                 "cores that others may use before a run is repeated (twice at most)");
+                 "repeat a run, at most twice, if other processes used more than this many cores");
   app.add_option("--folder", options.folder,
-                 "where data directories go (default: a temporary one)");
-  app.add_option("--out", options.out, "write the report, a Cereal JSON archive, to this file");
+                 "parent of the data directories (default: a temporary directory)");
+  app.add_option("--out", options.out, "write the report to this file as JSON");
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("Load against etcd-compatible servers.");
+  CLI::App app("Load generator for etcd-compatible servers.");
   app.require_subcommand(1);
   RunOptions options;
-  CLI::App* run_command = app.add_subcommand("run", "measure, alternating between the servers");
+  CLI::App* run_command = app.add_subcommand("run", "measure the servers in alternating runs");
   add_run_options(*run_command, options);
   std::string earlier;
   std::string later;
-  CLI::App* compare_command = app.add_subcommand("compare", "one report against another");
+  CLI::App* compare_command = app.add_subcommand("compare", "compare two saved reports");
   compare_command->add_option("earlier", earlier)->required();
   compare_command->add_option("later", later)->required();
   std::string address;
   std::size_t times = 1;
-  CLI::App* snapshot_command =
-      app.add_subcommand("snapshot", "take a server's snapshot as a stream, and throw it away");
+  CLI::App* snapshot_command = app.add_subcommand("snapshot", "download a snapshot and discard it");
   snapshot_command->add_option("--address", address, "HOST:PORT or https://HOST:PORT")->required();
-  snapshot_command->add_option("--times", times, "one after the other");
+  snapshot_command->add_option("--times", times, "number of consecutive downloads (default: 1)");
   std::size_t keys = 100'000;
   std::size_t value_bytes = 1024;
   CLI::App* fill_command = app.add_subcommand("fill", "write keys in transactions of 128 puts");
   fill_command->add_option("--address", address, "HOST:PORT")->required();
-  fill_command->add_option("--keys", keys, "how many, rounded down to whole transactions");
-  fill_command->add_option("--value-bytes", value_bytes, "of each");
+  fill_command->add_option("--keys", keys,
+                           "number of keys, rounded down to a multiple of 128 (default: 100000)");
+  fill_command->add_option("--value-bytes", value_bytes,
+                           "size of each value in bytes (default: 1024)");
   app.footer(
       "EXAMPLES\n  truss_bench run --member build/release/bin/member --etcd /usr/bin/etcd --out "
       "new.json\n"

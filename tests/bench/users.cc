@@ -10,7 +10,8 @@ namespace {
 
 constexpr std::string_view kUser = "bench";
 
-std::string two_texts(std::string_view first, std::string_view second) {
+/// Encodes a message with the string fields 1 and 2. An empty second field is omitted.
+std::string two_fields(std::string_view first, std::string_view second) {
   std::string message;
   PbWriter out(message);
   out.field_bytes(1, first);
@@ -18,8 +19,8 @@ std::string two_texts(std::string_view first, std::string_view second) {
   return message;
 }
 
-/// authpb.Permission: all keys, to read and write.
-std::string everything() {
+/// Encodes an authpb.Permission to read and write all keys.
+std::string full_permission() {
   constexpr std::uint64_t kReadWrite = 2;
   const std::string zero(1, '\0');
   std::string message;
@@ -30,20 +31,20 @@ std::string everything() {
   return message;
 }
 
-/// One call after the other.
-class Calls {
+/// Sends one unary request at a time and waits for its response.
+class BlockingClient {
  public:
-  explicit Calls(const std::string& address) : channel_(thread_, clock_, address) {}
+  explicit BlockingClient(const std::string& address) : channel_(thread_, clock_, address) {}
 
   Result<std::string> call(std::string_view path, const std::string& message) {
-    Signal answered;
+    Signal done;
     Result<std::string> result;
-    channel_.unary(path, SharedBytes::copy(message), [&](Result<SharedBytes> answer) {
-      result =
-          std::move(answer).map([](const SharedBytes& bytes) { return std::string(bytes.view()); });
-      answered.set();
+    channel_.unary(path, SharedBytes::copy(message), [&](Result<SharedBytes> response) {
+      result = std::move(response).map(
+          [](const SharedBytes& bytes) { return std::string(bytes.view()); });
+      done.set();
     });
-    answered.wait();
+    done.wait();
     return result;
   }
 
@@ -55,24 +56,26 @@ class Calls {
 
 }  // namespace
 
-Result<std::string> secure(const std::string& address) {
-  Calls calls(address);
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/UserAdd", two_texts("root", "root")));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/RoleAdd", two_texts("root", "")));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/UserGrantRole", two_texts("root", "root")));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/UserAdd", two_texts(kUser, kUser)));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/RoleAdd", two_texts(kUser, "")));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/RoleGrantPermission", two_texts(kUser, everything())));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/UserGrantRole", two_texts(kUser, kUser)));
-  TRUSS_TRY(calls.call("/etcdserverpb.Auth/AuthEnable", ""));
-  TRUSS_ASSIGN(const std::string answer,
-               calls.call("/etcdserverpb.Auth/Authenticate", two_texts(kUser, kUser)));
-  FieldReader in(answer);
+Result<std::string> enable_auth(const std::string& address) {
+  BlockingClient client(address);
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/UserAdd", two_fields("root", "root")));
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/RoleAdd", two_fields("root", "")));
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/UserGrantRole", two_fields("root", "root")));
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/UserAdd", two_fields(kUser, kUser)));
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/RoleAdd", two_fields(kUser, "")));
+  TRUSS_TRY(
+      client.call("/etcdserverpb.Auth/RoleGrantPermission", two_fields(kUser, full_permission())));
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/UserGrantRole", two_fields(kUser, kUser)));
+  TRUSS_TRY(client.call("/etcdserverpb.Auth/AuthEnable", ""));
+  TRUSS_ASSIGN(const std::string response,
+               client.call("/etcdserverpb.Auth/Authenticate", two_fields(kUser, kUser)));
+  FieldReader in(response);
   std::string token;
   while (in.next()) {
     if (in.field() == 2) token = in.bytes();
   }
-  if (token.empty()) return fail(Code::kInternal, address + ": no token");
+  if (token.empty())
+    return fail(Code::kInternal, address + ": the Authenticate response contains no token");
   return token;
 }
 

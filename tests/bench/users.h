@@ -6,8 +6,8 @@
 
 namespace truss::bench {
 
-/// Turns authentication on, and logs in as a user who may read and write all keys by a permission,
-/// not as root. Returns: the user's token. The server must have no users.
-Result<std::string> secure(const std::string& address);
+/// Enables authentication on a server that has no users yet, logs in, and returns the token. The
+/// user is not root, so the server must check its permission to read and write all keys.
+Result<std::string> enable_auth(const std::string& address);
 
 }  // namespace truss::bench

@@ -5,7 +5,7 @@
 namespace truss::million {
 
 void ApiServer::watch() {
-  stream_ = line_.channel().open("/etcdserverpb.Watch/Watch", shared_from_this());
+  stream_ = connection_.channel().open("/etcdserverpb.Watch/Watch", shared_from_this());
   stream_.send(watch_of_leases(revision_ + 1));
 }
 
@@ -21,7 +21,7 @@ void ApiServer::on_message(SharedBytes message) {
 }
 
 void ApiServer::on_done(const Error&, const net::Metadata&) {
-  line_.failed(line_.channel());
+  connection_.failed(connection_.channel());
   thread_.post_at(clock_.now() + std::chrono::milliseconds(100), [this] { watch(); });
 }
 

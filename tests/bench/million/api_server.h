@@ -4,14 +4,15 @@
 
 namespace truss::million {
 
-/// Watches all leases with their old values, and goes on at another member where it broke off.
-/// Lives on: the net thread.
+/// Simulates a Kubernetes API server, which watches all leases with prev_kv. If the watch is
+/// interrupted, it resumes on the next member. Thread: the network thread.
 class ApiServer final : public net::ClientStreamHandler,
                         public std::enable_shared_from_this<ApiServer> {
  public:
-  /// `listed`: the leases as they were at `revision`.
-  ApiServer(Line line, Executor& thread, Clock& clock, Revisions listed, std::uint64_t revision)
-      : line_(std::move(line)),
+  /// `listed` holds the mod_revision of every lease as of `revision`.
+  ApiServer(FailoverChannel connection, Executor& thread, Clock& clock, Revisions listed,
+            std::uint64_t revision)
+      : connection_(std::move(connection)),
         thread_(thread),
         clock_(clock),
         cache_(std::move(listed)),
@@ -19,14 +20,14 @@ class ApiServer final : public net::ClientStreamHandler,
 
   void watch();
   const Revisions& cache() const { return cache_; }
-  /// Events whose old value was not the last one seen.
+  /// Returns the number of events whose prev_kv was not the last value that this watcher had seen.
   std::uint64_t gaps() const { return gaps_; }
 
  private:
   void on_message(SharedBytes message) override;
   void on_done(const Error& status, const net::Metadata& trailers) override;
 
-  Line line_;
+  FailoverChannel connection_;
   Executor& thread_;
   Clock& clock_;
   net::ClientStream stream_;

@@ -7,16 +7,18 @@
 namespace truss::million {
 namespace {
 
-constexpr std::size_t kMostInFlight = 4000;  // a store refuses more than 5000
-// A kubelet renews every 10 s and reports every 5 minutes. That a pod changes, with an event, every
-// 10 minutes is an assumption.
+// A server rejects requests when more than 5000 entries are waiting to be applied.
+constexpr std::size_t kMaxInFlight = 4000;
+// A kubelet renews its lease every 10 s and reports its status every 5 minutes. The benchmark
+// assumes that each node also changes a pod and writes an event every 10 minutes.
 constexpr std::uint64_t kRenewalsPerStatus = 30;
 constexpr std::uint64_t kRenewalsPerPodChange = 60;
 
 }  // namespace
 
-Kubelets::Kubelets(std::vector<Line>& lines, Executor& thread, Clock& clock, Revisions listed)
-    : lines_(lines),
+Kubelets::Kubelets(std::vector<FailoverChannel>& connections, Executor& thread, Clock& clock,
+                   Revisions listed)
+    : connections_(connections),
       thread_(thread),
       clock_(clock),
       revisions_(std::move(listed)),
@@ -27,14 +29,14 @@ Kubelets::Kubelets(std::vector<Line>& lines, Executor& thread, Clock& clock, Rev
 }
 
 void Kubelets::set_rate(std::uint64_t per_second, bool churn) {
-  gap_ = Duration(per_second == 0 ? 0 : 1'000'000'000 / per_second);
+  interval_ = Duration(per_second == 0 ? 0 : 1'000'000'000 / per_second);
   due_ = clock_.now();
   churn_ = churn;
 }
 
 void Kubelets::tick() {
   const MonoTime now = clock_.now();
-  for (; gap_ > Duration{} && due_ <= now && in_flight_ < kMostInFlight; due_ += gap_) {
+  for (; interval_ > Duration{} && due_ <= now && in_flight_ < kMaxInFlight; due_ += interval_) {
     const std::size_t node = order_[sent_++ % order_.size()];
     renew(node, due_);
     if (churn_ && sent_ % kRenewalsPerStatus == 0) change(kNode, node);
@@ -46,33 +48,35 @@ void Kubelets::tick() {
 }
 
 void Kubelets::renew(std::size_t node, MonoTime due) {
-  net::Channel& channel = line_of(node).channel();
+  net::Channel& channel = connection_of(node).channel();
   ++in_flight_;
   channel.unary("/etcdserverpb.KV/Txn", renewal(node, revisions_[node]),
-                [this, node, due, &channel](Result<SharedBytes> answer) {
+                [this, node, due, &channel](Result<SharedBytes> response) {
                   --in_flight_;
-                  if (!answer) {
-                    ++tally_.failed;
-                    return line_of(node).failed(channel);
+                  if (!response) {
+                    ++stats_.failed;
+                    return connection_of(node).failed(channel);
                   }
-                  tally_.times.add(clock_.now() - due);
-                  renewed(node, answer->view());
+                  stats_.times.add(clock_.now() - due);
+                  renewed(node, response->view());
                 });
 }
 
-/// The compare fails after a renewal that took place though its answer never came.
-void Kubelets::renewed(std::size_t node, ByteView answer) {
-  const bool succeeded = number_at(answer, 2) != 0;
-  const std::uint64_t now = succeeded ? number_at(bytes_at(answer, 1), 3)
-                                      : revision_of(bytes_at(bytes_at(bytes_at(answer, 3), 1), 2));
+/// Records the lease's new revision. The comparison fails if an earlier renewal was applied but its
+/// response was lost; the revision then comes from the transaction's read.
+void Kubelets::renewed(std::size_t node, ByteView response) {
+  const bool succeeded = number_at(response, 2) != 0;
+  const std::uint64_t now = succeeded
+                                ? number_at(bytes_at(response, 1), 3)
+                                : revision_of(bytes_at(bytes_at(bytes_at(response, 3), 1), 2));
   if (now < std::exchange(revisions_[node], now)) ++lost_;
 }
 
 void Kubelets::change(const Kind& kind, std::size_t node) {
-  line_of(node).channel().unary("/etcdserverpb.KV/Put", put(kind, node),
-                                [this](const Result<SharedBytes>& answer) {
-                                  if (!answer) ++tally_.failed;
-                                });
+  connection_of(node).channel().unary("/etcdserverpb.KV/Put", put(kind, node),
+                                      [this](const Result<SharedBytes>& response) {
+                                        if (!response) ++stats_.failed;
+                                      });
 }
 
 }  // namespace truss::million

@@ -7,38 +7,43 @@
 
 namespace truss::million {
 
-/// Renews the nodes' leases in a fixed random order at a fixed rate, whether the store keeps up or
-/// not; a renewal's time counts from when it was due. Lives on: the net thread.
+/// Simulates the kubelets, which renew their leases in a fixed random order and at a fixed rate,
+/// even if the store cannot keep up. Latency is measured from the time at which a renewal was
+/// scheduled. Thread: the network thread.
 class Kubelets {
  public:
-  struct Tally {
+  struct Stats {
     measure::Histogram times;
     std::uint64_t failed = 0;
   };
-  Kubelets(std::vector<Line>& lines, Executor& thread, Clock& clock, Revisions listed);
+  Kubelets(std::vector<FailoverChannel>& connections, Executor& thread, Clock& clock,
+           Revisions listed);
 
-  /// From now on; 0 stops. `churn`: nodes report their status, pods change and events come as well.
+  /// Sets the number of renewals per second; 0 stops them. With `churn`, the kubelets also update
+  /// their Node objects, change pods and write events.
   void set_rate(std::uint64_t per_second, bool churn);
-  Tally take_tally() { return std::exchange(tally_, {}); }
+  Stats take_stats() { return std::exchange(stats_, {}); }
   bool idle() const { return in_flight_ == 0; }
   const Revisions& acknowledged() const { return revisions_; }
-  /// Renewals that found a lease older than an acknowledged one.
+  /// Returns the number of renewals that found a lease older than an acknowledged write to it.
   std::uint64_t lost() const { return lost_; }
 
  private:
   void tick();
   void renew(std::size_t node, MonoTime due);
-  void renewed(std::size_t node, ByteView answer);
+  void renewed(std::size_t node, ByteView response);
   void change(const Kind& kind, std::size_t node);
-  Line& line_of(std::size_t node) { return lines_[node % lines_.size()]; }
+  FailoverChannel& connection_of(std::size_t node) {
+    return connections_[node % connections_.size()];
+  }
 
-  std::vector<Line>& lines_;
+  std::vector<FailoverChannel>& connections_;
   Executor& thread_;
   Clock& clock_;
   Revisions revisions_;
   std::vector<std::size_t> order_;
-  Tally tally_;
-  Duration gap_{};
+  Stats stats_;
+  Duration interval_{};
   MonoTime due_{};
   bool churn_ = false;
   std::uint64_t sent_ = 0;

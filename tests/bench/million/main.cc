@@ -1,9 +1,11 @@
-// truss_million NODES ADDRESS...: takes commands from standard input, and answers each by a line of
-// JSON.
-//   fill              a lease, a node and a pod for each node
-//   list WATCHERS     lists the leases in pages; so many API servers watch them from then on
-//   rate N CHURN      N renewals a second from now on; answers for the time since the last `rate`
-//   check             after `rate 0 0`: whether store, kubelets and API servers agree
+// Usage: truss_million NODES ADDRESS...
+// The program reads these commands from standard input, and prints one line of JSON for each:
+//   fill            Writes a lease, a Node object and a pod for each node.
+//   list WATCHERS   Lists the leases in pages, and starts WATCHERS API servers that watch them.
+//   rate N CHURN    Sends N renewals per second from now on, with other writes if CHURN is 1.
+//                   Prints the statistics since the previous `rate` command.
+//   check           Checks that the store, the kubelets and the API servers agree on all leases.
+//                   Send `rate 0 0` first.
 #include <cstdio>
 #include <cstdlib>
 #include <future>
@@ -23,7 +25,7 @@ class Cluster {
  public:
   Cluster(std::size_t nodes, std::vector<std::string> addresses)
       : nodes_(nodes), addresses_(std::move(addresses)) {
-    for (int i = 0; i < kConnections; ++i) lines_.emplace_back(thread_, clock_, addresses_);
+    for (int i = 0; i < kConnections; ++i) connections_.emplace_back(thread_, clock_, addresses_);
   }
 
   void fill() {
@@ -34,9 +36,9 @@ class Cluster {
       const std::size_t n = next++;
       if (n >= 3 * nodes_) return;
       const Kind kind = n < nodes_ ? kLease : n < 2 * nodes_ ? kNode : kPod;
-      lines_[n % kConnections].channel().unary(
-          "/etcdserverpb.KV/Put", put(kind, n % nodes_), [&](const Result<SharedBytes>& answer) {
-            TRUSS_CHECK(answer.has_value(), answer.error().message);
+      connections_[n % kConnections].channel().unary(
+          "/etcdserverpb.KV/Put", put(kind, n % nodes_), [&](const Result<SharedBytes>& response) {
+            TRUSS_CHECK(response.has_value(), response.error().message);
             ++done == 3 * nodes_ ? filled.set_value() : put_next();
           });
     };
@@ -51,31 +53,31 @@ class Cluster {
     const Revisions listed = list();
     on_thread([&] {
       while (servers_.size() < watchers) {
-        servers_.push_back(std::make_shared<ApiServer>(Line(thread_, clock_, addresses_), thread_,
-                                                       clock_, listed, listed_at_));
+        servers_.push_back(std::make_shared<ApiServer>(FailoverChannel(thread_, clock_, addresses_),
+                                                       thread_, clock_, listed, listed_at_));
         servers_.back()->watch();
       }
-      kubelets_.emplace(lines_, thread_, clock_, listed);
+      kubelets_.emplace(connections_, thread_, clock_, listed);
     });
     std::printf("{\"revision\": %lu}\n", listed_at_);
   }
 
   void set_rate(std::uint64_t rate, bool churn) {
-    const auto tally = on_thread([&] {
+    const auto stats = on_thread([&] {
       kubelets_->set_rate(rate, churn);
-      return kubelets_->take_tally();
+      return kubelets_->take_stats();
     });
     std::printf("{\"renewals\": %lu, \"failed\": %lu, \"p50_ms\": %.1f, \"p99_ms\": %.1f}\n",
-                tally.times.count(), tally.failed, tally.times.quantile(0.5) / 1e6,
-                tally.times.quantile(0.99) / 1e6);
+                stats.times.count(), stats.failed, stats.times.quantile(0.5) / 1e6,
+                stats.times.quantile(0.99) / 1e6);
   }
 
   void check() {
-    soon([&] { return kubelets_->idle(); });
+    wait_until([&] { return kubelets_->idle(); });
     const Revisions stored = list();
     std::uint64_t gaps = 0;
     for (const auto& server : servers_) {
-      if (!soon([&] { return server->cache() == stored; })) ++gaps;
+      if (!wait_until([&] { return server->cache() == stored; })) ++gaps;
       gaps += on_thread([&] { return server->gaps(); });
     }
     std::uint64_t lost = kubelets_->lost();
@@ -97,7 +99,7 @@ class Cluster {
   }
 
   template <class Condition>
-  bool soon(Condition condition) {
+  bool wait_until(Condition condition) {
     for (int tries = 0; tries < 600; ++tries) {
       if (on_thread(condition)) return true;
       std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -109,14 +111,14 @@ class Cluster {
     Revisions out;
     while (out.size() < nodes_) {
       std::promise<Result<SharedBytes>> promise;
-      auto answer = promise.get_future();
-      lines_[0].channel().unary("/etcdserverpb.KV/Range", page_of_leases(out.size()),
-                                [to = std::move(promise)](Result<SharedBytes> got) mutable {
-                                  to.set_value(std::move(got));
-                                });
-      const Result<SharedBytes> page = answer.get();
+      auto response = promise.get_future();
+      connections_[0].channel().unary("/etcdserverpb.KV/Range", page_of_leases(out.size()),
+                                      [to = std::move(promise)](Result<SharedBytes> got) mutable {
+                                        to.set_value(std::move(got));
+                                      });
+      const Result<SharedBytes> page = response.get();
       TRUSS_CHECK(page.has_value(), page.error().message);
-      TRUSS_CHECK(!bytes_at(page->view(), 2).empty(), "leases are missing");
+      TRUSS_CHECK(!bytes_at(page->view(), 2).empty(), "the store has fewer leases than nodes");
       listed_at_ = number_at(bytes_at(page->view(), 1), 3);
       for (PbReader in(page->view()); in.next();) {
         if (in.field() == 2) out.push_back(revision_of(in.bytes()));
@@ -129,7 +131,7 @@ class Cluster {
   const std::vector<std::string> addresses_;
   SystemClock clock_;
   net::IoThread thread_{"load", clock_};
-  std::vector<Line> lines_;
+  std::vector<FailoverChannel> connections_;
   std::vector<std::shared_ptr<ApiServer>> servers_;
   std::optional<Kubelets> kubelets_;
   std::uint64_t listed_at_ = 0;
@@ -149,5 +151,5 @@ int main(int argc, char** argv) {
     if (word == "rate" && std::cin >> number >> churn) cluster.set_rate(number, churn);
     if (word == "check") cluster.check();
   }
-  std::_Exit(0);  // watches and timers are still under way
+  std::_Exit(0);  // Destructors must not run, because watches and timers are still active.
 }

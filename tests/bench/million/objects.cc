@@ -80,7 +80,8 @@ SharedBytes watch_of_leases(std::uint64_t from_revision) {
                                            field_of(3, from_revision) + prev_kv));
 }
 
-Line::Line(net::IoThread& thread, Clock& clock, const std::vector<std::string>& addresses) {
+FailoverChannel::FailoverChannel(net::IoThread& thread, Clock& clock,
+                                 const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
     channels_.push_back(std::make_unique<net::Channel>(thread, clock, address));
   }

@@ -8,10 +8,11 @@
 
 namespace truss::test_support {
 
-/// A channel to an end point; to `https://…` by TLS, with the files that etcdctl's variables
-/// ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY name.
+/// Opens a channel to an endpoint. An `https://` endpoint uses TLS, with the files named by
+/// etcdctl's environment variables ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.
 std::unique_ptr<net::Channel> open_channel(net::IoThread& thread, Clock& clock,
                                            const std::string& endpoint);
+/// Calls open_channel() for each endpoint.
 std::vector<std::unique_ptr<net::Channel>> open_channels(net::IoThread& thread, Clock& clock,
                                                          const std::vector<std::string>& endpoints);
 

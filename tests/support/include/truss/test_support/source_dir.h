@@ -4,11 +4,11 @@
 
 namespace truss::test_support {
 
-/// The checkout that was built. Only one small source knows its path, so that ccache finds the
-/// others in any checkout.
+/// Returns the root of the source tree that was built. The path is compiled into only one small
+/// source file, so that ccache can reuse all other object files across checkouts.
 std::string source_dir();
 
-/// Where the running test program lies, and the build's other programs.
+/// Returns the directory that contains the running test program and the build's other programs.
 std::string program_dir();
 
 }  // namespace truss::test_support
