@@ -11,15 +11,17 @@
 #include "truss/wal/maintenance.h"
 #include "truss/wal/wal.h"
 
-// Writes the log and the newest snapshot of a data directory again, through our own writers:
+// Copies the WAL and the newest snapshot of a data directory through Truss's own writers:
 //   rewrite_log FROM TO [SEGMENT_BYTES]
-// Small segments make many cuts; the document of the snapshot is written from what was read of it.
+// A small SEGMENT_BYTES splits the WAL into many files. The snapshot's v2 store is parsed and
+// serialized again, not copied.
 
 using namespace truss;
 
 namespace {
 
-/// The log from its first entry if that is still there, else from the newest snapshot.
+/// Reads the WAL from its first entry. If the WAL no longer contains that entry, reads from the
+/// newest snapshot instead, and sets `from` to that snapshot.
 Result<wal::ReadResult> read(FileSystem& fs, const std::string& dir, raft::SnapshotMark& from) {
   auto whole = wal::read_log(fs, dir, {});
   if (whole || whole.error().code != Code::kNotFound) return whole;
@@ -37,7 +39,7 @@ Result<> rewrite_log(FileSystem& fs, const std::string& from, const std::string&
   TRUSS_ASSIGN(const auto contents, read(fs, from, start));
   TRUSS_ASSIGN(const auto snapshots, wal::valid_snapshots(fs, from));
   TRUSS_ASSIGN(const auto log, wal::Wal::create(fs, process, to, contents.metadata, options));
-  // A member that joined by a snapshot has a log that begins like this, too.
+  // The WAL of a member that joined through a snapshot also begins with a snapshot record.
   if (start.index > raft::Index(0)) log->save_snapshot(start, nullptr);
   for (const raft::Entry& entry : contents.entries) {
     raft::HardState state = contents.hard_state;
