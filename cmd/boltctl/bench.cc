@@ -177,21 +177,22 @@ void add_bench(tool::Command& root, Session& session) {
       root.command("bench", "benchmark the bolt storage engine and its options");
   command
       .describe(
-          "With --no-freelist-sync, the benchmark rewrites random keys of a small database while "
-          "long-running readers pin its old pages. It reports file size, free pages and commit "
-          "latency over time. With --map-populate, it measures how MAP_POPULATE affects open time, "
-          "first reads and resident memory. With --write-mode or --read-mode, it measures plain "
-          "puts and reads, like `bbolt bench`.")
+          "With --no-freelist-sync, this command runs the rewrite benchmark, which overwrites "
+          "random keys of a small database while long-running readers prevent the reuse of old "
+          "pages. The report shows file size, free pages and commit latency over time. With "
+          "--map-populate, the command measures how MAP_POPULATE affects open time, first reads "
+          "and resident memory. With --write-mode or --read-mode, the command measures plain puts "
+          "and reads, like `bbolt bench`.")
       .optional_argument("DIR",
                          "directory for the temporary database file, which is deleted afterwards",
                          &wanted->folder, tool::Hint::kFolder)
       .choice("--no-freelist-sync", "WHICH",
-              "run the rewrite benchmark with the freelist kept out of the file (on), written at "
-              "each commit (off), or both ways",
+              "benchmark overwriting keys with bolt's NoFreelistSync option on, off or both; when "
+              "the option is on, commits do not write the list of free pages to the file",
               &wanted->no_freelist_sync, {"on", "off", "both"})
       .choice("--map-populate", "WHICH",
-              "benchmark opening and reading a file that is mapped with MAP_POPULATE (on), without "
-              "it (off), or both ways",
+              "benchmark opening and reading a file with MAP_POPULATE on, off or both; "
+              "MAP_POPULATE loads the whole file into memory when the file is opened",
               &wanted->map_populate, {"on", "off", "both"})
       .choice("--write-mode", "MODE",
               "benchmark puts in sequential or random key order, then read the keys back",
@@ -202,23 +203,26 @@ void add_bench(tool::Command& root, Session& session) {
               &wanted->freelist_type, {"hashmap", "array"})
       .option("--keys", "N", "number of keys in the benchmark database", &wanted->churn.keys)
       .option("--value-bytes", "N", "size of each value, in bytes", &wanted->churn.value_bytes)
-      .option("--commits", "N", "number of commits in the rewrite benchmark",
+      .option("--commits", "N", "number of commits in the --no-freelist-sync benchmark",
               &wanted->churn.commits)
       .option("--batch", "N", "number of keys written per commit", &wanted->churn.batch)
       .option("--readers", "N",
-              "number of read transactions kept open during the rewrite benchmark",
+              "number of read transactions kept open during the --no-freelist-sync benchmark",
               &wanted->churn.readers)
-      .option("--hold", "N", "number of commits for which each read transaction stays open",
+      .option("--hold", "N",
+              "how long each read transaction stays open in the --no-freelist-sync benchmark, "
+              "counted in commits",
               &wanted->churn.hold)
       .option("--windows", "N",
-              "number of rows in the rewrite benchmark's report; each row summarizes an equal "
-              "share of the commits",
+              "number of rows in the report of the --no-freelist-sync benchmark; the commits are "
+              "divided evenly among the rows",
               &wanted->churn.windows)
       .option("--reads", "N", "number of random reads in the --map-populate benchmark",
               &wanted->reads)
       .flag("--sync", "sync each commit to disk, as a member does", &wanted->sync)
       .option("--svg", "FILE",
-              "write a chart of the rewrite benchmark's file growth and latency to this SVG file",
+              "write an SVG chart of file size and commit latency in the --no-freelist-sync "
+              "benchmark to this file",
               &wanted->svg, tool::Hint::kFile)
       .example(
           "Compare file growth and commit latency with and without NoFreelistSync:",

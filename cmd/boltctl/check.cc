@@ -77,7 +77,7 @@ Result<Faults> check_still(Session& session, tool::Console& console, const Check
                  Image::open(session.files, wanted.file, {.slot = static_cast<int>(wanted.slot)}));
     if (image.live() && attempt == 1) {
       console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
-                  << "; checking the newest state without a lock\n";
+                  << "; checking the latest transaction without a lock\n";
     }
     Faults faults;
     const bolt::FaultReport report = [&](const std::string& fault) {
@@ -130,13 +130,15 @@ void add_check(tool::Command& root, Session& session) {
   command
       .describe(
           "Checks both meta pages, page types, bounds and key order, and that every page is either "
-          "free or reachable exactly once. For each error, it prints the page, the offset, the "
+          "free or used exactly once. For each error, the command prints the page, the offset, the "
           "path from the root and the keys that are unreachable. Exits with 0 if the file is "
           "intact and with 1 if it has errors. Uses two bits of memory per page.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .option("--from-page", "PAGE", "check only the subtree whose root is this page",
+      .option("--from-page", "PAGE",
+              "check only this page and the pages below it in the B+tree (default: the whole file)",
               &wanted->from_page)
-      .option("--threads", "N", "number of threads that check the file; 0 uses one per CPU",
+      .option("--threads", "N",
+              "number of threads that check the file; the default, 0, uses one thread per CPU",
               &wanted->threads)
       .option("--show", "N", "maximum number of errors to list", &wanted->show)
       .example("Check the database of a stopped member:", "boltctl check /var/lib/etcd/default")

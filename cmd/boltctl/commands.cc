@@ -17,8 +17,8 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   root.describe(
       "FILE is a bolt file (bbolt's format, with pages of 1 KiB to 16 MiB) or the data directory "
       "of an etcd or Truss member. Read-only commands never modify the file. They take a shared "
-      "lock, unless another process is writing the file; in that case they name the process and "
-      "read without a lock. If the file changes during the read, the command retries or prints a "
+      "lock on the file. If another process is writing the file, they report that process and read "
+      "without a lock. If the file changes during the read, the command retries or prints a "
       "warning.");
   root.describe(
       "Commands that write either create a new file (--to) or replace the original atomically "

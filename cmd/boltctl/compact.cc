@@ -99,24 +99,26 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
 void add_compact(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<CompactWanted>();
   tool::Command& command =
-      root.command("compact", "shrink a file by rewriting it with full pages and no free pages");
+      root.command("compact", "shrink a file by rewriting it without its unused space");
   command
       .describe(
-          "Writes the result to a temporary file in the target directory, checks it, compares it "
-          "with the original, syncs it and renames it into place. A crash or power failure at any "
-          "point leaves either the old file or the new one. The owner and mode are preserved.")
+          "Writes the compacted data to a temporary file in the target directory. That file is "
+          "checked, compared with the original, synced and then renamed into place. A crash or "
+          "power failure at any point leaves either the old file or the new one. The owner and "
+          "mode are preserved.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile);
   wanted->out.add_to(command);
   command
       .option("--page-size", "BYTES",
-              "page size of the new file, in bytes; 0 keeps the current page size",
+              "page size of the new file, in bytes; the default, 0, keeps the current page size",
               &wanted->page_size)
       .option("--fill", "SHARE", "fraction of each page to fill, from 0.1 to 1.0", &wanted->fill)
       .choice("--freelist", "FORM",
-              "store the freelist in the new file (synced) or omit it (unsynced); by default, the "
-              "new file matches the original",
+              "whether the new file stores its list of free pages (synced) or omits the list "
+              "(unsynced); the default is the same as in the input file",
               &wanted->freelist, {"synced", "unsynced"})
-      .flag("--no-verify", "skip reading the new file back to verify it", &wanted->no_verify)
+      .flag("--no-verify", "do not check the new file or compare it with the input file",
+            &wanted->no_verify)
       .example("Compact a stopped member's database, and keep the old file as db.original:",
                "boltctl compact --in-place /var/lib/etcd/default")
       .example("Write a compacted copy of a snapshot:", "boltctl compact backup.db --to small.db")

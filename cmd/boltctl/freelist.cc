@@ -119,9 +119,11 @@ void add_freelist(tool::Command& root, Session& session) {
   freelist.example("See how fragmented the free space is:", "boltctl freelist show db");
   auto list = std::make_shared<FreelistWanted>();
   tool::Command& show_command =
-      freelist.command("show", "count the free pages and the runs of consecutive free pages");
+      freelist.command("show", "count the free pages and show how fragmented the free space is");
   show_command.argument("FILE", "bolt file or data directory", &list->file, tool::Hint::kFile)
-      .flag("--runs", "list every run of consecutive free pages instead of a histogram",
+      .flag("--runs",
+            "list each range of consecutive free pages, instead of printing a histogram of their "
+            "lengths",
             &list->runs)
       .example("See how fragmented the free space is:", "boltctl freelist show db")
       .run([&session, list](tool::Console& console) {
@@ -133,7 +135,8 @@ void add_freelist(tool::Command& root, Session& session) {
 
   auto wanted = std::make_shared<FreelistWanted>();
   wanted->form = "unsynced";
-  tool::Command& command = freelist.command("convert", "add the freelist to a file, or remove it");
+  tool::Command& command = freelist.command(
+      "convert", "add the list of free pages (freelist) to a file, or remove the list");
   command
       .describe(
           "A file with a stored (synced) freelist opens quickly, but every commit must write the "
@@ -141,7 +144,9 @@ void add_freelist(tool::Command& root, Session& session) {
           "opened. etcd does not store the freelist and accepts both forms. Conversion loses no "
           "data in either direction.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .choice("--form", "FORM", "store the freelist in the new file (synced) or omit it (unsynced)",
+      .choice("--form", "FORM",
+              "whether the new file stores its list of free pages (synced) or omits the list "
+              "(unsynced)",
               &wanted->form, {"synced", "unsynced"});
   wanted->out.add_to(command);
   command

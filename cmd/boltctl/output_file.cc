@@ -36,9 +36,10 @@ Result<std::string> result_name(Session& session, const std::string& source,
   }
   if (out.in_place) {
     if (!out.discard && exists(session.files, source + kOriginal)) {
-      return fail(
-          Code::kFailedPrecondition,
-          source + kOriginal + " already exists: move it elsewhere, or use --discard-original");
+      return fail(Code::kFailedPrecondition,
+                  source + kOriginal +
+                      " already exists, and --in-place would keep the old file under that name: "
+                      "move the existing file elsewhere, or use --discard-original");
     }
     return source;
   }
@@ -113,8 +114,8 @@ void OutputFile::add_to(tool::Command& command) {
       .flag("--force", "overwrite the --to file if it already exists", &force)
       .flag("--in-place",
             "replace the input file atomically, and keep the old one as FILE.original", &in_place)
-      .flag("--discard-original", "do not keep the old file as FILE.original when using --in-place",
-            &discard)
+      .flag("--discard-original",
+            "with --in-place, delete the old file instead of keeping it as FILE.original", &discard)
       .flag("--dry-run", "report what the command would do, without changing any file", &dry_run);
 }
 

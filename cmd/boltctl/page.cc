@@ -192,7 +192,7 @@ void add_page(tool::Command& root, Session& session) {
       root.command("page", "show the contents of pages, including unreachable ones");
   page.argument("FILE", "bolt file or data directory", &one->file, tool::Hint::kFile)
       .arguments("PAGE", "numbers of the pages to show", &one->ids, 0)
-      .flag("--all", "show every page below the high-water mark, including free pages", &one->all)
+      .flag("--all", "show every allocated page, including free pages", &one->all)
       .flag("--hex", "also print a hex dump of each page", &one->hex)
       .describe("With -o json, prints one object per line.")
       .example("Inspect a page that `boltctl check` reported:", "boltctl page db 17 --hex")

@@ -86,14 +86,15 @@ Result<int> show_item(Session& session, const Image& image, const ItemWanted& wa
 
 void add_page_item(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<ItemWanted>();
-  tool::Command& command =
-      root.command("page-item", "show one element of a page, even if the page is unreachable");
+  tool::Command& command = root.command(
+      "page-item",
+      "show one element (a key and its value) of a page, even if the page is unreachable");
   command.argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .argument("PAGE", "page number", &wanted->page)
       .argument("ITEM", "index of the element in the page, starting at 0", &wanted->item)
       .flag("--key-only", "print only the element's key", &wanted->key_only)
       .flag("--value-only",
-            "print only the element's value, or its child page number on a branch page",
+            "print only the element's value; on a branch page, print the number of the child page",
             &wanted->value_only)
       .flag(
           "--raw",

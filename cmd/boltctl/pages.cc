@@ -90,7 +90,8 @@ void add_pages(tool::Command& root, Session& session) {
   tool::Command& pages =
       root.command("pages", "list all pages with their type, element count and bucket");
   pages.argument("FILE", "bolt file or data directory", &list->file, tool::Hint::kFile)
-      .choice("--type", "TYPE", "list only pages of this type", &list->type,
+      .choice("--type", "TYPE",
+              "list only pages of this type; a lost page is neither in use nor free", &list->type,
               {"free", "meta", "freelist", "leaf", "branch", "overflow", "lost"})
       .describe("With -o json, prints one object per line.")
       .example("List the pages that are neither reachable nor free:",

@@ -222,11 +222,13 @@ void add_walk(tool::Command& command, PairsWanted& wanted, std::size_t at_least)
   command.argument("FILE", "bolt file or data directory", &wanted.file, tool::Hint::kFile)
       .arguments("BUCKET", "bucket name, followed by the names of nested buckets", &wanted.words,
                  at_least)
-      .option("--limit", "N", "maximum number of keys to print; 0 prints all", &wanted.limit)
+      .option("--limit", "N", "maximum number of keys to print; the default, 0, prints all keys",
+              &wanted.limit)
       .option("--prefix", "TEXT", "print only keys that start with this prefix", &wanted.prefix)
       .flag("--reverse", "print keys in descending order", &wanted.reverse)
       .flag("--raw",
-            "print quoted bytes instead of decoding etcd's records; this reveals password hashes",
+            "print keys and values as quoted bytes instead of decoding them; the output can then "
+            "include password hashes",
             &wanted.raw);
 }
 
@@ -250,8 +252,10 @@ void add_pairs(tool::Command& root, Session& session) {
       .arguments("WORD", "bucket name, then the names of any nested buckets, then the key",
                  &get->words)
       .flag("--hex", "interpret the key argument as hexadecimal digits", &get->hex)
-      .flag("--raw", "write the raw bytes of the value to stdout; this reveals password hashes",
-            &get->raw)
+      .flag(
+          "--raw",
+          "write the raw bytes of the value to stdout; the output can then include password hashes",
+          &get->raw)
       .describe(
           "Type bucket names and keys as boltctl prints them: \\xNN is one byte, and a/b is bucket "
           "b inside bucket a. Put -- before an argument that starts with a dash. In etcd's `key` "

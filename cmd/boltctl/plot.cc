@@ -157,8 +157,8 @@ Result<int> plot_growth(Session& session, const PlotWanted& wanted, tool::Consol
                              wanted.file, length, go_on));
   const auto unknown = std::ranges::count_if(samples, [](const auto& s) { return !s.free_pages; });
   if (unknown > 0) {
-    console.err << "boltctl: free pages not counted in " << unknown << " of " << samples.size()
-                << " samples: the file changed faster than it could be read\n";
+    console.err << "boltctl: could not count the free pages in " << unknown << " of "
+                << samples.size() << " samples: the file changed faster than it could be read\n";
   }
   return deliver(session, wanted, draw_growth(samples, wanted.file), console);
 }
@@ -192,16 +192,17 @@ void add_plot(tool::Command& root, Session& session) {
       root.command("plot", "draw a map of the file: live data, history, overflow, free pages");
   command
       .describe(
-          "An SVG picture, page by page from the top left. With --follow it shows how file size, "
           "Draws the pages of the file as an SVG image, in order from the top left. With --follow, "
-          "it instead charts file size, used pages and free pages over time. That mode takes no "
-          "lock, so it works on a running member. To chart a synthetic workload, use `boltctl "
-          "bench --svg`.")
+          "the command instead charts file size, used pages and free pages over time. That mode "
+          "takes no lock, so it works on a running member. To chart a synthetic workload, use "
+          "`boltctl bench --svg`.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .option("--to", "FILE", "write the SVG image to this file instead of stdout", &wanted->to,
               tool::Hint::kFile)
-      .option("--follow", "SECONDS", "sample the file for this many seconds and chart its growth",
-              &wanted->follow)
+      .option(
+          "--follow", "SECONDS",
+          "watch the file for this many seconds and chart its growth, instead of drawing its pages",
+          &wanted->follow)
       .flag("--force", "overwrite the --to file if it already exists", &wanted->force)
       .example("See where the free space is:", "boltctl plot db --to db.svg")
       .example("Chart the growth of a member's database over ten minutes:",

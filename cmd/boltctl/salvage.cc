@@ -134,12 +134,12 @@ void print_guesses(const Salvaged& salvaged, std::ostream& out) {
   const SalvageReport& r = salvaged.report;
   if (r.homeless) {
     out << "no valid root bucket was found"
-        << (r.guessed.empty() ? "" : "; these top-level buckets are guesses:");
+        << (r.guessed.empty() ? "" : "; boltctl had to guess these top-level buckets:");
     for (const std::string& name : r.guessed) out << " " << tool::printable(name);
     out << "\n";
   }
   for (const auto& apart : r.apart) {
-    out << "bucket " << apart.bucket << ": " << apart.pairs << " pairs of unknown origin"
+    out << "bucket " << apart.bucket << ": " << apart.pairs << " key-value pairs of unknown origin"
         << (apart.by_page ? ", in one nested bucket per page" : "")
         << "; their original bucket cannot be determined, and they may be deleted data\n";
   }
@@ -283,10 +283,10 @@ void add_salvage(tool::Command& root, Session& session) {
       root.command("salvage", "recover the readable data of a corrupt file into a new file");
   command
       .describe(
-          "Walks the readable part of the tree and reads corrupt leaf pages element by element. "
-          "Where a lost page leaves a gap, it fills the gap from orphan pages (leaf pages that the "
-          "tree no longer references) that provably belong to the same bucket. Orphan pages may "
-          "hold stale data. Pages whose bucket is uncertain go into the buckets lost+found and "
+          "Copies all readable keys, including the intact keys of corrupt pages. If a page is "
+          "unreadable, salvage looks for its keys in orphan pages, which are leaf pages that the "
+          "B+tree no longer references. Orphan pages may hold outdated data. If the bucket of a "
+          "page cannot be determined, its keys go into the buckets lost+found and "
           "lost+found-trees; see `boltctl surgery rename-bucket`. Exits with 0 if the file was "
           "intact and with 1 if the report lists corruption or losses.")
       .describe(
@@ -296,11 +296,12 @@ void add_salvage(tool::Command& root, Session& session) {
       .argument("FILE", "bolt file or data directory", &arguments->file, tool::Hint::kFile);
   arguments->out.add_to(command);
   command
-      .flag("--no-stale", "do not fill gaps from orphan pages, which may hold stale data",
+      .flag("--no-stale",
+            "do not recover missing keys from unreferenced pages, which may hold outdated data",
             &arguments->no_stale)
       .option("--page-size", "BYTES",
-              "page size, in bytes, to assume if both meta pages are corrupt; 0 detects it from "
-              "the file",
+              "page size, in bytes, to assume if both meta pages are corrupt; the default, 0, "
+              "detects the page size from the file",
               &arguments->page_size)
       .example("Recover data from a database that makes etcd panic:",
                "boltctl salvage member/snap/db --to salvaged.db")

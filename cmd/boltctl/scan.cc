@@ -119,8 +119,9 @@ void add_scan(tool::Command& root, Session& session) {
           "finds keys in files that other commands cannot read, and old revisions in free pages "
           "that have not been overwritten yet. With -o json, prints one object per line.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .option("--from", "REV", "show only etcd revisions at or after this revision", &wanted->from)
-      .option("--key", "PREFIX", "show only revisions of etcd keys that start with this prefix",
+      .option("--from", "REV", "show only changes made at this etcd revision or later",
+              &wanted->from)
+      .option("--key", "PREFIX", "show only changes to etcd keys that start with this prefix",
               &wanted->key)
       .flag("--redact", tool::kRedactHelp, &wanted->redact)
       .example("Find out whether a deleted key is still in the file:",

@@ -11,8 +11,14 @@
 namespace truss::boltctl {
 
 void add_state_option(tool::Command& command, std::int64_t* slot) {
-  command.option("--state", "PAGE",
-                 "read the state in this meta page (0 or 1) instead of the newest state", slot);
+  // Command::option() would print the initial value, -1, which only means "not given".
+  command.add({"--state",
+               "PAGE",
+               "read the database as recorded in meta page 0 or 1 (default: the newer of the two)",
+               tool::Target(slot),
+               {},
+               tool::Hint::kNone,
+               ""});
 }
 
 std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path) {
@@ -53,7 +59,7 @@ std::string doubt_about_state(const Image& image) {
   const MetaPage& page = image.metas()[static_cast<std::size_t>(other)];
   if (page.meta) return {};
   return "meta page " + std::to_string(other) + " is corrupt (" + page.fault +
-         "), so boltctl read the state of transaction " + std::to_string(image.meta().txid) +
+         "), so boltctl read the database as of transaction " + std::to_string(image.meta().txid) +
          ", which may not be the latest";
 }
 
@@ -64,7 +70,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   if (!image) return failed(session, console, image.error(), path);
   if (image->live()) {
     console.err << "boltctl: " << image->path() << ": the file is being written" << image->holders()
-                << "; reading the state of transaction " << image->meta().txid
+                << "; reading the database as of transaction " << image->meta().txid
                 << " without a lock\n";
   }
   if (image->meta().page_size == 0) {
@@ -75,12 +81,12 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   }
   auto code = body(*image);
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
-  console.err
-      << "boltctl: " << image->path()
-      << ": the file changed while it was being read, so the output may mix two states\nnext: "
-      << tool::command_line(
-             {"snapctl", "cut", "--in-use", image->path(), tool::beside(image->path(), ".copy")})
-      << "\n";
+  console.err << "boltctl: " << image->path()
+              << ": the file changed while it was being read, so the output may mix old and new "
+                 "data\nnext: "
+              << tool::command_line({"snapctl", "cut", "--in-use", image->path(),
+                                     tool::beside(image->path(), ".copy")})
+              << "\n";
   return tool::kFoundWrong;
 }
 

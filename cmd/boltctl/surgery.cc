@@ -108,7 +108,8 @@ Result<> rebuild(Session& session, const Image& image, Replacement& result) {
 
 void add_page_operations(tool::Command& surgery, Session& session) {
   auto copy = std::make_shared<SurgeryArguments>();
-  add(surgery, session, "copy-page", "copy a page and its overflow pages over another page", copy,
+  add(surgery, session, "copy-page",
+      "overwrite a page with a copy of another page, including its overflow pages", copy,
       [](Session&, const Image& image, const SurgeryArguments& w, Replacement& result) -> Result<> {
         if (w.from == 0 || w.to == 0)
           return fail(Code::kInvalidArgument,
@@ -130,9 +131,10 @@ void add_page_operations(tool::Command& surgery, Session& session) {
         return clear_elements(image, result.file(), w.page, w.first, w.last);
       })
       .option("--page", "PAGE", "number of the page to remove elements from", &clear->page)
-      .option("--first", "N", "index of the first element to remove, starting at 0", &clear->first)
-      .option("--last", "N", "index at which to stop removing elements; this element is kept",
-              &clear->last)
+      .option("--first", "N",
+              "index of the first element to remove; indexes start at 0, which is the default",
+              &clear->first)
+      .option("--last", "N", "remove elements up to, but not including, this index", &clear->last)
       .example("Remove the third and fourth elements of page 17:",
                "boltctl surgery clear-elements db --page 17 --first 2 --last 4 --to repaired.db");
 
@@ -148,7 +150,8 @@ void add_page_operations(tool::Command& surgery, Session& session) {
 
 void add_meta_operations(tool::Command& surgery, Session& session) {
   auto revert = std::make_shared<SurgeryArguments>();
-  add(surgery, session, "revert-meta", "roll back to the state before the last transaction", revert,
+  add(surgery, session, "revert-meta",
+      "undo the last transaction by reverting to the older meta page", revert,
       [](Session&, const Image& image, const SurgeryArguments&, Replacement& result) {
         return revert_meta(image, result.file());
       })
@@ -162,14 +165,16 @@ void add_meta_operations(tool::Command& surgery, Session& session) {
         return update_meta(image, w, result.file());
       })
       .option("--meta", "PAGE", "meta page to update: 0 or 1", &update->slot)
-      .option("--root", "PAGE", "set the page number of the root bucket", &update->root)
-      .option("--freelist", "PAGE", "set the page number of the freelist", &update->freelist)
+      .option("--root", "PAGE", "set the page number of the root bucket in the meta page",
+              &update->root)
+      .option("--freelist", "PAGE", "set the page number of the freelist in the meta page",
+              &update->freelist)
       .flag("--no-freelist", "record in the meta page that the file stores no freelist",
             &update->no_freelist)
       .option("--high-water", "PAGE",
               "set the high-water mark, which is the number of the last allocated page plus one",
               &update->high_water)
-      .option("--txid", "N", "set the transaction ID", &update->txid)
+      .option("--txid", "N", "set the transaction ID in the meta page", &update->txid)
       .example("Point meta page 0 at a root page found with `boltctl pages`:",
                "boltctl surgery update-meta db --meta 0 --root 12 --to repaired.db");
 }
@@ -177,7 +182,8 @@ void add_meta_operations(tool::Command& surgery, Session& session) {
 void add_freelist_operations(tool::Command& surgery, Session& session) {
   auto abandon = std::make_shared<SurgeryArguments>();
   add(surgery, session, "abandon-freelist",
-      "discard the stored freelist, so that the next open scans for free pages", abandon,
+      "discard the stored freelist; free pages are then found by a scan when the file is opened",
+      abandon,
       [](Session&, const Image& image, const SurgeryArguments&, Replacement& result) {
         return abandon_freelist(image, result.file());
       })
@@ -236,15 +242,15 @@ void add_bucket_operations(tool::Command& surgery, Session& session) {
         return move_in_copy(with, image, *renamed, result);
       })
       .describe(
-          "If the destination bucket exists, the two buckets are merged. A key that has a "
-          "different value in the destination stays in the source bucket, and the report counts "
-          "it.")
+          "If the destination bucket exists, the two buckets are merged. If a key has different "
+          "values in the two buckets, the key is not moved. The report shows the number of such "
+          "keys.")
       .option("--bucket", "NAME", kBucketHelp, &renamed->bucket)
       .option("--as", "NAME", "new path of the bucket; a/b means bucket b inside bucket a",
               &renamed->new_name)
       .flag("--flatten",
-            "move the contents of the directly nested buckets into the destination, instead of "
-            "moving those buckets",
+            "remove one level of nesting: move the contents of each child bucket of --bucket "
+            "directly into the destination bucket",
             &renamed->flatten)
       .example(
           "Move salvaged data into the bucket where it belongs:",

@@ -317,7 +317,7 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     return Unexpected(moved_on(db_path(session.files, wanted.file)));
   }
   console.err << "boltctl: the file changed during every attempt to read it, so the figures may "
-                 "mix two states\n";
+                 "mix old and new data\n";
   console.out << text;
   return tool::kFine;
 }
@@ -336,13 +336,17 @@ void add_top(tool::Command& root, Session& session) {
           "the data that would remain after compacting all history. A file that is not an etcd "
           "database is always grouped by bucket.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .choice("--by", "WHAT", "how to group the data into rows", &wanted->by,
-              {"prefix", "bucket", "age", "versions"})
+      .choice("--by", "WHAT",
+              "group the used space by key prefix, by bucket or by the age of the revisions; "
+              "`versions` lists the keys that have the most revisions",
+              &wanted->by, {"prefix", "bucket", "age", "versions"})
       .option("--depth", "N",
-              "number of slash-separated key segments that form a prefix, for --by prefix",
+              "with --by prefix, group keys by their first N path segments; for example, 2 gives "
+              "/registry/pods/",
               &wanted->depth)
       .option("--rows", "N",
-              "maximum number of rows, after which the rest is summed in one row; 0 shows all",
+              "maximum number of rows to show; the remaining rows are added up in one extra row, "
+              "and 0 shows all rows",
               &wanted->rows)
       .example("See which resource types use the most space in a Kubernetes database:",
                "boltctl top db --depth 2")

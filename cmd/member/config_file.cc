@@ -318,7 +318,7 @@ class Reader {
     if (text) return settings_.set(flag.name, *text), Result<>();
     if (!lenient) return bad_file(path_, "key " + key + ": " + text.error().message);
     settings_.warnings.push_back(
-        {"ignored a config file key that etcd does not read and whose value is invalid: " +
+        {"ignored a config file key, as etcd does; the key's value is also invalid: " +
              text.error().message,
          "key", key});
     return {};
@@ -334,7 +334,8 @@ class Reader {
     }
     if (given.text) {
       settings_.warnings.push_back(
-          {"applied a config file key that etcd would ignore" + advice, "key", given.key});
+          {"applied a misplaced config file key, although etcd would ignore the key" + advice,
+           "key", given.key});
     }
     return set_flag(given.key, *given.flag, given.text, !controls_tls_access(*given.flag));
   }

@@ -89,9 +89,9 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
     const server::Config& config = (*started)->options.server;
     logger.warn(
-        "the data-dir used by this member must be removed before the member is added again, but "
-        "first check that the cluster is healthy: if it is not, this directory may be the last "
-        "copy of the data",
+        "the data-dir used by this member must be removed before the member is added again. First "
+        "check that the cluster is healthy, because this directory may otherwise be the last copy "
+        "of the data",
         {{"data-dir", config.data_dir}, {"recovery", server::last_copy_advice(config)}});
     started->reset();
     return 0;

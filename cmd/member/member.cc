@@ -198,9 +198,10 @@ void Member::serve() {
   log_doors();
   if (options.server.initial_cluster.size() > 1 && server->members()->size() == 1) {
     logger.warn(
-        "this member is running as a one-member cluster: --initial-cluster lists other members, "
-        "but applies only to the first start; to keep this member's data, add the others with "
-        "`etcdctl member add` (see docs/guides/membership.md)",
+        "this member is running as a one-member cluster. The other members in --initial-cluster "
+        "are ignored, because that flag applies only to the first start. To grow the cluster and "
+        "keep its data, add the other members with `etcdctl member add` (see "
+        "docs/guides/membership.md)",
         {{"data-dir", std::string_view(options.server.data_dir)}});
   }
   notify_ready(peer_thread, runtime.clock());

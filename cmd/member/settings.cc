@@ -78,8 +78,8 @@ Twin choose_twin(const Settings& settings, const std::string& old, const Flag& g
 
 void warn_of_twin(Settings& settings, std::string_view ignored, std::string_view counted) {
   settings.warnings.push_back(
-      {"ignored a setting because it is also set under the name " + std::string(counted), "setting",
-       std::string(ignored)});
+      {"ignored a setting because it is also set under its other name, " + std::string(counted),
+       "setting", std::string(ignored)});
 }
 
 /// Leaves one of `old` and the flag that it grew into.

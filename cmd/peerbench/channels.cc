@@ -55,15 +55,16 @@ int run_channels(Session& session, tool::Console& console) {
 }  // namespace
 
 void add_channels(tool::Command& root, Session& session) {
-  tool::Command& command =
-      root.command("channels", "measure the latency and throughput of the four peer channels");
+  tool::Command& command = root.command("channels",
+                                        "measure the latency and throughput of the four channels "
+                                        "that carry messages between members");
   command
       .describe(
-          "Loads the message stream, the msgapp stream, the pipeline and the snapshot channel in "
-          "turn. Reports throughput, queue wait, dropped messages, head-of-line blocking and "
-          "latency. Latency is measured from each message's scheduled send time, which avoids "
-          "coordinated omission. The closed-loop latency of the same responses is shown for "
-          "comparison.")
+          "Generates load on the message stream, the msgapp stream, the pipeline and the snapshot "
+          "channel in turn. Reports throughput, queue wait, dropped messages, head-of-line "
+          "blocking and latency. Latency is measured from each message's scheduled send time, "
+          "which avoids coordinated omission. For comparison, the report also shows closed-loop "
+          "latency, which omits the time that a message waited to be sent.")
       .describe(
           "The two streams are long-lived connections that the receiver opens, and they carry all "
           "small messages. The pipeline sends short POST requests and is used only while no stream "
@@ -81,25 +82,27 @@ void add_channels(tool::Command& root, Session& session) {
                  });
   add_tls(command, session);
   add_rate(command, "--rate",
-           "messages per second on each stream; the pipeline gets a tenth of this rate, and "
-           "--target is limited to 50 requests per second",
+           "number of messages to send per second on each stream channel. The pipeline channel "
+           "uses a tenth of this rate. With --target, the rate is at most 50 per second",
            &session.channels.per_second, "1000");
   add_duration(command, "--duration", "how long to measure each channel",
                &session.channels.duration);
-  add_duration(command, "--warm-up", "how long to load each channel before measurement starts",
+  add_duration(command, "--warm-up",
+               "how long to generate load on each channel before measurement starts",
                &session.channels.warm_up);
   add_duration(command, "--saturation",
                "how long to saturate each channel to find its maximum throughput",
                &session.channels.saturation);
-  add_count(command, "--append-bytes", "BYTES", "payload size of each appended entry, in bytes",
+  add_count(command, "--append-bytes", "BYTES",
+            "size, in bytes, of each Raft log entry that peerbench sends",
             &session.channels.append_bytes, {0, 1u << 20});
   add_bytes(command, "--snapshot-size", "size of each test snapshot, such as 64MiB",
             &session.channels.snapshot_bytes);
   add_count(command, "--snapshots", "NUMBER", "number of test snapshots to send",
             &session.channels.snapshots, {1, 100'000});
   command.flag("--limits",
-               "measure peerbench's own limits instead of the channels: codec throughput on one "
-               "CPU, and snapshot throughput compared with a plain copy over loopback",
+               "instead of testing the channels, measure how fast this machine can encode and "
+               "decode messages and transfer a snapshot over loopback",
                &session.measure_limits);
   command.example("Measure Truss's peer transport on this machine:", "peerbench channels");
   command.example("Measure etcd, and save the report for a later comparison:",

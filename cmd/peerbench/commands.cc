@@ -16,10 +16,10 @@ Commands::Commands(Environment environment)
   tool::Command& root = impl_->root;
   Session& session = impl_->session;
   root.describe(
-          "Finds out whether the disk, the network, the CPU, a peer channel or applying entries "
-          "limits a cluster. Latencies are measured in microseconds, without coordinated omission. "
-          "Start with `peerbench doctor`. With -o json, reports are JSON documents with stable "
-          "keys, which the Cereal library can also load.")
+          "Finds the bottleneck of a cluster: the disk, the network, the CPU, the channels between "
+          "members, or the time taken to apply entries. Latencies are measured in microseconds, "
+          "without coordinated omission. Start with `peerbench doctor`. With -o json, reports are "
+          "JSON documents with stable keys, which the Cereal library can also load.")
       .example("Find a member's bottleneck, and get recommended timeouts:",
                "peerbench doctor --data-dir /var/lib/etcd --peers http://10.0.0.2:2380")
       .example("Test whether a snapshot transfer delays heartbeats:",

@@ -36,27 +36,27 @@ void add_doctor(tool::Command& root, Session& session) {
       .describe(
           "Measures fdatasync latency with WAL-like writes to an unnamed temporary file, which "
           "leaves the data directory unchanged. Also measures CPU contention, and each peer's "
-          "round-trip time and clock offset (GET /raft/probing). It gets the member list from the "
-          "first peer that responds, and reads each member's /metrics before and after the tests: "
-          "WAL sync and backend commit latency, entries committed but not applied, dropped "
-          "messages and late heartbeats.")
+          "round-trip time and clock offset (GET /raft/probing). The command gets the member list "
+          "from the first peer that responds, and reads each member's /metrics before and after "
+          "the tests. The metrics show WAL sync and backend commit latency, entries committed but "
+          "not applied, dropped messages and late heartbeats.")
       .describe(
           "Each check passes, warns or fails according to the limit printed next to it. The "
           "bottleneck is the worst of the disk, network and CPU checks. CPU starvation takes "
-          "precedence, because it makes everything else look slow. Applying entries or the peer "
-          "channels are named only if those three checks pass. The report also recommends a "
-          "heartbeat interval and an election timeout.");
+          "precedence, because it makes everything else look slow. Slow applies or slow peer "
+          "channels are reported as the bottleneck only if the disk, network and CPU checks pass. "
+          "The report also recommends a heartbeat interval and an election timeout.");
   command.option("--data-dir", "DIR",
-                 "directory on the file system that holds the member's WAL; without it, the disk "
-                 "is not tested",
+                 "directory in which to test the disk; choose one on the same file system as the "
+                 "member's WAL (default: skip the disk test)",
                  &session.doctor.data_dir, tool::Hint::kFolder);
-  command.parsed(
-      "--peers", "URLS",
-      "comma-separated peer URLs of the other members; without them, the network is not tested",
-      [&session](const std::string& text) -> Result<> {
-        TRUSS_ASSIGN(session.doctor.peers, parse_urls(text));
-        return {};
-      });
+  command.parsed("--peers", "URLS",
+                 "comma-separated peer URLs of the other members, for the network test (default: "
+                 "skip the network test)",
+                 [&session](const std::string& text) -> Result<> {
+                   TRUSS_ASSIGN(session.doctor.peers, parse_urls(text));
+                   return {};
+                 });
   add_tls(command, session);
   add_duration(command, "--duration", "how long to run each test", &session.doctor.duration);
   command.example("Test a machine before you set up a member, or while the member runs:",

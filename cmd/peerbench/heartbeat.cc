@@ -82,17 +82,18 @@ void add_heartbeat(tool::Command& root, Session& session) {
             "size of the snapshot to send while heartbeats are measured",
             &session.heartbeat.snapshot_bytes);
   add_duration(command, "--interval", "time between heartbeats", &session.heartbeat.interval);
-  add_count(command, "--gaps", "NUMBER", "minimum number of heartbeat gaps to measure",
+  add_count(command, "--gaps", "NUMBER",
+            "minimum number of gaps between consecutive heartbeats to measure",
             &session.heartbeat.least_gaps, {20, 10'000'000});
-  add_duration(
-      command, "--election-timeout",
-      "election timeout to test against; a heartbeat gap this long gives the verdict `at risk`",
-      &session.heartbeat.election_timeout);
+  add_duration(command, "--election-timeout",
+               "election timeout of your cluster; the verdict is `at risk` if no heartbeat arrives "
+               "for this long",
+               &session.heartbeat.election_timeout);
   command.flag("--no-contrast",
                "skip the comparison run in which heartbeats and snapshots share one connection",
                &session.no_contrast);
   command.option("--plot", "FILE",
-                 "write a chart of the heartbeat gap distributions to this SVG file", &session.plot,
+                 "write an SVG chart of the times between heartbeats to this file", &session.plot,
                  tool::Hint::kFile);
   command.example("Test etcd while it receives a 1 GiB snapshot, and chart the result:",
                   "peerbench heartbeat --against etcd --during-snapshot 1GiB --plot gaps.svg");

@@ -38,29 +38,34 @@ int run_mix(Session& session, tool::Console& console) {
 }  // namespace
 
 void add_mix(tool::Command& root, Session& session) {
-  tool::Command& command =
-      root.command("mix", "load all channels concurrently, with message sizes from a profile");
+  tool::Command& command = root.command("mix",
+                                        "generate load on all peer channels at the same time, with "
+                                        "configurable message rates and sizes");
   command
       .describe(
           "Generates open-loop load: each message is sent at its scheduled time, even if earlier "
           "messages are still in flight. The profile is a JSON file. With --profile recorded, the "
-          "message sizes come from the entries of a WAL instead. The WAL is only read, so its "
-          "member may be running.")
+          "message sizes come from the entries of a WAL instead. peerbench only reads the WAL, so "
+          "the member can keep running.")
       .describe(
           "Example profile: {\"heartbeats_per_second\": 10, \"appends_per_second\": 1000, "
           "\"posts_per_second\": 0, \"append_sizes\": [{\"bytes\": 256, \"weight\": 9}, "
           "{\"bytes\": 65536, \"weight\": 1}]}.")
       .describe("The report states whether latency was steady or still warming up.");
   add_rig(command, session);
-  command.option("--profile", "FILE|recorded",
-                 "JSON file with message rates and sizes, or `recorded` to take the sizes from the "
-                 "WAL in --data-dir (default: 1000 appends of 256 bytes per second)",
-                 &session.profile, tool::Hint::kFile);
+  command.option(
+      "--profile", "FILE|recorded",
+      "JSON file that sets the message rates and sizes; the value `recorded` takes the sizes from "
+      "the WAL in --data-dir instead (default: 1000 appends of 256 bytes per second)",
+      &session.profile, tool::Hint::kFile);
   command.option("--data-dir", "DIR",
-                 "data, member or WAL directory that --profile recorded reads entry sizes from",
+                 "with `--profile recorded`, take the message sizes from the WAL in this data "
+                 "directory or WAL directory",
                  &session.wal_dir, tool::Hint::kFolder);
-  add_rate(command, "--rate", "appends per second (default: the rate in the profile)",
-           &session.mix.rate, "");
+  add_rate(
+      command, "--rate",
+      "number of Raft append messages to send per second (default: the rate that --profile sets)",
+      &session.mix.rate, "");
   add_duration(command, "--duration", "how long to measure", &session.mix.duration);
   add_duration(command, "--warm-up", "how long to generate load before measurement starts",
                &session.mix.warm_up);

@@ -50,19 +50,25 @@ Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session) {
 
 void add_rig(tool::Command& command, Session& session) {
   command.flag("--self",
-               "send to a built-in receiver on loopback that stores no data (the default)",
+               "measure a receiver that is built into peerbench, runs on loopback and stores no "
+               "data; this is the default",
                &session.self);
   command.option("--against", "PROGRAM",
-                 "start this server program (etcd or Truss's member) in a temporary directory and "
-                 "measure it; peerbench acts as the cluster's only other voter",
+                 "start this server program (etcd or Truss's `member`) with a temporary data "
+                 "directory and measure it; peerbench forms a two-member cluster with the server",
                  &session.rig.program, tool::Hint::kFile);
   command.option("--temp-dir", "DIR",
-                 "where to create the temporary directory for --against (default: $TMPDIR or /tmp)",
+                 "where to create the temporary data directory of the server that --against starts "
+                 "(default: $TMPDIR or /tmp)",
                  &session.rig.temp_dir, tool::Hint::kFolder);
-  command.flag("--keep", "do not delete the temporary directory of --against after the run",
-               &session.rig.keep);
-  command.flag("--tls", "use TLS between peerbench and the receiver that it starts",
-               &session.rig.tls);
+  command.flag(
+      "--keep",
+      "after the run, keep the temporary data directory of the server that --against starts",
+      &session.rig.keep);
+  command.flag(
+      "--tls",
+      "use TLS for the connections to the built-in receiver or to the server that --against starts",
+      &session.rig.tls);
   add_bytes(
       command, "--snapshot-rate",
       "maximum snapshot transfer rate, in bytes per second, such as 50MiB (default: unlimited)",

@@ -15,12 +15,10 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   root.describe(
       "walctl works on the data directories of Truss and of etcd 3.4 to 3.7. DIR may be a data "
       "directory, its member directory, or a directory of WAL segments. Only repair, remember and "
-      "migrate "
-      "modify files. The other commands take no lock and write nothing, so you can use them on a "
-      "running "
-      "member, although their output may then be slightly out of date. Except for log -f, they "
-      "report "
-      "the running member's process on standard error.");
+      "migrate modify files. The other commands take no lock and write nothing, so you can use "
+      "them on a running member, although their output may then be slightly out of date. If the "
+      "member is running, every command except `log -f` names the member's process on standard "
+      "error.");
   root.example("Find out why a member does not start, and whether data is lost:",
                "walctl fsck /var/lib/etcd/default")
       .example("Follow writes as they happen:", "walctl log -f /var/lib/etcd/default");

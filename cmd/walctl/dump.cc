@@ -152,7 +152,8 @@ void add_dump(tool::Command& root, Session& session) {
   root.command("dump", "print the WAL entries as decoded operations")
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
-      .option("--start-snap", "NAME", "start after the index of the .snap file with this name",
+      .option("--start-snap", "NAME",
+              "print only the entries that follow this snapshot; NAME is the name of a .snap file",
               &options->start_snap)
       .option("--start-index", "N", "start at the entry with index N instead of the first entry",
               &options->start_index)
@@ -166,8 +167,8 @@ void add_dump(tool::Command& root, Session& session) {
               "IRRLeaseRevoke, IRRLeaseCheckpoint (default Normal,ConfigChange)",
               &options->entry_types)
       .option("--stream-decoder", "PROGRAM",
-              "decode entries with PROGRAM, which reads each entry as a line of hexadecimal digits "
-              "and prints a STATUS|DATA line",
+              "decode entries with an external program. PROGRAM receives each entry as one line of "
+              "hexadecimal digits, and must respond with one line in the form STATUS|DATA",
               &options->decoder)
       .flag("--fields", "print the protobuf fields of each request, as etcd-dump-logs does",
             &options->fields)

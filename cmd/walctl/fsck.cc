@@ -193,22 +193,18 @@ void add_fsck(tool::Command& root, Session& session) {
                    tool::Hint::kFolder);
   command
       .describe(
-          "Checks the WAL, the .snap files and the database together, in the way that etcd opens "
-          "them. "
-          "It reads past any corruption in the WAL, reads the whole database, compares the two, "
-          "and "
-          "prints one verdict. A WAL that was truncated exactly at a record boundary is reported "
-          "as CLEAN, "
-          "unless another file shows that entries are missing.")
+          "Checks the WAL, the .snap files and the database together, as etcd does at startup. The "
+          "command reads the whole WAL, even past corrupt records, compares the WAL with the "
+          "database, and prints one verdict. A WAL that was truncated exactly at a record boundary "
+          "is reported as CLEAN, unless another file shows that entries are missing.")
       .exit_code(0, "CLEAN: nothing is corrupt or missing, and the member can start")
       .exit_code(10,
                  "SAFE-TRIM: a file is corrupt or the member cannot start, but no entry known to "
                  "be committed "
                  "or synced is lost; run walctl repair")
-      .exit_code(
-          11,
-          "COVERED: committed entries are missing from the WAL, but the database has applied them; "
-          "run walctl repair")
+      .exit_code(11,
+                 "COVERED: committed entries are missing from the WAL, but the database already "
+                 "contains their changes; run walctl repair")
       .exit_code(12, "LOST: committed or synced entries are lost")
       .exit_code(13,
                  "UNKNOWN: the files do not show whether data is lost, or the database, WAL and "

@@ -261,10 +261,10 @@ void add_history(tool::Command& root, Session& session) {
               "start at the entry that created revision REV; requires the member's database",
               &options->from_revision)
       .option("--from-index", "N", "start at the entry with index N", &options->from_index)
-      .flag("--reads", "also print range requests that are recorded in the WAL", &options->reads)
+      .flag("--reads", "also print read (range) requests, if the WAL contains any", &options->reads)
       .flag("-f,--follow",
-            "keep printing entries as they are appended; starts at the newest segment unless "
-            "--from or --from-index is set",
+            "keep printing new entries as the member writes them; the output starts at the newest "
+            "WAL file unless --from or --from-index is set",
             &options->follow)
       .flag("--redact", tool::kRedactHelp, &options->redact)
       .example("Show the writes under a prefix:",
@@ -293,7 +293,7 @@ void add_history(tool::Command& root, Session& session) {
         return session.run(console, [&] { return history(session, *one, console); });
       });
   auto most = std::make_shared<TopOptions>();
-  root.command("top", "summarize writes by prefix, key, operation or user, from the WAL or live")
+  root.command("top", "summarize past or live writes by prefix, key, operation or user")
       .describe(
           "By default, top summarizes the whole WAL. With --for, it watches a running member and "
           "counts "
@@ -305,8 +305,8 @@ void add_history(tool::Command& root, Session& session) {
               {"prefix", "key", "operation", "user"})
       .option("-n,--limit", "N", "print at most N rows", &most->limit)
       .option("--for", "SECONDS",
-              "watch a running member for this many seconds and count only new writes; 0 "
-              "summarizes the existing WAL",
+              "watch a running member for this many seconds and count only new writes; the "
+              "default, 0, summarizes the writes that are already in the WAL",
               &most->seconds)
       .example("Show the ten prefixes with the most bytes written:",
                "walctl top -n 10 /var/lib/etcd/default")

@@ -57,17 +57,14 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
 
 void add_repair(tool::Command& root, Session& session) {
   auto options = std::make_shared<RepairOptions>();
-  root.command("repair", "repair a data directory when that loses no committed data")
+  root.command("repair", "repair a data directory, if the repair loses no committed data")
       .describe(
           "Stop the member first. If only the end of the WAL is corrupt, repair copies the last "
-          "segment "
-          "and then truncates it. If the corruption is earlier in the WAL, or etcd cannot start on "
-          "the .snap "
-          "files or the database, repair replaces the WAL with a new one built from the valid "
-          "entries. It also "
-          "corrects a wrong member list in the database. Everything that it replaces is kept under "
-          "a name "
-          "that contains .broken. If the fsck verdict is LOST or UNKNOWN, repair changes nothing.")
+          "segment and then truncates it. If the corruption is earlier in the WAL, or etcd cannot "
+          "start on the .snap files or the database, repair replaces the WAL with a new one built "
+          "from the valid entries. The command also corrects a wrong member list in the database. "
+          "Every replaced file is kept, with .broken added to its name. If the fsck verdict is "
+          "LOST or UNKNOWN, repair changes nothing.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
       .flag("-n,--dry-run", "print the repair steps without changing any file", &options->dry_run)
       .example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")

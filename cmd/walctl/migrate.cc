@@ -35,10 +35,11 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
   TRUSS_ASSIGN(const auto evidence, session.gather(options.dir, console));
   TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, where, evidence, minor));
   if (plan.too_new != raft::Index(0) && !options.force) {
-    return fail(Code::kFailedPrecondition,
-                "WAL entry " + std::to_string(plan.too_new.value()) +
-                    " requires an etcd release newer than " + release(minor) +
-                    ": run the member until it takes a snapshot, or use --force");
+    return fail(
+        Code::kFailedPrecondition,
+        "WAL entry " + std::to_string(plan.too_new.value()) +
+            " requires an etcd release newer than " + release(minor) +
+            ": run the member until it takes a snapshot that covers this entry, or use --force");
   }
   const waltool::MemberDrift drift = waltool::member_drift(evidence);
   if (!drift.empty() && !options.dry_run) {

@@ -156,12 +156,9 @@ void add_remember(tool::Command& root, Session& session) {
           "all WAL entries are kept, including uncommitted entries.")
       .describe(
           "The cluster ID and all member IDs change, so members of the old cluster cannot join the "
-          "new one. "
-          "Only copies of the same directory get the same cluster ID. Members created from "
-          "different "
-          "directories reject each other; in that case, start one of them and add the others as "
-          "empty "
-          "members with etcdctl member add.")
+          "new one. Only copies of the same directory get the same cluster ID. Members created "
+          "from different directories reject each other. If that happens, start only one member, "
+          "and add the others with empty data directories by using etcdctl member add.")
       .describe(
           "The old WAL is kept next to the new one. Until a member starts, you can revert the "
           "change with "
@@ -172,14 +169,16 @@ void add_remember(tool::Command& root, Session& session) {
       .option("--members", "NAME=URL,...", "names and peer URLs of all members of the new cluster",
               &options->members)
       .option("--name", "NAME",
-              "name of the member that this directory becomes; required if --members lists more "
-              "than one",
+              "name of the member that will use this data directory; required if --members lists "
+              "more than one member",
               &options->name)
       .option("--cluster-token", "TEXT",
-              "extra text from which the new cluster and member IDs are derived; use the same "
-              "value on every copy",
+              "token that is used to generate the IDs of the new cluster and its members; use the "
+              "same token for every member",
               &options->token)
-      .option("--undo", "FILE", "revert an earlier run, using the remember.undo file that it wrote",
+      .option("--undo", "FILE",
+              "revert an earlier `walctl remember`; FILE is the member/remember.undo file in the "
+              "data directory",
               &options->undo, tool::Hint::kFile)
       .flag("-n,--dry-run",
             "print the steps of the membership change without changing any file; cannot "

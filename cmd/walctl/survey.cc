@@ -103,17 +103,13 @@ void add_survey(tool::Command& root, Session& session) {
   root.command("survey",
                "rank members' data directories to choose one for recovery after quorum loss")
       .describe(
-          "Compares the WALs entry by entry and lists the best directory first. If the WALs "
-          "diverge, "
-          "for example after --force-new-cluster on one member, those whose entries a majority "
-          "committed "
-          "rank first. Otherwise the term of the last entry decides, followed by its index. For "
-          "each "
-          "directory, survey reports what you lose by choosing it, and names the affected keys if "
-          "the WALs "
-          "diverge. It also compares the databases, because members that were restored from "
-          "different "
-          "backups can have identical WALs.")
+          "Compares the WALs entry by entry and lists the best directory first. WALs can diverge, "
+          "for example after --force-new-cluster on one member. In that case, directories whose "
+          "entries were committed by a majority rank first. Otherwise, directories are ranked by "
+          "the term of their last entry, and then by its index. For each directory, survey reports "
+          "what you lose by choosing it, and names the affected keys if the WALs diverge. It also "
+          "compares the databases, because members that were restored from different backups can "
+          "have identical WALs.")
       .arguments("DIR", "data directories of members of the same cluster", dirs.get(), 1,
                  tool::Hint::kFolder)
       .example("Compare a surviving member with a directory rescued from another machine:",

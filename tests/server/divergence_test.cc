@@ -106,7 +106,9 @@ bool found(PeerCluster& cluster, raft::NodeId member, std::uint64_t keys) {
 bool logged(PeerCluster& cluster, raft::NodeId member, const std::string& key) {
   const auto lines = cluster[cluster.leader()].logger().lines();
   return std::any_of(lines.begin(), lines.end(), [&](const std::string& line) {
-    return line.find("a member differs from the majority on some keys") != std::string::npos &&
+    return line.find(
+               "a member stores different data than the majority of the members for some keys") !=
+               std::string::npos &&
            line.find(id_text(member)) != std::string::npos && line.find(key) != std::string::npos;
   });
 }

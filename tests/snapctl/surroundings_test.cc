@@ -143,7 +143,7 @@ TEST_CASE_FIXTURE(Surroundings, "restore and cut keep another run's partial outp
     REQUIRE(make_dirs(posix, parent_path(half_db)));
     for (const auto& path : {half_db, half_cut}) snaptool_test::write_file(path, "half");
     CHECK(restore_with({"--data-dir", dir / "data"}) == tool::kRefused);
-    CHECK_MESSAGE(says("another process is creating it"), said);
+    CHECK_MESSAGE(says("another process is creating this path"), said);
     CHECK(type(posix, {"cut", db, dir / "cut"}) == tool::kRefused);
     for (const auto& path : {half_db, half_cut}) CHECK(read_file(posix, path).value() == "half");
   }

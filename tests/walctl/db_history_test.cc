@@ -67,6 +67,6 @@ TEST_CASE("fsck: detects missing revisions in a database whose pages are all val
   SUBCASE("at the end, where only the WAL reveals the gap") {
     member.lose({70, 71});
     CHECK(member.examined().db_error.starts_with(
-        "the database has applied entry 74 but does not contain its put"));
+        "the database has applied entry 74 but does not contain the value that the entry wrote"));
   }
 }

@@ -71,9 +71,10 @@ Result<> set_auto_compaction(Settings& s, server::Config& config) {
   if (count == 0) return {};
   if (!periodic && !parse_go_int(retention)) {
     s.warnings.push_back(
-        {"--auto-compaction-retention is a duration, but --auto-compaction-mode=revision treats "
-         "its nanoseconds as a number of revisions, so almost nothing will be compacted; give a "
-         "number of revisions or use --auto-compaction-mode=periodic",
+        {"--auto-compaction-retention is a duration, but --auto-compaction-mode=revision expects a "
+         "number of revisions. The duration is read as one revision per nanosecond, so almost "
+         "nothing will be compacted; give a number of revisions or use "
+         "--auto-compaction-mode=periodic",
          "auto-compaction-retention", std::to_string(count)});
   }
   config.auto_compaction =

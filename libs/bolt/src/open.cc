@@ -56,7 +56,8 @@ Result<> Database::await_file() {
 Result<> Database::choose_state(MetaChoice& choice) const {
   if (options_.txid == 0 || choice.meta.txid == options_.txid) return {};
   if (!choice.other_valid || choice.other.txid != options_.txid || !options_.read_only) {
-    return fail(Code::kNotFound, "bolt " + path_ + ": neither meta page belongs to transaction " +
+    return fail(Code::kNotFound, "bolt " + path_ +
+                                     ": neither of the two meta pages records transaction " +
                                      std::to_string(options_.txid));
   }
   choice.meta = choice.other;

@@ -84,10 +84,11 @@ Result<> Bucket::Impl::join(Node& branch, std::uint32_t first, std::uint32_t cou
 
 Result<> Bucket::Impl::merge(Node& into, Node& from) {
   if (into.leaf != from.leaf) {
-    return fail(Code::kCorruption, "bolt " + *tx.view.path +
-                                       ": a leaf and a branch are siblings (pages " +
-                                       std::to_string(into.pages.first) + " and " +
-                                       std::to_string(from.pages.first) + ")");
+    return fail(
+        Code::kCorruption,
+        "bolt " + *tx.view.path +
+            ": the tree is corrupt: a leaf page and a branch page have the same parent (pages " +
+            std::to_string(into.pages.first) + " and " + std::to_string(from.pages.first) + ")");
   }
   into.append(tx.writer->objects, from.all());
   return tx.free(from.pages);

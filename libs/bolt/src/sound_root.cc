@@ -118,7 +118,9 @@ Result<SoundRoot> take_older(const Roots& roots, const std::string& path, unsign
   walk.observe(&untouched);
   walk.tree(roots.older->root);
   if (!untouched.intact())
-    return fail(Code::kCorruption, "a later transaction overwrote pages of the older root");
+    return fail(Code::kCorruption,
+                "cannot roll back to the previous transaction, because a later transaction "
+                "overwrote some of its pages");
   SoundRoot out{*roots.older, 1 - roots.slot, true, {}, nullptr};
   TRUSS_ASSIGN(out.pages, pages_of(view, out.meta, threads));
   return out;

@@ -121,8 +121,10 @@ void PageWalk::page(const Part& part) {
   if (!view_.load(part.root, page)) return lost_page(view_.explain(part.root), part);
   if (part.depth > kMaxWalkDepth) {
     return lost_page(
-        view_.corrupt(page.data, "more than " + std::to_string(kMaxWalkDepth) +
-                                     " levels above this page, so the pages form a cycle"),
+        view_.corrupt(
+            page.data,
+            "more than " + std::to_string(kMaxWalkDepth) +
+                " tree levels are above this page, so the page references must form a cycle"),
         part);
   }
   if (!seen_.insert({part.root, std::uint64_t{page.overflow()} + 1})) {

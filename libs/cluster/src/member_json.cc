@@ -101,7 +101,8 @@ Result<MemberContext> parse_member_json(std::string_view json) {
   if (read_member(document, out.member) && read_flag(document, "isPromote", out.is_promote)) {
     return out;
   }
-  return bad_json(json, "not an object, or a field is missing or of the wrong type");
+  return bad_json(json,
+                  "the value is not a JSON object, or a field is missing or has the wrong type");
 }
 
 std::string members_json(const std::vector<Member>& members) {
@@ -134,7 +135,7 @@ Result<PublishedAttributes> parse_attributes_json(std::string_view json) {
       read_strings(document, "clientURLs", out.client_urls)) {
     return out;
   }
-  return bad_json(json, "not an object, or a field is of the wrong type");
+  return bad_json(json, "the value is not a JSON object, or a field has the wrong type");
 }
 
 std::string raft_attributes_json(const Member& member) {

@@ -9,8 +9,8 @@ Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options
   const Result<> locked = (*file)->try_lock(kind, true);
   if (locked || locked.error().code != Code::kUnavailable) return file;
   return fail(Code::kFailedPrecondition, path +
-                                             ": another process is creating it; wait for that "
-                                             "process to finish, or choose another path");
+                                             ": another process is creating this path; wait for "
+                                             "that process to finish, or choose another path");
 }
 
 }  // namespace

@@ -52,7 +52,8 @@ Result<> SnapshotInbox::replace(const SnapshotHead& head) {
 
 Result<> SnapshotInbox::check(Turn turn) const {
   if (now_ && now_->turn == turn && now_->stage == Stage::kComing) return {};
-  return fail(Code::kAborted, "another snapshot transfer has replaced this one");
+  return fail(Code::kAborted,
+              "this snapshot transfer was canceled because another transfer has started");
 }
 
 Result<> SnapshotInbox::write(Turn turn, ByteView chunk) {

@@ -24,7 +24,9 @@ Result<SharedBytes> read_piece(SnapshotSource& source, SnapshotUpload::Form form
     if (prefix > 0) write_chunk_prefix({to + prefix, size}, to);
   });
   if (!got) return Unexpected(got.error());
-  if (*got != size) return fail(Code::kDataLoss, "the database is shorter than its announced size");
+  if (*got != size)
+    return fail(Code::kDataLoss,
+                "the database snapshot ended before the size that was announced to the peer");
   return piece;
 }
 

@@ -149,7 +149,9 @@ Result<> Replay::add_snapshot(const LogReader& reader, ByteView data) {
 ReadResult Replay::finish(const LogReader& reader) {
   const Place end = reader.end();
   for (const Place& place : reader.early_ends()) {
-    note(reader, place, "a zero length field ends the segment before the end of its file");
+    note(reader, place,
+         "a record length of zero marks the end of the segment, but the file continues after that "
+         "point");
   }
   const raft::Index last = from_.index + result_.entries.size();
   if (result_.hard_state.commit > last) {

@@ -80,7 +80,7 @@ CASES = {
 # What copying, file transfers and full disks do to a member's files.
 COPYING_CASES = {
     "empty-only-segment": Case("full", lambda d, _: d.wal.write_bytes(b""), "UNKNOWN", "no METADATA record is readable"),
-    "empty-newest-segment": Case("segmented", lambda d, _: d.wal.write_bytes(b""), "UNKNOWN", "has lost its header"),
+    "empty-newest-segment": Case("segmented", lambda d, _: d.wal.write_bytes(b""), "UNKNOWN", "header of the last WAL segment is missing"),
     "bytes-inserted-in-wal": Case("full", lambda d, _: edit(d.wal, lambda rest: b"xyz" + rest, 5000), "COVERED"),
     # The metadata record is spared, because its random IDs contain a newline only by chance.
     "wal-copied-as-text": Case("full", lambda d, _: edit(d.wal, lambda rest: re.sub(rb"\r*\n", b"\r\n", rest) + b"\r", d.offset_of(1)), "COVERED"),

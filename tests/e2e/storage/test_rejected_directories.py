@@ -70,7 +70,7 @@ def test_a_directory_that_another_process_is_creating(lab):
     lock = os.open(lab.dir / "data/member/wal.tmp", os.O_RDONLY)
     lab.defer(os.close, lock)
     fcntl.flock(lock, fcntl.LOCK_EX)
-    assert_rejected(lab, lab.dir / "data", r"wal\.tmp: another process is creating it")
+    assert_rejected(lab, lab.dir / "data", r"wal\.tmp: another process is creating this path")
 
 
 def test_a_directory_of_a_newer_level(lab):

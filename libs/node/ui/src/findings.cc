@@ -87,9 +87,9 @@ void add_alarms(const Overview& now, std::vector<Finding>& out) {
            "The consistency check suspects the data of member " +
                shortened(alarm.member, kNameBytes) +
                ". The leader's log messages have the details.",
-           "Stop that member and keep a copy of its data directory, in case it is the correct one. "
-           "Then remove it from the cluster, add it again with an empty data "
-           "directory, then disarm the alarm. Keep the old data directory for analysis.",
+           "Stop that member and keep a copy of its data directory, in case its data turns out to "
+           "be correct. Remove the member from the cluster and add it again with an empty data "
+           "directory. Then disarm the alarm.",
            {etcdctl(now, "endpoint hashkv"), etcdctl(now, "alarm disarm")}});
     } else {
       out.push_back(

@@ -61,8 +61,8 @@ Result<std::uint64_t> move_bucket(const Image& image, bolt::Tx& tx, const Bucket
   const auto [from_end, to_end] = std::ranges::mismatch(move.from, move.to);
   if (from_end == move.from.end() || (!move.to.empty() && to_end == move.to.end()))
     return fail(Code::kInvalidArgument,
-                "cannot move a bucket when the source or destination contains the other: move it "
-                "to a temporary name first");
+                "cannot move the bucket, because the source and the destination are nested in one "
+                "another: move the bucket to a temporary name first");
   TRUSS_TRY(bolt::reachable_pages(image.view(), image.meta()));  // rejects cyclic buckets
   TRUSS_ASSIGN(const FoundBucket from, find_bucket(image, move.from));
   TRUSS_ASSIGN(bolt::Bucket parent,

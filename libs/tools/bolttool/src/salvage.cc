@@ -66,7 +66,9 @@ Result<> Salvager::top_level() {
 
 Result<> Salvager::tree(std::uint64_t id, const Place& place) {
   if (is_misplaced(id, place)) {
-    note(id, "the page may not belong at this position in the tree; treated as an orphan page");
+    note(id,
+         "the page may not belong at this position in the tree, so salvage treated it as an "
+         "unreferenced page");
     return gap(id, place);
   }
   bolt::PageRef page;
@@ -80,7 +82,9 @@ Result<> Salvager::tree(std::uint64_t id, const Place& place) {
   }
   if (page.leaf && options_.stale && !in_lost_found_ && top_.source == TopLevel::Source::kNewest &&
       orphans_.listed_free(id) && orphans_.misses(place.bounds, place.kind)) {
-    note(id, "the page is referenced but also listed as free; treated as a stale copy");
+    note(id,
+         "the page is referenced but also listed as free, so salvage treated its contents as "
+         "outdated");
     return gap(id, place);
   }
   ++report_.sound_pages;
@@ -219,7 +223,9 @@ Result<> Salvager::damaged_branch(std::uint64_t id, const bolt::PageRef& branch,
     return gap(id, place);
   }
   ++report_.mended_pages;
-  note(id, "corrupt branch page: its children were placed by their own keys");
+  note(id,
+       "corrupt branch page: salvage used the keys in its child pages to determine where those "
+       "pages belong");
   for (std::uint32_t i = 0; i < branch.count; ++i) {
     TRUSS_TRY(tree(branch.child(i), {place.outer, pages_.around(branch, i, place.outer),
                                      place.depth + 1, place.kind}));
@@ -237,7 +243,7 @@ void note_lost_meta(const Image& image, SalvageReport& report) {
   report.end_unknown = true;
   report.notes.push_back({other, "",
                           "meta page: " + image.metas()[other].fault +
-                              "; boltctl read the state of transaction " +
+                              "; boltctl read the database as of transaction " +
                               std::to_string(image.meta().txid) + ", which may not be the latest"});
 }
 

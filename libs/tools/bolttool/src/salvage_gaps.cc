@@ -91,12 +91,15 @@ Result<> Salvager::gap(std::uint64_t id, const Place& place) {
   if (found.pairs.empty()) {
     ++report_.open_gaps;
     if (options_.stale)
-      note(id, "no orphan page provably belongs in the gap, so the gap was left unfilled");
+      note(id,
+           "the keys of this page were not recovered, because no unreferenced page could be "
+           "matched to it");
     return {};
   }
-  note(id, "gap filled with " + std::to_string(found.pairs.size()) + " pairs from " +
-               std::to_string(found.pages) + " pages of this bucket; " +
-               std::to_string(found.conflicts) + " keys had conflicting values");
+  note(id, "replaced the missing keys with " + std::to_string(found.pairs.size()) +
+               " key-value pairs from " + std::to_string(found.pages) +
+               " unreferenced pages of this bucket; " + std::to_string(found.conflicts) +
+               " keys had conflicting values");
   return fill(found, id);
 }
 

@@ -77,11 +77,11 @@ Result<> copy_page(const Image& image, File& file, std::uint64_t from, std::uint
       std::uint64_t{load_le<std::uint32_t>(image.page_bytes(from) + 12)} + 1;
   const bool overlap = from < to + pages && to < from + pages;
   if (pages > image.file_pages() - std::max(from, to) || overlap) {
-    return refuse(
-        image, Code::kInvalidArgument,
-        "page " + std::to_string(from) + " has " + std::to_string(pages - 1) +
-            " overflow pages, so a copy would overlap it or pass the end of the file at page " +
-            std::to_string(to));
+    return refuse(image, Code::kInvalidArgument,
+                  "page " + std::to_string(from) + " has " + std::to_string(pages - 1) +
+                      " overflow pages, so the copy would overlap the source pages or extend past "
+                      "the end of the file if it started at page " +
+                      std::to_string(to));
   }
   std::string bytes(image.page_bytes(from), pages * image.page_size());
   store_le(bytes.data(), to);

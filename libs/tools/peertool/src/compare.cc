@@ -103,9 +103,9 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
                                     [&](const Series& s) { return s.name == before.name; });
     if (after == later.series.end() || before.latency.count == 0) continue;
     if (!before.steady || !after->steady) {
-      out.notes.push_back(
-          before.name +
-          ": at least one run was not steady; measure for longer, or on a less busy machine");
+      out.notes.push_back(before.name +
+                          ": latency was not stable in at least one of the two runs; measure for "
+                          "longer, or on a less busy machine");
     }
     for (const Quantile& q : kQuantiles) out.differences.push_back(difference(before, *after, q));
   }

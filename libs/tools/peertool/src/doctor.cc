@@ -268,17 +268,20 @@ void set_intervals(const Findings& findings, Diagnosis& out) {
 std::vector<std::string> left_out(const Findings& findings) {
   std::vector<std::string> out;
   if (!findings.disk)
-    out.push_back("the disk was not tested: use --data-dir to name a directory on it");
+    out.push_back(
+        "the disk was not tested: set --data-dir to a directory on the disk that holds the WAL");
   if (findings.peers.empty()) {
     out.push_back(
-        "network, clocks, apply and channels were not checked: use --peers to list the other "
-        "members");
+        "the network, clocks, apply latency and peer channels were not checked: use --peers to "
+        "list the other members");
   } else if (findings.members.empty()) {
-    out.push_back("apply and channels were not checked: no peer returned the member list");
+    out.push_back(
+        "apply latency and peer channels were not checked: no peer returned the member list");
   }
   for (const MemberFindings& member : findings.members) {
     if (member.error.empty()) continue;
-    out.push_back("apply and channels of " + member.name + " were not checked: " + member.error);
+    out.push_back("apply latency and peer channels of " + member.name +
+                  " were not checked: " + member.error);
   }
   return out;
 }

@@ -190,7 +190,9 @@ class MemberRig final : public DrivingRig {
     return ask<Members>([this](auto done) {
       queries_.members(target_url_, 1s, [done](Result<Members> got) {
         if (got && got->members.size() < 2)
-          got = fail(Code::kUnavailable, "the member list is not complete yet");
+          got = fail(Code::kUnavailable,
+                     "the server that --against started does not list both itself and peerbench as "
+                     "cluster members yet");
         done(std::move(got));
       });
     });
@@ -206,9 +208,9 @@ class MemberRig final : public DrivingRig {
       if (member.peer_urls == std::vector<std::string>{target_url_}) target_ = member.id;
     }
     if (self_ != raft::kNoNode && target_ != raft::kNoNode) return {};
-    return fail(Code::kUnavailable,
-                options_.program +
-                    ": the member list does not match the --initial-cluster that peerbench passed");
+    return fail(Code::kUnavailable, options_.program +
+                                        ": this server's member list does not match the "
+                                        "--initial-cluster that peerbench passed");
   }
 
   void start_transports(cluster::ClusterId cluster) {
@@ -248,10 +250,10 @@ class MemberRig final : public DrivingRig {
     }
     if (stopped()) return won.set_value(fail(Code::kCanceled, "interrupted"));
     if (clock_.now() > until) {
-      return won.set_value(
-          fail(Code::kUnavailable, options_.program + " at " + target_url_ +
-                                       " did not accept peerbench as its leader in time: it "
-                                       "granted no vote or opened no stream"));
+      return won.set_value(fail(Code::kUnavailable,
+                                options_.program + " at " + target_url_ +
+                                    " did not accept peerbench as its leader in time: the server "
+                                    "did not vote for peerbench or did not open its peer streams"));
     }
     if (!leader_->leads() && clock_.now() >= next_campaign_) {
       next_campaign_ = clock_.now() + 1s;

@@ -180,10 +180,13 @@ constexpr std::uint64_t kMostCount = std::uint64_t{1} << 40;
 
 Result<> check(const Report& report) {
   if (report.series.size() > kMostSeries)
-    return fail(Code::kCorruption, "the report has too many series");
+    return fail(
+        Code::kCorruption,
+        "the report has too many latency distributions in its `series` field (the limit is 1000)");
   for (const Series& s : report.series) {
     if (s.batches.size() > kMostBatches) {
-      return fail(Code::kCorruption, "series `" + s.name + "` has too many batches");
+      return fail(Code::kCorruption, "latency distribution `" + s.name +
+                                         "` has too many batches of samples (the limit is 10000)");
     }
     std::uint64_t sum = 0;
     for (const Batch& batch : s.batches) {
@@ -193,8 +196,8 @@ Result<> check(const Report& report) {
         sum += good ? count : 0;
       }
       if (!good)
-        return fail(Code::kCorruption,
-                    "series `" + s.name + "` has a batch with invalid histogram data");
+        return fail(Code::kCorruption, "latency distribution `" + s.name +
+                                           "` has a batch with invalid histogram data");
     }
   }
   return {};

@@ -46,9 +46,10 @@ class Receiver final : public net::HttpResponseHandler {
     if (gaps_.count() >= wanted_) finish({});
   }
   void on_end(Result<> how) override {
-    finish(
-        how ? fail(Code::kUnavailable, "the shared connection of the comparison run closed early")
-            : std::move(how));
+    finish(how ? fail(Code::kUnavailable,
+                      "the comparison run failed: the connection that heartbeats and snapshots "
+                      "share closed early; use --no-contrast to skip this run")
+               : std::move(how));
   }
 
   std::future<Result<>> done() { return done_.get_future(); }
@@ -186,7 +187,8 @@ Result<GapMeter> measure_shared_connection(Runtime& runtime, std::uint64_t snaps
   receiving.stop();
   if (receiver->gaps().count() == 0)
     return fail(Code::kUnavailable,
-                "no heartbeat arrived on the shared connection of the comparison run");
+                "the comparison run failed: no heartbeat arrived on the connection that heartbeats "
+                "and snapshots share; use --no-contrast to skip this run");
   return receiver->gaps();
 }
 

@@ -23,11 +23,11 @@ struct Undriven {
 };
 constexpr Undriven kUndriven[] = {
     {"message",
-     "the member rejects unknown senders, and using a member's ID would replace that member's "
-     "stream"},
+     "the target accepts this stream only from cluster members, and posing as a member would "
+     "disconnect the real member"},
     {"msgapp",
-     "the member rejects unknown senders, and using a member's ID would replace that member's "
-     "stream"},
+     "the target accepts this stream only from cluster members, and posing as a member would "
+     "disconnect the real member"},
     {"pipeline", "any posted message would reach the member's raft state machine"},
     {"snapshot", "every POST would leave a file in the member's data directory"}};
 

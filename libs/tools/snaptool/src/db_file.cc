@@ -47,9 +47,9 @@ Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,
   const std::uint64_t image = hashed ? file_bytes - snap::kImageHashBytes : file_bytes;
   if (image % page_size == 0) return hashed;
   return fail(Code::kCorruption,
-              path + ": the file was truncated or appended to: its size, " +
+              path + ": the file is truncated or has extra bytes at its end: its size, " +
                   std::to_string(file_bytes) + " bytes, is not a whole number of " +
-                  std::to_string(page_size) + "-byte pages with or without a SHA-256 trailer (" +
+                  std::to_string(page_size) + "-byte pages, even allowing for a SHA-256 trailer (" +
                   std::to_string(file_bytes % kSectorBytes) + " bytes past a sector boundary)");
 }
 

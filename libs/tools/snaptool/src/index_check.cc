@@ -11,7 +11,9 @@ void IndexCheck::canonical(const Record& record, const schema::KeyValueView& kv)
   std::string own(schema::key_value_size(kv), '\0');
   schema::write_key_value(own.data(), kv);
   if (own != record.value)
-    say(record, "the record is not encoded as etcd encodes it, so HashKV would differ");
+    say(record,
+        "the record is not in etcd's standard encoding, so `etcdctl endpoint hashkv` would report "
+        "a different hash");
 }
 
 void IndexCheck::add(const Record& record) {

@@ -105,8 +105,8 @@ std::string without_trailing_slash(std::string path) {
 Result<> check_bump(const RestoreOptions& options) {
   if ((options.bump_revision > 0) != options.mark_compacted) {
     return fail(Code::kInvalidArgument,
-                "--bump-revision and --mark-compacted must be used together: a bumped revision is "
-                "safe for watchers only if the skipped revisions are marked as compacted");
+                "--bump-revision and --mark-compacted must be used together: otherwise, watchers "
+                "would not be told that the skipped revisions are missing");
   }
   if (options.bump_revision <= std::uint64_t{INT64_MAX} / 2) return {};
   return fail(Code::kInvalidArgument,

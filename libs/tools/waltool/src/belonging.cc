@@ -53,7 +53,7 @@ std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
   const raft::Index at = snap.mark.index;
   if (const auto term = committed_term(e, at); term && *term != snap.mark.term)
     return "the WAL has entry " + number(at) + " in term " + number(*term) +
-           ", which is not the snapshot's term";
+           ", but the snapshot records a different term for that entry";
   const IdSet ids = ids_in(snap.conf_state);
   if (const auto record = e.mark_members.find(at); record != e.mark_members.end())
     return ids == ids_in(record->second)

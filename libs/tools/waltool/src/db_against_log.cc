@@ -145,9 +145,9 @@ struct LogComparison {
           number(applied) + ", so the member would apply them a second time"};
     if (later.changes.empty() || has_served()) return LogFit{.unproved = !later.changes.empty()};
     return LogFit{
-        "the database is freshly restored but the WAL already has writes; unless the member "
-        "stopped "
-        "right after its first start on this database, it would apply them to the wrong data"};
+        "the database is freshly restored but the WAL already has writes. The member would apply "
+        "those writes to the wrong data, unless it wrote them itself during its first start on "
+        "this database"};
   }
 
   /// Returns false if the cluster started empty but has revisions that its entries cannot explain.
@@ -162,10 +162,10 @@ struct LogComparison {
     const Alignment found(log.changes, db, false);
     if (found.made.empty()) {
       const std::string lacks = "the database has applied entry " + number(found.stuck_at) +
-                                " but does not contain its put";
+                                " but does not contain the value that the entry wrote";
       const Alignment earlier(log.changes, db, true);
       if (db.revision > 1 && (earlier.most() == 0 || !accounts_for_all(log, earlier)))
-        return LogFit{lacks + ", and it contains other writes instead"};
+        return LogFit{lacks + ", and the database contains other writes instead"};
       return fail(Code::kCorruption, lacks + ": the changes after " + revision + " are missing");
     }
     if (!accounts_for_all(log, found))
@@ -177,7 +177,7 @@ struct LogComparison {
     if (contradiction == nullptr) return LogFit{.unproved = !log.changes.empty()};
     return LogFit{"no WAL entry created the database's " + revision + ", and entry " +
                   number(contradiction->index) +
-                  " was applied to different data than the database holds"};
+                  " was applied to data that differs from the data in this database"};
   }
 };
 

@@ -30,7 +30,7 @@ Result<> read_records(bolt::Tx& tx, std::int64_t compacted) {
     if (at.revision.main > next)
       return fail(Code::kCorruption,
                   revisions(next, at.revision.main - 1) +
-                      ": a stale page occupies the place of the missing records");
+                      ": the database file has an outdated page where their records should be");
     next = std::max(next, at.revision.main + 1);
     TRUSS_ASSIGN(pair, cursor.next());
   }

@@ -141,8 +141,9 @@ class Judge {
     out_.lost.push_back(lost);
     if (lost.first <= applied_ && has_state() && !members_known) {
       out_.why.push_back(text({lost.first, std::min(lost.last, applied_)}) +
-                         ": applied to the database, but the database's member list is incomplete "
-                         "and no .snap file covers this range");
+                         ": the database contains these changes, but the cluster membership cannot "
+                         "be recovered, because the database's member list is incomplete and no "
+                         ".snap file covers these entries");
     }
   }
 
@@ -161,12 +162,12 @@ class Judge {
           "unknown");
     } else if (last_segment_headless()) {
       unknown(
-          "the last segment has lost its header, which had been synced, so it may also have lost "
-          "entries");
+          "the header of the last WAL segment is missing although it had been synced, so the "
+          "segment may also have lost entries");
     } else if (gave_up) {
       unknown(
-          "the search for valid records after the corruption reached its limit, so more records "
-          "may exist");
+          "walctl reached its search limit while looking for valid records after the corrupt "
+          "region, so more records may exist");
     } else if (missing && e_.db_lost()) {
       unknown(std::string(e_.db_other ? "the database is unreadable" : "the database is corrupt") +
               ", and the WAL is not complete enough to rebuild it: " + e_.db_error);
@@ -200,12 +201,13 @@ class Judge {
                          " are committed, according to the " + out_.committed_by);
     if (e_.synced_through > out_.committed)
       out_.why.push_back("entries up to " + number(e_.synced_through) +
-                         " had been synced to disk, because a later write follows the corruption");
+                         " must have been synced to disk, because the WAL contains a later write "
+                         "after the corrupt region");
     for (const IndexRange& range : out_.covered)
-      out_.why.push_back(
-          text(range) +
-          ": missing from the WAL but present in the database, which has applied entries up to " +
-          number(applied_));
+      out_.why.push_back(text(range) +
+                         ": these changes are missing from the WAL but present in the database, "
+                         "which has applied entries up to " +
+                         number(applied_));
     for (const IndexRange& range : out_.lost) out_.why.push_back(text(range) + ": lost");
   }
 
@@ -328,17 +330,17 @@ class Judge {
           "the WAL may have been truncated exactly at a record boundary, which leaves no trace");
     for (const IndexRange& range : e_.entries.not_good({e_.entries.first(), e_.entries.last()})) {
       if (range.last <= out_.needed) continue;
-      out_.cannot_exclude.push_back(
-          text({std::max(range.first, out_.needed + 1), range.last}) +
-          ": corrupt, and possibly committed, although no file shows a commit");
+      out_.cannot_exclude.push_back(text({std::max(range.first, out_.needed + 1), range.last}) +
+                                    ": this part of the WAL is corrupt and may have been "
+                                    "committed, although no file records such a commit");
     }
     if (!e_.has_snap_dir)
       out_.cannot_exclude.push_back(
           "the WAL may not match its database: no database was found to compare it with");
     if (e_.db_unproved)
       out_.cannot_exclude.push_back(
-          "the database may come from a different cluster history: it contains none of the WAL's "
-          "writes");
+          "the database may come from a different cluster history: the database contains none of "
+          "the WAL's writes");
     if (e_.db_unsettled)
       out_.cannot_exclude.push_back(
           "the database may be corrupt: it changed during every attempt to check it");

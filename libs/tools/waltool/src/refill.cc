@@ -275,8 +275,8 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db)
   }
   if (log.auth || found.auth) {
     out.why_not =
-        "authentication is in use, so the effect of each WAL entry depends on the user's "
-        "permissions";
+        "authentication is in use, and boltctl cannot determine which of the requests in the WAL "
+        "were permitted";
     return out;
   }
   const std::string work = db + ".refilled";

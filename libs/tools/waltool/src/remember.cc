@@ -72,15 +72,16 @@ Result<> check_new(const wal::Identity& was, const NewCluster& cluster,
                    const schema::Membership& old) {
   if (was.cluster_id == cluster.id)
     return fail(Code::kInvalidArgument,
-                "the directory already belongs to cluster " + hex_id(cluster.id) +
-                    ": choose a different --cluster-token" + another_token());
+                "the new cluster would get the same ID as the current one (" + hex_id(cluster.id) +
+                    "); choose a different --cluster-token" + another_token());
   for (const cluster::Member& member : cluster.members) {
     const auto same = [&](const auto& m) { return m.id == member.id; };
     if (std::ranges::any_of(old.members, same) ||
         std::ranges::find(old.removed, member.id) != old.removed.end())
       return fail(Code::kInvalidArgument,
                   "member ID " + hex_id(member.id.value()) +
-                      " was used in the old cluster: choose a different --cluster-token" +
+                      " would be given to a new member, but the old cluster already used that ID; "
+                      "choose a different --cluster-token" +
                       another_token());
   }
   return {};
@@ -236,9 +237,9 @@ std::string undo_path(const DataDir& dir) {
 
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement) {
   if (judgement.repair.kind == RepairKind::kRefused)
-    return fail(Code::kFailedPrecondition, "cannot use this directory because its verdict is " +
-                                               verdict_name(judgement.verdict) +
-                                               ": run walctl fsck for details");
+    return fail(Code::kFailedPrecondition,
+                "cannot use this directory because its fsck verdict is " +
+                    verdict_name(judgement.verdict) + ": run walctl fsck for details");
   if (!evidence.db || evidence.db_lost() || evidence.db->consistent_index == 0)
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory because its database is missing, corrupt or has applied "
@@ -246,10 +247,10 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
   const Index applied(evidence.db->consistent_index);
   for (const Index received : evidence.received_dbs) {
     if (received > applied)
-      return fail(Code::kFailedPrecondition, "a database received from the leader at entry " +
-                                                 number(received) +
-                                                 " has not replaced the current database yet: "
-                                                 "start the member once, stop it and try again");
+      return fail(Code::kFailedPrecondition,
+                  "a database received from the leader at entry " + number(received) +
+                      " has not been installed yet: start the member once to install it, then stop "
+                      "the member and try again");
   }
   RememberPlan plan;
   if (judgement.applied) {
@@ -307,7 +308,8 @@ Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Pr
   if (exists(fs, undo_path(dir)))
     return fail(Code::kAlreadyExists,
                 undo_path(dir) +
-                    " exists from an earlier run: undo that run, or move the file away" +
+                    " was left by an earlier `walctl remember`: undo that run with --undo, or move "
+                    "the file away" +
                     tool::next_line({"walctl", "remember", "--undo", undo_path(dir),
                                      parent_path(undo_path(dir))}));
   TRUSS_CHECK(evidence.identity.has_value(), "a plan was made of this evidence");
@@ -334,9 +336,8 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
       if (facts.end_crc != undo.end_crc)
         return fail(Code::kFailedPrecondition,
                     dir.wal +
-                        ": cannot undo because a member has run on this directory and its changes "
-                        "would be lost; the old "
-                        "WAL is in " +
+                        ": cannot undo because a member has since run on this directory, and that "
+                        "member's writes would be lost; the old WAL is in " +
                         kept);
       TRUSS_TRY(rename_first(fs, dir.wal, kOpen, kSealed));
     }

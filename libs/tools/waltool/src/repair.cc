@@ -121,7 +121,7 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
       out.emplace_back("nothing to do");
       break;
     case RepairKind::kRefused:
-      out.push_back("cannot repair: the verdict is " + verdict_name(judgement.verdict));
+      out.push_back("cannot repair: the fsck verdict is " + verdict_name(judgement.verdict));
       break;
     case RepairKind::kTrim:
       out.push_back("copy " + evidence.segments.back().path + " to a name ending in .broken");

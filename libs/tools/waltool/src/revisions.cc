@@ -88,7 +88,8 @@ Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::i
       return fail(Code::kFailedPrecondition,
                   "revision " + std::to_string(now) +
                       " is compacted, so walctl cannot determine whether entry " +
-                      std::to_string(it->index.value()) + " created it: use --from-index" +
+                      std::to_string(it->index.value()) +
+                      " created that revision: use --from-index" +
                       tool::next_line({"walctl", "log", "--from-index",
                                        std::to_string(it->index.value()), dir.wal}));
     }

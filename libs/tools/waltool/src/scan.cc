@@ -48,8 +48,9 @@ void check_joint(std::size_t segment, const SegmentFacts& before, const SegmentF
   }
   if (!now.has_head) return;  // its own fault comes
   sense.hole();
-  Fault fault = at_head(FaultKind::kBrokenChain, segment,
-                        "the segment's CRC chain does not continue from the previous segment");
+  Fault fault =
+      at_head(FaultKind::kBrokenChain, segment,
+              "the segment's initial CRC does not match the final CRC of the previous segment");
   if (ended_early) {
     fault = at_head(FaultKind::kZeroFill, segment - 1,
                     "the end of a completed segment is overwritten with zeros");

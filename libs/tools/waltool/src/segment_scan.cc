@@ -220,7 +220,8 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
     TRUSS_ASSIGN(fault.kind, kind_of(shape, fault));
   }
   if (resume && resume->damaged_is_good) {
-    fault.detail += "; the next record confirms the data, so only the stored CRC is wrong";
+    fault.detail +=
+        "; the next record's CRC shows that the data is intact, so only the stored CRC is wrong";
     fault.suspects.clear();
   }
   report(fault);

@@ -67,7 +67,7 @@ std::string Sense::take_state(ByteView data) {
            number(last_);
   if (!hole_ && state->term == state_.term && state_.vote != raft::kNoNode &&
       state->vote != state_.vote)
-    return "a hard state casts a second vote in term " + number(state->term);
+    return "a hard state records a second, different vote in term " + number(state->term);
   state_ = *state;
   return {};
 }

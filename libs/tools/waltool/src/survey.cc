@@ -153,7 +153,8 @@ Result<> rank(std::vector<Survivor>& survivors) {
                  " holds: " + s.db_difference +
                  " (the members may have been restored from different backups)";
     if (s.unusable)
-      s.loses = "possibly any data: run walctl fsck to see what is wrong with this directory";
+      s.loses =
+          "an unknown amount of data: run walctl fsck to see what is wrong with this directory";
     if (s.loses.empty()) s.loses = "no entry that is known to be committed";
   }
   return {};

@@ -110,9 +110,9 @@ Error Applier::apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::
   if (!written && written.error().code == Code::kCorruption) return written.error();
   if (p_.store.current_revision() == before) return refusal;
   p_.logger.warn(
-      "applied the writes of a transaction whose range read failed; if an etcd member served the "
-      "client, that member did not apply them and now has different data; check with `etcdctl "
-      "endpoint hashkv --cluster`",
+      "applied the writes of a transaction whose range read failed. If the client sent the "
+      "transaction to an etcd member, that member skipped the writes and now has different data. "
+      "Compare the members with `etcdctl endpoint hashkv --cluster`",
       {{"revision", before + 1}, {"refusal", refusal.message}});
   return {
       Code::kUnknown,

@@ -71,7 +71,8 @@ Result<> NewcomerCheck::check_responses(const std::vector<std::string>& urls,
     if (problem.empty()) {
       member_.logger().warn(
           "adding a second voting member: the cluster accepts no writes until the new member is "
-          "running; if its peer URL is wrong, restart this member once with --force-new-cluster",
+          "running. If the new member's peer URL is wrong, restart the existing member once with "
+          "--force-new-cluster",
           {{"peer-urls", urls}});
       return {};
     }
@@ -83,12 +84,11 @@ Result<> NewcomerCheck::check_responses(const std::vector<std::string>& urls,
   const std::lock_guard lock(mutex_);
   refused_ = urls;
   refused_at_ = member_.clock().now();
-  return fail(Code::kFailedPrecondition,
-              "etcdserver: member not added, because its peer URL appears to be wrong and all "
-              "writes would block until the member runs: tried " +
-                  tried +
-                  "; correct the URL, add it with --learner, or repeat this request within ten "
-                  "minutes to add it anyway");
+  return fail(
+      Code::kFailedPrecondition,
+      "etcdserver: member not added, because its peer URL appears to be wrong: tried " + tried +
+          ". Adding an unreachable member would block all writes. Correct the URL, or add the "
+          "member with --learner. To skip this check, repeat the request within ten minutes");
 }
 
 }  // namespace truss::server

@@ -65,9 +65,10 @@ Result<> Reconfiguration::may_promote() const {
 Result<> Reconfiguration::require_started(bool satisfied, std::string_view request) const {
   if (satisfied) return {};
   const auto missing = ids_unless(voters_, [](const Member& m) { return m.started(); });
-  logger_.warn("rejecting member " + std::string(request) +
-                   " request; too few started voters would be left for a quorum",
-               {{"voters", std::uint64_t{voters_.size()}}, {"not-started", missing}});
+  logger_.warn(
+      "rejecting member " + std::string(request) +
+          " request; after the change, too few voting members would be running to form a quorum",
+      {{"voters", std::uint64_t{voters_.size()}}, {"not-started", missing}});
   return Unexpected(errors::member_not_enough_started());
 }
 

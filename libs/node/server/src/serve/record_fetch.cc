@@ -38,7 +38,7 @@ void log_replacement(Logger& logger, const StoredRecord& record) {
   if (!kv) return;  // the store never accepts an undecodable record
   std::string key;
   append_printable(key, kv->key.substr(0, cluster::StoredKey::kShownBytes));
-  logger.warn("repaired a stored value by replacing it with the majority's value",
+  logger.warn("repaired a stored value by replacing it with the value that most members have",
               {{"key", key}, {"revision", kv->mod_revision}});
 }
 
@@ -73,8 +73,8 @@ void RecordFetch::take(const std::vector<Result<StoredRecords>>& answers) {
 void RecordFetch::finish(const StoredRecords& agreed, Result<StoredRecords> taken) {
   if (taken && taken->records.empty()) {
     member_.logger().warn(
-        "did not replace records that a peer reported as wrong, because no majority has different "
-        "values",
+        "a peer reported that some of this member's records are wrong, but no majority of the "
+        "members agrees on other values, so the records were left unchanged",
         {});
   }
   for (const StoredRecord& record : agreed.records) {

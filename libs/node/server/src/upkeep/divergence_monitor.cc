@@ -198,8 +198,8 @@ void DivergenceMonitor::report(const Round& round, const Divergence& found, std:
         {{"revision", round.revision}, {"keys", named}, {"other-keys", others}});
   }
   member_.logger().error(
-      "a member differs from the majority on some keys; wrong values are repaired automatically, "
-      "but if this error persists, see docs/guides/repair.md",
+      "a member stores different data than the majority of the members for some keys; wrong values "
+      "are repaired automatically, but if this error persists, see docs/guides/repair.md",
       {{"member-id", id_text(found.member)},
        {"revision", round.revision},
        {"keys", named},

@@ -137,8 +137,8 @@ void PeerUrlCheck::check_listeners(const Urls& stored, State state) const {
       [this, stored](const std::vector<Result<PeerMembers>>& responses) {
         if (!std::all_of(responses.begin(), responses.end(), failed_to_connect)) return;
         warn(member_,
-             "--listen-peer-urls does not serve the peer URLs that the cluster has stored for this "
-             "member, and connecting to them failed",
+             "this member is unreachable at the peer URLs that the cluster has stored for it, and "
+             "--listen-peer-urls does not include those URLs",
              stored, "listen-peer-urls", member_.config.listen_peer_urls, "NEW_URLS");
       });
 }

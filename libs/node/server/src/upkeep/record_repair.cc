@@ -58,11 +58,12 @@ void RecordRepair::finish(raft::NodeId member, const Result<StoredRecords>& take
   busy_ = false;
   if (!taken) {
     member_.logger().warn(
-        "failed to repair the records in which a member differs from the majority",
+        "failed to repair a member's records that differ from those on a majority of the members",
         {{"member-id", id_text(member)}, {"error", taken.error().message}});
   } else if (!taken->records.empty()) {
-    member_.logger().info("repaired the records in which a member differed from the majority",
-                          {{"member-id", id_text(member)}, {"records", taken->records.size()}});
+    member_.logger().info(
+        "repaired a member's records that differed from those on a majority of the members",
+        {{"member-id", id_text(member)}, {"records", taken->records.size()}});
     done();
   }
 }

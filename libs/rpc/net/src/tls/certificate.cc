@@ -165,7 +165,9 @@ std::string chain_error(X509_STORE_CTX& chain) {
       return whose +
              "is signed by an untrusted CA: " + name_text(X509_get_issuer_name(certificate));
     case X509_V_ERR_INVALID_PURPOSE:
-      return whose + "has an extended key usage that does not allow this use";
+      return whose +
+             "has an extended key usage that does not allow this use (servers need serverAuth, and "
+             "clients need clientAuth)";
     default:
       return whose + "was rejected: " + X509_verify_cert_error_string(error);
   }
