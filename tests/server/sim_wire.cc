@@ -56,6 +56,7 @@ MonoTime Wire::connected_since(const std::string& a, const std::string& b) const
   const Endpoint* one = find(a);
   const Endpoint* other = find(b);
   if (one == nullptr || other == nullptr) return MonoTime{};
+  if (connects && !connects(a, b, false)) return MonoTime{};
   return std::max(one->since, other->since);
 }
 
@@ -81,7 +82,9 @@ void Wire::carry(const std::string& from, const std::string& to, raft::Message m
   if (tap) tap(message);
   if (lose_proposals_ && message.type == raft::MessageType::kProp) return;
   if (random_.below(1000) < lost_per_mille_) return;
-  after(kDelay, [this, from, to, message = std::move(message)]() mutable {
+  const std::optional<Duration> delay = route ? route(from, to, message) : kDelay;
+  if (!delay) return;
+  after(*delay, [this, from, to, message = std::move(message)]() mutable {
     deliver(from, to, std::move(message));
   });
 }
@@ -133,6 +136,7 @@ Result<bool> Wire::move_piece(Transfer& t) {
   if (find(t.from) == nullptr || to == nullptr || is_blocked(t.from, t.to)) {
     return fail(Code::kUnavailable, "cut off");
   }
+  if (connects && !connects(t.from, t.to, true)) return fail(Code::kUnavailable, "cut off");
   if (refuse_) return fail(Code::kFailedPrecondition, "refused");
   if (t.verdict) return *t.verdict ? (*t.verdict)->map([] { return false; }) : true;
   if (!t.target) {

@@ -82,6 +82,13 @@ class Wire {
   std::uint64_t questions = 0;  ///< asked so far
   /// Sees each message as it sets out.
   std::function<void(const raft::Message&)> tap;
+  /// If set, decides how long each message takes. A result of nullopt drops the message.
+  std::function<std::optional<Duration>(const std::string& from, const std::string& to,
+                                        const raft::Message&)>
+      route;
+  /// If set, decides whether two addresses can exchange requests and responses, or a snapshot if
+  /// `bulk` is true. A query between addresses that cannot times out.
+  std::function<bool(const std::string& from, const std::string& to, bool bulk)> connects;
 
  private:
   struct Endpoint {

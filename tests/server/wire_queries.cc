@@ -35,6 +35,7 @@ void WireQueries::ask(const std::string& url, Duration timeout, Callback<T> done
   wire_.after(timeout, [open, url] { open->settle(unreachable(url)); });
   wire_.after(kAnswerDelay, [&wire = wire_, self = self_, url, open, handler = std::move(handler),
                              fake = std::move(fake)] {
+    if (wire.connects && !wire.connects(self, url, false)) return;
     Server* server = wire.reach(self, url);
     if (server != nullptr) {
       return handler(*server, [&wire, open](Result<T> answer) {

@@ -24,16 +24,17 @@ set(sim_server_sources kv_model.cc server_workload.cc sim_server.cc)
 truss_test(sim_server BUSY
   SOURCES kv_model_test.cc server_crash_test.cc ${server_proofs} ${sim_server_sources}
   LINK common common_testing test_support server wal bolt schema)
-set(sim_snapshot_sources
-  cluster_schedule.cc snapshot_workload.cc ../server/sim_cluster.cc ../server/sim_wire.cc)
+set(sim_snapshot_sources snapshot_workload.cc ../server/sim_cluster.cc ../server/sim_wire.cc)
 truss_test(sim_snapshot BUSY
-  SOURCES cluster_schedule_test.cc snapshot_crash_test.cc ${snapshot_proofs} ${sim_snapshot_sources}
+  SOURCES snapshot_crash_test.cc ${snapshot_proofs} ${sim_snapshot_sources}
   LINK common common_testing test_support server snap)
 truss_test(sim_snapshot_long BUSY
-  SOURCES cluster_schedule_long_test.cc snapshot_crash_long_test.cc ${sim_snapshot_sources}
+  SOURCES snapshot_crash_long_test.cc ${sim_snapshot_sources}
   LINK common common_testing server snap test_support
   LABELS long TIMEOUT 7200)
 truss_test(sim_server_long BUSY
   SOURCES server_crash_long_test.cc ${sim_server_sources}
   LINK common common_testing server wal bolt schema test_support
   LABELS long TIMEOUT 7200)
+
+add_subdirectory(cluster)

@@ -112,7 +112,7 @@ Result<> SimFile::sync_as(OpKind kind) {
     return {};
   }
   if (fault->sys_errno == 0) return {};
-  inode_->data->fail_sync();
+  if (mount_->alive) inode_->data->fail_sync();  // A killed process never made the call.
   return fault_error(call, fault->sys_errno);
 }
 

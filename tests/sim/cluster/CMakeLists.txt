@@ -1,0 +1,32 @@
+# The cluster simulator. scripts/simulate runs bin/simulate, and tests-sim_cluster runs the regression seeds.
+add_library(truss_simulator STATIC
+  ../../server/sim_wire.cc
+  ../../server/wire_queries.cc
+  administrator.cc
+  cluster.cc
+  configuration.cc
+  disk.cc
+  fault_model.cc
+  faults.cc
+  history_check.cc
+  host.cc
+  kv_client.cc
+  member_process.cc
+  model.cc
+  network.cc
+  raft_check.cc
+  scheduler.cc
+  simulation.cc
+  stalling_executor.cc
+  trace.cc
+  workloads.cc)
+truss_resolve(simulated common common_testing recovery server snap schema mvcc waltool)
+target_link_libraries(truss_simulator PUBLIC ${simulated} PRIVATE truss_flags)
+target_include_directories(truss_simulator PUBLIC ${PROJECT_SOURCE_DIR}/tests)
+target_compile_options(truss_simulator PRIVATE $<$<CONFIG:Release>:-O1>)
+set_target_properties(truss_simulator PROPERTIES TRUSS_SPARED ON)
+
+truss_command(simulate SOURCES campaign.cc main.cc LINK simulator)
+truss_test(sim_cluster
+  SOURCES checks_test.cc simulation_test.cc
+  LINK simulator test_support)

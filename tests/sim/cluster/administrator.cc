@@ -1,0 +1,224 @@
+#include "administrator.h"
+
+#include <algorithm>
+
+#include "truss/common/coding.h"
+#include "truss/waltool/repair.h"
+#include "walctl/sim_names.h"
+
+namespace truss::simulator {
+namespace {
+
+Result<bool> run_walctl_repair(testing::SimFileSystem& files, const std::string& data_dir) {
+  TRUSS_ASSIGN(const auto dir, waltool::locate(files, data_dir));
+  TRUSS_ASSIGN(auto evidence, waltool::gather(files, dir));
+  TRUSS_TRY(waltool::examine_db(files, dir, evidence));
+  const waltool::Judgement judgement = waltool::judge(evidence);
+  walctl_test::SimNames names(files);
+  testing::SimProcess process;
+  try {
+    TRUSS_TRY(waltool::repair(files, names, process, dir, evidence, judgement));
+  } catch (const testing::SimDeath& death) {
+    return fail(Code::kInternal, death.why);
+  }
+  return judgement.repair.kind != waltool::RepairKind::kNone;
+}
+
+bool same_membership(const std::vector<server::Member>& a, const std::vector<server::Member>& b) {
+  return std::ranges::equal(a, b, [](const server::Member& x, const server::Member& y) {
+    return x.id == y.id && x.is_learner == y.is_learner && x.client_urls == y.client_urls;
+  });
+}
+
+}  // namespace
+
+bool repair_offline(Cluster& cluster, Host& host) {
+  host.disk.trap = nullptr;
+  const Result<bool> repaired = run_walctl_repair(host.disk.files(), host.config.data_dir);
+  const char* const outcome = repaired == true ? "repaired" : "nothing to repair";
+  cluster.trace.note(host.name,
+                     "walctl repair: " + (repaired ? outcome : repaired.error().message));
+  if (repaired == true) cluster.trace.reach("walctl repair changed files");
+  return repaired == true;
+}
+
+void Administrator::begin(const std::string& task) {
+  task_ = task;
+  cluster_.trace.note("admin", task);
+}
+
+void Administrator::retry(const Scheduler::Condition& done,
+                          const Cluster::Call<server::ApplyResponse>& request) {
+  while (!done()) {
+    if (const auto voters = cluster_.voters(); !voters.empty()) {
+      const auto response = cluster_.call(Connection(*dice_.pick(voters)), 3s, request);
+      cluster_.trace.note("admin", response ? "ok" : response.error().message);
+      if (response) continue;
+    }
+    cluster_.scheduler.sleep(500ms);
+  }
+}
+
+void Administrator::wait_for_agreement() {
+  begin("waits until all members serve and have the same member list");
+  cluster_.scheduler.poll([this] {
+    const auto hosts = cluster_.active_hosts();
+    return std::ranges::all_of(hosts, [this](const Host* host) {
+      if (!host->serving()) return host->corrupt || host->lost_data;
+      return same_membership(*host->server()->members(), cluster_.members());
+    });
+  });
+}
+
+void Administrator::add(bool learner, bool promoted) {
+  Host& host = cluster_.add_host();
+  host.config.new_cluster = false;
+  ++host.held_down;
+  begin("adds " + host.name + (learner ? " as a learner" : " as a voter"));
+  retry(
+      [&] { return cluster_.member_on(host).has_value(); },
+      [&](server::Server& s, auto done) { s.cluster().add({host.url}, learner, std::move(done)); });
+  for (const Host* other : cluster_.active_hosts()) {
+    host.config.initial_cluster[other->name] = {other->url};
+  }
+  --host.held_down;
+  begin("waits for " + host.name + " to start");
+  cluster_.scheduler.poll([&] { return host.has_served; });
+  if (learner && promoted) {
+    begin("promotes " + host.name);
+    retry([&] { return !cluster_.member_on(host).value_or(server::Member()).is_learner; },
+          [&](server::Server& s, auto done) {
+            const auto member = cluster_.member_on(host).value_or(server::Member());
+            s.cluster().promote(member.id, std::move(done));
+          });
+    cluster_.trace.reach("learner promoted");
+  }
+  wait_for_agreement();
+}
+
+void Administrator::add_voter() {
+  const auto learners = std::ranges::count_if(cluster_.members(), &server::Member::is_learner);
+  add(learners < cluster_.configuration.member.max_learners && !dice_.one_in(3), true);
+}
+
+/// Only initial members are removed. A delayed copy of the request that added another member could
+/// add that member again.
+void Administrator::remove(bool disk_lost) {
+  const auto voters = cluster_.voters();
+  Host& host = *dice_.pick(voters);
+  const bool others_intact = std::ranges::none_of(
+      voters, [](const Host* voter) { return voter->corrupt || voter->lost_data; });
+  if (voters.size() < 3 || !host.config.new_cluster || !others_intact) return;
+  const raft::NodeId id = cluster_.member_on(host)->id;
+  host.leaving = true;
+  if (disk_lost) {
+    cluster_.trace.count_fault(Fault::kReplacement, host.name, "the disk is lost");
+    ++host.held_down;
+    host.kill();
+    host.disk.wipe();
+  }
+  begin("removes " + host.name);
+  retry([&] { return !cluster_.member_on(host); },
+        [&](server::Server& s, auto done) { s.cluster().remove(id, std::move(done)); });
+  wait_for_agreement();
+  ++host.held_down;
+  host.kill();
+  clear_alarms_of_former_members();
+  if (disk_lost) add_voter();
+}
+
+void Administrator::clear_alarms_of_former_members() {
+  std::optional<server::AlarmMember> orphan;
+  const auto none_left = [&] {
+    for (const Host* host : cluster_.voters()) {
+      if (!host->serving()) continue;
+      for (const server::AlarmMember& alarm : host->server()->maintenance().alarms()) {
+        orphan = alarm;
+        if (std::ranges::count(cluster_.members(), alarm.member, &server::Member::id) == 0) {
+          return false;
+        }
+      }
+    }
+    return true;
+  };
+  if (none_left()) return;
+  if (cluster_.configuration.uses(Fault::kOrphanedAlarm)) {
+    return cluster_.trace.count_fault(Fault::kOrphanedAlarm, "admin");
+  }
+  begin("disarms the alarm of a former member");
+  retry(none_left, [&](server::Server& s, auto done) {
+    std::string body;
+    PbWriter out(body);
+    out.put_varint(1, static_cast<std::uint64_t>(server::AlarmAction::kDeactivate));
+    out.put_varint(2, orphan->member.value());
+    out.put_varint(3, static_cast<std::uint64_t>(orphan->alarm));
+    s.kv().propose(server::Op::kAlarm, body, std::move(done));
+  });
+}
+
+void Administrator::grow() {
+  const Configuration& configuration = cluster_.configuration;
+  for (int size = configuration.initial_members; size < configuration.voters; ++size) {
+    wait_for_agreement();
+    add_voter();
+  }
+}
+
+void Administrator::change_membership() {
+  const Configuration& configuration = cluster_.configuration;
+  const bool replaces = configuration.uses(Fault::kReplacement);
+  const int changes = configuration.learners + configuration.membership_changes + replaces;
+  for (int change = 0; change < changes; ++change) {
+    cluster_.scheduler.sleep(dice_.between(0s, configuration.fault_phase / (changes + 1)));
+    if (change == 0) wait_for_agreement();
+    if (change < configuration.learners) {
+      add(true, false);
+    } else if (replaces && change + 1 == changes) {
+      remove(true);
+    } else if (cluster_.members().size() < 5 && dice_.one_in(2)) {
+      add_voter();
+    } else {
+      remove(false);
+    }
+  }
+}
+
+void Administrator::rejoin_one_member() {
+  const auto unchanged = [](const Host& host) {
+    return host.config.new_cluster && !host.leaving && !host.corrupt && !host.lost_data;
+  };
+  if (cluster_.hosts().size() < 3 || !std::ranges::all_of(cluster_.hosts(), unchanged)) return;
+  wait_for_agreement();
+  Host& host = *dice_.pick(cluster_.voters());
+  const raft::NodeId old_id = cluster_.member_on(host)->id;
+  cluster_.trace.count_fault(Fault::kPlannedRejoin, host.name);
+  host.kill();
+  host.disk.wipe();
+  host.rejoin = true;
+  begin("waits for " + host.name + " to rejoin as a voter");
+  cluster_.scheduler.poll([&] {
+    const auto member = cluster_.member_on(host);
+    return member && member->id != old_id && !member->is_learner;
+  });
+  wait_for_agreement();
+  clear_alarms_of_former_members();
+}
+
+void Administrator::recover_members() {
+  for (Host* host : cluster_.active_hosts()) {
+    if (host->failures_in_a_row < 2 || host->serving() || host->disk.is_full()) continue;
+    if (host->corrupt && cluster_.configuration.attended) {
+      host->kill();
+      host->failures_in_a_row = 0;
+      host->corrupt = false;
+      // A repaired member must start, so it gets no second chance.
+      if (repair_offline(cluster_, *host)) continue;
+      cluster_.trace.note("admin", "wipes " + host->name);
+      host->disk.wipe();
+      host->lost_data = true;
+    }
+    if (host->lost_data) host->rejoin = true;
+  }
+}
+
+}  // namespace truss::simulator

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <string>
+
+#include "cluster.h"
+
+namespace truss::simulator {
+
+/// Runs the logic of `walctl repair` on the data directory of a stopped member. Returns whether it
+/// repaired anything.
+bool repair_offline(Cluster& cluster, Host& host);
+
+/// The person who changes the membership and follows the recovery procedures of the manual. The
+/// administrator makes one change at a time, and retries each request until it has taken effect.
+/// All functions block the calling fiber.
+class Administrator {
+ public:
+  explicit Administrator(Cluster& cluster) : cluster_(cluster), dice_(cluster.dice("admin")) {}
+
+  /// Adds members until the cluster has the configured number of voters.
+  void grow();
+  /// Makes the membership changes of the configuration, at random moments of the fault phase.
+  void change_membership();
+  /// Wipes one member of a healthy cluster that has never changed, and restarts it with --rejoin.
+  void rejoin_one_member();
+  /// Helps the members that keep failing because they have lost data or have corrupt files.
+  void recover_members();
+
+  /// Says what the administrator is waiting for.
+  const std::string& task() const { return task_; }
+
+ private:
+  void begin(const std::string& task);
+  void add(bool learner, bool promoted);
+  void add_voter();
+  void remove(bool disk_lost);
+  void clear_alarms_of_former_members();
+  void retry(const Scheduler::Condition& done, const Cluster::Call<server::ApplyResponse>& request);
+  void wait_for_agreement();
+
+  Cluster& cluster_;
+  Dice dice_;
+  std::string task_;
+};
+
+}  // namespace truss::simulator

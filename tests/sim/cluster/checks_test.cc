@@ -1,0 +1,126 @@
+#include <doctest/doctest.h>
+
+#include "history.h"
+#include "raft_check.h"
+
+using namespace truss;
+using namespace truss::simulator;
+using namespace std::chrono_literals;
+
+namespace {
+
+const Request kGet{.success = {{.key = "k"}}};
+const Request kDelete{.success = {{.kind = Step::Kind::kDelete, .key = "k"}}};
+
+Request put(const std::string& value, std::int64_t lease = 0) {
+  return {.success = {{.kind = Step::Kind::kPut, .key = "k", .value = value, .lease = lease}}};
+}
+
+/// A correct history with one operation per second, which each test then falsifies.
+struct CorrectHistory {
+  CorrectHistory() {
+    run(put("1"));
+    run(kGet);
+    run(put("2"));
+  }
+
+  Operation& run(const Request& request) {
+    now += 1s;
+    const Model::Effect effect = model.evaluate(request);
+    history.operations.push_back({request, "a", now, history.acknowledged, effect.response});
+    history.acknowledged = effect.response.revision;
+    if (!effect.changes.empty()) commit(effect.changes);
+    return history.operations.back();
+  }
+  void commit(const Records& changes) {
+    history.revisions[changes.front().mod_revision] = {changes, now};
+    model.commit(changes);
+  }
+  std::string failed_check() const { return check_history(history).value_or(Violation()).check; }
+
+  History history;
+  Model model;
+  MonoTime now;
+};
+
+raft::Message message(raft::MessageType type, int from, int to, int term, int index = 0) {
+  raft::Message out;
+  out.type = type;
+  out.from = raft::NodeId(from);
+  out.to = raft::NodeId(to);
+  out.term = raft::Term(term);
+  out.index = out.commit = raft::Index(index);
+  return out;
+}
+
+}  // namespace
+
+TEST_CASE_FIXTURE(CorrectHistory, "an old revision is allowed only in a serializable read") {
+  Operation& read = run(kGet);
+  CHECK(failed_check() == "");
+  read.response = history.operations[1].response;
+  CHECK(failed_check() == "linearizability");
+  read.request.serializable = true;
+  CHECK(failed_check() == "");
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "a read of a value that was never written fails the check") {
+  run(kGet).response->results[0][0].value = "3";
+  CHECK(failed_check() == "wrong data");
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "an acknowledged write that was replaced fails the check") {
+  history.revisions[3].changes[0].value = "other";
+  CHECK(failed_check() == "wrong write");
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "an unanswered write may take effect once but not twice") {
+  run(put("3")).response.reset();
+  CHECK(failed_check() == "");
+  commit(model.evaluate(put("3")).changes);
+  CHECK(failed_check() == "wrong write");
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "a write cannot take effect before it was sent") {
+  Operation& deletion = run(kDelete);
+  deletion.response.reset();
+  deletion.sent += 1s;
+  CHECK(failed_check() == "wrong write");
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "a watch must receive each event once and in order") {
+  const Record first = history.revisions[2].changes[0];
+  const Record second = history.revisions[3].changes[0];
+  WatchLog& watch = history.watches.emplace_back(WatchLog{"k", "", 2, 3, {first, second}});
+  CHECK(failed_check() == "");
+  for (const Records& wrong : {Records{second}, {first}, {second, first}, {first, first, second}}) {
+    watch.events = wrong;
+    CHECK(failed_check() == "watch");
+  }
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "a lease may end only after its TTL or a revocation") {
+  run(put("3", 7));
+  LeaseLog& lease = history.leases[7];
+  lease.promises.push_back({now, 5s});
+  now += 5s;
+  commit(model.revoke(7));
+  CHECK(failed_check() == "");
+  lease.promises.push_back({now - 1s, 5s});
+  CHECK(failed_check() == "lease");
+  lease.revoke_sent = now;
+  CHECK(failed_check() == "");
+}
+
+TEST_CASE("the raft check finds a second leader, a second vote and forgotten entries") {
+  using enum raft::MessageType;
+  RaftCheck check;
+  CHECK_FALSE(check.observe(message(kApp, 1, 2, 2, 10)));
+  CHECK_FALSE(check.observe(message(kAppResp, 2, 1, 2, 10)));
+  CHECK(check.observe(message(kHeartbeat, 3, 2, 2)));
+  CHECK_FALSE(check.observe(message(kVote, 3, 2, 3, 9)));
+  CHECK(check.observe(message(kVoteResp, 2, 3, 3)));
+  CHECK_FALSE(check.observe(message(kVote, 1, 2, 4, 10)));
+  CHECK_FALSE(check.observe(message(kVoteResp, 2, 1, 4)));
+  CHECK(check.observe(message(kVote, 2, 1, 4, 10)));
+}

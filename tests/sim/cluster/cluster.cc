@@ -1,0 +1,88 @@
+#include "cluster.h"
+
+#include <algorithm>
+
+namespace truss::simulator {
+
+Cluster::Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sink)
+    : scheduler(seed),
+      configuration(draw_configuration(dice("configuration"), faults)),
+      trace(scheduler.world().clock(), std::move(sink)),
+      network(scheduler.world(), trace, configuration.network_latency,
+              [this](const std::string& url) {
+                const auto host = std::ranges::find(hosts_, url, &Host::url);
+                return host != hosts_.end() && host->process() != nullptr && !host->paused();
+              }) {
+  server::InitialCluster initial;
+  for (int i = 0; i < configuration.initial_members; ++i) {
+    const Host& host = add_host();
+    initial[host.name] = {host.url};
+  }
+  for (Host& host : hosts_) host.config.initial_cluster = initial;
+}
+
+/// A process can refer to other hosts, so all processes end before the first host is destroyed.
+Cluster::~Cluster() {
+  for (Host& host : hosts_) host.kill();
+}
+
+Host& Cluster::add_host() {
+  return hosts_.emplace_back(*this, std::string(1, static_cast<char>('a' + hosts_.size())));
+}
+
+std::vector<Host*> Cluster::active_hosts() {
+  std::vector<Host*> out;
+  for (Host& host : hosts_) {
+    if (!host.leaving || member_on(host)) out.push_back(&host);
+  }
+  return out;
+}
+
+const std::vector<server::Member>& Cluster::members() {
+  for (Host& host : hosts_) {
+    if (host.server() == nullptr) continue;
+    const raft::Index applied = host.server()->maintenance().status().applied;
+    if (applied <= members_index_) continue;
+    members_index_ = applied;
+    members_ = *host.server()->members();
+  }
+  return members_;
+}
+
+std::optional<server::Member> Cluster::member_on(const Host& host) {
+  for (const server::Member& member : members()) {
+    if (member.peer_urls.front() == host.url) return member;
+  }
+  return std::nullopt;
+}
+
+std::vector<Host*> Cluster::voters() {
+  std::vector<Host*> out;
+  for (const server::Member& member : members()) {
+    const auto host = std::ranges::find(hosts_, member.peer_urls.front(), &Host::url);
+    if (!member.is_learner && host != hosts_.end()) out.push_back(&*host);
+  }
+  return out;
+}
+
+Host* Cluster::leader() {
+  Host* found = nullptr;
+  for (Host& host : hosts_) {
+    if (host.server() == nullptr || !host.server()->maintenance().status().is_leader) continue;
+    if (found == nullptr || host.server()->term() > found->server()->term()) found = &host;
+  }
+  return found;
+}
+
+void Cluster::record(const Host& host, std::int64_t revision, Records changes) {
+  const auto known = history.revisions.find(revision);
+  if (known == history.revisions.end()) {
+    history.revisions[revision] = {std::move(changes), scheduler.now(), host.name};
+  } else if (known->second.changes != changes) {
+    trace.fail("divergence", host.name + " reports revision " + std::to_string(revision) + " as " +
+                                 describe(changes) + ", but " + known->second.member + " applied " +
+                                 describe(known->second.changes));
+  }
+}
+
+}  // namespace truss::simulator

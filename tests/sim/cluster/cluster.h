@@ -1,0 +1,82 @@
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "configuration.h"
+#include "history.h"
+#include "host.h"
+#include "network.h"
+#include "scheduler.h"
+#include "trace.h"
+
+namespace truss::simulator {
+
+/// The hosts and the network of one run, and the means to send requests to them.
+class Cluster {
+ public:
+  template <class T>
+  using Call = std::function<void(server::Server&, server::AnswerCallback<T>)>;
+
+  /// Draws the configuration and creates the hosts of the initial members.
+  Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sink);
+  ~Cluster();
+
+  /// Returns a generator that depends only on the seed and the purpose.
+  Dice dice(const std::string& purpose) { return Dice(scheduler.world().random(purpose)); }
+
+  std::deque<Host>& hosts() { return hosts_; }
+  Host& add_host();
+  /// Returns the hosts whose members belong to the cluster or are joining it.
+  std::vector<Host*> active_hosts();
+  /// Returns the newest member list that any member has applied so far.
+  const std::vector<server::Member>& members();
+  std::optional<server::Member> member_on(const Host& host);
+  std::vector<Host*> voters();
+  /// Returns null if no running member considers itself the leader.
+  Host* leader();
+
+  /// Sends a request and blocks the calling fiber until the response arrives, the connection
+  /// closes, or the timeout passes.
+  template <class T>
+  Result<T> call(const Connection& connection, Duration timeout, const Call<T>& request);
+  static Unexpected connection_lost() { return fail(Code::kUnavailable, "connection lost"); }
+
+  /// Adds a revision that a member applied to the history. All members must apply the same changes.
+  void record(const Host& host, std::int64_t revision, Records changes);
+
+  Scheduler scheduler;
+  const Configuration configuration;
+  Trace trace;
+  History history;
+  Network network;
+
+ private:
+  std::deque<Host> hosts_;
+  std::vector<server::Member> members_;
+  raft::Index members_index_;
+};
+
+template <class T>
+Result<T> Cluster::call(const Connection& connection, Duration timeout, const Call<T>& request) {
+  const MonoTime deadline = scheduler.now() + timeout;
+  const Host& host = connection.host();
+  const auto response = std::make_shared<std::optional<Result<T>>>();
+  const auto wait_for_member = [&](bool needs_response) {
+    const auto ready = [&] {
+      return !connection.open() || (!host.paused() && (!needs_response || response->has_value()));
+    };
+    return scheduler.wait(std::ref(ready), deadline - scheduler.now());
+  };
+  if (wait_for_member(false) && connection.open()) {
+    host.process()->call([&] {
+      request(connection.server(), [response](Result<T> result) { *response = std::move(result); });
+    });
+    if (wait_for_member(true) && connection.open()) return **std::move(response);
+  }
+  if (!connection.open()) return connection_lost();
+  return fail(Code::kDeadlineExceeded, "the client gave up");
+}
+
+}  // namespace truss::simulator

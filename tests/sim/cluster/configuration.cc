@@ -1,0 +1,105 @@
+#include "configuration.h"
+
+#include <sstream>
+
+namespace truss::simulator {
+namespace {
+
+using namespace std::chrono_literals;
+
+server::Config draw_member_settings(Dice& dice) {
+  using enum server::CompatLevel;
+  server::Config config;
+  config.data_dir = "/data";
+  config.map_populate = false;
+  config.compat = dice.one_of({k34, k35, k36, k36, k37});
+  config.heartbeat_interval = dice.one_of({50ms, 100ms, 100ms, 200ms});
+  config.election_timeout = config.heartbeat_interval * dice.one_of({5, 7, 10});
+  if (dice.one_in(3)) config.pre_vote = dice.one_in(2);
+  config.initial_election_tick_advance = !dice.one_in(4);
+  config.snapshot_count = dice.one_of({10, 30, 100, 10'000});
+  config.snapshot_catchup_entries = dice.one_of({1, 5, 30, 5000});
+  config.wal_segment_bytes = dice.one_of({16, 64, 512}) << 10;
+  config.max_wals = dice.between(1, 5);
+  config.max_snapshots = dice.between(1, 5);
+  config.purge_interval = dice.one_of({500ms, 3000ms});
+  config.backend_batch_interval = dice.one_of({20ms, 100ms, 100ms, 1000ms});
+  config.backend_batch_limit = dice.one_of({5, 50, 10'000});
+  config.backend_freelist_map = dice.one_in(2);
+  config.backend_initial_mmap_bytes = dice.one_of({32, 1024}) << 10;
+  config.auto_defrag_bytes = dice.one_of({0, 32 << 10, 16 << 20});
+  config.compaction_batch_limit = dice.one_of({5, 50, 1000});
+  config.lease_checkpoint = dice.one_in(3);
+  config.lease_checkpoint_persist = config.lease_checkpoint && dice.one_in(2);
+  config.strict_reconfig_check = dice.one_in(2);
+  config.max_learners = *config.compat >= k36 ? dice.between(1, 2) : 1;
+  config.disk_reserve_bytes = dice.one_of({-1, -1, 0, 512 << 10, 2 << 20});
+  return config;
+}
+
+void draw_workload(Dice& dice, Configuration& out) {
+  out.keys = dice.one_of({2, 6, 20});
+  out.kv_clients = dice.between(2, 6);
+  out.lease_clients = dice.between(0, 2);
+  out.watch_clients = dice.between(0, 3);
+  out.think_time = dice.one_of({30ms, 60ms, 150ms}) * out.kv_clients;
+  out.large_value_odds = dice.one_of({8, 40, 1000});
+  out.cancel_odds = dice.one_of({3, 10, 100});
+  out.action_weights = {dice.one_of({10, 40}),    dice.one_of({0, 5, 15}), dice.one_of({0, 10, 30}),
+                        dice.one_of({5, 20, 40}), dice.one_of({0, 1, 3}),  dice.one_of({0, 1, 3}),
+                        dice.one_of({0, 0, 1}),   dice.one_of({0, 0, 1})};
+}
+
+/// Every class takes the same number of draws whether it is allowed or not. Therefore, allowing one
+/// more class changes only the seeds that draw it.
+void draw_faults(Dice& dice, const FaultSelection& faults, Configuration& out) {
+  out.fault_phase = dice.between(5s, 20s);
+  out.fault_interval = out.election_timeout() * dice.one_of({1, 2, 5});
+  const std::uint64_t odds = dice.between(2, 5);
+  for (std::size_t i = 0; i < kFaultCount; ++i) {
+    const bool drawn = dice.one_in(fault_classes()[i].survived ? odds : 3 * odds);
+    const int weight = dice.between(1, 5);
+    if (faults.forced[i] || (faults.allowed[i] && drawn)) out.fault_weights[i] = weight;
+  }
+}
+
+}  // namespace
+
+Configuration draw_configuration(Dice dice, const FaultSelection& faults) {
+  Configuration out;
+  out.voters = dice.one_of({1, 2, 3, 3, 3, 3, 3, 4, 5, 5});
+  out.initial_members = out.voters <= 3 && dice.one_in(8) ? 1 : out.voters;
+  out.learners = out.voters < 5 && dice.one_in(5) ? 1 : 0;
+  out.membership_changes = dice.one_of({0, 0, 0, 1, 2});
+  out.attended = dice.one_in(2);
+  out.member = draw_member_settings(dice);
+  out.disk_bytes = dice.one_of<std::uint64_t>({80, 256, 1024}) << 20;
+  out.disk_latency = dice.one_of({0us, 500us, 5000us, 20'000us});
+  out.network_latency = dice.one_of({200us, 1000us, 10'000us});
+  draw_workload(dice, out);
+  draw_faults(dice, faults, out);
+  return out;
+}
+
+std::string Configuration::describe() const {
+  std::ostringstream out;
+  out << "cluster: " << voters << " voters (" << initial_members << " initial), " << learners
+      << " learners, " << membership_changes << " membership changes, level "
+      << server::level_name(*member.compat) << (attended ? ", attended" : ", unattended")
+      << "\nraft: heartbeat " << member.heartbeat_interval / 1ms << " ms, election timeout "
+      << member.election_timeout / 1ms << " ms, snapshot every " << member.snapshot_count
+      << " entries, " << member.snapshot_catchup_entries << " catch-up entries, network latency "
+      << network_latency / 1us << " us\nstorage: " << (disk_bytes >> 20) << " MiB disks, latency "
+      << disk_latency / 1us << " us, reserve " << member.disk_reserve_bytes << ", "
+      << (member.wal_segment_bytes >> 10) << " KiB segments, batches of "
+      << member.backend_batch_interval / 1ms << " ms or " << member.backend_batch_limit
+      << " operations\nclients: " << kv_clients << " key-value, " << lease_clients << " lease, "
+      << watch_clients << " watch, on " << keys << " keys\nfaults for " << fault_phase / 1ms
+      << " ms:";
+  for (const FaultClass& c : fault_classes()) {
+    if (uses(c.fault)) out << ' ' << c.name;
+  }
+  return out.str();
+}
+
+}  // namespace truss::simulator

@@ -1,0 +1,366 @@
+#include "faults.h"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "administrator.h"
+
+namespace truss::simulator {
+namespace {
+
+using testing::OpKind;
+using testing::SimFault;
+using testing::SimOp;
+using Verdict = std::optional<SimFault>;
+
+std::function<void()> raise(int& counter) {
+  ++counter;
+  return [&counter] { --counter; };
+}
+
+std::function<void()> together(std::vector<std::function<void()>> undos) {
+  return [undos = std::move(undos)] {
+    for (const auto& undo : undos) undo();
+  };
+}
+
+bool damages_storage(Fault fault) {
+  return fault >= Fault::kWalCorruption && fault <= Fault::kOlderCopy;
+}
+
+}  // namespace
+
+// --- Scheduling --------------------------------------------------------------------------------
+
+void Faults::run_fault_phase() {
+  const Configuration& configuration = cluster_.configuration;
+  Scheduler& scheduler = cluster_.scheduler;
+  const MonoTime end = scheduler.now() + configuration.fault_phase;
+  MonoTime next_fault = scheduler.now() + dice_.between(0s, configuration.fault_interval);
+  while (scheduler.now() < end) {
+    const MonoTime next_undo = active_.empty() ? end : active_.begin()->first;
+    scheduler.sleep(std::min({next_fault, next_undo, end}) - scheduler.now());
+    while (!active_.empty() && active_.begin()->first <= scheduler.now()) {
+      active_.extract(active_.begin()).mapped()();
+    }
+    if (scheduler.now() < next_fault) continue;
+    next_fault += dice_.between(0s, dice_.one_in(4) ? 50ms : configuration.fault_interval);
+    const auto fault = draw(Timing::kRandom);
+    if (!fault) continue;
+    const Duration longest = configuration.election_timeout() * dice_.one_of({1, 3, 3, 8});
+    const MonoTime until = scheduler.now() + dice_.between(1ms, longest);
+    if (Undo undo = inject(*fault, any_target())) active_.emplace(until, std::move(undo));
+  }
+  heal();
+}
+
+bool Faults::break_minority() {
+  auto voters = cluster_.voters();
+  const std::size_t minority = voters.empty() ? 0 : (voters.size() - 1) / 2;
+  std::size_t broken = damaged_.size();
+  for (; broken < minority; ++broken) {
+    const auto fault = draw(Timing::kLasting);
+    if (!fault) break;
+    Host* host = cluster_.leader();
+    if (std::ranges::count(voters, host) == 0 || dice_.one_in(3)) host = dice_.pick(voters);
+    std::erase(voters, host);
+    active_.emplace(MonoTime::max(), inject(*fault, *host));
+  }
+  return !active_.empty();
+}
+
+void Faults::heal() {
+  while (!active_.empty()) active_.extract(active_.begin()).mapped()();
+  for (Host& host : cluster_.hosts()) host.disk.trap = nullptr;
+}
+
+std::optional<Fault> Faults::draw(Timing timing) {
+  std::vector<Fault> weighted;
+  for (const FaultClass& c : fault_classes()) {
+    const int weight = cluster_.configuration.fault_weights[static_cast<std::size_t>(c.fault)];
+    if (c.timing == timing) weighted.insert(weighted.end(), weight, c.fault);
+  }
+  if (weighted.empty()) return std::nullopt;
+  return dice_.pick(weighted);
+}
+
+Host& Faults::any_target() {
+  Host* const leader = cluster_.leader();
+  return leader != nullptr && dice_.one_in(3) ? *leader : *dice_.pick(cluster_.active_hosts());
+}
+
+Faults::Undo Faults::inject(Fault fault, Host& host) {
+  if (damages_storage(fault) && !may_damage(host, fault)) return nullptr;
+  cluster_.trace.count_fault(fault, host.name);
+  Undo undo = apply(fault, host);
+  if (!undo) return nullptr;
+  return [this, fault, &host, undo = std::move(undo)] {
+    cluster_.trace.note(host.name, "end of " + std::string(name_of(fault)));
+    undo();
+  };
+}
+
+Faults::Undo Faults::apply(Fault fault, Host& host) {
+  using enum Fault;
+  const Duration election_timeout = cluster_.configuration.election_timeout();
+  switch (fault) {
+    case kKill:
+    case kPowerFailure:
+      return crash(host, fault == kPowerFailure);
+    case kClusterPowerFailure:
+      return fail_power_everywhere();
+    case kRestart:
+      if (host.process() != nullptr) host.process()->request_stop();
+      return raise(host.held_down);
+    case kOfflineRepair:
+      host.lose_power_at_exit();
+      host.kill();
+      if (!host.disk.is_full()) repair_offline(cluster_, host);
+      return nullptr;
+    case kLastingOutage:
+      return keep_down(host);
+    case kPause:
+    case kLastingPause:
+      return raise(host.cpu.stuck);
+    case kClusterPause:
+      return pause_everywhere();
+    case kSlowCpu:
+      return slow_down(host.cpu, election_timeout / 4);
+    case kClockStep:
+      host.clock_offset += dice_.between(-1s, 1s) * dice_.one_of({1, 60, 86'400});
+      return nullptr;
+    case kPartition:
+      return partition(host);
+    case kLastingPartition:
+      return break_both_ways({&host}, all_except({&host}), &Link::cut);
+    case kOneWayPartition:
+    case kLastingOneWayPartition:
+      return dice_.one_in(2) ? break_links({&host}, all_except({&host}), &Link::cut)
+                             : break_links(all_except({&host}), {&host}, &Link::cut);
+    case kPartialPartition:
+    case kLastingPartialPartition:
+      return break_both_ways({&host}, {dice_.pick(cluster_.active_hosts())}, &Link::cut);
+    case kLossyNetwork:
+      return break_links(all_except({}), all_except({}), &Link::lossy);
+    case kLargeMessageLoss:
+    case kLastingLargeMessageLoss:
+      return break_both_ways({&host}, all_except({&host}), &Link::drops_large);
+    case kSlowDisk:
+    case kLastingSlowDisk:
+      return slow_down(dice_.one_in(3) ? host.database : host.wal, election_timeout / 2);
+    case kHungWal:
+    case kLastingHungWal:
+      return raise(host.wal.stuck);
+    case kHungDatabase:
+    case kLastingHungDatabase:
+      return raise(host.database.stuck);
+    case kIoError:
+      arm_io_error(host);
+      return nullptr;
+    case kFullDisk:
+    case kLastingFullDisk:
+    case kStartOnFullDisk:
+      return fill_disk(host, fault == kStartOnFullDisk);
+    case kWalCorruption:
+    case kDatabaseCorruption:
+      return corrupt(host, fault == kWalCorruption ? Disk::Part::kWal : Disk::Part::kDatabase);
+    case kLostWrite:
+    case kMisdirectedWrite:
+      arm_bad_write(host, fault == kMisdirectedWrite);
+      return nullptr;
+    case kWipe:
+    case kWipeWithRejoin:
+    case kOlderCopy:
+      return lose_data(host, fault);
+    default:
+      return nullptr;  // The administrator and the clients implement the other classes.
+  }
+}
+
+// --- Processes ---------------------------------------------------------------------------------
+
+Faults::Undo Faults::keep_down(Host& host) {
+  host.kill();
+  return raise(host.held_down);
+}
+
+Faults::Undo Faults::crash(Host& host, bool power_fails) {
+  if (dice_.one_in(2)) {
+    arm_crash(host, power_fails, dice_.between(1, 3));
+    return nullptr;
+  }
+  if (power_fails) host.lose_power_at_exit();
+  return keep_down(host);
+}
+
+/// Crashes the member in the middle of a later disk operation. The further crashes follow within a
+/// few operations, and so interrupt the recovery.
+void Faults::arm_crash(Host& host, bool power_fails, int crashes) {
+  host.disk.trap = [this, &host, power_fails, crashes,
+                    countdown = dice_.between(1, 40)](const SimOp& op) mutable -> Verdict {
+    if (crashes == 0 || !is_point(op.kind) || host.process() == nullptr || --countdown > 0) {
+      return std::nullopt;
+    }
+    --crashes;
+    countdown = dice_.between(1, 12);
+    cluster_.trace.note(host.name, "crashes at " + op.label());
+    if (host.server() == nullptr) cluster_.trace.reach("crash during startup");
+    if (op.path.find("/snap/tmp") != std::string::npos || op.path.ends_with(".snap.db")) {
+      cluster_.trace.reach("crash while receiving a snapshot");
+    }
+    if (power_fails) host.lose_power_at_exit();
+    host.process()->kill();
+    if (is_sync(op.kind)) return SimFault::skip();
+    return SimFault::error(EIO, dice_.below(op.length + 1));
+  };
+}
+
+Faults::Undo Faults::fail_power_everywhere() {
+  std::vector<Undo> undos;
+  for (Host* host : cluster_.active_hosts()) {
+    host->lose_power_at_exit();
+    undos.push_back(keep_down(*host));
+  }
+  return together(std::move(undos));
+}
+
+Faults::Undo Faults::pause_everywhere() {
+  std::vector<Undo> undos;
+  for (Host* host : cluster_.active_hosts()) undos.push_back(raise(host->cpu.stuck));
+  undos.push_back([this, from = cluster_.scheduler.now()] {
+    auto& pauses = cluster_.history.cluster_pauses;
+    const MonoTime start = pauses.empty() ? from : std::max(from, pauses.back().second);
+    pauses.emplace_back(start, cluster_.scheduler.now());
+  });
+  return together(std::move(undos));
+}
+
+Faults::Undo Faults::slow_down(Stall& stall, Duration longest) {
+  const Duration latency = dice_.between(longest / 10, longest);
+  stall.latency += latency;
+  return [&stall, latency] { stall.latency -= latency; };
+}
+
+// --- Network -----------------------------------------------------------------------------------
+
+std::vector<Host*> Faults::all_except(const std::vector<Host*>& hosts) {
+  std::vector<Host*> out;
+  for (Host& host : cluster_.hosts()) {
+    if (std::ranges::count(hosts, &host) == 0) out.push_back(&host);
+  }
+  return out;
+}
+
+Faults::Undo Faults::break_links(const std::vector<Host*>& from, const std::vector<Host*>& to,
+                                 int Link::*fault) {
+  std::vector<Undo> undos;
+  std::string links = "affected links:";
+  for (const Host* sender : from) {
+    for (const Host* receiver : to) {
+      if (sender == receiver) continue;
+      undos.push_back(raise(cluster_.network.link(sender->url, receiver->url).*fault));
+      links += " " + sender->name + ">" + receiver->name;
+    }
+  }
+  cluster_.trace.note("network", links);
+  return together(std::move(undos));
+}
+
+Faults::Undo Faults::break_both_ways(const std::vector<Host*>& side,
+                                     const std::vector<Host*>& other_side, int Link::*fault) {
+  return together({break_links(side, other_side, fault), break_links(other_side, side, fault)});
+}
+
+Faults::Undo Faults::partition(Host& host) {
+  std::vector<Host*> side{&host};
+  if (dice_.one_in(3)) side.push_back(dice_.pick(cluster_.active_hosts()));
+  return break_both_ways(side, all_except(side), &Link::cut);
+}
+
+// --- Storage -----------------------------------------------------------------------------------
+
+Faults::Undo Faults::fill_disk(Host& host, bool restart) {
+  host.disk.fill(restart || dice_.one_in(2));
+  host.excuse_exit();
+  host.must_start_on_full_disk = restart && host.has_served && host.config.disk_reserve_bytes != 0;
+  if (restart) host.kill();
+  return [&host] {
+    host.disk.unfill();
+    host.must_start_on_full_disk = false;
+  };
+}
+
+/// Fails one read, write or sync. After a failed sync the page cache no longer matches the disk, so
+/// the host reboots. Without the reboot, the fault would be a lost write.
+void Faults::arm_io_error(Host& host) {
+  const OpKind kind = dice_.one_of({OpKind::kRead, OpKind::kWrite, OpKind::kSyncData});
+  host.disk.trap = [this, &host, kind,
+                    countdown = dice_.between(1, 10)](const SimOp& op) mutable -> Verdict {
+    if (op.kind != kind || --countdown != 0) return std::nullopt;
+    cluster_.trace.note(host.name, "EIO at " + op.label());
+    host.excuse_exit();
+    if (is_sync(kind)) host.lose_power_at_exit();
+    return SimFault::error(EIO, dice_.below(op.length + 1));
+  };
+  if (kind == OpKind::kRead) host.kill();  // A member reads its files mostly at startup.
+}
+
+/// The disk reports success for one write, but drops it or stores it in the wrong place.
+void Faults::arm_bad_write(Host& host, bool misdirected) {
+  host.disk.trap = [this, &host, misdirected, countdown = dice_.between(1, 20), write = SimOp(),
+                    old_bytes = std::string()](const SimOp& op) mutable -> Verdict {
+    if (!write.path.empty()) {
+      const std::uint64_t offset = host.disk.misplace(std::exchange(write, {}), old_bytes, dice_);
+      cluster_.trace.note(host.name, "the write went to offset " + std::to_string(offset));
+    }
+    if (op.kind != OpKind::kWrite || --countdown != 0) return std::nullopt;
+    cluster_.trace.note(host.name, (misdirected ? "misdirects " : "loses ") + op.label());
+    host.corrupt = true;
+    if (!misdirected) return SimFault::skip();
+    write = op;
+    old_bytes = host.disk.read(op.path, op.offset, op.length);
+    return std::nullopt;
+  };
+}
+
+/// A majority of the voters keeps intact files, so that no acknowledged write may be lost. Only
+/// database corruption goes further, because a member can always detect it and stop.
+bool Faults::may_damage(Host& host, Fault fault) {
+  const std::size_t voters = cluster_.voters().size();
+  const bool changing = std::ranges::any_of(cluster_.active_hosts(), [](const Host* other) {
+    return other->leaving || !other->has_served;
+  });
+  if (changing) return false;
+  if (fault == Fault::kOlderCopy && !copies_.contains(host.name)) {
+    copies_[host.name] = host.disk.files().clone();
+    return false;
+  }
+  if (2 * (damaged_.size() + !damaged_.contains(host.name)) >= voters) {
+    if (fault != Fault::kDatabaseCorruption || cluster_.configuration.attended) return false;
+    beyond_redundancy_ = true;
+  }
+  damaged_.insert(host.name);
+  return true;
+}
+
+Faults::Undo Faults::corrupt(Host& host, Disk::Part part) {
+  Undo undo = dice_.one_in(2) ? keep_down(host) : nullptr;
+  host.corrupt = true;
+  cluster_.trace.note(host.name, host.disk.corrupt(part, dice_));
+  return undo;
+}
+
+Faults::Undo Faults::lose_data(Host& host, Fault fault) {
+  Undo undo = keep_down(host);
+  host.lost_data = true;
+  if (fault == Fault::kWipeWithRejoin) host.rejoin = true;
+  if (fault == Fault::kOlderCopy) {
+    host.disk.restore(*copies_.at(host.name));
+  } else {
+    host.disk.wipe();
+    copies_.erase(host.name);
+  }
+  return undo;
+}
+
+}  // namespace truss::simulator

@@ -1,0 +1,76 @@
+#include "host.h"
+
+#include <utility>
+
+#include "cluster.h"
+
+namespace truss::simulator {
+
+Host::Host(Cluster& cluster, const std::string& host_name)
+    : name(host_name),
+      url("http://" + name + ":2380"),
+      config(cluster.configuration.member),
+      dice(cluster.dice("host " + name)),
+      logger(cluster.trace, name),
+      disk(cluster.configuration.disk_bytes),
+      wal{.latency = cluster.configuration.disk_latency},
+      database{.latency = cluster.configuration.disk_latency},
+      cluster_(cluster),
+      supervisor_(cluster.scheduler.spawn([this] { supervise(); })) {
+  config.name = name;
+  config.advertise_peer_urls = {url};
+  config.advertise_client_urls = {"http://" + name + ":2379"};
+}
+
+Host::~Host() = default;
+
+void Host::supervise() {
+  Scheduler& scheduler = cluster_.scheduler;
+  while (scheduler.wait([this] { return held_down == 0 && !paused(); })) {
+    ++incarnation_;
+    exit_excused_ = disk.is_full() && !must_start_on_full_disk;
+    cluster_.trace.note(name, rejoin ? "starts with --rejoin" : "starts");
+    process_ = std::make_unique<MemberProcess>(cluster_, *this);
+    scheduler.wait([this] { return process() == nullptr; });
+    reap();
+    scheduler.sleep(failures_in_a_row > 0 ? 1s : dice.between(1ms, 200ms));
+  }
+}
+
+void Host::kill() {
+  if (process_) process_->kill();
+  reap();
+}
+
+/// A new member fails to join while its peers are unreachable or have not yet heard of it.
+bool Host::may_fail() const {
+  return exit_excused_ || corrupt || lost_data || leaving || (!config.new_cluster && !has_served);
+}
+
+void Host::reap() {
+  if (process_) {
+    const MemberProcess::End end = process_->end();
+    failures_in_a_row = end == MemberProcess::End::kFailed ? failures_in_a_row + 1 : 0;
+    if (end == MemberProcess::End::kFailed) {
+      last_error_ = process_->error();
+      cluster_.trace.note(name, "exits: " + last_error_);
+      if (!may_fail()) cluster_.trace.fail("exit", name + " exited: " + last_error_);
+    } else if (end == MemberProcess::End::kRemoved) {
+      cluster_.trace.note(name, "exits because it was removed");
+      ++held_down;
+      if (!leaving) {
+        cluster_.trace.fail("exit", name + " exited as removed, but no administrator removed it");
+      }
+    } else {
+      cluster_.trace.note(name, end == MemberProcess::End::kKilled ? "is killed" : "has stopped");
+    }
+    process_.reset();
+    disk.release_reserve();
+  }
+  if (std::exchange(power_fails_, false)) {
+    cluster_.trace.note(name, "loses power");
+    disk.lose_power(dice);
+  }
+}
+
+}  // namespace truss::simulator

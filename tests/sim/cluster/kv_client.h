@@ -1,0 +1,37 @@
+#pragma once
+
+#include <string>
+
+#include "cluster.h"
+
+namespace truss::simulator {
+
+/// All keys of the workload are in this range.
+inline constexpr const char* kFirstKey = "k";
+inline constexpr const char* kEndOfKeys = "l";
+
+/// Converts a stored record for the model. The model holds values in a short form: `17+500` stands
+/// for that text followed by 500 bytes of padding. A value with wrong padding stays recognizable.
+Record to_record(const mvcc::KeyValue& stored);
+
+/// Sends key-value requests to members, and records them and their responses in the history.
+class KvClient {
+ public:
+  KvClient(Cluster& cluster, std::string name) : cluster_(cluster), name_(std::move(name)) {}
+
+  const std::string& name() const { return name_; }
+  /// Returns a put of a value that no other request of the run writes.
+  Step new_put(std::string key, int padding_bytes);
+  /// Blocks the calling fiber for at most `timeout`.
+  Result<Response> send(Host& host, const Request& request, Duration timeout);
+
+ private:
+  Result<Response> read(const Connection& connection, const Request& request, Duration timeout);
+  Result<Response> write(const Connection& connection, const Request& request, Duration timeout);
+
+  Cluster& cluster_;
+  const std::string name_;
+  int values_ = 0;
+};
+
+}  // namespace truss::simulator

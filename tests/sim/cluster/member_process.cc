@@ -1,0 +1,202 @@
+#include "member_process.h"
+
+#include "cluster.h"
+#include "kv_client.h"
+#include "stalling_executor.h"
+#include "truss/recovery/rejoin.h"
+
+namespace truss::simulator {
+namespace {
+
+/// The membership API of the member on one host, as `--rejoin` calls it.
+class SimMembershipClient final : public recovery::MembershipClient {
+ public:
+  SimMembershipClient(Cluster& cluster, Connection connection)
+      : cluster_(cluster), connection_(connection) {}
+
+  Result<std::vector<client::Member>> members() override {
+    TRUSS_TRY(cluster_.call<void>(connection_, kTimeout, [](server::Server& server, auto done) {
+      server.kv().linearizable_read_notify(std::move(done));
+    }));
+    if (!connection_.open()) return Cluster::connection_lost();
+    std::vector<client::Member> out;
+    const auto members = connection_.server().members();
+    for (const server::Member& m : *members) {
+      out.push_back({m.id.value(), m.name, m.peer_urls, m.client_urls, m.is_learner});
+    }
+    return out;
+  }
+  Result<> add_learner(const std::vector<std::string>& peer_urls) override {
+    return change(
+        [&](server::Server& s, auto done) { s.cluster().add(peer_urls, true, std::move(done)); });
+  }
+  Result<> remove(std::uint64_t id) override {
+    return change([&](server::Server& s, auto done) {
+      s.cluster().remove(raft::NodeId(id), std::move(done));
+    });
+  }
+  Result<> promote(std::uint64_t id) override {
+    return change([&](server::Server& s, auto done) {
+      s.cluster().promote(raft::NodeId(id), std::move(done));
+    });
+  }
+
+ private:
+  static constexpr Duration kTimeout = 10s;
+
+  Result<> change(const Cluster::Call<server::ApplyResponse>& request) {
+    return cluster_.call(connection_, kTimeout, request).map([](const auto&) {});
+  }
+
+  Cluster& cluster_;
+  const Connection connection_;
+};
+
+recovery::MembershipConnector membership_connector(Cluster& cluster) {
+  return [&cluster](const std::string& url,
+                    server::ClusterId id) -> Result<std::unique_ptr<recovery::MembershipClient>> {
+    for (Host& host : cluster.hosts()) {
+      const Connection connection(host);
+      if (host.config.advertise_client_urls.front() == url && connection.open() &&
+          connection.server().cluster_id() == id) {
+        return std::make_unique<SimMembershipClient>(cluster, connection);
+      }
+    }
+    return Cluster::connection_lost();
+  };
+}
+
+}  // namespace
+
+MemberProcess::MemberProcess(Cluster& cluster, Host& host)
+    : cluster_(cluster),
+      host_(host),
+      member_(cluster.scheduler.world(), host.name),
+      mount_(host.disk.files().mount()),
+      files_(*mount_, host.disk),
+      random_(host.dice.next()),
+      transport_(cluster.network.wire(), host.url),
+      queries_(cluster.network.wire(), host.url) {
+  transport_.set_disk(files_, host.config.data_dir + "/member/snap");
+  main_ = cluster.scheduler.spawn([this] {
+    member_.call([this] {
+      const Result<> status = run();
+      if (!status) return exit(End::kFailed, status.error().message);
+      exit(removed_ ? End::kRemoved : End::kStopped, {});
+    });
+  });
+}
+
+MemberProcess::~MemberProcess() {
+  kill();
+  cluster_.network.wire().detach(host_.url);
+  auditor_.reset();
+  main_.reset();
+  if (audited_) record_audited_events();
+  audited_.reset();
+  subscriptions_.clear();
+  server_.reset();
+}
+
+void MemberProcess::exit(End end, std::string error) {
+  if (!alive()) return;
+  end_ = end;
+  error_ = std::move(error);
+  mount_->unmount();
+  member_.kill();
+}
+
+void MemberProcess::fatal(std::string_view why) {
+  exit(End::kFailed, std::string(why));
+  throw testing::SimDeath{&member_, std::string(why)};
+}
+
+MonoTime MemberProcess::now() const { return cluster_.scheduler.now(); }
+
+WallTime MemberProcess::wall() const {
+  return cluster_.scheduler.world().clock().wall() + host_.clock_offset;
+}
+
+std::unique_ptr<Executor> MemberProcess::make_executor(const std::string& name) {
+  const Stall* disk = nullptr;
+  if (name.starts_with("wal")) disk = &host_.wal;
+  if (name == "backend" || name == "snapshot") disk = &host_.database;
+  const auto delay = [&cpu = host_.cpu, disk]() -> std::optional<Duration> {
+    if (cpu.stuck > 0 || (disk && disk->stuck > 0)) return std::nullopt;
+    return cpu.latency + (disk ? disk->latency : Duration());
+  };
+  return std::make_unique<StallingExecutor>(cluster_.scheduler, member_.make_executor(name), delay);
+}
+
+Result<> MemberProcess::run() {
+  Scheduler& scheduler = cluster_.scheduler;
+  const Scheduler::Condition must_stop = [this] {
+    return (stop_requested_ || removed_) && !host_.paused();
+  };
+  const auto sleep = [&](Duration time) { return !scheduler.wait(must_stop, time); };
+  const auto executor = make_executor("rejoin");
+  const bool rejoins = host_.rejoin;
+  server::Config config = host_.config;
+  recovery::Rejoin rejoin(config, {files_, *this, host_.logger, queries_, *executor,
+                                   membership_connector(cluster_), sleep});
+  if (rejoins) TRUSS_TRY(rejoin.prepare());
+  TRUSS_TRY(start_server(config));
+  if (!alive()) return {};
+  if (rejoins) rejoin.promote(*server_);
+  scheduler.wait(must_stop);
+  stop_requested_ = true;
+  server_->stop();
+  return {};
+}
+
+Result<> MemberProcess::start_server(server::Config config) {
+  server::Environment environment{*this, files_,     random_, host_.logger,
+                                  *this, transport_, queries_};
+  environment.reserve = &files_;
+  TRUSS_ASSIGN(server_, server::Server::start(std::move(config), environment));
+  cluster_.network.wire().serve(host_.url, server_.get());
+  server_->on_removed([this] { removed_ = true; });
+  server_->on_leader_lost([this] { ++leader_losses_; });
+  server_->on_ready([this] { ready_ = host_.has_served = true; });
+  audited_ = subscribe({.range_end = ByteView("\0", 1)}, SIZE_MAX).lock();
+  auditor_ = cluster_.scheduler.spawn([this] { audit(); });
+  return {};
+}
+
+std::weak_ptr<Subscription> MemberProcess::subscribe(const mvcc::WatchRequest& request,
+                                                     std::size_t queue_limit) {
+  Subscription& subscription = *subscriptions_.emplace_back(std::make_shared<Subscription>());
+  subscription.queue = std::make_shared<mvcc::WatchQueue>(
+      [&subscription](std::size_t) { subscription.has_responses = true; }, queue_limit);
+  subscription.stream = server_->store().watch_stream(subscription.queue);
+  subscription.stream->create(request);
+  return subscriptions_.back();
+}
+
+void MemberProcess::unsubscribe(const std::weak_ptr<Subscription>& subscription) {
+  subscriptions_.remove(subscription.lock());
+}
+
+void MemberProcess::audit() {
+  while (cluster_.scheduler.wait([this] { return audited_->has_responses; })) {
+    record_audited_events();
+  }
+}
+
+void MemberProcess::record_audited_events() {
+  audited_->has_responses = false;
+  while (const auto response = audited_->queue->take()) {
+    std::map<std::int64_t, Records> revisions;
+    for (const mvcc::Event& event : response->events) {
+      revisions[event.kv->mod_revision].push_back(to_record(event.kv));
+    }
+    for (auto& [number, changes] : revisions) cluster_.record(host_, number, std::move(changes));
+    // A snapshot has replaced revisions that this member never applied.
+    if (response->canceled && alive()) {
+      audited_->stream->create(
+          {.range_end = ByteView("\0", 1), .start_revision = response->compact_revision + 1});
+    }
+  }
+}
+
+}  // namespace truss::simulator

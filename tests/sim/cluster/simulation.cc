@@ -1,0 +1,191 @@
+#include "simulation.h"
+
+#include <algorithm>
+#include <set>
+#include <sstream>
+
+#include "administrator.h"
+#include "faults.h"
+#include "kv_client.h"
+#include "workloads.h"
+
+namespace truss::simulator {
+namespace {
+
+/// The time for all membership changes and recoveries that are pending when the faults end.
+constexpr Duration kRecoveryLimit = 120s;
+
+class Simulation {
+ public:
+  Simulation(std::uint64_t seed, const FaultSelection& faults, TraceSink sink)
+      : cluster_(seed, faults, std::move(sink)) {}
+
+  Outcome run() {
+    const MonoTime start = scheduler_.now();
+    std::istringstream description(cluster_.configuration.describe());
+    for (std::string line; std::getline(description, line);) trace_.note("seed", line);
+    bool finished = false;
+    const auto rescuer = scheduler_.spawn([this] {
+      for (;; scheduler_.sleep(1s)) administrator_.recover_members();
+    });
+    const auto director = scheduler_.spawn([&] {
+      direct();
+      finished = true;
+    });
+    scheduler_.run([&] { return finished || !trace_.failure().empty(); });
+    for (Host& host : cluster_.hosts()) host.kill();
+    // A safety violation is reported in preference to the lack of progress that it may cause.
+    if (trace_.failure().empty()) {
+      if (const auto violation = check_history(cluster_.history)) {
+        trace_.fail(violation->check, violation->what);
+      }
+    }
+    if (!stuck_.empty() && !faults_.beyond_redundancy()) trace_.fail("liveness", stuck_);
+    trace_.statistics().simulated_ms = (scheduler_.now() - start) / 1ms;
+    return {trace_.failure(), trace_.statistics()};
+  }
+
+ private:
+  void direct() {
+    if (!finish(administer([this] { administrator_.grow(); }))) return;
+    trace_.note("phase", "faults");
+    auto changes = administer([this] { administrator_.change_membership(); });
+    faults_.run_fault_phase();
+    if (!finish(std::move(changes))) return;
+    if (cluster_.configuration.uses(Fault::kPlannedRejoin) &&
+        !finish(administer([this] { administrator_.rejoin_one_member(); }))) {
+      return;
+    }
+    trace_.note("phase", "liveness");
+    if (faults_.break_minority() && !check_majority_serves()) return;
+    trace_.note("phase", "convergence");
+    faults_.heal();
+    check_convergence();
+  }
+
+  std::unique_ptr<Fiber> administer(std::function<void()> work) {
+    administering_ = true;
+    return scheduler_.spawn([this, work = std::move(work)] {
+      work();
+      administering_ = false;
+    });
+  }
+
+  bool finish(std::unique_ptr<Fiber>) {
+    return eventually(kRecoveryLimit, [this] {
+      return administering_ ? "the administrator still " + administrator_.task() : "";
+    });
+  }
+
+  /// The bound for electing a leader and serving again.
+  Duration serving_limit() const { return 10s + 30 * cluster_.configuration.election_timeout(); }
+
+  /// Waits until `obstacle` returns an empty string. Otherwise records a liveness failure.
+  bool eventually(Duration limit, const std::function<std::string()>& obstacle) {
+    std::string last;
+    if (scheduler_.poll([&] { return (last = obstacle()).empty(); }, limit)) return true;
+    stuck_ = "after " + std::to_string(limit / 1s) + " s, " + last;
+    for (const Host* host : cluster_.active_hosts()) {
+      if (host->failures_in_a_row == 0 || host->serving()) continue;
+      stuck_ += "; " + host->name + " keeps exiting: " + host->last_error();
+    }
+    return false;
+  }
+
+  /// Writes a value that needs more than one packet, and reads all keys. Returns the error, if any.
+  std::string probe(Host& host) {
+    const Duration timeout = 3 * cluster_.configuration.election_timeout();
+    auto response = prober_.send(host, {.success = {prober_.new_put("k99", 2000)}}, timeout);
+    if (response) response = read_all(host, false);
+    return response ? "" : host.name + " does not serve (" + response.error().message + ")";
+  }
+
+  Result<Response> read_all(Host& host, bool serializable) {
+    const Request request{.success = {{.key = kFirstKey, .range_end = kEndOfKeys}},
+                          .serializable = serializable};
+    return prober_.send(host, request, 3 * cluster_.configuration.election_timeout());
+  }
+
+  bool check_clients_progress() {
+    const std::int64_t revision = cluster_.history.acknowledged;
+    return eventually(2 * serving_limit(), [&] {
+      const std::string client = workloads_.client_behind(revision);
+      if (client.empty()) return client;
+      return "client " + client + " has not reached revision " + std::to_string(revision);
+    });
+  }
+
+  bool check_majority_serves() {
+    // The delay lets the faults take effect, so that the probes cannot slip in before them.
+    scheduler_.sleep(3 * cluster_.configuration.election_timeout());
+    std::set<std::string> served;
+    const auto quorum_has_served = [&]() -> std::string {
+      const auto voters = cluster_.voters();
+      std::string errors;
+      for (Host* host : voters) {
+        if (served.contains(host->name)) continue;
+        const std::string error = probe(*host);
+        if (error.empty()) served.insert(host->name);
+        if (2 * served.size() > voters.size()) return "";
+        if (!error.empty()) errors += "; " + error;
+      }
+      return "no majority serves while a minority is broken" + errors;
+    };
+    return eventually(serving_limit(), quorum_has_served) && check_clients_progress();
+  }
+
+  std::string find_member_that_does_not_serve() {
+    for (Host* host : cluster_.active_hosts()) {
+      const auto member = cluster_.member_on(*host);
+      if (!member) return host->name + " is not a member of the cluster";
+      if (!host->serving()) return host->name + " does not accept clients";
+      if (member->is_learner) continue;
+      if (std::string error = probe(*host); !error.empty()) return error;
+    }
+    return {};
+  }
+
+  std::string find_difference() {
+    std::set<std::pair<std::int64_t, std::uint32_t>> hashes;
+    std::string list;
+    for (Host* host : cluster_.active_hosts()) {
+      const auto all = read_all(*host, true);
+      if (!all) return host->name + " cannot read its keys: " + all.error().message;
+      for (const Record& record : all->results.front()) {
+        if (record.lease != 0) return "lease " + std::to_string(record.lease) + " has not expired";
+      }
+      const auto hash = host->server()->store().hash_kv(0);
+      if (!hash) return host->name + " cannot compute its hash: " + hash.error().message;
+      hashes.emplace(hash->current_revision, hash->hash);
+      list += " " + host->name + "=" + std::to_string(hash->hash) + "@" +
+              std::to_string(hash->current_revision);
+    }
+    return hashes.size() == 1 ? "" : "the members' hashes differ:" + list;
+  }
+
+  void check_convergence() {
+    workloads_.stop_writers();
+    if (eventually(kRecoveryLimit, [this] { return find_member_that_does_not_serve(); }) &&
+        eventually(serving_limit(), [this] { return find_difference(); })) {
+      check_clients_progress();
+    }
+  }
+
+  Cluster cluster_;
+  Scheduler& scheduler_ = cluster_.scheduler;
+  Trace& trace_ = cluster_.trace;
+  Faults faults_{cluster_};
+  Administrator administrator_{cluster_};
+  Workloads workloads_{cluster_};
+  KvClient prober_{cluster_, "probe"};
+  bool administering_ = false;
+  std::string stuck_;  ///< the liveness check that failed
+};
+
+}  // namespace
+
+Outcome simulate(std::uint64_t seed, const FaultSelection& faults, TraceSink sink) {
+  return Simulation(seed, faults, std::move(sink)).run();
+}
+
+}  // namespace truss::simulator

@@ -1,0 +1,103 @@
+#include "trace.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <numeric>
+
+#include "truss/common/check.h"
+#include "truss/common/testing/memory_logger.h"
+#include "truss/common/testing/sim_runtime.h"
+
+namespace truss::simulator {
+namespace {
+
+constexpr RareState kRareStates[] = {
+    {"snapshot installed", "applied snapshot"},
+    {"snapshot installed at startup", "installing the snapshot database"},
+    {"torn WAL write repaired", "repaired WAL"},
+    {"commit index raised at startup", "raising the WAL's commit index"},
+    {"database transaction rolled back", "rolled back to the previous transaction"},
+    {"leader with a hung disk hands over", "transferring leadership because"},
+    {"leader with a hung disk steps down", "stepping down because this leader's disk"},
+    {"full disk rejects puts", "the disk is full"},
+    {"full disk pauses replication", "stopped accepting log entries"},
+    {"NOSPACE alarm raised", "raising the NOSPACE alarm"},
+    {"NOSPACE alarm cleared", "cleared this member's NOSPACE alarm"},
+    {"raft queue overflows", "the raft queue is full"},
+    {"lost data detected", "has lost"},
+    {"rejoin completed", "rejoined:"},
+    {"member learns of its removal", "permanently removed"},
+    {"crash during startup"},
+    {"crash while receiving a snapshot"},
+    {"walctl repair changed files"},
+    {"learner promoted"},
+    {"lease expired"},
+    {"watch resumed"},
+    {"watch cancelled by compaction"},
+    {"watch queue full"},
+    {"read of a compacted revision"},
+};
+static_assert(std::size(kRareStates) <= Statistics().states.size());
+
+}  // namespace
+
+std::span<const RareState> rare_states() { return kRareStates; }
+
+std::uint64_t Statistics::total_faults() const {
+  return std::accumulate(faults.begin(), faults.end(), std::uint64_t{0});
+}
+
+void Statistics::add(const Statistics& other) {
+  simulated_ms += other.simulated_ms;
+  responses += other.responses;
+  for (std::size_t i = 0; i < faults.size(); ++i) faults[i] += other.faults[i];
+  for (std::size_t i = 0; i < states.size(); ++i) states[i] += other.states[i];
+}
+
+std::string time_text(MonoTime time) {
+  char text[32];
+  std::snprintf(text, sizeof text, "%.6f",
+                std::chrono::duration<double>(time - testing::SimClock().now()).count());
+  return text;
+}
+
+void Trace::note(std::string_view who, std::string_view what) {
+  if (!sink_) return;
+  std::string line = time_text(clock_.now());
+  line.insert(0, 10 - std::min<std::size_t>(10, line.size()), ' ');
+  line.append(" ").append(who).resize(std::max<std::size_t>(line.size(), 18), ' ');
+  sink_(line.append(" ").append(what));
+}
+
+void Trace::count_fault(Fault fault, std::string_view who, std::string_view detail) {
+  ++statistics_.faults[static_cast<std::size_t>(fault)];
+  note(who,
+       "FAULT " + std::string(name_of(fault)) + (detail.empty() ? "" : ": ") + std::string(detail));
+}
+
+void Trace::reach(std::string_view rare_state) {
+  const auto* found = std::ranges::find(kRareStates, rare_state, &RareState::name);
+  TRUSS_CHECK(found != std::end(kRareStates), rare_state);
+  ++statistics_.states[found - kRareStates];
+}
+
+void Trace::fail(std::string_view check, const std::string& what) {
+  if (!failure_.empty()) return;
+  failure_ = std::string(check) + ": " + what;
+  note("check", "FAILED " + failure_);
+}
+
+void TraceLogger::write(LogLevel level, std::string_view message, std::span<const LogField> fields,
+                        LogCaller by) {
+  for (const RareState& state : kRareStates) {
+    if (!state.log_text.empty() && message.find(state.log_text) != std::string_view::npos) {
+      trace_.reach(state.name);
+    }
+  }
+  if (!trace_.enabled()) return;
+  testing::MemoryLogger formatter;
+  formatter.write(level, message, fields, by);
+  trace_.note(member_, formatter.lines().front());
+}
+
+}  // namespace truss::simulator
