@@ -30,3 +30,4 @@ truss_command(simulate SOURCES campaign.cc main.cc LINK simulator)
 truss_test(sim_cluster
   SOURCES checks_test.cc simulation_test.cc
   LINK simulator test_support)
+add_test(NAME sim_planted_bugs_apply COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs.py --check)

@@ -192,7 +192,7 @@ void MemberProcess::record_audited_events() {
     }
     for (auto& [number, changes] : revisions) cluster_.record(host_, number, std::move(changes));
     // A snapshot has replaced revisions that this member never applied.
-    if (response->canceled && alive()) {
+    if (response->compact_revision > 0 && alive()) {
       audited_->stream->create(
           {.range_end = ByteView("\0", 1), .start_revision = response->compact_revision + 1});
     }

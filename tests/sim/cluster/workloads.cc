@@ -330,7 +330,8 @@ class Workloads::WatchWorkload final : public Client {
     const bool progress_first = dice_.one_in(2);
     if (progress_first) subscription.stream->request_progress();
     while (const auto response = subscription.queue->take()) {
-      if (response->canceled) return restart_after_compaction(response->compact_revision);
+      if (!response->cancel_reason.empty()) return false;
+if (response->canceled) return restart_after_compaction(response->compact_revision);
       if (response->created) continue;
       for (const mvcc::Event& event : response->events) log_->events.push_back(to_record(event.kv));
       const std::int64_t through =

@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Shows that the cluster simulator can fail: it must find each of the bugs below with the default faults.
+
+The bugs are planted in a copy of the sources under build/planted, never in the repository. The copy is compiled once
+with all of them, and the variable TRUSS_PLANTED_BUG selects the one that is active. In a replacement, BUG is true
+while that bug is active.
+"""
+
+import argparse
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[3]
+SERVER = "libs/node/server/src/"
+MVCC = "libs/store/mvcc/src/"
+
+
+class Bug(NamedTuple):
+    name: str
+    path: str
+    original: str  # This text must occur exactly once in the file.
+    replacement: str
+
+
+def unless_bug(name, path, statement):
+    """Returns a bug that skips the statement."""
+    return Bug(name, path, statement, f"if (!BUG) {statement}")
+
+
+BUGS = [
+    Bug("raft-votes-for-stale-log", "libs/raft/src/election.cc",
+        "log_.is_up_to_date({m.index, m.log_term})", "(BUG || log_.is_up_to_date({m.index, m.log_term}))"),
+    Bug("raft-votes-twice", "libs/raft/src/election.cc", "vote_ == m.from ||", "BUG || vote_ == m.from ||"),
+    Bug("raft-reads-without-quorum", "libs/raft/src/reading.cc",
+        "if (config_.read_mode == ReadMode::kLease ||", "if (BUG || config_.read_mode == ReadMode::kLease ||"),
+    Bug("raft-acknowledges-unmatched-entries", "libs/raft/src/follower.cc",
+        "answer.index = last_new;", "answer.index = BUG ? log_.last_index() : last_new;"),
+    Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/read_index.cc",
+        "parked_.begin()->first <= index", "(BUG || parked_.begin()->first <= index)"),
+    Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
+    Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "  sync_directory(dir);", "  if (!BUG) sync_directory(dir);"),
+    Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
+    Bug("wal-releases-needed-segment", "libs/wal/src/wal.cc",
+        "held.erase(held.begin(), kept);", "held.erase(held.begin(), BUG ? std::prev(held.end()) : kept);"),
+    Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "} else if (!fresh) {", "} else if (!fresh && !BUG) {"),
+    Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",
+        "entry.index.value() > p_.backend.consistent_index();",
+        "entry.index.value() > p_.backend.consistent_index() + (BUG && !attached_ && applied_.value() > 20);"),
+    unless_bug("apply-keeps-old-leases-after-snapshot", SERVER + "apply/apply_snapshot.cc", "TRUSS_TRY(p_.lessor.restore());"),
+    Bug("watch-repeats-event-after-full-queue", MVCC + "watch/watch_publish.cc",
+        "watcher->next_revision = source_->current_revision() + 1;", "watcher->next_revision = source_->current_revision() + !BUG;"),
+    Bug("watch-skips-event-after-snapshot", MVCC + "watch/watch_hub.cc", "told + 1);", "told + 1 + BUG);"),
+    Bug("watch-reports-progress-too-early", MVCC + "watch/watch_hub.cc", "return is_synced(watcher) &&", "return (BUG || is_synced(watcher)) &&"),
+    Bug("watch-ignores-compaction", MVCC + "watch/watch_replay.cc",
+        "if (watcher.next_revision < compacted &&", "if (!BUG && watcher.next_revision < compacted &&"),
+    unless_bug("lease-renewal-is-ignored", "libs/store/mvcc/lease/lessor.cc", "impl_->start(id, *lease, now);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
+    Bug("lease-is-shortened-by-election", SERVER + "apply/apply_loop.cc",
+        "p_.lessor.promote(member_.config.election_timeout);", "p_.lessor.promote(member_.config.election_timeout * (BUG ? -1 : 1));"),
+    unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());"),
+    unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
+               "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));"),
+    Bug("recovery-drops-uncommitted-entries", SERVER + "node.cc", "log->append(opened.entries);",
+        "auto kept = opened.entries;\n"
+        "  if (BUG) std::erase_if(kept, [&](const auto& entry) { return entry.index > opened.hard_state.commit; });\n"
+        "  log->append(kept);"),
+    Bug("recovery-never-promotes-rejoined-member", "libs/node/recovery/src/rejoin.cc",
+        "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;"),
+    Bug("recovery-keeps-full-disk-alarm", SERVER + "upkeep/space_monitor.cc",
+        "void SpaceMonitor::end_alarm() {", "void SpaceMonitor::end_alarm() {\n  if (BUG) return;"),
+    Bug("leader-with-hung-disk-stays", SERVER + "consensus/raft_disk.cc", "if (disk_.dead(now) != disk_dead_)", "if (!BUG && disk_.dead(now) != disk_dead_)"),
+]
+
+SWITCH = """#pragma once
+#include <cstdlib>
+#include <string_view>
+inline bool is_planted(std::string_view name) {
+  static const char* const active = std::getenv("TRUSS_PLANTED_BUG");
+  return active != nullptr && name == active;
+}
+"""
+SWITCH_PATH = "libs/common/include/truss/common/planted_bug.h"
+
+
+def patched_files():
+    """Returns the contents of the files with all bugs planted, by path. Exits if a bug no longer applies."""
+    files = {SWITCH_PATH: SWITCH}
+    for bug in BUGS:
+        text = files.get(bug.path) or '#include "truss/common/planted_bug.h"\n' + (ROOT / bug.path).read_text()
+        if text.count(bug.original) != 1:
+            sys.exit(f"{bug.name}: {bug.path} contains {bug.original!r} {text.count(bug.original)} times instead of once; update {__file__}")
+        files[bug.path] = text.replace(bug.original, bug.replacement.replace("BUG", f'is_planted("{bug.name}")'))
+    return files
+
+
+def build(copy):
+    """Copies the sources, plants the bugs and compiles the simulator. Unchanged files are not compiled again."""
+    listed = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True)
+    files = {path: (ROOT / path).read_bytes() for path in listed.split("\0") if (ROOT / path).is_file()}
+    files |= {path: text.encode() for path, text in patched_files().items()}
+    for path, content in files.items():
+        target = copy / path
+        if not target.exists() or target.read_bytes() != content:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_bytes(content)
+            target.chmod(0o755 if os.access(ROOT / path, os.X_OK) else 0o644)
+    environment = os.environ | {"CCACHE_BASEDIR": str(copy), "CCACHE_NOHASHDIR": "1"}
+    for command in ["cmake", "--preset", "release"], ["cmake", "--build", "--preset", "release", "--target", "simulate"]:
+        done = subprocess.run(command, cwd=copy, env=environment, capture_output=True, text=True)
+        if done.returncode != 0:
+            sys.exit(f"cannot build the copy in {copy}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
+
+
+def first_failure(program, bug_name, *arguments):
+    """Returns the first seed that fails and its message, or None."""
+    done = subprocess.run([program, *map(str, arguments)], env=os.environ | {"TRUSS_PLANTED_BUG": bug_name}, capture_output=True, text=True)
+    if done.returncode == 0:
+        return None
+    found = re.search(r"^seed (\d+) failed: (.*)", done.stdout, re.MULTILINE)
+    if not found:
+        sys.exit(f"{program} exited with code {done.returncode}: {done.stderr}")
+    return int(found[1]), found[2]
+
+
+def hunt(program, bug, options):
+    """Prints after how many seeds the bug was found. A seed counts only if it passes without the bug."""
+    failure = first_failure(program, bug.name, "--first-seed", options.first_seed, "--seeds", options.seeds, "--jobs", options.jobs)
+    if not failure:
+        print(f"{bug.name}: NOT FOUND in {options.seeds} seeds", flush=True)
+        return False
+    seed, message = failure
+    if first_failure(program, "", "--seed", seed):
+        print(f"{bug.name}: UNDECIDED, because seed {seed} also fails without the bug", flush=True)
+        return False
+    print(f"{bug.name}: found after {seed - options.first_seed + 1} seeds (seed {seed}): {message[:120]}", flush=True)
+    return True
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="BUG", help="the bugs to look for (default: all)")
+    parser.add_argument("--check", action="store_true", help="only check that every bug still applies to the sources")
+    parser.add_argument("--build-only", action="store_true", help="compile the copy without running it")
+    parser.add_argument("--first-seed", type=int, default=1)
+    parser.add_argument("--seeds", type=int, default=5000, help="the most seeds to run for one bug")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    options = parser.parse_args()
+    if unknown := set(options.names) - {bug.name for bug in BUGS}:
+        parser.error(f"unknown bugs: {', '.join(sorted(unknown))}")
+    if options.check:
+        patched_files()
+        print(f"all {len(BUGS)} planted bugs apply")
+        return 0
+    copy = ROOT / "build/planted"
+    build(copy)
+    if options.build_only:
+        return 0
+    found = [hunt(copy / "build/release/bin/simulate", bug, options) for bug in BUGS if not options.names or bug.name in options.names]
+    print(f"{sum(found)} of {len(found)} planted bugs found")
+    return 0 if all(found) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
