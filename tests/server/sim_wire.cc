@@ -95,7 +95,11 @@ void Wire::deliver(const std::string& from, const std::string& to, raft::Message
   const Endpoint* receiver = find(to);
   if (receiver == nullptr) return sender->sink->report_unreachable(message.to);
   if (receiver->server != nullptr && receiver->server->for_peers().is_removed(message.from)) {
-    return sender->sink->removed();
+    // The message may come from an earlier member at the sender's address.
+    if (sender->server == nullptr || sender->server->member_id() == message.from) {
+      sender->sink->removed();
+    }
+    return;
   }
   receiver->transport->meet(message.from, from);
   receiver->sink->receive(std::move(message));

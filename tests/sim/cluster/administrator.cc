@@ -123,37 +123,35 @@ void Administrator::remove(bool disk_lost) {
   wait_for_agreement();
   ++host.held_down;
   host.kill();
-  clear_alarms_of_former_members();
   if (disk_lost) add_voter();
 }
 
-void Administrator::clear_alarms_of_former_members() {
-  std::optional<server::AlarmMember> orphan;
-  const auto none_left = [&] {
-    for (const Host* host : cluster_.voters()) {
-      if (!host->serving()) continue;
-      for (const server::AlarmMember& alarm : host->server()->maintenance().alarms()) {
-        orphan = alarm;
-        if (std::ranges::count(cluster_.members(), alarm.member, &server::Member::id) == 0) {
-          return false;
-        }
-      }
+bool Administrator::is_gone(raft::NodeId id) {
+  return std::ranges::none_of(cluster_.hosts(), [&](const Host& host) {
+    return !host.broken_for_good && cluster_.member_on(host).value_or(server::Member()).id == id;
+  });
+}
+
+void Administrator::disarm_orphaned_alarms() {
+  const auto voters = cluster_.voters();
+  if (voters.empty()) return;
+  const Connection connection(*dice_.pick(voters));
+  if (!connection.open()) return;
+  for (const server::AlarmMember& alarm : connection.server().maintenance().alarms()) {
+    if (alarm.alarm != server::AlarmType::kNoSpace || !is_gone(alarm.member)) continue;
+    if (cluster_.configuration.uses(Fault::kOrphanedAlarm)) {
+      return cluster_.trace.count_fault(Fault::kOrphanedAlarm, "admin", "leaves the alarm active");
     }
-    return true;
-  };
-  if (none_left()) return;
-  if (cluster_.configuration.uses(Fault::kOrphanedAlarm)) {
-    return cluster_.trace.count_fault(Fault::kOrphanedAlarm, "admin");
-  }
-  begin("disarms the alarm of a former member");
-  retry(none_left, [&](server::Server& s, auto done) {
+    cluster_.trace.note("admin", "disarms " + server::alarm_text(alarm));
     std::string body;
     PbWriter out(body);
     out.put_varint(1, static_cast<std::uint64_t>(server::AlarmAction::kDeactivate));
-    out.put_varint(2, orphan->member.value());
-    out.put_varint(3, static_cast<std::uint64_t>(orphan->alarm));
-    s.kv().propose(server::Op::kAlarm, body, std::move(done));
-  });
+    out.put_varint(2, alarm.member.value());
+    out.put_varint(3, static_cast<std::uint64_t>(alarm.alarm));
+    (void)cluster_.call<server::ApplyResponse>(connection, 1s, [&](server::Server& s, auto done) {
+      s.kv().propose(server::Op::kAlarm, body, std::move(done));
+    });
+  }
 }
 
 void Administrator::grow() {
@@ -201,7 +199,6 @@ void Administrator::rejoin_one_member() {
     return member && member->id != old_id && !member->is_learner;
   });
   wait_for_agreement();
-  clear_alarms_of_former_members();
 }
 
 void Administrator::recover_members() {

@@ -25,6 +25,8 @@ class Administrator {
   void rejoin_one_member();
   /// Helps the members that keep failing because they have lost data or have corrupt files.
   void recover_members();
+  /// Disarms the NOSPACE alarms of members that were removed or are broken for good.
+  void disarm_orphaned_alarms();
 
   /// Says what the administrator is waiting for.
   const std::string& task() const { return task_; }
@@ -34,7 +36,7 @@ class Administrator {
   void add(bool learner, bool promoted);
   void add_voter();
   void remove(bool disk_lost);
-  void clear_alarms_of_former_members();
+  bool is_gone(raft::NodeId id);
   void retry(const Scheduler::Condition& done, const Cluster::Call<server::ApplyResponse>& request);
   void wait_for_agreement();
 

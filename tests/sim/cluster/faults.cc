@@ -65,13 +65,17 @@ bool Faults::break_minority() {
     if (std::ranges::count(voters, host) == 0 || dice_.one_in(3)) host = dice_.pick(voters);
     std::erase(voters, host);
     active_.emplace(MonoTime::max(), inject(*fault, *host));
+    host->broken_for_good = true;
   }
   return !active_.empty();
 }
 
 void Faults::heal() {
   while (!active_.empty()) active_.extract(active_.begin()).mapped()();
-  for (Host& host : cluster_.hosts()) host.disk.trap = nullptr;
+  for (Host& host : cluster_.hosts()) {
+    host.disk.trap = nullptr;
+    host.broken_for_good = false;
+  }
 }
 
 std::optional<Fault> Faults::draw(Timing timing) {

@@ -56,8 +56,9 @@ class Host {
   int held_down = 0;     ///< the supervisor starts the member only while this is 0
   bool leaving = false;  ///< the administrator removes the member, or has removed it
   bool has_served = false;
-  bool corrupt = false;    ///< a fault has changed the member's files
-  bool lost_data = false;  ///< the data directory was wiped or replaced by an older copy
+  bool broken_for_good = false;  ///< the host has a lasting fault
+  bool corrupt = false;          ///< a fault has changed the member's files
+  bool lost_data = false;        ///< the data directory was wiped or replaced by an older copy
   bool must_start_on_full_disk = false;
   int failures_in_a_row = 0;
 

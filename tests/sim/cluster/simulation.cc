@@ -26,7 +26,10 @@ class Simulation {
     for (std::string line; std::getline(description, line);) trace_.note("seed", line);
     bool finished = false;
     const auto rescuer = scheduler_.spawn([this] {
-      for (;; scheduler_.sleep(1s)) administrator_.recover_members();
+      for (;; scheduler_.sleep(1s)) {
+        administrator_.recover_members();
+        administrator_.disarm_orphaned_alarms();
+      }
     });
     const auto director = scheduler_.spawn([&] {
       direct();

@@ -12,7 +12,7 @@ namespace {
 #ifdef __SANITIZE_ADDRESS__
 constexpr std::uint64_t kRegressionSeeds = 48;
 #else
-constexpr std::uint64_t kRegressionSeeds = 960;
+constexpr std::uint64_t kRegressionSeeds = 1600;
 #endif
 
 std::string timeline_of(std::uint64_t seed) {

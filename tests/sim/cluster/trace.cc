@@ -24,7 +24,7 @@ constexpr RareState kRareStates[] = {
     {"NOSPACE alarm raised", "raising the NOSPACE alarm"},
     {"NOSPACE alarm cleared", "cleared this member's NOSPACE alarm"},
     {"raft queue overflows", "the raft queue is full"},
-    {"lost data detected", "has lost"},
+    {"lost data detected", "has lost data"},
     {"rejoin completed", "rejoined:"},
     {"member learns of its removal", "permanently removed"},
     {"crash during startup"},

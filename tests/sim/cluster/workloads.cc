@@ -331,7 +331,7 @@ class Workloads::WatchWorkload final : public Client {
     if (progress_first) subscription.stream->request_progress();
     while (const auto response = subscription.queue->take()) {
       if (!response->cancel_reason.empty()) return false;
-if (response->canceled) return restart_after_compaction(response->compact_revision);
+      if (response->canceled) return restart_after_compaction(response->compact_revision);
       if (response->created) continue;
       for (const mvcc::Event& event : response->events) log_->events.push_back(to_record(event.kv));
       const std::int64_t through =
