@@ -57,7 +57,8 @@ BUGS = [
     Bug("watch-reports-progress-too-early", MVCC + "watch/watch_hub.cc", "return is_synced(watcher) &&", "return (BUG || is_synced(watcher)) &&"),
     Bug("watch-ignores-compaction", MVCC + "watch/watch_replay.cc",
         "if (watcher.next_revision < compacted &&", "if (!BUG && watcher.next_revision < compacted &&"),
-    unless_bug("lease-renewal-is-ignored", "libs/store/mvcc/lease/lessor.cc", "impl_->start(id, *lease, now);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
+    unless_bug("lease-renewal-is-ignored", "libs/store/mvcc/lease/lessor.cc",
+               "impl_->start(id, *lease, now);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
     Bug("lease-is-shortened-by-election", SERVER + "apply/apply_loop.cc",
         "p_.lessor.promote(member_.config.election_timeout);", "p_.lessor.promote(member_.config.election_timeout * (BUG ? -1 : 1));"),
     unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());"),
@@ -71,7 +72,8 @@ BUGS = [
         "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;"),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "upkeep/space_monitor.cc",
         "void SpaceMonitor::end_alarm() {", "void SpaceMonitor::end_alarm() {\n  if (BUG) return;"),
-    Bug("leader-with-hung-disk-stays", SERVER + "consensus/raft_disk.cc", "if (disk_.dead(now) != disk_dead_)", "if (!BUG && disk_.dead(now) != disk_dead_)"),
+    Bug("leader-with-hung-disk-stays", SERVER + "consensus/raft_disk.cc",
+        "if (disk_.dead(now) != disk_dead_)", "if (!BUG && disk_.dead(now) != disk_dead_)"),
 ]
 
 SWITCH = """#pragma once
