@@ -1,11 +1,15 @@
-// archive and keygen: a continuous backup, and the key to encrypt it to.
+// The commands archive and keygen: a continuous backup, and the key that encrypts it.
 #include <malloc.h>
+#include <unistd.h>
 
+#include <array>
 #include <optional>
 #include <ostream>
 
+#include "archive_monitor.h"
 #include "archive_options.h"
 #include "truss/archive/archiver.h"
+#include "truss/common/random.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/report.h"
 #include "truss/tool/unfinished.h"
@@ -15,57 +19,96 @@ namespace {
 
 struct ArchiveArguments {
   std::string to;
-  std::optional<std::string> encrypt_to;  ///< given but empty is a mistake, not "in the clear"
+  std::optional<std::string> encrypt_to;  ///< An empty value is an error, not "no encryption".
   std::string key_file;
+  std::string listen_metrics;
+  std::string sse;
+  std::string sse_kms_key;
   ArchiveOptions place;
   archive::ArchiverOptions options;
 };
 
-std::string log_line(const Session& session, bool trouble, const std::string& what) {
+std::string log_line(const Session& session, bool warning, const std::string& message) {
   const std::string time = archive::time_text(archive::time_now(session.clock));
-  if (!session.json()) return time + (trouble ? " warning: " : " ") + what + "\n";
+  if (!session.json()) return time + (warning ? " warning: " : " ") + message + "\n";
   return json_line([&](tool::JsonWriter& json) {
-    json.field("level", trouble ? "warn" : "info").field("ts", time).field("msg", what);
+    json.field("level", warning ? "warn" : "info").field("ts", time).field("msg", message);
   });
 }
 
-Result<> keep_archive(const Session& session, const ArchiveArguments& args,
-                      tool::Console& console) {
+std::string host_name() {
+  std::array<char, 256> host{};
+  ::gethostname(host.data(), host.size() - 1);
+  return host.data();
+}
+
+/// Returns the host, with the S3 flags taking precedence over their variables.
+archive::Host archiver_host(const Session& session, const ArchiveArguments& args) {
+  archive::Host host = args.place.host(session);
+  host.variable = [&args, variable = host.variable](const std::string& name) {
+    if (name == "SNAPCTL_S3_SSE" && !args.sse.empty()) return args.sse;
+    if (name == "SNAPCTL_S3_SSE_KMS_KEY_ID" && !args.sse_kms_key.empty()) return args.sse_kms_key;
+    return variable(name);
+  };
+  return host;
+}
+
+Result<archive::ArchiverOptions> archiver_options(const Session& session,
+                                                  const ArchiveArguments& args) {
   if (args.to.empty())
-    return fail(Code::kInvalidArgument, "say where: --to FOLDER or --to s3://BUCKET/PREFIX");
+    return fail(Code::kInvalidArgument,
+                "a destination is required: --to DIRECTORY or --to s3://BUCKET/PREFIX");
+  if (!args.to.starts_with("s3://") && !(args.sse + args.sse_kms_key).empty())
+    return fail(Code::kInvalidArgument,
+                "--s3-sse and --s3-sse-kms-key-id require --to s3://BUCKET/PREFIX");
   archive::ArchiverOptions options = args.options;
-  if (options.every < std::chrono::milliseconds(10))
-    return fail(Code::kInvalidArgument, "--every: want 10ms or more");
+  if (options.every < std::chrono::milliseconds(10) || options.every > std::chrono::hours(24 * 365))
+    return fail(Code::kInvalidArgument, "--every must be between 10ms and 365d");
+  options.host_name = host_name();
+  options.name = options.host_name + " (pid " + std::to_string(::getpid()) + ")";
   TRUSS_ASSIGN(options.from, session.member.endpoint(session.member.endpoints()));
   if (args.encrypt_to) {
     TRUSS_ASSIGN(options.key, archive::read_key_file(session.files, *args.encrypt_to));
   }
-  const archive::Host host = args.place.host(session);
-  TRUSS_ASSIGN(const auto store, archive::open_store(host, args.to));
-  // Or glibc keeps freed buffers of megabytes for each thread, and memory is the sum of their
-  // peaks.
+  return options;
+}
+
+Result<> run_archive(const Session& session, const ArchiveArguments& args, tool::Console& console) {
+  TRUSS_ASSIGN(archive::ArchiverOptions options, archiver_options(session, args));
+  // By default glibc keeps large freed buffers in each thread, so the threads' peaks would add up.
   ::mallopt(M_MMAP_THRESHOLD, 256 << 10);
   const tool::InterruptFlag interrupted;
   tool::outlive_closed_pipes();
   options.stop = [&] { return interrupted.raised(); };
-  options.say = [&](bool trouble, const std::string& what) {
-    console.err << log_line(session, trouble, what) << std::flush;
+  options.log = [&](bool warning, const std::string& message) {
+    console.err << log_line(session, warning, message) << std::flush;
   };
-  auto kept = archive::run_archiver(host, *store, options);
-  if (!kept && (kept.error().message.ends_with(": user name is empty") ||
-                kept.error().message.ends_with(": permission denied"))) {
-    kept.error().message += "; archiving needs a --user with the role root";
+  const archive::Host host = archiver_host(session, args);
+  TRUSS_ASSIGN(const auto store,
+               archive::open_store(host, args.to, {.stop = options.stop, .random = entropy64}));
+  archive::Monitor monitor(session.clock, options.every, options.base_every);
+  std::optional<MetricsServer> server;
+  if (!args.listen_metrics.empty()) {
+    const auto bound = server.emplace(session.clock, monitor).listen(args.listen_metrics);
+    if (!bound) return fail("--listen-metrics", bound.error());
+    options.log(false, "serving /metrics and /health on " + *bound);
   }
-  return kept;
+  const SystemdNotifier notifier(host, monitor);
+  auto ended = archive::run_archiver(host, *store, options, monitor);
+  if (!ended && (ended.error().message.ends_with(": user name is empty") ||
+                 ended.error().message.ends_with(": permission denied"))) {
+    ended.error().message += "; the archiver needs a --user with the role root";
+  }
+  return ended;
 }
 
 int keygen(const Session& session, const std::string& path, tool::Console& console) {
   const auto key = archive::make_key_files(session.files, path);
   if (!key) return report(console, key.error());
   tool::Record record;
-  record.add("secret half", "secretFile", path)
-      .add("public half", "publicFile", path + ".pub")
-      .add("key", "keyId", to_hex(key->id()));
+  record.add("private key", "secretFile", path)
+      .add("public key", "publicFile", path + ".pub")
+      .add("key ID", "keyId", to_hex(key->id()));
   console.out << record.render(session.format());
   return tool::kFine;
 }
@@ -75,37 +118,71 @@ void add_archive(tool::Command& root, Session& session,
   tool::Command& command = root.command("archive", "keep a continuous backup of a running cluster");
   command
       .describe(
-          "Stores a base copy, then every revision with its time, until it is stopped. After a "
-          "break it goes on where the archive ends; where it can't, it begins a new timeline with "
-          "a new base and says why. With authentication it needs the role root. `restore`, "
-          "`status`, `verify`, `drill`, `history`, `diff`, `extract` and `undelete` read the "
+          "Stores a base backup and then every revision with its time, until it is stopped. After "
+          "an "
+          "interruption it resumes at the archive's end. If that is impossible, it begins a new "
+          "timeline "
+          "with a new base and logs the reason. If authentication is enabled, it needs the role "
+          "root. The "
+          "commands restore, status, verify, drill, history, diff, extract and undelete read the "
           "archive.")
       .describe(
-          "A bucket is reached as by the AWS tools: AWS_ENDPOINT_URL, AWS_REGION, "
-          "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, AWS_PROFILE, or the role of the pod or "
-          "machine.")
-      .option("--to", "ARCHIVE", "folder, or s3://BUCKET/PREFIX", &args->to, tool::Hint::kFolder)
-      .option("--encrypt-to", "FILE", "public half of a key that `snapctl keygen` made",
+          "An archive belongs to one cluster, and to clusters that were restored from its backups. "
+          "You can "
+          "run several archivers for one archive: one of them writes, and another takes over if it "
+          "fails.")
+      .describe(
+          "S3 is configured as for the AWS tools: with AWS_ENDPOINT_URL, AWS_REGION, "
+          "AWS_ACCESS_KEY_ID and "
+          "AWS_SECRET_ACCESS_KEY, with AWS_PROFILE, or by the role of the pod or machine. "
+          "SNAPCTL_S3_ADDRESSING_STYLE (path or virtual) overrides the profile's addressing_style, "
+          "and "
+          "SNAPCTL_S3_SSE_C_KEY_FILE names a key for SSE-C.")
+      .option("--to", "ARCHIVE", "destination: a directory or s3://BUCKET/PREFIX", &args->to,
+              tool::Hint::kFolder)
+      .option("--encrypt-to", "FILE",
+              "encrypt the backup to this public key from `snapctl keygen`; without it, anyone who "
+              "can read the archive can read all keys and values",
               &args->encrypt_to, tool::Hint::kFile);
   archive::ArchiverOptions& to = args->options;
-  add_period(command, "--every", "store each change within this", &to.every, "5s");
-  add_period(command, "--keep", "keep all that a restore to so long ago needs", &to.keep, "7d");
-  add_period(command, "--base-every", "take a new base this often", &to.base_every, "6h");
-  add_period(command, "--hash-every", "note the cluster's HashKV for drills this often",
+  add_period(command, "--every", "store each change within this period", &to.every, "5s");
+  add_retention(command, &to.retention);
+  add_period(command, "--base-every", "take a new base backup at this interval", &to.base_every,
+             "6h");
+  add_period(command, "--hash-every",
+             "record the cluster's HashKV value at this interval, for `snapctl drill`",
              &to.hash_every, "1h");
+  command
+      .option("--new-timeline", "N",
+              "let a cluster that is unrelated to the archive begin timeline N, which must be the "
+              "next number; the previous cluster's backups then expire as usual",
+              &to.new_timeline)
+      .option("--listen-metrics", "HOST:PORT",
+              "serve Prometheus metrics at /metrics and a health check at /health, over plain HTTP "
+              "without authentication",
+              &args->listen_metrics)
+      .option("--s3-sse", "METHOD",
+              "request S3 server-side encryption with AES256, aws:kms or aws:kms:dsse (default: "
+              "$SNAPCTL_S3_SSE, or the bucket's setting)",
+              &args->sse)
+      .option("--s3-sse-kms-key-id", "KEY",
+              "ID or ARN of the KMS key for S3 server-side encryption (default: "
+              "$SNAPCTL_S3_SSE_KMS_KEY_ID)",
+              &args->sse_kms_key);
   args->place.add_scratch_to(command);
   session.member.add_endpoints_to(command, "--endpoints",
-                                  "members of the cluster, by commas; one is followed at a time");
+                                  "comma-separated member endpoints; the archiver uses one at a "
+                                  "time and skips those that cannot serve it");
   session.member.add_to(command);
   command
-      .example("The member on this machine, to another disk:",
+      .example("Back up the member on this machine to another disk:",
                "snapctl archive --to /mnt/backup/etcd")
-      .example("Encrypted, to a bucket, for a month:",
+      .example("Keep an encrypted backup of 30 days in a bucket:",
                "snapctl archive --endpoints 10.0.0.1:2379,10.0.0.2:2379 --to s3://backups/etcd "
                "--encrypt-to archive.key.pub --keep 30d")
       .run([&session, args](tool::Console& c) -> int {
-        const auto kept = keep_archive(session, *args, c);
-        return kept ? tool::kFine : report(c, kept.error());
+        const auto ended = run_archive(session, *args, c);
+        return ended ? tool::kFine : report(c, ended.error());
       });
 }
 
@@ -114,12 +191,14 @@ void add_archive(tool::Command& root, Session& session,
 Holder add_archive_commands(tool::Command& root, Session& session) {
   auto args = std::make_shared<ArchiveArguments>();
   add_archive(root, session, args);
-  root.command("keygen", "make a key to encrypt an archive to")
+  root.command("keygen", "generate a key pair for encrypting a backup archive")
       .describe(
-          "The archiver needs only the public half, FILE.pub. Keep a copy of FILE away from the "
-          "cluster: without it nothing can be restored.")
-      .argument("FILE", "for the secret half; never replaced", &args->key_file, tool::Hint::kFile)
-      .example("Makes archive.key and archive.key.pub:", "snapctl keygen archive.key")
+          "The archiver needs only the public key, FILE.pub. Keep a copy of the private key, FILE, "
+          "away "
+          "from the cluster, because nothing can be restored without it.")
+      .argument("FILE", "private key file to create; an existing file is never replaced",
+                &args->key_file, tool::Hint::kFile)
+      .example("Create archive.key and archive.key.pub:", "snapctl keygen archive.key")
       .run([&session, args](tool::Console& c) { return keygen(session, args->key_file, c); });
   return args;
 }

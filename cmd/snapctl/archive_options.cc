@@ -1,24 +1,35 @@
 #include "archive_options.h"
 
+#include <mutex>
 #include <ostream>
 #include <set>
+
+#include "truss/common/random.h"
 
 namespace truss::snapctl {
 
 void ArchiveOptions::add_scratch_to(tool::Command& command) {
   command.option("--scratch", "DIR",
-                 "for an archive: room for a copy of the db; without: $TMPDIR or /var/tmp",
+                 "directory for a temporary, unencrypted copy of the database when working with a "
+                 "backup archive (default: $TMPDIR or /var/tmp)",
                  &scratch, tool::Hint::kFolder);
 }
 
 void ArchiveOptions::add_keys_to(tool::Command& command) {
-  command.option("--decrypt-with", "FILE", "secret key of an encrypted archive; may be repeated",
-                 &key_files, tool::Hint::kFile);
+  command.option(
+      "--decrypt-with", "FILE",
+      "private key file of an encrypted backup archive; repeat the flag for several keys",
+      &key_files, tool::Hint::kFile);
 }
 
 void ArchiveOptions::add_to(tool::Command& command) {
-  command.option("--timeline", "N", "of an archive: only this one, as `snapctl status` lists them",
-                 &timeline);
+  command.option(
+      "--timeline", "N",
+      "use only this timeline of the backup archive; `snapctl status` lists the timelines",
+      &timeline);
+  add_period(command, "--retry-for",
+             "keep retrying an S3 request for this long if the server is throttling or unavailable",
+             &retry_for, "10m");
   add_keys_to(command);
   add_scratch_to(command);
 }
@@ -27,27 +38,32 @@ archive::Host ArchiveOptions::host(const Session& session) const {
   archive::Host out{session.files, session.clock, session.wait, session.variables, scratch};
   if (!out.variable) out.variable = [](const std::string&) { return std::string(); };
   if (out.scratch.empty()) out.scratch = out.variable("TMPDIR");
-  // /tmp is often in memory, but a container may have no other.
+  // /tmp is often in memory, but a container may have no other temporary directory.
   if (out.scratch.empty()) out.scratch = exists(session.files, "/var/tmp") ? "/var/tmp" : "/tmp";
   return out;
 }
 
 Result<archive::Archive> ArchiveOptions::open(const Session& session, const std::string& address,
                                               tool::Console& console) const {
-  auto warn = [&console, told = std::set<std::string>()](const std::string& what) mutable {
-    if (told.insert(what).second) console.err << "snapctl: warning: " << what << "\n";
+  // Download threads warn too.
+  const auto warn = [&console, mutex = std::make_shared<std::mutex>(),
+                     printed = std::make_shared<std::set<std::string>>()](const std::string& what) {
+    const std::lock_guard lock(*mutex);
+    if (printed->insert(what).second) console.err << "snapctl: warning: " << what << "\n";
   };
   archive::Archive out{host(session), nullptr, {}, {}, warn};
   for (const std::string& path : key_files) {
     TRUSS_ASSIGN(out.keys.emplace_back(), archive::read_key_file(session.files, path));
-    if (out.keys.back().secret_half.empty())
+    if (out.keys.back().private_key.empty())
       return fail(Code::kInvalidArgument,
-                  path + " is the public half of a key: reading needs the secret one");
+                  path + " is a public key, but --decrypt-with needs the private key");
   }
-  TRUSS_ASSIGN(out.store, archive::open_store(out.host, address));
+  TRUSS_ASSIGN(out.store, archive::open_store(
+                              out.host, address,
+                              {.keep_trying_for = retry_for, .warn = warn, .random = entropy64}));
   TRUSS_ASSIGN(out.catalog, archive::read_catalog(*out.store));
   if (out.catalog.timelines.empty())
-    return fail(Code::kNotFound, address + ": no archive is there");
+    return fail(Code::kNotFound, address + " holds no backup archive");
   return out;
 }
 
@@ -56,10 +72,11 @@ Result<archive::Point> ArchiveOptions::point(const Session& session, const std::
   archive::Point out{.revision = revision, .timeline = timeline};
   if (revision < 0)
     return fail(Code::kInvalidArgument,
-                "revision " + std::to_string(revision) + ": want one above 0");
+                "invalid revision " + std::to_string(revision) + ": it must be positive");
   if (at.empty()) return out;
-  if (revision != 0) return fail(Code::kInvalidArgument, "give a time or a revision, not both");
-  TRUSS_ASSIGN(out.time, archive::parse_time(at, archive::time_now(session.clock)));
+  if (revision != 0) return fail(Code::kInvalidArgument, "specify a time or a revision, not both");
+  TRUSS_ASSIGN(out.time, archive::parse_time(at, archive::time_now(session.clock),
+                                             host(session).variable("TZ")));
   return out;
 }
 
@@ -75,7 +92,8 @@ Result<snaptool::DbFile> ArchiveOptions::open_db(const Session& session, const s
 Result<bool> is_archive(const Session& session, const std::string& address, const std::string& at) {
   if (archive::names_archive(session.files, address)) return true;
   if (at.empty()) return false;
-  return fail(Code::kInvalidArgument, address + " is no archive, and only an archive knows times");
+  return fail(Code::kInvalidArgument,
+              "selecting a time requires a backup archive, but " + address + " is not one");
 }
 
 void add_period(tool::Command& command, const std::string& name, const std::string& help,
@@ -85,6 +103,16 @@ void add_period(tool::Command& command, const std::string& name, const std::stri
     return {};
   };
   command.parsed(name, "PERIOD", help, parse, shown);
+}
+
+void add_retention(tool::Command& command, archive::Retention* to) {
+  add_period(command, "--keep",
+             "retention period: keep every object that a restore to any point in this period needs",
+             &to->keep, "7d");
+  command.option("--keep-bases", "N",
+                 "always keep at least this many base backups and their segments, whatever their "
+                 "age; the newest base is never deleted",
+                 &to->keep_bases);
 }
 
 }  // namespace truss::snapctl

@@ -6,45 +6,59 @@
 
 #include "session.h"
 #include "truss/archive/restore.h"
+#include "truss/archive/retention.h"
 
 namespace truss::snapctl {
 
-/// What every command takes that reads or writes an archive.
+/// The options that all commands that read or write an archive share.
 struct ArchiveOptions {
   std::string scratch;
   std::vector<std::string> key_files;
   std::uint64_t timeline = 0;
+  /// How long a request to an overloaded or interrupted S3 server is retried.
+  Duration retry_for = std::chrono::minutes(10);
 
   void add_scratch_to(tool::Command& command);
   void add_keys_to(tool::Command& command);
-  /// Both, and `--timeline`.
+  /// Adds --timeline, --decrypt-with, --scratch and --retry-for.
   void add_to(tool::Command& command);
 
   archive::Host host(const Session& session) const;
-  /// Warnings go to `console`. *Errors:* kNotFound if there is no archive; those of store and keys.
+  /// Opens an archive and reads its catalog. Warnings go to `console`.
+  /// *Errors:* kNotFound if there is no archive; errors of the store and of the key files.
   Result<archive::Archive> open(const Session& session, const std::string& address,
                                 tool::Console& console) const;
-  /// \param at  as typed, may be empty. *Errors:* kInvalidArgument.
+  /// \param at  the value of --at, which may be empty. *Errors:* kInvalidArgument.
   Result<archive::Point> point(const Session& session, const std::string& at,
                                std::int64_t revision) const;
-  /// The keys of that point, as a db.
+  /// Builds the database of the state that `at` or `revision` selects.
   Result<snaptool::DbFile> open_db(const Session& session, const std::string& address,
                                    const std::string& at, std::int64_t revision,
                                    tool::Console& console) const;
 };
 
-/// Whether `address` names an archive. *Errors:* kInvalidArgument if not, although a time is given.
+/// Returns whether `address` names an archive. *Errors:* kInvalidArgument if it does not but `at`
+/// is set.
 Result<bool> is_archive(const Session& session, const std::string& address, const std::string& at);
 
 inline constexpr const char* kAtHelp =
-    "of an archive: as of 2026-03-17T14:05:00Z, '2026-03-17 14:05' (local) or '10m ago'";
+    "use the backup archive's state at this time, such as 2026-03-17T14:05:00Z, "
+    "'2026-03-17 14:05' (local time) or '10m ago'";
+inline constexpr const char* kArchiveHelp = "backup archive: a directory or s3://BUCKET/PREFIX";
 
-/// Adds an option that takes `5s` or `7d`. \param shown  the value that `to` has now
+/// Adds an option that takes a period such as `5s` or `7d`. \param shown  the default, for the help
 void add_period(tool::Command& command, const std::string& name, const std::string& help,
                 Duration* to, const std::string& shown);
+/// Adds --keep and --keep-bases.
+void add_retention(tool::Command& command, archive::Retention* to);
 
-/// `status` and `verify` of an archive. Both return the exit code.
-int archive_status(const Session& session, const std::string& address, tool::Console& console);
+/// Runs `status` on an archive and returns the exit code. \param max_age  zero for no limit
+int archive_status(const Session& session, const std::string& address, Duration max_age,
+                   tool::Console& console);
+/// Runs `verify` on an archive and returns the exit code.
 int archive_verify(const Session& session, const std::string& address, tool::Console& console);
+
+/// Adds the commands `prune` and `base`.
+Holder add_retention_commands(tool::Command& root, Session& session);
 
 }  // namespace truss::snapctl

@@ -1,4 +1,4 @@
-// status and verify of an archive.
+// The commands status and verify, for a backup archive.
 #include <algorithm>
 #include <ostream>
 
@@ -29,6 +29,9 @@ tool::Table span_table(const archive::Catalog& catalog) {
   return table;
 }
 
+/// A monitoring check must not hang on an overloaded store.
+constexpr Duration kStatusRetryPeriod = std::chrono::seconds(20);
+
 tool::Record end_record(const Session& session, const archive::Head& end) {
   const auto age = archive::time_now(session.clock) - end.time;
   tool::Record record;
@@ -37,18 +40,20 @@ tool::Record end_record(const Session& session, const archive::Head& end) {
       .add("age of the end", "age", archive::age_text(age))
       .also("ageSeconds", std::chrono::duration<double>(age).count())
       .add("cluster", "clusterId", cluster::id_text(cluster::ClusterId(end.cluster_id)))
-      .add(end.key_id.empty() ? "" : "encrypted to key", "keyId", to_hex(end.key_id));
+      .add(end.key_id.empty() ? "" : "encrypted to key", "keyId", to_hex(end.key_id))
+      .add(end.writer.empty() ? "" : "last writer", "writer", tool::printable(end.writer));
   return record;
 }
 
 std::vector<std::string> problems_of(const archive::Catalog& catalog,
-                                     const std::vector<archive::Damage>& damage) {
+                                     const std::vector<archive::Problem>& problem) {
   std::vector<std::string> lines;
-  for (const archive::Damage& one : damage) lines.push_back(one.what);
+  for (const archive::Problem& one : problem) lines.push_back(one.what);
+  if (std::string alert = catalog.alert(); !alert.empty()) lines.push_back(std::move(alert));
   const archive::Timeline& newest = catalog.timelines.back();
   if (newest.bases.empty())
-    lines.push_back(archive::timeline_folder(newest.number) +
-                    " has no base yet: see the archiver's log");
+    lines.push_back(archive::timeline_directory(newest.number) +
+                    " has no base yet; check the archiver's log");
   return lines;
 }
 
@@ -72,15 +77,33 @@ int print_findings(const Session& session, const tool::Table& spans, const tool:
 
 }  // namespace
 
-int archive_status(const Session& session, const std::string& address, tool::Console& console) {
-  const auto opened = ArchiveOptions().open(session, address, console);
+int archive_status(const Session& session, const std::string& address, Duration max_age,
+                   tool::Console& console) {
+  ArchiveOptions options;
+  options.retry_for = kStatusRetryPeriod;
+  const auto opened = options.open(session, address, console);
   if (!opened) return report(console, opened.error());
   const archive::Catalog& catalog = opened->catalog;
-  const tool::Record end =
-      catalog.spans.empty() ? tool::Record() : end_record(session, catalog.spans.back().end);
-  const int code = print_findings(session, span_table(catalog), end,
-                                  problems_of(catalog, catalog.damage), console.out);
-  if (!catalog.damage.empty() && !session.json())
+  // Cold storage is a problem only if the latest state needs the object.
+  std::vector<archive::Problem> found = catalog.problems;
+  const std::size_t cold = std::erase_if(found, [&](const archive::Problem& problem) {
+    return problem.in_cold_storage() && !catalog.spans.empty() &&
+           problem.id < catalog.spans.back().base.id;
+  });
+  std::vector<std::string> problems = problems_of(catalog, found);
+  // A store that cannot be read is an I/O error, not a finding about the archive.
+  if (catalog.spans.empty() && !found.empty() && found.front().code != Code::kCorruption)
+    return report(console, {found.front().code, found.front().what});
+  tool::Record end;
+  if (!catalog.spans.empty()) {
+    end = end_record(session, catalog.spans.back().end);
+    end.add(cold == 0 ? "" : "old objects in cold storage", "coldObjects", std::uint64_t{cold});
+    const auto current = archive::check_age(catalog.spans.back().end.time,
+                                            archive::time_now(session.clock), max_age);
+    if (max_age != Duration() && !current) problems.push_back(current.error().message);
+  }
+  const int code = print_findings(session, span_table(catalog), end, problems, console.out);
+  if (!found.empty() && !session.json())
     console.out << "next: " << tool::command_line({"snapctl", "verify", address}) << "\n";
   return code;
 }
@@ -94,10 +117,10 @@ int archive_verify(const Session& session, const std::string& address, tool::Con
   if (!found) return report(console, found.error());
   tool::Record record;
   record.add("objects", "objects", found->objects)
-      .add("sound bytes", "bytes", found->bytes)
-      .add("faults", "faults", std::uint64_t{found->damage.size()});
+      .add("intact bytes", "bytes", found->bytes)
+      .add("problems", "faults", std::uint64_t{found->problems.size()});
   const int code = print_findings(session, span_table(opened->catalog), record,
-                                  problems_of(opened->catalog, found->damage), console.out);
+                                  problems_of(opened->catalog, found->problems), console.out);
   if (code != tool::kFine && !session.json())
     console.out << "next: "
                 << tool::command_line({"snapctl", "restore", "--dry-run", "--from", address})

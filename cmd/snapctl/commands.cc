@@ -2,21 +2,23 @@
 
 #include <vector>
 
+#include "archive_options.h"
 #include "session.h"
 
 namespace truss::snapctl {
 namespace {
 
-/// What etcdctl and etcdutl call `-o`, for scripts that were written for them.
+/// Adds the name that etcdctl and etcdutl use for `-o`, so that their scripts keep working.
 void add_write_out(tool::Command& root, tool::OutputOptions& options) {
   const auto parse = [&options](const std::string& text) -> Result<> {
     if (text != "simple" && text != "json" && text != "table")
-      return fail(Code::kInvalidArgument, text + ": want simple, json or table");
+      return fail(Code::kInvalidArgument,
+                  "invalid format \"" + text + "\"; expected simple, json or table");
     options.format_name = text == "simple" ? "text" : text;
     return {};
   };
-  root.parsed("-w,--write-out", "FORMAT", "--output by etcdctl's name: simple, json or table",
-              parse);
+  root.parsed("-w,--write-out", "FORMAT",
+              "output format, as in etcdctl: simple, json or table; an alias of --output", parse);
 }
 
 }  // namespace
@@ -29,27 +31,32 @@ struct Commands::Impl {
     session.names = environment.names;
     session.variables = environment.variables;
     root.describe(
-        "Works on snapshots of real etcd 3.4 to 3.7 and of ours, on copies of a db file, and on "
-        "the "
-        "data directories of members. Nothing that is only read is ever changed; a file that some "
-        "process writes to is refused, and the process named.");
+        "snapctl works on snapshots of Truss and of etcd 3.4 to 3.7, on copies of a database file, "
+        "on "
+        "members' data directories, and on continuous backups. It never modifies its input. It "
+        "rejects a "
+        "file that another process is writing, and names that process.");
     root.describe(
-        "Members are reached as by etcdctl 3.4: with its flags, and its variables ETCDCTL_* for "
-        "what isn't given (ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_USER...). https:// means "
-        "TLS, "
-        "http:// none; HOST:PORT means TLS if --cacert, --cert or --key is given. The member's "
-        "certificate must name the host in its subject alternative names. Of several end points "
-        "the first that can be reached is asked.");
-    root.example("A backup that is known to restore:",
+        "Connections to members use the flags of etcdctl 3.4, with its ETCDCTL_* variables as "
+        "defaults "
+        "(ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_USER and so on). An https:// endpoint uses "
+        "TLS and an "
+        "http:// endpoint does not. HOST:PORT uses TLS if --cacert, --cert or --key is given. The "
+        "member's "
+        "certificate must list the host in its subject alternative names. If there are several "
+        "endpoints, "
+        "snapctl uses the first one that is reachable.");
+    root.example("Save a snapshot and check that it can be restored:",
                  "snapctl save backup.db && snapctl verify backup.db");
-    root.example("A backup that is never older than five seconds:",
+    root.example("Keep a backup that is at most five seconds behind:",
                  "snapctl archive --to /mnt/backup/etcd");
     tool::add_output_options(root, session.output);
     add_write_out(root, session.output);
     holders = {add_transfer_commands(root, session), add_inspect_commands(root, session),
                add_restore_command(root, session),   add_compare_commands(root, session),
                add_undelete_command(root, session),  add_history_command(root, session),
-               add_archive_commands(root, session),  add_drill_command(root, session)};
+               add_archive_commands(root, session),  add_drill_command(root, session),
+               add_retention_commands(root, session)};
     if (environment.variables) session.member.take(environment.variables);
   }
   Session session;

@@ -11,17 +11,18 @@
 
 namespace truss::snapctl {
 
-/// What the outside gives snapctl. Disk and clock are borrowed.
+/// The services that snapctl takes from its environment. `files` and `clock` are borrowed.
 struct Environment {
   FileSystem& files;
   Clock& clock;
-  unsigned processors;                 ///< so many threads walk over whole files
-  std::function<void(Duration)> wait;  ///< returns that much later
-  Variables variables{};               ///< those of etcdctl are understood; null: there are none
-  tool::Names* names = nullptr;  ///< for the owner of what is restored; null: it is the caller
+  unsigned processors;                 ///< The number of threads that scan a whole file.
+  std::function<void(Duration)> wait;  ///< Sleeps for the given duration.
+  Variables variables{};  ///< Reads environment variables. Null means that none are set.
+  tool::Names* names =
+      nullptr;  ///< Sets the owner of restored files. If null, the caller owns them.
 };
 
-/// The description of snapctl's command line, ready for tool::run_tool().
+/// The definition of snapctl's command line, for tool::run_tool().
 class Commands {
  public:
   explicit Commands(Environment environment);

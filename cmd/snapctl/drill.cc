@@ -1,6 +1,7 @@
-// drill: proves that an archive restores.
+// The command drill, which tests that an archive can be restored.
 #include "truss/archive/drill.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <filesystem>
@@ -23,39 +24,41 @@ struct DrillArguments {
 
 double seconds_of(std::chrono::duration<double> time) { return time.count(); }
 
-/// As an absolute path: the member runs in another folder.
+/// Returns an absolute path, because the member runs in another directory.
 Result<std::string> member_program(const std::string& named) {
   std::error_code ignored;
-  const std::string beside =
+  const std::string sibling =
       std::filesystem::read_symlink("/proc/self/exe", ignored).replace_filename("member");
   using Candidates = std::vector<std::string>;
   for (const std::string& name :
-       named.empty() ? Candidates{beside, "member", "etcd"} : Candidates{named}) {
+       named.empty() ? Candidates{sibling, "member", "etcd"} : Candidates{named}) {
     if (const auto path = tool::find_program(name))
       return std::filesystem::absolute(*path, ignored).string();
   }
   return fail(Code::kNotFound,
-              named.empty() ? "neither member nor etcd is in PATH: name one by --member PROGRAM"
+              named.empty() ? "neither member nor etcd is in PATH; specify a program with --member"
                             : named + ": no such program");
 }
 
-Result<archive::Drilled> run_drill(const Session& session, const DrillArguments& args,
-                                   tool::Console& console) {
+Result<archive::DrillResult> run_drill(const Session& session, const DrillArguments& args,
+                                       tool::Console& console) {
   TRUSS_ASSIGN(const std::string program, member_program(args.program));
   const archive::Time start = archive::time_now(session.clock);
   TRUSS_ASSIGN(const archive::Archive from, args.place.open(session, args.address, console));
+  const archive::Time listed = archive::time_now(session.clock);
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
   Bar bar(session, console, "restoring");
-  TRUSS_ASSIGN(archive::Drilled drilled,
+  TRUSS_ASSIGN(archive::DrillResult drilled,
                archive::drill(from, process, *logger, program, bar.sink()));
-  if (args.max_age == Duration() || start - drilled.end <= args.max_age) return drilled;
-  return fail(Code::kDataLoss, "the archive restores, but its end is " +
-                                   archive::age_text(start - drilled.end) +
-                                   " old: see whether the archiver runs");
+  if (args.max_age == Duration()) return drilled;
+  // The archive was listed after `start`, so its end may be slightly later than that.
+  TRUSS_TRY(archive::check_age(drilled.end, std::clamp(drilled.end, start, std::max(start, listed)),
+                               args.max_age));
+  return drilled;
 }
 
-std::string metrics_text(const Session& session, const Result<archive::Drilled>& drilled) {
+std::string metrics_text(const Session& session, const Result<archive::DrillResult>& drilled) {
   std::string text;
   const auto gauge = [&](const std::string& ending, const std::string& help, auto value) {
     const std::string name = "truss_archive_" + ending;
@@ -66,15 +69,16 @@ std::string metrics_text(const Session& session, const Result<archive::Drilled>&
   gauge("drill_timestamp_seconds", "When the last drill ended.",
         seconds_of(session.clock.wall().time_since_epoch()));
   if (!drilled) return text;
-  gauge("restore_duration_seconds", "From the start of a restore until the member served.",
+  gauge("restore_duration_seconds",
+        "Time from the start of the restore until the member served requests.",
         seconds_of(drilled->restore_time));
-  gauge("end_timestamp_seconds", "Up to when the archive was complete.",
+  gauge("end_timestamp_seconds", "The time up to which the archive was complete.",
         seconds_of(drilled->end.time_since_epoch()));
   gauge("end_revision", "The last revision in the archive.", drilled->moment.revision);
   return text;
 }
 
-/// By a rename: the collector may read at any moment.
+/// Replaces the file atomically, because the collector may read it at any time.
 Result<> write_metrics(FileSystem& fs, const std::string& path, const std::string& text) {
   const std::string part = path + ".part";
   TRUSS_ASSIGN(const auto file,
@@ -83,7 +87,7 @@ Result<> write_metrics(FileSystem& fs, const std::string& path, const std::strin
   return fs.rename(part, path);
 }
 
-std::string verdict_json(const Result<archive::Drilled>& drilled) {
+std::string verdict_json(const Result<archive::DrillResult>& drilled) {
   return json_line([&](tool::JsonWriter& json) {
     json.field("passed", drilled.has_value());
     if (!drilled) {
@@ -99,14 +103,14 @@ std::string verdict_json(const Result<archive::Drilled>& drilled) {
   });
 }
 
-std::string verdict_text(const Result<archive::Drilled>& drilled) {
+std::string verdict_text(const Result<archive::DrillResult>& drilled) {
   if (!drilled) return "FAILED: " + drilled.error().message + "\n";
   std::array<char, 32> took{};
   std::snprintf(took.data(), took.size(), "%.1f s", seconds_of(drilled->restore_time));
   return "passed: revision " + std::to_string(drilled->moment.revision) + " of " +
          archive::time_text(drilled->end) + " restored and served in " + took.data() + "; HashKV " +
          std::to_string(drilled->hash) + " at revision " + std::to_string(drilled->hash_revision) +
-         " is the cluster's\n";
+         " matches the cluster's\n";
 }
 
 int drill(const Session& session, const DrillArguments& args, tool::Console& console) {
@@ -125,27 +129,34 @@ int drill(const Session& session, const DrillArguments& args, tool::Console& con
 
 Holder add_drill_command(tool::Command& root, Session& session) {
   auto args = std::make_shared<DrillArguments>();
-  tool::Command& command =
-      root.command("drill", "prove that an archive restores, and say how long it takes");
+  tool::Command& command = root.command(
+      "drill", "test that a backup archive can be restored, and measure how long it takes");
   command
       .describe(
-          "Restores the archive's end into a scratch folder and starts a member on it. Then does "
-          "the same for the last revision whose HashKV the cluster told the archiver, and compares "
-          "the member's. The cluster isn't asked, and no port is opened.")
-      .argument("ARCHIVE", "folder, or s3://BUCKET/PREFIX", &args->address, tool::Hint::kFolder)
-      .option("--member", "PROGRAM", "to start; without: member, or else etcd", &args->program,
-              tool::Hint::kFile)
-      .option("--metrics", "FILE", "write the result there for node_exporter's textfile collector",
+          "Restores the archive's latest state into a scratch directory and starts a member on it. "
+          "Then does "
+          "the same for the last revision whose HashKV value the archiver recorded, and compares "
+          "the hashes. "
+          "The drill does not contact the cluster and opens no port.")
+      .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder)
+      .option("--member", "PROGRAM",
+              "server program to start on the restored data (default: member if it is installed, "
+              "otherwise etcd)",
+              &args->program, tool::Hint::kFile)
+      .option("--metrics", "FILE",
+              "write the result to this file, for node_exporter's textfile collector",
               &args->metrics, tool::Hint::kFile);
-  add_period(command, "--max-age", "fail if the archive's end is older", &args->max_age, "");
+  add_period(command, "--max-age",
+             "fail if the archive's end is older than this period, or is in the future",
+             &args->max_age, "");
   args->place.add_keys_to(command);
   args->place.add_scratch_to(command);
   command
-      .example("Every night:",
+      .example("Run a nightly drill and export its result:",
                "snapctl drill /mnt/backup/etcd --max-age 10m --metrics "
                "/var/lib/prometheus/node-exporter/drill.prom")
       .exit_code(tool::kFoundWrong,
-                 "drill: the archive is damaged, differs from the cluster, or is too old")
+                 "drill: the archive is corrupt, differs from the cluster, or is too old")
       .run([&session, args](tool::Console& c) { return drill(session, *args, c); });
   return args;
 }

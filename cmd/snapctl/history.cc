@@ -1,4 +1,4 @@
-// history: the changes of some keys, in an archive or a snapshot.
+// The command history, which lists the changes of keys in an archive or a snapshot.
 #include "truss/archive/history.h"
 
 #include <ostream>
@@ -19,7 +19,7 @@ struct HistoryArguments {
   ArchiveOptions place;
 };
 
-/// Text and JSON: a line for each change as it is found.
+/// Prints changes. Text and JSON are streamed line by line, and a table is printed at the end.
 class ChangePrinter {
  public:
   ChangePrinter(tool::Format format, bool redact, std::ostream& out)
@@ -79,7 +79,7 @@ class ChangePrinter {
   const tool::Format format_;
   const bool redact_;
   std::ostream& out_;
-  std::optional<std::uint64_t> timeline_;  ///< of the last change
+  std::optional<std::uint64_t> timeline_;  ///< The timeline of the last change that was printed.
   tool::Table table_{{{"TIMELINE", "timeline"},
                       {"TIME", "time"},
                       {"REVISION", "revision"},
@@ -118,7 +118,7 @@ int history(const Session& session, const HistoryArguments& args, tool::Console&
       console);
   if (!shown) return report(console, shown.error());
   if (printer.finish()) return tool::kFine;
-  console.err << "snapctl: " << args.source << " holds no such change\n";
+  console.err << "snapctl: " << args.source << " holds no matching change\n";
   return tool::kFoundWrong;
 }
 
@@ -130,21 +130,24 @@ Holder add_history_command(tool::Command& root, Session& session) {
       root.command("history", "list the puts and deletions of keys, oldest first");
   command
       .describe(
-          "An archive has every change since its first base, with the time. A snapshot has those "
-          "since the last compaction, without. Neither knows who made a change; `walctl history` "
-          "reads a member's log, which does.")
-      .argument("SOURCE", "archive, snapshot, db file or data directory", &args->source,
-                tool::Hint::kFile);
+          "A backup archive has every change since its first base, with its time. A snapshot has "
+          "the changes "
+          "since the last compaction, without times. Neither records the user who made a change; "
+          "`walctl history` finds that in a member's WAL.")
+      .argument("SOURCE", "backup archive, snapshot, database file or data directory",
+                &args->source, tool::Hint::kFile);
   args->range.add_to(command);
   command
-      .option("--since", "TIME", "of an archive: only changes from then on, as for `restore --at`",
+      .option("--since", "TIME",
+              "list only the backup archive's changes since this time, such as "
+              "2026-03-17T14:05:00Z or '2d ago'",
               &args->since)
       .flag("--redact", tool::kRedactHelp, &args->redact);
   args->place.add_to(command);
   command
-      .example("What happened to a key:",
+      .example("Show what happened to a key in the last two days:",
                "snapctl history /mnt/backup/etcd --only config --since '2d ago'")
-      .exit_code(tool::kFoundWrong, "history: there is no such change")
+      .exit_code(tool::kFoundWrong, "history: no change matches")
       .run([&session, args](tool::Console& c) { return history(session, *args, c); });
   return args;
 }

@@ -22,6 +22,7 @@ struct InspectArguments {
   bool skip_hash_check = false;
   bool check_hash = false;
   std::int64_t revision = 0;
+  Duration max_age{};
 };
 
 std::string hex(std::uint32_t hash) {
@@ -78,7 +79,10 @@ std::string status_table(const snaptool::Status& s) {
 
 int status(Session& session, const InspectArguments& args, tool::Console& console) {
   if (archive::names_archive(session.files, args.file))
-    return archive_status(session, args.file, console);
+    return archive_status(session, args.file, args.max_age, console);
+  if (args.max_age != Duration())
+    return report(console, {Code::kInvalidArgument, "--max-age requires a backup archive, but " +
+                                                        args.file + " is not one"});
   Bar bar(session, console, "checking");
   const snaptool::StatusOptions options{.check_hash = args.check_hash,
                                         .any_size = args.skip_hash_check,
@@ -242,6 +246,14 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
       .flag("--skip-hash-check",
             "read the file even if its size shows that it was truncated or appended to",
             &args->skip_hash_check)
+      .parsed("--max-age", "PERIOD",
+              "exit with code 1 if the backup archive's end is older than this period, or is in "
+              "the future",
+              [args](const std::string& text) {
+                return archive::parse_period(text).map([&](Duration age) { args->max_age = age; });
+              })
+      .exit_code(tool::kFoundWrong,
+                 "status: the backup archive has a problem or is older than --max-age")
       .example("Print the status as a table:", "snapctl status backup.db -o table")
       .example("Get the revision in a script:", "snapctl status backup.db -o json | jq .revision")
       .run([&session, args](tool::Console& c) { return status(session, *args, c); });

@@ -1,4 +1,4 @@
-// restore: a member's data directory from a snapshot.
+// The command restore, which creates a member's data directory from a snapshot or an archive.
 #include "truss/snaptool/restore.h"
 
 #include <map>
@@ -16,7 +16,7 @@
 namespace truss::snapctl {
 namespace {
 
-constexpr Duration kBetweenLooks = std::chrono::milliseconds(100);
+constexpr Duration kPollInterval = std::chrono::milliseconds(100);
 
 struct RestoreArguments {
   snaptool::RestoreOptions options;
@@ -52,22 +52,23 @@ tool::Record record_of(const snaptool::Restored& made, bool dry_run) {
 void warn_of_owner(const snaptool::Restored& made, tool::Console& console) {
   if (made.owner_not_kept.empty()) return;
   const std::string& dir = made.plan.data_dir;
-  console.err << "snapctl: the files are yours, the directory is another's: " << made.owner_not_kept
+  console.err << "snapctl: the restored files belong to you, not to the owner of the directory: "
+              << made.owner_not_kept
               << tool::next_line({"sudo", "chown", "-R", "--reference", dir,
                                   join_path(dir, "member"), made.plan.wal_dir})
               << "\n";
 }
 
-/// Waits for a process that writes to the file, if told to. All else that is wrong with the file is
-/// found when it is read.
+/// With --timeout, waits until no process is writing the file. Other problems with the file are
+/// reported when it is read.
 Result<> wait_for_file(Session& session, const RestoreArguments& args) {
   if (args.timeout.empty()) return {};
-  TRUSS_ASSIGN(const Duration patience, flag_time("--timeout", args.timeout));
-  const MonoTime end = session.clock.now() + patience;
+  TRUSS_ASSIGN(const Duration timeout, flag_time("--timeout", args.timeout));
+  const MonoTime end = session.clock.now() + timeout;
   while (session.clock.now() < end) {
     const auto file = snaptool::DbFile::open(session.files, args.options.snapshot);
     if (file || file.error().code != Code::kUnavailable) break;
-    session.wait(kBetweenLooks);
+    session.wait(kPollInterval);
   }
   return {};
 }
@@ -95,11 +96,11 @@ int restore_file(Session& session, const RestoreArguments& args, tool::Console& 
   return tool::kFine;
 }
 
-/// One for each name of --initial-cluster, below --data-dir.
+/// Returns the options for each member of --initial-cluster, with directories below --data-dir.
 Result<std::vector<snaptool::RestoreOptions>> each_member(const snaptool::RestoreOptions& given) {
   if (given.initial_cluster.empty() || !given.wal_dir.empty())
     return fail(Code::kInvalidArgument,
-                "--all-members needs --initial-cluster, and takes no --wal-dir");
+                "--all-members requires --initial-cluster and cannot be combined with --wal-dir");
   std::map<std::string, std::string> urls;
   std::istringstream list(given.initial_cluster);
   for (std::string name, url; std::getline(list, name, '=') && std::getline(list, url, ',');)
@@ -115,11 +116,10 @@ Result<std::vector<snaptool::RestoreOptions>> each_member(const snaptool::Restor
 }
 
 Result<archive::Restored> run_archive_restore(Session& session, const RestoreArguments& args,
-                                              tool::Console& console) {
+                                              const archive::Point& point, tool::Console& console) {
   if (args.keep_revisions && args.options.bump_revision > 0)
-    return fail(Code::kInvalidArgument, "--keep-revisions and --bump-revision exclude each other");
-  archive::RestoreOptions options{{}, {args.options}, args.keep_revisions, args.dry_run};
-  TRUSS_ASSIGN(options.point, args.place.point(session, args.at, args.revision));
+    return fail(Code::kInvalidArgument, "--keep-revisions cannot be combined with --bump-revision");
+  archive::RestoreOptions options{point, {args.options}, args.keep_revisions, args.dry_run};
   if (args.all_members) {
     TRUSS_ASSIGN(options.members, each_member(args.options));
   }
@@ -132,17 +132,22 @@ Result<archive::Restored> run_archive_restore(Session& session, const RestoreArg
 }
 
 int restore_archive(Session& session, const RestoreArguments& args, tool::Console& console) {
-  auto made = run_archive_restore(session, args, console);
+  const auto point = args.place.point(session, args.at, args.revision);
+  if (!point) return report(console, point.error());
+  auto made = run_archive_restore(session, args, *point, console);
   if (!made && made.error().code == Code::kCorruption)
     made.error().message += tool::next_line({"snapctl", "verify", args.options.snapshot});
   if (!made) return report(console, made.error());
-  const archive::Moment& moment = made->moment;
+  const archive::RestoredState& moment = made->moment;
   for (const snaptool::Restored& member : made->members) {
     tool::Record record = record_of(member, args.dry_run);
+    if (point->time)
+      record.add("requested time", "requestedTime", archive::time_text(*point->time));
     record.add("from timeline", "timeline", moment.timeline)
         .add("from revision", "archivedRevision", moment.revision)
-        .add("reached by", "archivedTime", archive::time_text(moment.seen))
-        .add("members then", "archivedMembers", tool::printable(moment.members));
+        .add("time of that revision", "archivedTime", archive::time_text(moment.seen))
+        .add("keys", "keys", moment.keys)
+        .add("archived members", "archivedMembers", tool::printable(moment.members));
     if (&member != &made->members.front() && !session.json()) console.out << "\n";
     console.out << record.render(session.format());
     warn_of_owner(member, console);
@@ -154,44 +159,52 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
   std::string& source = args.options.snapshot;
   if (source.empty() == args.from.empty())
     return report(console,
-                  {Code::kInvalidArgument, "say what to restore: either FILE or --from ARCHIVE"});
+                  {Code::kInvalidArgument, "specify exactly one source: FILE or --from ARCHIVE"});
   if (source.empty()) source = args.from;
   const bool absent = !args.from.empty() && !exists(session.files, source);
   if (absent || archive::names_archive(session.files, source))
     return restore_archive(session, args, console);
   if (!args.at.empty() || args.revision != 0 || args.all_members || args.place.timeline != 0) {
-    return report(
-        console,
-        {Code::kInvalidArgument,
-         source + " is no archive: --at, --revision, --timeline and --all-members need one"});
+    return report(console,
+                  {Code::kInvalidArgument,
+                   "--at, --revision, --timeline and --all-members require a backup archive, but " +
+                       source + " is not one"});
   }
   return restore_file(session, args, console);
 }
 
 void add_archive_flags(tool::Command& command, RestoreArguments& args) {
-  // An empty one, as of an unset variable, must not mean the archive's end.
+  // An empty time, for example from an unset shell variable, must not select the latest state.
   const auto take_time = [&args](const std::string& text) -> Result<> {
-    TRUSS_TRY(archive::parse_time(text, {}));
+    TRUSS_TRY(archive::parse_time(text, {}, "UTC"));
     args.at = text;
     return {};
   };
   command
       .describe(
-          "An archive is restored to its end, or to --at or --revision. The new cluster goes on at "
-          "least a billion revisions above all that the archive has seen, with all before "
-          "compacted, so that watchers list again. Give every member the same --revision: those "
-          "restored to different states get different cluster ids, and refuse each other.")
-      .option("--from", "ARCHIVE", "in place of FILE: a folder, or s3://BUCKET/PREFIX", &args.from,
-              tool::Hint::kFolder)
+          "A backup archive is restored to its latest state, or to the state that --at or "
+          "--revision selects. "
+          "The new cluster continues at least one billion revisions above the archive's highest "
+          "revision, and "
+          "all earlier revisions are compacted, so that watchers list again. Give every member the "
+          "same "
+          "--revision: members that are restored to different states get different cluster IDs and "
+          "reject each other.")
+      .option("--from", "ARCHIVE",
+              "backup archive to restore instead of FILE: a directory or s3://BUCKET/PREFIX",
+              &args.from, tool::Hint::kFolder)
       .parsed("--at", "TIME", kAtHelp, take_time)
-      .option("--revision,--rev", "REVISION", "of an archive: as of this revision", &args.revision)
+      .option("--revision,--rev", "REVISION", "restore the backup archive's state at this revision",
+              &args.revision)
       .flag("--keep-revisions",
-            "of an archive: go on at the restored revision, with the history before it",
+            "continue at the revision restored from the backup archive and keep its history; safe "
+            "only if no client remembers a later revision",
             &args.keep_revisions)
       .flag("--all-members",
-            "of an archive: make NAME.etcd below --data-dir for each of --initial-cluster",
+            "restore the backup archive for every member of --initial-cluster, into NAME.etcd "
+            "below --data-dir",
             &args.all_members)
-      .example("As it was ten minutes ago:",
+      .example("Restore the state of ten minutes ago:",
                "snapctl restore --from /mnt/backup/etcd --at '10m ago' --data-dir default.etcd");
   args.place.add_to(command);
 }
@@ -203,49 +216,63 @@ Holder add_restore_command(tool::Command& root, Session& session) {
   snaptool::RestoreOptions& to = args->options;
   to.threads = session.processors;
   to.names = session.names;
-  tool::Command& command =
-      root.command("restore", "make a member's data directory from a snapshot or an archive");
+  tool::Command& command = root.command(
+      "restore", "create a member's data directory from a snapshot or a backup archive");
   command
       .describe(
-          "Founds a new cluster that begins with the snapshot's keys. Run it once for each member, "
-          "with the same file, --initial-cluster and token, and start the members then. The "
-          "directory is made under another name and moved into place when it is whole and on disk.")
+          "Bootstraps a new cluster that starts with the snapshot's keys. Run the command once for "
+          "each "
+          "member, with the same file, --initial-cluster and token, and then start the members. "
+          "The directory "
+          "is built under a temporary name, and renamed when it is complete and synced to disk.")
       .describe(
-          "The files get the owner of the directory, or of the nearest one above it that is there. "
-          "It may be the top of a volume: lost+found doesn't count as content.")
-      .optional_argument("FILE", "snapshot, db file, data directory or archive", &to.snapshot,
-                         tool::Hint::kFile)
-      .option("--data-dir", "DIR", "directory to make; NAME.etcd if not given", &to.data_dir,
+          "The files get the owner of the data directory, or of its nearest existing parent. The "
+          "data "
+          "directory may be the root of a volume, because lost+found is ignored.")
+      .optional_argument("FILE", "snapshot, database file, data directory or backup archive",
+                         &to.snapshot, tool::Hint::kFile)
+      .option("--data-dir", "DIR", "data directory to create (default: NAME.etcd)", &to.data_dir,
               tool::Hint::kFolder)
-      .option("--wal-dir", "DIR", "directory of the log, if apart", &to.wal_dir,
-              tool::Hint::kFolder)
-      .option("--name", "NAME", "this member's name", &to.name)
+      .option(
+          "--wal-dir", "DIR",
+          "separate directory to create for the WAL (default: member/wal in the data directory)",
+          &to.wal_dir, tool::Hint::kFolder)
+      .option("--name", "NAME", "name of the member to restore", &to.name)
       .option("--initial-cluster", "NAME=URL,...",
-              "all members; NAME=http://localhost:2380 if not given", &to.initial_cluster)
-      .option("--initial-cluster-token", "TOKEN", "goes into the ids of members and cluster",
+              "names and peer URLs of all members of the new cluster (default: "
+              "NAME=http://localhost:2380)",
+              &to.initial_cluster)
+      .option("--initial-cluster-token", "TOKEN",
+              "token from which the new member and cluster IDs are derived",
               &to.initial_cluster_token)
       .option("--initial-advertise-peer-urls", "URLS",
-              "this member's peer URLs, as --initial-cluster has them", &to.advertise_peer_urls)
-      .flag("--skip-hash-check", "take a snapshot without SHA-256, or with a wrong one",
+              "this member's peer URLs, which must match its entry in --initial-cluster",
+              &to.advertise_peer_urls)
+      .flag("--skip-hash-check",
+            "restore a snapshot even if its SHA-256 trailer is missing or wrong",
             &to.skip_hash_check)
       .option("--bump-revision", "N",
-              "raise the newest revision by N, so that no client meets a revision twice",
+              "add N to the latest revision, so that clients never see a revision twice",
               &to.bump_revision)
-      .flag("--mark-compacted", "count all up to the bumped revision as compacted",
-            &to.mark_compacted)
-      .option("--initial-memory-map-size", "BYTES", "taken for etcdutl's sake, of no effect",
-              &args->memory_map_size)
-      .option(
-          "--timeout", "TIME",
-          "wait that long for a process that writes to FILE; without it FILE is refused at once",
-          &args->timeout)
-      .flag("--dry-run", "check flags and directories, show the ids, make nothing", &args->dry_run)
-      .example("A cluster of one:", "snapctl restore backup.db --data-dir /var/lib/etcd/default")
-      .example("One of three members:",
+      .flag(
+          "--mark-compacted",
+          "mark all revisions up to the bumped revision as compacted, so that watchers list again",
+          &to.mark_compacted)
+      .option("--initial-memory-map-size", "BYTES",
+              "accepted for compatibility with etcdutl; has no effect", &args->memory_map_size)
+      .option("--timeout", "TIME",
+              "wait this long for a process that is writing FILE to finish; by default, such a "
+              "file is rejected immediately",
+              &args->timeout)
+      .flag("--dry-run", "check the flags and directories and print the result, but create nothing",
+            &args->dry_run)
+      .example("Restore a single-member cluster:",
+               "snapctl restore backup.db --data-dir /var/lib/etcd/default")
+      .example("Restore one of three members:",
                "snapctl restore backup.db --name n1 --data-dir n1.etcd --initial-cluster "
                "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 "
                "--initial-advertise-peer-urls http://10.0.0.1:2380")
-      .example("Without surprising those who watch:",
+      .example("Restore so that watchers list again instead of missing changes:",
                "snapctl restore backup.db --bump-revision 1000000000 --mark-compacted")
       .run([&session, args](tool::Console& c) { return restore(session, *args, c); });
   add_archive_flags(command, *args);

@@ -19,6 +19,8 @@ _snapctl() {
     'snapctl archive') path='snapctl archive' ;;
     'snapctl keygen') path='snapctl keygen' ;;
     'snapctl drill') path='snapctl drill' ;;
+    'snapctl prune') path='snapctl prune' ;;
+    'snapctl base') path='snapctl base' ;;
     esac
   done
   case "$last" in
@@ -33,6 +35,7 @@ _snapctl() {
   --password) return ;;
   --dial-timeout) return ;;
   --command-timeout) return ;;
+  --max-age) return ;;
   --rev) return ;;
   --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
@@ -47,6 +50,7 @@ _snapctl() {
   --at) return ;;
   --revision) return ;;
   --timeline) return ;;
+  --retry-for) return ;;
   --decrypt-with) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --prefix) return ;;
@@ -61,38 +65,46 @@ _snapctl() {
   --encrypt-to) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --every) return ;;
   --keep) return ;;
+  --keep-bases) return ;;
   --base-every) return ;;
   --hash-every) return ;;
+  --new-timeline) return ;;
+  --listen-metrics) return ;;
+  --s3-sse) return ;;
+  --s3-sse-kms-key-id) return ;;
   --member) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --metrics) COMPREPLY=($(compgen -f -- "$word")); return ;;
-  --max-age) return ;;
   esac
   case "$path" in
-  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete history archive keygen drill --output --no-progress --write-out --help' -- "$word")) ;;
+  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete history archive keygen drill prune base --output --no-progress --write-out --help' -- "$word")) ;;
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --retries --keep-free-pages --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --in-use --help' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --check-hash --skip-hash-check --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --check-hash --skip-hash-check --max-age --help' -- "$word")) ;;
   'snapctl hashkv') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --rev --skip-hash-check --help' -- "$word")) ;;
   'snapctl verify') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --skip-hash-check --help' -- "$word")) ;;
   'snapctl restore') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --revision --keep-revisions --all-members --timeline --decrypt-with --scratch --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --revision --keep-revisions --all-members --timeline --retry-for --decrypt-with --scratch --help' -- "$word")) ;;
   'snapctl diff') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev-a --rev-b --at-a --at-b --touched --values --skip-hash-check --timeline --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev-a --rev-b --at-a --at-b --touched --values --skip-hash-check --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl extract') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev --at --keys-only --value-only --skip-hash-check --timeline --decrypt-with --scratch --help' -- "$word")) ;;
-  'snapctl undelete') COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --from --to --rev --at --if-changed --dry-run --timeline --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev --at --keys-only --value-only --skip-hash-check --timeline --retry-for --decrypt-with --scratch --help' -- "$word")) ;;
+  'snapctl undelete') COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --from --to --rev --at --if-changed --dry-run --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl history') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --since --redact --timeline --decrypt-with --scratch --help' -- "$word")) ;;
-  'snapctl archive') COMPREPLY=($(compgen -W '--output --no-progress --write-out --to --encrypt-to --every --keep --base-every --hash-every --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --since --redact --timeline --retry-for --decrypt-with --scratch --help' -- "$word")) ;;
+  'snapctl archive') COMPREPLY=($(compgen -W '--output --no-progress --write-out --to --encrypt-to --every --keep --keep-bases --base-every --hash-every --new-timeline --listen-metrics --s3-sse --s3-sse-kms-key-id --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl keygen') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --help' -- "$word")) ;;
   'snapctl drill') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --write-out --member --metrics --max-age --decrypt-with --scratch --help' -- "$word")) ;;
+  'snapctl prune') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --keep --keep-bases --trust-clock --dry-run --help' -- "$word")) ;;
+  'snapctl base') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
+    COMPREPLY=($(compgen -W '--output --no-progress --write-out --timeout --help' -- "$word")) ;;
   esac
 }
 complete -o filenames -F _snapctl snapctl

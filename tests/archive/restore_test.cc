@@ -24,7 +24,7 @@ void three_segments(SmallArchive& small) {
   }
 }
 
-TEST_CASE("every revision and every second of a random history comes back") {
+TEST_CASE("every revision and every second of a random history can be restored") {
   SeededRandom random(1);
   SmallArchive small;
   std::map<std::string, std::string> model;
@@ -48,11 +48,12 @@ TEST_CASE("every revision and every second of a random history comes back") {
   }
   CHECK(small.keys_at() == states.back());
   CHECK(fails(small.keys_at({.revision = 62}), Code::kOutOfRange,
-              "the last before it is revision 61"));
-  CHECK(fails(small.keys_at({second(9)}), Code::kOutOfRange, "the first after it is revision 1"));
+              "the last state before it is revision 61"));
+  CHECK(fails(small.keys_at({second(9)}), Code::kOutOfRange,
+              "the first state after it is revision 1"));
 }
 
-TEST_CASE("more than a batch of blocks, and a tree of three levels") {
+TEST_CASE("a base with several batches of blocks restores to a tree of three levels") {
   SmallArchive small;
   std::string expected;
   for (int i = 1000; i < 2000; ++i) {
@@ -65,23 +66,24 @@ TEST_CASE("more than a batch of blocks, and a tree of three levels") {
   CHECK((small.keys_at() == expected));
 }
 
-TEST_CASE("an object that is cut or flipped anywhere is named, and not restored from") {
-  SmallArchive small(key_of_secret(std::string(kKeyBytes, 'k')));
+TEST_CASE(
+    "a truncation or a flipped bit anywhere in an object fails the restore and names the object") {
+  SmallArchive small(key_pair_of(std::string(kKeyBytes, 'k')));
   three_segments(small);
   for (const ObjectId& id : {ObjectId{1, 1, ObjectKind::kBase}, ObjectId{1, 2}, ObjectId{1, 3}}) {
-    const std::string sound = test_support::contents(small.path(id));
-    std::vector<std::string> spoiled = {sound + "x"};
-    for (std::size_t at = 0; at < sound.size(); ++at) {
-      spoiled.push_back(sound.substr(0, at));
-      spoiled.emplace_back(sound)[at] ^= static_cast<char>(1 << (at % 7));
+    const std::string intact = test_support::contents(small.path(id));
+    std::vector<std::string> variants = {intact + "x"};
+    for (std::size_t at = 0; at < intact.size(); ++at) {
+      variants.push_back(intact.substr(0, at));
+      variants.emplace_back(intact)[at] ^= static_cast<char>(1 << (at % 7));
     }
-    for (const std::string& bytes : spoiled) {
+    for (const std::string& bytes : variants) {
       overwrite(small.path(id), bytes);
       REQUIRE(fails(small.keys_at(), Code::kCorruption, id.name()));
     }
-    CHECK(verify(*small.store, small.open().catalog).value().damage.size() == 1);
+    CHECK(verify(*small.store, small.open().catalog).value().problems.size() == 1);
     if (id.number > 1) CHECK(small.keys_at({.revision = 2}) == "a=1 ");
-    overwrite(small.path(id), sound);
+    overwrite(small.path(id), intact);
   }
   CHECK(small.keys_at() == "a=3 ");
 }
@@ -96,24 +98,24 @@ TEST_CASE("a segment that is missing, misplaced or of another writer is named") 
   SUBCASE("misplaced") { overwrite(middle, test_support::contents(small.path({1, 1}))); }
   SUBCASE("of another archive") { overwrite(middle, test_support::contents(other.path({1, 2}))); }
   SUBCASE("of a second archiver") {
-    REQUIRE(rival.add({.revision = 2}));
+    REQUIRE(rival.add({.revision = 2}, {}));
     REQUIRE(rival.close());
-    REQUIRE(rival.add({.revision = 3}));
+    REQUIRE(rival.add({.revision = 3}, {}));
     overwrite(middle, rival.close().value());
   }
   CHECK(fails(small.keys_at(), Code::kCorruption, middle));
   CHECK(fails(small.keys_at({.revision = 4}), Code::kCorruption, middle));
-  CHECK(has(verify(*small.store, small.open().catalog).value().damage.at(0).what, middle));
+  CHECK(has(verify(*small.store, small.open().catalog).value().problems.at(0).what, middle));
 }
 
-TEST_CASE("a damaged base is passed over aloud, and nothing is removed for it") {
+TEST_CASE("a corrupt base is skipped with a warning, and pruning keeps the base before it") {
   SmallArchive small;
   three_segments(small);
   small.take_base();
   three_segments(small);
   const std::string base = small.path({1, 4, ObjectKind::kBase});
   overwrite(base, test_support::contents(base) + "x");
-  CHECK(fails(prune(*small.store, second(1000), [] { return false; }), Code::kCorruption, base));
+  CHECK(fails(small.prune_before(1000), Code::kCorruption, base));
   CHECK(small.keys_at() == "a=3 ");
   CHECK(has(small.warnings, base));
 }
@@ -125,15 +127,16 @@ TEST_CASE("pruning keeps all from the horizon on, also when it is stopped halfwa
     small.take_base();  // at seconds 40 and 70
   }
   three_segments(small);
-  CHECK(prune(*small.store, second(39), [] { return false; }) == 0U);
-  CHECK(prune(*small.store, second(69), [left = 2]() mutable { return left-- <= 0; }) == 2U);
-  CHECK(small.open().catalog.damage.empty());
+  CHECK(small.prune_before(39) == 0U);
+  CHECK(small.prune_before(69, 1, [left = 2]() mutable { return left-- <= 0; }) == 2U);
+  CHECK(small.open().catalog.problems.empty());
   CHECK(small.keys_at({second(69)}) == "a=2 ");
-  CHECK(prune(*small.store, second(100000), [] { return false; }) == 6U);
+  CHECK(small.prune_before(100000, 2) == 2U);  // Only the rest of the interrupted run is deleted.
+  CHECK(small.prune_before(100000) == 4U);
   CHECK(small.keys_at() == "a=3 ");
 }
 
-TEST_CASE("between two timelines nothing is made up") {
+TEST_CASE("a time between two timelines is an error") {
   SmallArchive small;
   three_segments(small);
   small.put("a", "never stored");
@@ -143,19 +146,20 @@ TEST_CASE("between two timelines nothing is made up") {
   CHECK(has(small.warnings, "timeline-000002 has no base"));
   small.take_base();
   small.close_segment();
-  CHECK(fails(small.keys_at({second(50)}), Code::kOutOfRange, "the last before it is revision 4"));
+  CHECK(fails(small.keys_at({second(50)}), Code::kOutOfRange,
+              "the last state before it is revision 4"));
   // The first timeline is over, but at the horizon it was all that could be restored.
-  CHECK(prune(*small.store, second(60), [] { return false; }) == 0U);
+  CHECK(small.prune_before(60) == 0U);
 }
 
-TEST_CASE("a time at which nobody watched is told") {
+TEST_CASE("a time at which the archiver did not observe the cluster causes a warning") {
   SmallArchive small;
   three_segments(small);
-  small.writer.note(Tag::kAway, second(45).time_since_epoch().count());
+  small.writer.note(Tag::kUnobserved, second(45).time_since_epoch().count());
   three_segments(small);
   for (const int at : {44, 47, 51}) {
     CHECK(small.keys_at({second(at)}));
-    CHECK(has(small.warnings, "away") == (at == 47));
+    CHECK(has(small.warnings, "could not observe") == (at == 47));
   }
 }
 
@@ -175,21 +179,22 @@ TEST_CASE("a live key has its lease, whatever the listings say") {
   CHECK(has(small.warnings, "60 seconds"));
 }
 
-TEST_CASE("members of one state agree on the cluster's id, those of two don't") {
+TEST_CASE("members get the same cluster ID only if they are restored to the same state") {
   SmallArchive small;
   three_segments(small);
   SystemProcess process;
   testing::MemoryLogger log;
   const auto cluster_at = [&](std::int64_t revision) {
-    const RestoreOptions options{
-        .point = {.revision = revision}, .members = {{"", small.folder / "data"}}, .dry_run = true};
+    const RestoreOptions options{.point = {.revision = revision},
+                                 .members = {{"", small.directory / "data"}},
+                                 .dry_run = true};
     return restore(small.open(), process, log, options).value().members.at(0).plan.cluster.value();
   };
   const std::uint64_t first = cluster_at(4);
   three_segments(small);
   CHECK(cluster_at(4) == first);
   CHECK(cluster_at(0) != first);
-  CHECK_FALSE(exists(small.files, small.folder / "data"));
+  CHECK_FALSE(exists(small.files, small.directory / "data"));
 }
 
 TEST_CASE("a drill fails without a hash, without a member, and with a wrong hash") {
@@ -205,10 +210,10 @@ TEST_CASE("a drill fails without a hash, without a member, and with a wrong hash
   CHECK(fails(drill_with("/bin/false"), Code::kDataLoss, "no HashKV"));
   small.writer.note(Tag::kHash, encode_cluster_hash({4, 0, 12345}));
   small.close_segment();
-  CHECK(fails(drill_with("/bin/false"), Code::kDataLoss, "doesn't serve"));
+  CHECK(fails(drill_with("/bin/false"), Code::kDataLoss, "failed to serve"));
   CHECK(fails(drill_with(test_support::program_dir() + "/member"), Code::kDataLoss,
               "had HashKV 12345"));
-  CHECK(small.files.list(small.folder.path()).value().size() == 1);
+  CHECK(small.files.list(small.directory.path()).value().size() == 1);
 }
 
 }  // namespace

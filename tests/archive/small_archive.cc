@@ -10,6 +10,7 @@
 #include "truss/schema/revision.h"
 #include "truss/snaptool/key_source.h"
 #include "write/base.h"
+#include "write/lineage.h"
 
 namespace truss::archive_test {
 namespace {
@@ -20,7 +21,7 @@ Time time_of(std::int64_t revision) { return second(10 * static_cast<int>(revisi
 
 SmallArchive::SmallArchive(Key encrypt_to)
     : key(std::move(encrypt_to)),
-      store(folder_store(files, folder / "archive")),
+      store(directory_store(files, directory / "archive")),
       writer(key, {.revision = 1}, "") {
   begin_timeline();
   take_base();
@@ -28,52 +29,89 @@ SmallArchive::SmallArchive(Key encrypt_to)
 
 void SmallArchive::begin_timeline() {
   const Head start{.id = {writer.head().id.timeline + 1, 0},
-                   .timeline_mark = random_bytes(8),
-                   .revision = writer.head().revision};
+                   .timeline_uid = random_bytes(8),
+                   .revision = writer.head().revision,
+                   .epoch = 1,
+                   .epoch_start = wall_time(writer.head().revision)};
   writer = SegmentWriter(key, start, "");
 }
 
-void SmallArchive::put(const std::string& name, const std::string& value, std::int64_t lease) {
-  change({.key = name, .create_revision = 2, .version = 1, .value = value, .lease = lease}, false);
+Time SmallArchive::wall_time(std::int64_t revision) const {
+  return time_of(revision) + clock_error_;
 }
 
-void SmallArchive::remove(const std::string& name) { change({.key = name}, true); }
+void SmallArchive::jump_clock(int seconds) {
+  clock_error_ += std::chrono::seconds(seconds);
+  Head& head = writer.head();
+  head.epoch = head.id.number;
+  head.epoch_start = wall_time(head.revision) + std::chrono::seconds(6);
+}
+
+void SmallArchive::put(const std::string& name, const std::string& value, std::int64_t lease) {
+  auto& [created, version] = live_.try_emplace(name, writer.head().revision + 1, 0).first->second;
+  change({.key = name,
+          .create_revision = created,
+          .version = ++version,
+          .value = value,
+          .lease = lease},
+         false);
+}
+
+void SmallArchive::remove(const std::string& name) {
+  live_.erase(name);
+  change({.key = name}, true);
+}
 
 void SmallArchive::change(schema::KeyValueView kv, bool deleted) {
   const std::int64_t revision = writer.head().revision + 1;
-  Change next{revision, time_of(revision)};
-  std::string room;
+  Change next{revision};
+  std::string buffer;
   add_record(next.records, deleted ? Tag::kDelete : Tag::kPut,
-             deleted ? kv.key : canonical(kv, room));
-  REQUIRE(writer.add(next));
+             deleted ? kv.key : canonical(kv, buffer));
+  REQUIRE(writer.add(next, wall_time(revision)));
   if (!deleted) kv.mod_revision = revision;
-  records_.emplace(schema::RevisionKey({revision, 0}, deleted).view(), canonical(kv, room));
+  records_.emplace(schema::RevisionKey({revision, 0}, deleted).view(), canonical(kv, buffer));
 }
 
 void SmallArchive::close_segment() {
-  writer.head().time = time_of(writer.head().revision) + std::chrono::seconds(5);
+  writer.head().time = wall_time(writer.head().revision) + std::chrono::seconds(5);
+  writer.head().steady_time = time_of(writer.head().revision) + std::chrono::seconds(5);
   const std::string bytes = writer.close().value();
   REQUIRE(put_object(*store, writer.last().id.name(), bytes));
 }
 
-void SmallArchive::take_base() {
-  testing::SimFileSystem disk;
-  const auto db = bolt::DB::open(disk, "/db", {}).value();
+std::unique_ptr<bolt::DB> SmallArchive::database() {
+  auto db = bolt::DB::open(disk_, "/db" + std::to_string(++databases_), {}).value();
   bolt::Tx tx = db->begin_write().value();
   REQUIRE(schema::create_buckets(tx));
   for (const auto& record : records_)
     REQUIRE(tx.bucket("key").value()->put(record.first, record.second));
   REQUIRE(tx.commit());
+  return db;
+}
+
+Result<std::uint64_t> SmallArchive::prune_before(int horizon, std::uint64_t keep_bases,
+                                                 const std::function<bool()>& stop) {
+  const PruneOptions options{
+      {std::chrono::seconds(1), keep_bases}, second(1'000'000'000), second(horizon + 1)};
+  return prune(*store, plan_prune(read_catalog(*store).value(), options), stop);
+}
+
+void SmallArchive::take_base() {
+  const auto db = database();
   Head head = writer.head();
   head.id.kind = ObjectKind::kBase;
-  head.time = time_of(head.revision);
+  head.time = wall_time(head.revision);
+  head.steady_time = time_of(head.revision);
+  head.fingerprint =
+      encode_fingerprint(fingerprint_of(*db, head.revision, detail_of(head)).value());
   REQUIRE(store_base(*store, *db, head, key, [] { return false; }));
 }
 
 Archive SmallArchive::open() {
   warnings.clear();
-  return {{files, clock, {}, {}, folder.path()},
-          folder_store(files, store->address()),
+  return {{files, clock, {}, {}, directory.path()},
+          directory_store(files, store->address()),
           read_catalog(*store).value(),
           {key},
           [this](const std::string& what) { warnings += what + "\n"; }};

@@ -5,17 +5,29 @@
 #include <string>
 
 #include "truss/archive/restore.h"
+#include "truss/archive/retention.h"
+#include "truss/bolt/bolt.h"
+#include "truss/common/testing/sim_file_system.h"
 #include "truss/test_support/temp_dir.h"
 #include "write/segment_writer.h"
 
 namespace truss::archive_test {
 
-using namespace archive;  // NOLINT: what is tested
+using namespace archive;  // NOLINT: this is the namespace under test.
 
 inline Time second(int count) { return Time(std::chrono::seconds(count)); }
 
-/// An archive in a folder, written by the archiver's parts without a cluster. Revision N is seen at
-/// second 10 N, and a segment is complete up to 5 seconds after its last revision.
+/// A clock that advances only when the test moves it.
+struct FakeClock final : Clock {
+  MonoTime now() const override { return MonoTime(elapsed); }
+  WallTime wall() const override { return WallTime(elapsed + wall_offset); }
+
+  Duration elapsed = std::chrono::hours(1);
+  Duration wall_offset = std::chrono::hours(24 * 365 * 50);
+};
+
+/// An archive in a directory, written by the archiver's components without a cluster. Revision N is
+/// seen at second 10 N, and a segment is complete up to 5 seconds after its last revision.
 class SmallArchive {
  public:
   explicit SmallArchive(Key encrypt_to = {});
@@ -23,17 +35,25 @@ class SmallArchive {
   void put(const std::string& name, const std::string& value, std::int64_t lease = 0);
   void remove(const std::string& name);
   void close_segment();
-  /// Of the present state; the open segment is the first after it.
+  /// Stores the current state as a base. The open segment becomes the base's first segment.
   void take_base();
-  /// With the next number and no base yet.
+  /// Begins the next timeline, without a base.
   void begin_timeline();
+  /// Moves the archiver's wall clock, which begins a new epoch with the open segment.
+  void jump_clock(int seconds);
+  /// Returns the current state as a member's database.
+  std::unique_ptr<bolt::DB> database();
 
   Archive open();
-  /// `a=1 b=2 `
+  /// Prunes as if the retention period began at second `horizon` of the archive's own clock.
+  Result<std::uint64_t> prune_before(
+      int horizon, std::uint64_t keep_bases = 1,
+      const std::function<bool()>& stop = [] { return false; });
+  /// Returns the keys and values of a past state, in the form `a=1 b=2 `.
   Result<std::string> keys_at(const Point& point = {});
   std::string path(const ObjectId& id) const { return join_path(store->address(), id.name()); }
 
-  test_support::TempDir folder;
+  test_support::TempDir directory;
   PosixFileSystem files;
   SystemClock clock;
   Key key;
@@ -44,7 +64,14 @@ class SmallArchive {
  private:
   void change(schema::KeyValueView kv, bool deleted);
 
-  std::map<std::string, std::string> records_;  ///< bucket `key`
+  Time wall_time(std::int64_t revision) const;
+
+  std::map<std::string, std::string> records_;  ///< The bucket `key`.
+  std::map<std::string, std::pair<std::int64_t, std::int64_t>>
+      live_;  ///< Creation revision and version.
+  std::chrono::seconds clock_error_{};
+  testing::SimFileSystem disk_;
+  int databases_ = 0;
 };
 
 void overwrite(const std::string& path, const std::string& bytes);

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "small_archive.h"
+#include "store/signature.h"
 #include "truss/archive/s3.h"
 #include "truss/common/random.h"
 #include "truss/common/testing/sim_file_system.h"
@@ -11,56 +12,73 @@
 namespace truss::archive_test {
 namespace {
 
-TEST_CASE("after a power failure an object is there whole or not at all") {
+TEST_CASE("after a power failure an object is either complete or absent") {
   testing::SimFileSystem disk;
   SeededRandom random(1);
   const std::string bytes(3000, 'x');
   disk.observe([&](const testing::SimOp&) {
     for (int i = 0; i < 20; ++i) {
       const auto after = disk.crashed(random);
-      const auto store = folder_store(*after, "/new/archive");
+      const auto store = directory_store(*after, "/new/archive");
       REQUIRE(store->read("t/1", 0, 9999).value_or(bytes) == bytes);
       REQUIRE(put_object(*store, "t/1", bytes));
     }
   });
-  REQUIRE(put_object(*folder_store(disk, "/new/archive"), "t/1", bytes));
+  REQUIRE(put_object(*directory_store(disk, "/new/archive"), "t/1", bytes));
   const auto after = disk.crashed(random, testing::CrashStyle::kLoseAll);
-  const auto store = folder_store(*after, "/new/archive");
+  const auto store = directory_store(*after, "/new/archive");
   CHECK(fails(put_object(*store, "t/1", "other"), Code::kAlreadyExists));
   CHECK(store->read("t/1", 0, 9999) == bytes);
 }
 
-/// S3 without a socket: requests are noted, and answered from a script.
+/// An S3 server without a socket. It records the requests, and responds from a script. When the
+/// script is empty, no object exists and every write succeeds.
 struct Scripted {
   struct Transport final : Http {
     explicit Transport(Scripted& owner) : script(owner) {}
-    Result<HttpAnswer> send(const HttpRequest& request) override {
+    Result<HttpResponse> send(const HttpRequest& request) override {
       script.requests.push_back(request);
-      if (script.answers.empty()) return HttpAnswer{200};
-      HttpAnswer answer = script.answers.front();
-      script.answers.pop_front();
-      return answer;
+      if (request.range && script.missing) return HttpResponse{404};
+      if (script.responses.empty()) return HttpResponse{200, "", {{"etag", "1"}}};
+      HttpResponse response = script.responses.front();
+      script.responses.pop_front();
+      return response;
     }
     Scripted& script;
   };
 
   Result<std::unique_ptr<Store>> open(const std::string& address = "s3://bucket/etcd") {
-    const Host host{files, clock, [](Duration) {},
+    const Host host{files, clock, [this](Duration time) { clock.elapsed += time; },
                     [this](const std::string& name) { return variables[name]; }, ""};
-    return s3_store(host, std::make_unique<Transport>(*this), address);
+    return s3_store(host, std::make_unique<Transport>(*this), address, retries);
   }
   Result<> put() { return put_object(*open().value(), "t/1", "bytes"); }
+  Result<std::string> get(std::uint64_t offset, std::uint64_t size) {
+    missing = false;
+    return open().value()->read("t/1", offset, size);
+  }
+  void use_fixed_keys() {
+    variables["AWS_ACCESS_KEY_ID"] = variables["AWS_SECRET_ACCESS_KEY"] = "x";
+  }
+  /// Returns the headers of the last request, one per line.
+  std::string headers() const {
+    std::string text;
+    for (const std::string& header : requests.back().headers) text += header + "\n";
+    return text;
+  }
   void file(const std::string& variable, const std::string& text) {
-    overwrite(variables[variable] = folder / variable, text);
+    overwrite(variables[variable] = directory / variable, text);
   }
 
-  test_support::TempDir folder;
+  test_support::TempDir directory;
   PosixFileSystem files;
-  SystemClock clock;
-  std::map<std::string, std::string> variables = {{"HOME", folder.path()},
+  FakeClock clock;
+  RetryPolicy retries;
+  bool missing = true;  ///< Reads of objects get status 404 without using the script.
+  std::map<std::string, std::string> variables = {{"HOME", directory.path()},
                                                   {"AWS_ENDPOINT_URL", "http://store.invalid/"},
                                                   {"AWS_EC2_METADATA_DISABLED", "true"}};
-  std::deque<HttpAnswer> answers;
+  std::deque<HttpResponse> responses;
   std::vector<HttpRequest> requests;
 };
 
@@ -83,52 +101,199 @@ TEST_CASE_FIXTURE(Scripted, "credentials come from where the AWS tools find them
   }
   SUBCASE("a web identity") {
     file("AWS_WEB_IDENTITY_TOKEN_FILE", "jwt\n");
-    answers = {{200,
-                "<R><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</"
-                "AccessKeyId><SecretAccessKey>secret</SecretAccessKey><SessionToken>token</"
-                "SessionToken></Credentials></AssumeRoleWithWebIdentityResult></R>"}};
+    responses = {{200,
+                  "<R><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</"
+                  "AccessKeyId><SecretAccessKey>secret</SecretAccessKey><SessionToken>token</"
+                  "SessionToken></Credentials></AssumeRoleWithWebIdentityResult></R>"}};
   }
   SUBCASE("a container's role") {
     variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://agent.invalid/";
-    answers = {{200, json}};
+    responses = {{200, json}};
   }
   SUBCASE("a machine's role") {
     variables["AWS_EC2_METADATA_SERVICE_ENDPOINT"] = "http://machine.invalid";
     variables["AWS_EC2_METADATA_DISABLED"] = "";
-    answers = {{200, "session"}, {200, "role"}, {200, json}};
+    responses = {{200, "session"}, {200, "role"}, {200, json}};
   }
   REQUIRE(put());
   const HttpRequest& sent = requests.back();
   CHECK(sent.url == "http://store.invalid/bucket/etcd/t/1");
-  CHECK(sent.access_key + " " + sent.secret_key == "id secret");
-  CHECK(sent.headers.back() == "x-amz-security-token: token");
+  CHECK(has(headers(), "x-amz-security-token: token\n"));
+  HttpRequest again = sent;
+  again.headers.resize(again.headers.size() - 4);  // The signature added the last four headers.
+  CHECK((signed_headers(again, {"id", "secret", "token"}, "us-east-1", time_now(clock)) ==
+         sent.headers));
 }
 
-TEST_CASE_FIXTURE(Scripted, "odd answers of a bucket") {
-  variables["AWS_ACCESS_KEY_ID"] = variables["AWS_SECRET_ACCESS_KEY"] = "x";
-  SUBCASE("no conditional writes") {
-    answers = {{501}, {404}, {200}, {501}, {206, "o"}, {206, "other"}};
-    CHECK(put());
+HttpResponse s3_error(long status, const std::string& code,
+                      std::map<std::string, std::string> headers = {}) {
+  return {status, "<Error><Code>" + code + "</Code></Error>", std::move(headers)};
+}
+
+TEST_CASE_FIXTURE(Scripted, "rejected credentials are reloaded") {
+  variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://agent.invalid/";
+  const HttpResponse old{200, R"({"AccessKeyId":"old","SecretAccessKey":"s"})"};
+  const HttpResponse renewed{200, R"({"AccessKeyId":"new","SecretAccessKey":"s"})"};
+  SUBCASE("immediately") { responses = {old, s3_error(403, "InvalidAccessKeyId"), renewed}; }
+  SUBCASE("by an agent that is late") {
+    responses = {old, s3_error(400, "ExpiredToken"), old, s3_error(400, "ExpiredToken"), renewed};
+  }
+  REQUIRE(put());
+  CHECK(has(headers(), "Credential=new/"));
+}
+
+TEST_CASE_FIXTURE(Scripted, "credentials are reloaded before they expire") {
+  variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://agent.invalid/";
+  const std::string expiry = time_text(time_now(clock) + std::chrono::seconds(20));
+  responses = {
+      {200, R"({"AccessKeyId":"old","SecretAccessKey":"s","Expiration":")" + expiry + "\"}"}};
+  const auto store = open().value();
+  REQUIRE(store->remove("t/1"));
+  clock.elapsed += std::chrono::seconds(15);
+  responses = {{200, R"({"AccessKeyId":"new","SecretAccessKey":"s"})"}};
+  REQUIRE(store->remove("t/1"));
+  CHECK(has(headers(), "Credential=new/"));
+}
+
+TEST_CASE_FIXTURE(Scripted, "a request is corrected from the server's response") {
+  use_fixed_keys();
+  SUBCASE("a redirect to another region") {
+    variables["AWS_ENDPOINT_URL"] = "";
+    responses = {s3_error(301, "PermanentRedirect", {{"x-amz-bucket-region", "eu-west-1"}})};
+    REQUIRE(put());
+    CHECK(requests.back().url == "https://bucket.s3.eu-west-1.amazonaws.com/etcd/t/1");
+  }
+  SUBCASE("a signature for the wrong region") {
+    responses = {
+        {400, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>garage</Region></Error>"}};
+    REQUIRE(put());
+    CHECK(has(headers(), "/garage/s3/aws4_request"));
+  }
+  SUBCASE("a region that is not a plain name is ignored") {
+    responses = {s3_error(301, "PermanentRedirect", {{"x-amz-bucket-region", "other.invalid/"}})};
+    CHECK(fails(put(), Code::kInvalidArgument, "AWS_REGION"));
+  }
+  SUBCASE("a wrong local clock") {
+    responses = {
+        s3_error(403, "RequestTimeTooSkewed", {{"date", "Tue, 17 Mar 2026 12:00:00 GMT"}})};
+    REQUIRE(put());
+    CHECK(has(headers(), "X-Amz-Date: 20260317T120000Z"));
+  }
+}
+
+TEST_CASE_FIXTURE(Scripted,
+                  "uploads carry a checksum, the encryption settings and the addressing style") {
+  use_fixed_keys();
+  variables["SNAPCTL_S3_SSE_KMS_KEY_ID"] = "alias/backup";
+  file("AWS_CONFIG_FILE", "[default]\ns3 =\n  addressing_style = virtual\n");
+  REQUIRE(put());
+  CHECK(requests.back().url == "http://bucket.store.invalid/etcd/t/1");
+  CHECK(has(headers(), "Content-MD5: SzpiGLs+OnMD6KFxpg/Pkg==\n"));
+  CHECK(has(headers(), "x-amz-server-side-encryption: aws:kms\n"));
+  CHECK(has(headers(), "x-amz-server-side-encryption-aws-kms-key-id: alias/backup\n"));
+  CHECK_FALSE(get(0, 1));
+  CHECK_FALSE(has(headers(), "encryption"));  // S3 rejects these headers in a read.
+  variables["SNAPCTL_S3_SSE"] = "AES256";
+  CHECK(fails(open(), Code::kInvalidArgument, "KMS key requires"));
+  variables["SNAPCTL_S3_SSE"] = variables["SNAPCTL_S3_SSE_KMS_KEY_ID"] = "";
+  file("SNAPCTL_S3_SSE_C_KEY_FILE", std::string(32, 'k'));
+  CHECK_FALSE(get(0, 1));
+  CHECK(has(headers(), "x-amz-server-side-encryption-customer-key-MD5: "));
+}
+
+TEST_CASE_FIXTURE(Scripted, "a range is found in every form of response") {
+  use_fixed_keys();
+  const HttpResponse exact{206, "cde", {{"content-range", "bytes 2-4/6"}}};
+  SUBCASE("status 206") { responses = {exact}; }
+  SUBCASE("status 200 with Content-Range") { responses = {{200, "cde", exact.headers}}; }
+  SUBCASE("the whole object") { responses = {{200, "abcdef"}}; }
+  SUBCASE("in two parts") {
+    responses = {{206, "c", {{"content-range", "bytes 2-2/6"}}},
+                 {206, "de", {{"content-range", "bytes 3-4/6"}}}};
+  }
+  SUBCASE("after an empty response, an error with status 200, and the wrong range") {
+    responses = {{200},
+                 s3_error(200, "InternalError"),
+                 {206, "def", {{"content-range", "bytes 3-5/6"}}},
+                 exact};
+  }
+  CHECK(get(2, 3) == "cde");
+}
+
+TEST_CASE_FIXTURE(Scripted, "a reader outlasts minutes of throttling") {
+  use_fixed_keys();
+  retries.keep_trying_for = std::chrono::minutes(10);
+  responses.assign(40, s3_error(503, "SlowDown"));
+  responses.push_back({206, "a"});
+  CHECK(get(0, 1) == "a");
+  responses.assign(100, s3_error(503, "SlowDown"));
+  CHECK(fails(get(0, 1), Code::kDeadlineExceeded, "SlowDown"));
+}
+
+TEST_CASE_FIXTURE(Scripted, "the test of conditional writes tells servers apart") {
+  use_fixed_keys();
+  const auto store = open().value();
+  SUBCASE("honored") {
+    responses = {{412}};
+    CHECK(store->test_exclusive_create("t/1", "bytes") == true);
+  }
+  SUBCASE("ignored") { CHECK(store->test_exclusive_create("t/1", "bytes") == false); }
+  SUBCASE("rejected") {
+    for (const long status : {501, 400}) {
+      const auto fresh = open().value();
+      responses = {{status}, {200, "", {{"etag", "1"}}}, {status}};
+      CHECK(put_object(*fresh, "t/1", "bytes"));
+      CHECK(fresh->test_exclusive_create("t/1", "bytes") == false);
+    }
+    missing = false;
+    responses = {{206, "o"}, {206, "other"}};
     CHECK(fails(put(), Code::kAlreadyExists));
   }
-  SUBCASE("always busy") {
-    answers.assign(9, {503});
+}
+
+TEST_CASE("a mistyped URL is not a directory") {
+  testing::SimFileSystem disk;
+  FakeClock clock;
+  const Host host{disk, clock, {}, {}, "/"};
+  for (const char* bad :
+       {"s3:/b/etcd", "s3:b", "S3://b", "s3//b", " s3://b", "gs://b", "host:/backup", "~/backup"})
+    CHECK(fails(open_store(host, bad), Code::kInvalidArgument, "s3://BUCKET/PREFIX"));
+  for (const char* good : {"backup", "./s3:b", "/mnt/a:b", "s3/etcd"})
+    CHECK(open_store(host, good));
+}
+
+TEST_CASE_FIXTURE(Scripted, "bad responses are never taken for success") {
+  use_fixed_keys();
+  const HttpResponse part{200, "", {{"etag", "1"}}};
+  SUBCASE("a server that is always busy") {
+    responses.assign(9, {503});
     CHECK(fails(put(), Code::kDeadlineExceeded, "503"));
-    CHECK(requests.size() == 5);
+    CHECK(responses.size() == 4);
   }
-  SUBCASE("an error behind status 200") {
-    answers = {{200, "<R><UploadId>1</UploadId></R>"}, {200}, {200}};
-    answers.resize(8, {200, "<Error><Code>InternalError</Code></Error>"});
-    CHECK(fails(put_object(*open().value(), "t/1", std::string(9 << 20, 'x')),
-                Code::kDeadlineExceeded));
-    CHECK(requests.back().method == "DELETE");
+  SUBCASE("a full store") {
+    responses = {s3_error(403, "QuotaExceeded")};
+    CHECK(fails(put(), Code::kResourceExhausted));
   }
-  SUBCASE("a listing that isn't whole is no empty archive") {
+  SUBCASE("an upload that is acknowledged but not stored") {
+    responses = {{200}};
+    CHECK(fails(put(), Code::kDeadlineExceeded, "did not store"));
+  }
+  SUBCASE("a multipart upload that ends with an error or with nothing, under status 200") {
+    for (const HttpResponse& last : {s3_error(200, "InternalError"), HttpResponse{200, "  "}}) {
+      responses = {{200, "<R><UploadId>1</UploadId></R>"}, part, part};
+      responses.resize(8, last);
+      CHECK(fails(put_object(*open().value(), "t/1", std::string(9 << 20, 'x')),
+                  Code::kDeadlineExceeded));
+      CHECK(requests.back().method == "DELETE");
+    }
+  }
+  SUBCASE("an incomplete listing is not an empty archive") {
     for (const char* body :
-         {"<html/>", "<ListBucketResult><Contents>",
+         {"", "<html/>", "<ListBucketResult><Contents>",
           "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"}) {
-      answers = {{200, body}};
-      CHECK(fails(read_catalog(*open().value()), Code::kInternal, "no listing"));
+      responses.assign(5, {200, body});
+      const auto catalog = read_catalog(*open().value());
+      CHECK((!catalog && has(catalog.error().message, "listing")));
     }
   }
   for (const char* bad : {"s3://", "gs://bucket", "s3://host:9000/bucket"})

@@ -1,6 +1,7 @@
 truss_library(archive
   SOURCES
     src/format/crypto.cc
+    src/format/fingerprint.cc
     src/format/head.cc
     src/format/keys.cc
     src/format/object.cc
@@ -9,39 +10,49 @@ truss_library(archive
     src/read/catalog.cc
     src/read/drill.cc
     src/read/history.cc
-    src/read/lease_book.cc
-    src/read/point.cc
+    src/read/lease_table.cc
+    src/read/locate.cc
     src/read/read_base.cc
-    src/read/recipe.cc
     src/read/replay.cc
     src/read/restore.cc
+    src/read/restore_plan.cc
     src/read/segment_cache.cc
     src/read/verify.cc
     src/read/write_db.cc
+    src/store/address.cc
     src/store/aws_credentials.cc
     src/store/aws_settings.cc
     src/store/curl_http.cc
-    src/store/folder_store.cc
+    src/store/directory_store.cc
     src/store/s3_bucket.cc
+    src/store/s3_config.cc
+    src/store/s3_response.cc
     src/store/s3_store.cc
     src/store/signature.cc
     src/store/store.cc
     src/times.cc
+    src/write/appender.cc
     src/write/archiver.cc
     src/write/base.cc
     src/write/base_fetch.cc
-    src/write/base_keeper.cc
+    src/write/base_uploader.cc
     src/write/change_decoder.cc
+    src/write/continuity.cc
     src/write/feed.cc
     src/write/follower.cc
     src/write/inbox.cc
     src/write/lease_follower.cc
-    src/write/prune.cc
+    src/write/lineage.cc
+    src/write/monitor.cc
+    src/write/pruner.cc
+    src/write/retention.cc
     src/write/segment_writer.cc
+    src/write/snapshot.cc
     src/write/source.cc
+    src/write/standby.cc
   PUBLIC common schema snaptool
   PRIVATE bolt client cluster snap tool absl::btree absl::flat_hash_map absl::flat_hash_set absl::strings absl::time
-    PkgConfig::zstd PkgConfig::sodium PkgConfig::pugixml)
-# libcurl is loaded when a bucket is named (src/store/curl_http.cc): only its header is needed here.
+    PkgConfig::nettle PkgConfig::zstd PkgConfig::sodium PkgConfig::pugixml)
+# src/store/curl_http.cc loads libcurl at run time, so the build needs only its header.
 target_include_directories(truss_archive SYSTEM PRIVATE ${curl_INCLUDE_DIRS})
 target_link_libraries(truss_archive PRIVATE ${CMAKE_DL_LIBS} $<TARGET_NAME_IF_EXISTS:truss_static_curl>)

@@ -1,8 +1,10 @@
-// Treats the input as a backup object, a header, a watch response, and the records of a base backup
-// and of a segment with valid checksums. Each must either be rejected or produce a database with a
-// consistent page structure.
+// Uses the input as an object, a head, a fingerprint, a watch response, an S3 response, a time, and
+// the records of a base and of a segment with correct digests. A restore must either fail or
+// produce a structurally valid database.
+#include "format/fingerprint.h"
 #include "format/object.h"
 #include "format/records.h"
+#include "store/s3_response.h"
 #include "truss/archive/restore.h"
 #include "truss/common/check.h"
 #include "truss/common/testing/sim_file_system.h"
@@ -25,17 +27,47 @@ std::string object_with(ObjectKind kind, ByteView records) {
 void restore_from(ByteView base, ByteView segment) {
   testing::SimFileSystem disk;
   SystemClock clock;
-  Archive from{
-      {disk, clock, {}, {}, "/"}, folder_store(disk, "/archive"), {}, {}, [](const std::string&) {
-      }};
+  Archive from{{disk, clock, {}, {}, "/"},
+               directory_store(disk, "/archive"),
+               {},
+               {},
+               [](const std::string&) {}};
   TRUSS_CHECK(put_object(*from.store, ObjectId{1, 1, ObjectKind::kBase}.name(), base).has_value());
   TRUSS_CHECK(put_object(*from.store, ObjectId{1, 1}.name(), segment).has_value());
   from.catalog = read_catalog(*from.store).value_or(Catalog());
+  (void)locate(*from.store, from.catalog, {Time(std::chrono::seconds(1))});
   auto db = open_db(from, {});
   TRUSS_CHECK(!db || snaptool::check_pages(*db).has_value());
 }
 
+/// The first line of the input is the value of each header, and the rest is the body.
+void parse_s3_response(ByteView input) {
+  const std::size_t end = std::min(input.find('\n'), input.size());
+  const std::string line(input.substr(0, end)), body(input.substr(std::min(end + 1, input.size())));
+  for (const long status : {200, 206, 301, 403}) {
+    const HttpResponse response{
+        status, body, {{"content-range", line}, {"date", line}, {"x-amz-bucket-region", line}}};
+    if (const auto error = s3_error_in(response)) {
+      TRUSS_CHECK(error->region.find_first_of("./@:") == std::string::npos);
+      TRUSS_CHECK(error->to_error().message.find('\n') == std::string::npos);
+    }
+    const auto part = range_in(response, {2, 8});
+    TRUSS_CHECK(!part || (part->bytes.size() <= 8 && (!part->more || !part->bytes.empty())));
+  }
+  (void)list_page_in(body);
+  (void)xml_field(body, "UploadId");
+  (void)parse_time(line, {}, "UTC");
+}
+
 void fuzz(ByteView input) {
+  parse_s3_response(input);
+  if (const auto fingerprint = decode_fingerprint(input)) {
+    const std::string bytes = encode_fingerprint(*fingerprint);
+    TRUSS_CHECK(encode_fingerprint(decode_fingerprint(bytes).value()) == bytes);
+  }
+  if (const auto marker = decode_restore_marker(input))
+    TRUSS_CHECK(decode_restore_marker(encode_restore_marker(*marker)).has_value());
+  (void)revision_digest(input, Detail::kShape);
   if (const auto head = decode_head(input)) {
     TRUSS_CHECK(encode_head(decode_head(encode_head(*head)).value()) == encode_head(*head));
   }

@@ -11,7 +11,7 @@ std::string Host::scratch_path() const {
 Result<std::unique_ptr<File>> Host::scratch_file() const {
   const std::string path = scratch_path();
   auto file = files.open(path, {.write = true, .create = true, .exclusive = true});
-  if (!file) return fail("the folder of --scratch", file.error());
+  if (!file) return fail("cannot create a file in the --scratch directory", file.error());
   TRUSS_TRY(files.remove(path));
   return file;
 }

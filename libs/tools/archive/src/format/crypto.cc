@@ -1,5 +1,6 @@
 #include "format/crypto.h"
 
+#include <nettle/md5.h>
 #include <sodium.h>
 
 #include "truss/common/check.h"
@@ -20,7 +21,7 @@ unsigned char* writable(std::string& bytes) {
 
 void start_sodium() {
   const int started = sodium_init();
-  TRUSS_CHECK(started >= 0, "libsodium doesn't start");
+  TRUSS_CHECK(started >= 0, "failed to initialize libsodium");
 }
 
 }  // namespace
@@ -41,8 +42,18 @@ std::string sha256(std::initializer_list<ByteView> pieces) {
   return {hash.data(), hash.size()};
 }
 
+std::string md5(ByteView bytes) {
+  // OpenSSL refuses MD5 in FIPS mode, even as a checksum.
+  md5_ctx state;
+  md5_init(&state);
+  md5_update(&state, bytes.size(), readable(bytes));
+  std::string digest(MD5_DIGEST_SIZE, '\0');
+  md5_digest(&state, digest.size(), writable(digest));
+  return digest;
+}
+
 std::string short_digest(const Key& key, ByteView bytes) {
-  return sha256({key.public_half, bytes}).substr(0, kShortDigestBytes);
+  return sha256({key.public_key, bytes}).substr(0, kShortDigestBytes);
 }
 
 std::string random_bytes(std::size_t size) {
@@ -52,28 +63,28 @@ std::string random_bytes(std::size_t size) {
   return bytes;
 }
 
-Key key_of_secret(std::string secret_half) {
+Key key_pair_of(std::string private_key) {
   start_sodium();
-  Key key{std::string(kKeyBytes, '\0'), std::move(secret_half)};
-  crypto_scalarmult_base(writable(key.public_half), readable(key.secret_half));
+  Key key{std::string(kKeyBytes, '\0'), std::move(private_key)};
+  crypto_scalarmult_base(writable(key.public_key), readable(key.private_key));
   return key;
 }
 
 Result<std::string> seal_object_key(const Key& key, ByteView object_key) {
   std::string sealed(kKeyBytes + crypto_box_SEALBYTES, '\0');
   if (crypto_box_seal(writable(sealed), readable(object_key), kKeyBytes,
-                      readable(key.public_half)) == 0)
+                      readable(key.public_key)) == 0)
     return sealed;
   return fail(Code::kInvalidArgument,
-              "nothing can be encrypted to this key: make one by `snapctl keygen`");
+              "the public key cannot be used for encryption; create a key with `snapctl keygen`");
 }
 
 Result<std::string> open_object_key(const Key& key, ByteView sealed) {
   std::string object_key(kKeyBytes, '\0');
   if (sealed.size() != kKeyBytes + crypto_box_SEALBYTES ||
       crypto_box_seal_open(writable(object_key), readable(sealed), sealed.size(),
-                           readable(key.public_half), readable(key.secret_half)) != 0) {
-    return fail(Code::kCorruption, "its key doesn't decrypt");
+                           readable(key.public_key), readable(key.private_key)) != 0) {
+    return fail(Code::kCorruption, "the object key cannot be decrypted");
   }
   return object_key;
 }
@@ -91,7 +102,7 @@ Result<std::string> decrypt_block(ByteView object_key, ByteView digest_before, B
   if (crypto_aead_xchacha20poly1305_ietf_decrypt(
           writable(plain), nullptr, nullptr, readable(encrypted), encrypted.size(), nullptr, 0,
           readable(digest_before), readable(object_key)) != 0) {
-    return fail(Code::kCorruption, "a block doesn't decrypt");
+    return fail(Code::kCorruption, "a block cannot be decrypted");
   }
   plain.resize(encrypted.size() - kTagBytes);
   return plain;

@@ -6,33 +6,36 @@
 
 #include "truss/archive/keys.h"
 
-// All that the archive asks of libsodium and OpenSSL.
+// The cryptographic primitives of the archive format, from libsodium and OpenSSL.
 namespace truss::archive {
 
 inline constexpr std::size_t kDigestBytes = 32;
 inline constexpr std::size_t kShortDigestBytes = 8;
 inline constexpr std::size_t kKeyBytes = 32;
 
-/// Of the pieces, one after the other.
+/// Returns the SHA-256 digest of the concatenated arguments.
 std::string sha256(std::initializer_list<ByteView> pieces);
 std::string hmac_sha256(ByteView key, ByteView bytes);
-/// A digest that may stand in the clear: without the public key, which no object tells, guesses at
-/// `bytes` can't be tried against it.
+/// Returns the MD5 digest, which S3 uses as a transfer checksum.
+std::string md5(ByteView bytes);
+/// Returns the first 8 bytes of SHA-256(public key, bytes). Anyone who has the public key can test
+/// guesses of `bytes` against the result.
 std::string short_digest(const Key& key, ByteView bytes);
-/// From the kernel, never from a seed: keys are made of them.
+/// Returns random bytes from the kernel. They become keys, so they never come from a seed.
 std::string random_bytes(std::size_t size);
 
-/// \param secret_half  kKeyBytes
-Key key_of_secret(std::string secret_half);
+/// Derives the key pair from a private key of kKeyBytes bytes.
+Key key_pair_of(std::string private_key);
 
-/// Encrypts the key of one object to `key`. *Errors:* kInvalidArgument for a key of no use.
+/// Encrypts one object's key to `key`. *Errors:* kInvalidArgument if the public key is unusable.
 Result<std::string> seal_object_key(const Key& key, ByteView object_key);
-/// *Errors:* kCorruption.
+/// The inverse of seal_object_key(). *Errors:* kCorruption.
 Result<std::string> open_object_key(const Key& key, ByteView sealed);
 
-/// \param digest_before  of the frame before, which ties the block to its place; gives the nonce
+/// \param digest_before  the previous frame's digest; as the nonce, it ties the block to its
+/// position
 std::string encrypt_block(ByteView object_key, ByteView digest_before, ByteView plain);
-/// *Errors:* kCorruption.
+/// The inverse of encrypt_block(). *Errors:* kCorruption.
 Result<std::string> decrypt_block(ByteView object_key, ByteView digest_before, ByteView encrypted);
 
 }  // namespace truss::archive

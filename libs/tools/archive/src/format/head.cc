@@ -17,20 +17,20 @@ std::string padded(std::uint64_t number, std::size_t width) {
   return std::string(width - std::min(width, digits.size()), '0') + digits;
 }
 
-/// 0 if there is none.
+/// Returns 0 if `text` does not begin with a number.
 std::uint64_t leading_number(ByteView text) {
   std::uint32_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
 }
 
-/// Format: these numbers are stored, and keep their meaning for ever.
+/// Format: these field numbers are stored, so their meaning must never change.
 template <class SomeHead, class Visit>
 void for_each_head_field(SomeHead& head, Visit visit) {
   visit(1, head.id.kind);
   visit(2, head.id.timeline);
   visit(3, head.id.number);
-  visit(4, head.timeline_mark);
+  visit(4, head.timeline_uid);
   visit(5, head.cluster_id);
   visit(6, head.revision);
   visit(7, head.time);
@@ -46,37 +46,59 @@ void for_each_head_field(SomeHead& head, Visit visit) {
   visit(17, head.compact_revision);
   visit(18, head.db_bytes);
   visit(19, head.reason);
+  visit(20, head.shapes);
+  visit(21, head.steady_time);
+  visit(22, head.epoch);
+  visit(23, head.epoch_start);
+  visit(24, head.clock_step_ms);
+  visit(25, head.writer);
+  visit(26, head.interval_ms);
+  visit(27, head.writer_state);
+  visit(28, head.unfenced);
+  visit(29, head.alert);
+  visit(30, head.fingerprint);
+  visit(31, head.origin);
+  visit(32, head.site);
 }
 
 bool is_plausible(const Head& head) {
-  constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // room for a restore to move on
+  constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // A restore must be able to add to it.
+  constexpr std::int64_t kMaxMs = std::int64_t{1}
+                                  << 43;  // The year 2248, which fits in nanoseconds.
+  const auto valid = [](Time time) {
+    return time >= Time() && time.time_since_epoch().count() <= kMaxMs;
+  };
   return head.revision_before >= 0 && head.revision_before <= head.revision &&
-         head.revision <= kMaxRevision && head.time >= Time() &&
-         head.witnesses.size() % kShortDigestBytes == 0;
+         head.revision <= kMaxRevision && valid(head.time) && valid(head.steady_time) &&
+         valid(head.epoch_start) &&
+         head.epoch <= head.id.number + (head.id.kind == ObjectKind::kBase ? UINT32_MAX : 0) &&
+         head.clock_step_ms >= -kMaxMs && head.clock_step_ms <= kMaxMs &&
+         head.witnesses.size() % kShortDigestBytes == 0 &&
+         head.shapes.size() % kShortDigestBytes == 0;
 }
 
 }  // namespace
 
-std::string timeline_folder(std::uint64_t timeline) {
+std::string timeline_directory(std::uint64_t timeline) {
   return std::string(kTimelinePrefix) + padded(timeline, 6);
 }
 
 std::string ObjectId::name() const {
-  return timeline_folder(timeline) + "/" + padded(number, 10) +
+  return timeline_directory(timeline) + "/" + padded(number, 10) +
          (kind == ObjectKind::kBase ? ".base" : ".seg");
 }
 
-std::optional<std::uint64_t> parse_timeline_folder(const std::string& name) {
+std::optional<std::uint64_t> parse_timeline_directory(const std::string& name) {
   if (!name.starts_with(kTimelinePrefix)) return std::nullopt;
   const std::uint64_t timeline = leading_number(ByteView(name).substr(kTimelinePrefix.size()));
-  if (timeline == 0 || timeline_folder(timeline) != name) return std::nullopt;
+  if (timeline == 0 || timeline_directory(timeline) != name) return std::nullopt;
   return timeline;
 }
 
 std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::string& name) {
   const ObjectId id{timeline, leading_number(name),
                     name.ends_with(".base") ? ObjectKind::kBase : ObjectKind::kSegment};
-  if (id.number == 0 || id.name() != timeline_folder(timeline) + "/" + name) return std::nullopt;
+  if (id.number == 0 || id.name() != timeline_directory(timeline) + "/" + name) return std::nullopt;
   return id;
 }
 
@@ -109,8 +131,9 @@ Result<Head> decode_head(ByteView bytes) {
     }
   };
   while (in.next()) for_each_head_field(head, take);
+  if (head.steady_time == Time()) head.steady_time = head.time;  // Release 0.3 had only one clock.
   if (in.ok() && is_plausible(head)) return head;
-  return fail(Code::kCorruption, "its head doesn't decode");
+  return fail(Code::kCorruption, "the head cannot be decoded");
 }
 
 }  // namespace truss::archive

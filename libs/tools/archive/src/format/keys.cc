@@ -14,33 +14,34 @@ namespace {
 constexpr const char* kPublicLabel = "truss-archive-public-key-1";
 constexpr const char* kSecretLabel = "truss-archive-secret-key-1";
 
-/// With a checksum: an archive written to a mistyped key could never be read.
-std::string key_text(ByteView label, ByteView half) {
-  return to_hex(half) + to_hex(sha256({label, half}).substr(0, 4));
+/// Appends a checksum, because an archive that was encrypted to a mistyped key could never be read.
+std::string key_text(ByteView label, ByteView bytes) {
+  return to_hex(bytes) + to_hex(sha256({label, bytes}).substr(0, 4));
 }
 
 Result<> write_key_file(FileSystem& fs, const std::string& path, const std::string& label,
-                        ByteView half, std::uint32_t mode) {
+                        ByteView bytes, std::uint32_t mode) {
   TRUSS_ASSIGN(const auto file,
                fs.open(path, {.write = true, .create = true, .exclusive = true, .mode = mode}));
-  TRUSS_TRY(file->pwrite(label + " " + key_text(label, half) + "\n", 0));
+  TRUSS_TRY(file->pwrite(label + " " + key_text(label, bytes) + "\n", 0));
   TRUSS_TRY(file->sync());
   return fs.sync_dir(parent_path(path));
 }
 
 }  // namespace
 
-std::string Key::id() const { return public_half.empty() ? "" : short_digest(*this, ""); }
+std::string Key::id() const { return public_key.empty() ? "" : short_digest(*this, ""); }
 
 Result<Key> make_key_files(FileSystem& fs, const std::string& path) {
   for (const std::string& name : {path, path + ".pub"}) {
     if (exists(fs, name))
-      return fail(Code::kAlreadyExists,
-                  name + " is there already, and archives may need it: name another file");
+      return fail(
+          Code::kAlreadyExists,
+          name + " already exists, and archives may depend on it; choose another file name");
   }
-  Key key = key_of_secret(random_bytes(kKeyBytes));
-  TRUSS_TRY(write_key_file(fs, path, kSecretLabel, key.secret_half, 0600));
-  TRUSS_TRY(write_key_file(fs, path + ".pub", kPublicLabel, key.public_half, 0644));
+  Key key = key_pair_of(random_bytes(kKeyBytes));
+  TRUSS_TRY(write_key_file(fs, path, kSecretLabel, key.private_key, 0600));
+  TRUSS_TRY(write_key_file(fs, path + ".pub", kPublicLabel, key.public_key, 0644));
   return key;
 }
 
@@ -51,16 +52,17 @@ Result<Key> read_key_file(FileSystem& fs, const std::string& path) {
   words >> label >> text;
   if (label != kPublicLabel && label != kSecretLabel) {
     return fail(Code::kInvalidArgument,
-                path + " holds no key of an archive: make one by `snapctl keygen`");
+                path + " is not an archive key file; create one with `snapctl keygen`");
   }
-  std::string half(kKeyBytes, '\0');
+  std::string bytes(kKeyBytes, '\0');
   const int wrong =
-      sodium_hex2bin(reinterpret_cast<unsigned char*>(half.data()), half.size(), text.data(),
-                     std::min(text.size(), 2 * half.size()), nullptr, nullptr, nullptr);
-  if (wrong != 0 || key_text(label, half) != text) {
-    return fail(Code::kInvalidArgument, path + ": the key is cut off or mistyped: copy it again");
+      sodium_hex2bin(reinterpret_cast<unsigned char*>(bytes.data()), bytes.size(), text.data(),
+                     std::min(text.size(), 2 * bytes.size()), nullptr, nullptr, nullptr);
+  if (wrong != 0 || key_text(label, bytes) != text) {
+    return fail(Code::kInvalidArgument,
+                path + ": the key is truncated or mistyped; copy the file again");
   }
-  return label == kSecretLabel ? key_of_secret(half) : Key{.public_half = half};
+  return label == kSecretLabel ? key_pair_of(bytes) : Key{.public_key = bytes};
 }
 
 }  // namespace truss::archive

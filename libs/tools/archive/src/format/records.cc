@@ -20,13 +20,13 @@ Result<ClusterHash> decode_cluster_hash(ByteView bytes) {
     if (in.field() == 3) hash.hash = static_cast<std::uint32_t>(in.uint64());
   }
   if (in.ok()) return hash;
-  return fail(Code::kCorruption, "a hash doesn't decode");
+  return fail(Code::kCorruption, "a hash record cannot be decoded");
 }
 
-ByteView canonical(const schema::KeyValueView& kv, std::string& room) {
-  room.resize(schema::key_value_size(kv));
-  schema::write_key_value(room.data(), kv);
-  return room;
+ByteView canonical(const schema::KeyValueView& kv, std::string& buffer) {
+  buffer.resize(schema::key_value_size(kv));
+  schema::write_key_value(buffer.data(), kv);
+  return buffer;
 }
 
 }  // namespace truss::archive

@@ -9,23 +9,26 @@
 
 namespace truss::archive {
 
-/// A block is a protobuf message whose fields, in their order, are the records.
-/// Format: these numbers are stored, and keep their meaning for ever.
+/// The types of records. A block is a protobuf message, and each of its fields is one record.
+/// Format: these numbers are stored, so their meaning must never change.
 enum class Tag : std::uint32_t {
   // In segments.
-  kTime = 1,       ///< number: when the records that follow were seen, ms since 1970
-  kRevision = 2,   ///< number, 0: the next revision begins
-  kPut = 3,        ///< mvccpb.KeyValue without mod_revision
-  kDelete = 4,     ///< the key
-  kLease = 5,      ///< leasepb.Lease: it exists; TTL 0 if that isn't known
-  kLeaseGone = 6,  ///< number: its id
-  kNoLeases = 7,   ///< number, 0: all are gone but those named from here on
-  kMembers = 8,    ///< `NAME=PEER_URL,…`
-  kHash = 9,       ///< a ClusterHash
-  kAway = 10,      ///< number: since this time nobody watched, until the next kTime
+  kTime = 1,       ///< Number: when the following records were seen, in ms since 1970.
+  kRevision = 2,   ///< Number, always 0: the next revision begins.
+  kPut = 3,        ///< An mvccpb.KeyValue without mod_revision.
+  kDelete = 4,     ///< The deleted key.
+  kLease = 5,      ///< A leasepb.Lease that exists. Its TTL is 0 if unknown.
+  kLeaseGone = 6,  ///< Number: the ID of a lease that no longer exists.
+  kNoLeases = 7,   ///< Number, always 0: only the leases in later kLease records exist.
+  kMembers = 8,    ///< The members, as `NAME=PEER_URL,…`.
+  kHash = 9,       ///< A ClusterHash.
+  kUnobserved =
+      10,           ///< Number: the next revision may have been written at any time since this one.
+  kWitnesses = 14,  ///< Content digests of the last revisions, at the end of an encrypted segment.
+  kOverlap = 15,    ///< The same digests, as the cluster reported them when a new writer resumed.
   // In bases.
-  kBucket = 11,  ///< its name
-  kKey = 12,     ///< of the kValue that follows in the same block
+  kBucket = 11,  ///< The name of the bucket that begins.
+  kKey = 12,     ///< The key of the kValue record that follows in the same block.
   kValue = 13,
 };
 
@@ -36,17 +39,17 @@ inline void add_record(std::string& records, Tag tag, ByteView bytes) {
   PbWriter(records).put_bytes(static_cast<std::uint32_t>(tag), bytes);
 }
 
-/// What the cluster answered to HashKV.
+/// The cluster's response to a HashKV request.
 struct ClusterHash {
   std::int64_t revision = 0;
-  std::int64_t compact_revision = 0;  ///< 0: never
+  std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
   std::uint32_t hash = 0;
 };
 std::string encode_cluster_hash(const ClusterHash& hash);
 /// *Errors:* kCorruption.
 Result<ClusterHash> decode_cluster_hash(ByteView bytes);
 
-/// Writes the canonical form of `kv` over `room`, and returns it.
-ByteView canonical(const schema::KeyValueView& kv, std::string& room);
+/// Encodes `kv` in canonical form into `buffer`, and returns a view of the buffer.
+ByteView canonical(const schema::KeyValueView& kv, std::string& buffer);
 
 }  // namespace truss::archive

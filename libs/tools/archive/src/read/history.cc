@@ -18,7 +18,7 @@ class HistoryFilter final : public BaseVisitor, public SegmentVisitor {
     return {};
   }
   Result<> on_pair(ByteView key, ByteView value) override {
-    if (!in_keys_ || value.empty()) return {};  // a bumped revision is no change
+    if (!in_keys_ || value.empty()) return {};  // An empty record only bumps the revision.
     TRUSS_ASSIGN(const Event event, event_of_pair(key, value));
     return show(event, std::nullopt);
   }
@@ -38,12 +38,15 @@ class HistoryFilter final : public BaseVisitor, public SegmentVisitor {
   bool in_keys_ = true;
 };
 
-/// Each stretch from its first base, or from the last one before `since`.
+/// Returns each gapless part of the archive from its first base, or from the last base before
+/// `since`.
 std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& options) {
   std::vector<Span> out;
   for (const Span& span : catalog.spans) {
     if (options.timeline != 0 && span.base.id.timeline != options.timeline) continue;
-    if (options.since && span.base.time < *options.since) out.clear();
+    // After a clock jump, a base can carry an earlier time than the changes before it.
+    const bool ordered = out.empty() || out.back().base.time <= span.base.time;
+    if (options.since && span.base.time < *options.since && ordered) out.clear();
     if (out.empty() || out.back().end.id != span.end.id) out.push_back(span);
   }
   return out;
@@ -52,10 +55,10 @@ std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& op
 }  // namespace
 
 Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink) {
-  for (const Damage& damage : archive.catalog.damage) archive.warn(damage.what);
+  for (const Problem& problem : archive.catalog.problems) archive.warn(problem.what);
   for (const Span& span : spans_to_read(archive.catalog, options)) {
     HistoryFilter filter(options, span.base.id.timeline, sink);
-    // What a later base holds may have happened since, in a gap.
+    // A base after `since` may hold changes that were made during a gap.
     if (!options.since || span.base.time >= *options.since)
       TRUSS_TRY(read_base(*archive.store, archive.keys, span.base.id, filter));
     SegmentCache segments(archive.host, *archive.store, span, SegmentCache::Reading::kOnce);

@@ -6,7 +6,7 @@
 namespace truss::archive {
 namespace {
 
-/// Enough work to be worth a thread.
+/// Enough blocks to justify starting a thread that reads them.
 struct BlockBatch {
   std::array<std::string, 8> blocks;
   std::size_t count = 0;
@@ -30,7 +30,7 @@ Result<> show_pairs(ByteView block, BaseVisitor& visitor) {
     if (tag == Tag::kValue) TRUSS_TRY(visitor.on_pair(key, in.bytes()));
   }
   if (in.ok()) return {};
-  return fail(Code::kCorruption, "a record doesn't decode");
+  return fail(Code::kCorruption, "a record cannot be decoded");
 }
 
 }  // namespace

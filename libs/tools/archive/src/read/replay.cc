@@ -1,5 +1,7 @@
 #include "read/replay.h"
 
+#include <algorithm>
+
 namespace truss::archive {
 namespace {
 
@@ -18,22 +20,50 @@ class Replay {
   Result<Replayed> run() {
     for (ObjectId id{span_.base.id.timeline, span_.base.id.number};
          id <= span_.end.id && !is_done(); ++id.number) {
-      const std::int64_t sound = reached_.revision;
+      const std::int64_t intact = reached_.revision;
       auto read = read_segment(id);
       if (read) continue;
       if (read.error().code == Code::kCorruption)
-        read.error().message +=
-            "; what comes before it ends with revision " + std::to_string(sound);
+        read.error().message += "; the last intact revision before it is " + std::to_string(intact);
       return Unexpected(read.error());
     }
-    if (!passed_ || !point_.time) reached_.away_since.reset();
+    if (passed_ && point_.time) reached_.time_warning = time_warning();
     return reached_;
   }
 
  private:
+  /// Returns whether the times of the open segment can be compared with the requested time.
+  bool is_timed() const {
+    return point_.time && before_.id.kind == ObjectKind::kSegment &&
+           before_.id.number >= span_.end.epoch;
+  }
+
   bool is_done() const {
-    return passed_ ||
-           (point_.time ? before_.time > *point_.time : reached_.revision == point_.revision);
+    if (passed_ || !point_.time) return passed_ || reached_.revision == point_.revision;
+    // Until an epoch has started, its heads still carry the previous epoch's time.
+    const bool started = before_.epoch == 0 || before_.epoch_start != Time();
+    return is_timed() && started && before_.time > *point_.time;
+  }
+
+  /// Called when the replay has stopped at a record that is later than the requested time.
+  std::string time_warning() const {
+    if (unobserved_since_ && *unobserved_since_ < *point_.time) {
+      return "the archiver could not observe the cluster from " + time_text(*unobserved_since_) +
+             " to " + time_text(event_.seen) +
+             "; this is the last state that it saw, and --revision selects later states";
+    }
+    // Release 0.3 recorded no epochs, so only a time beyond the end reveals a clock jump.
+    if (span_.end.epoch != 0 || event_.seen <= span_.end.time + std::chrono::minutes(10)) return "";
+    return "the archiver's clock jumped to " + time_text(event_.seen) +
+           " after this state, so later states can be selected only with --revision";
+  }
+
+  /// In an encrypted archive, a new writer can compare only the shapes of revisions. It stores
+  /// their content digests, so that a reader with the private key can complete the check.
+  Result<> check_overlap(ByteView overlap) const {
+    const std::size_t size = std::min(overlap.size(), witnesses_.size());
+    if (overlap.ends_with(ByteView(witnesses_).substr(witnesses_.size() - size))) return {};
+    return fail(Code::kCorruption, "it was written from a cluster with a different history");
   }
 
   Result<> read_segment(const ObjectId& id) {
@@ -47,32 +77,37 @@ class Replay {
       if (!more) break;
       const auto read = read_block();
       if (!read)
-        return read.error().code == Code::kCorruption ? reader.damaged(read.error().message)
+        return read.error().code == Code::kCorruption ? reader.corrupt(read.error().message)
                                                       : Unexpected(read.error());
     }
     TRUSS_TRY(reader.skip_rest());
     digest_before_ = reader.digest();
     if (passed_ || event_.revision.main == before_.revision) return {};
-    return reader.damaged("it has other revisions than its head says");
+    return reader.corrupt("its revisions do not match its head");
   }
 
   Result<> read_block() {
     FieldReader in(block_);
     while (!passed_ && in.next()) TRUSS_TRY(read_record(static_cast<Tag>(in.field()), in));
     if (in.ok()) return {};
-    return fail(Code::kCorruption, "a record doesn't decode");
+    return fail(Code::kCorruption, "a record cannot be decoded");
   }
 
   Result<> read_record(Tag tag, FieldReader& in) {
     switch (tag) {
       case Tag::kTime:
         event_.seen = Time(Time::duration(in.int64()));
-        passed_ = point_.time && event_.seen > *point_.time;
-        if (!passed_) reached_.away_since.reset();
+        passed_ = is_timed() && event_.seen > *point_.time;
+        if (!passed_) unobserved_since_.reset();
         return {};
-      case Tag::kAway:
-        reached_.away_since = Time(Time::duration(in.int64()));
+      case Tag::kUnobserved:
+        unobserved_since_ = Time(Time::duration(in.int64()));
         return {};
+      case Tag::kWitnesses:
+        witnesses_ = in.bytes();
+        return {};
+      case Tag::kOverlap:
+        return check_overlap(in.bytes());
       case Tag::kRevision:
         begin_revision();
         return {};
@@ -86,6 +121,7 @@ class Replay {
 
   void begin_revision() {
     event_.revision = {event_.revision.main + 1, 0};
+    witnesses_.clear();
     passed_ = point_.revision > 0 && event_.revision.main > point_.revision;
     if (!passed_ && event_.revision.main > span_.base.revision)
       reached_ = {event_.revision.main, event_.seen};
@@ -111,20 +147,22 @@ class Replay {
   const Span& span_;
   const Point& point_;
   SegmentVisitor& visitor_;
-  Head before_;  ///< of the object opened last
+  Head before_;  ///< The head of the object that was opened last.
   std::string digest_before_;
   std::string block_;
   Event event_;
   Replayed reached_;
-  bool passed_ = false;  ///< a record beyond the point was met
+  std::optional<Time> unobserved_since_;
+  std::string witnesses_;  ///< The last kWitnesses record, unless a revision has followed it.
+  bool passed_ = false;    ///< The replay has reached a record that is later than the point.
 };
 
 }  // namespace
 
 Result<> check_link(const Head& before, ByteView digest_before, const ObjectReader& reader) {
   const Head& head = reader.head();
-  if (head.timeline_mark != before.timeline_mark)
-    return reader.damaged("it is of another archive than " + before.id.name());
+  if (head.timeline_uid != before.timeline_uid)
+    return reader.corrupt("it belongs to a different archive than " + before.id.name());
   if (head.id.kind == ObjectKind::kBase) return {};
   const bool follows =
       before.id.kind == ObjectKind::kBase
@@ -132,7 +170,7 @@ Result<> check_link(const Head& before, ByteView digest_before, const ObjectRead
           : head.id.number != before.id.number + 1 ||
                 (head.previous == digest_before && head.revision_before == before.revision);
   if (follows) return {};
-  return reader.damaged("it doesn't go on where " + before.id.name() + " ends");
+  return reader.corrupt("it does not continue " + before.id.name());
 }
 
 Result<Replayed> replay(Store& store, const Keys& keys, const Span& span, const Point& point,

@@ -9,52 +9,56 @@
 
 namespace truss::archive {
 
-/// A put or a deletion. Views live during the call that shows it.
+/// A put or a deletion. The views are valid only during the call that receives the event.
 struct Event {
   schema::Revision revision{};
   bool deleted = false;
-  schema::KeyValueView kv{};  ///< of a deletion only the key, as in a db
+  schema::KeyValueView kv{};  ///< For a deletion, only the key is set.
   Time seen{};
 };
 
-/// Is shown the records of segments in their order.
+/// Receives the records of segments, in order.
 class SegmentVisitor {
  public:
   virtual ~SegmentVisitor() = default;
-  /// Only those above the base's revision.
+  /// Receives each event above the base's revision.
   virtual Result<> on_event(const Event& event) = 0;
-  /// Any record about leases, members and hashes, or of a later release.
+  /// Receives each record about leases, members and hashes, and each record of an unknown type.
   virtual Result<> on_note(Tag /*tag*/, FieldReader& /*record*/) { return {}; }
   virtual void on_segment(const Head& /*head*/) {}
 };
 
-/// How far a replay came.
+/// The state at which a replay stopped.
 struct Replayed {
   std::int64_t revision = 0;
-  Time seen{};                       ///< when that was; of the base's own revision the base's time
-  std::optional<Time> away_since{};  ///< nobody watched from then until after the point
+  Time seen{};  ///< When the archiver saw the revision. For the base's revision, the base's time.
+  std::string
+      time_warning{};  ///< Why the cluster may have had a later state at the requested time.
 };
 
-/// Reads the segments of `span` up to `point`, which it holds. A segment that is begun is checked
-/// to its end. *Errors:* those of ObjectReader, with the last revision before; those of `visitor`.
+/// Reads the segments of `span` up to `point`. Times are compared only in the epoch of the span's
+/// end. Each segment that is opened is verified to its end.
+/// *Errors:* those of ObjectReader, with the last intact revision; those of `visitor`.
 Result<Replayed> replay(Store& store, const Keys& keys, const Span& span, const Point& point,
                         SegmentVisitor& visitor);
 
-/// Is shown the pairs of a base in the order of a bolt file. Views live during the call.
+/// Receives the pairs of a base in the order of a bolt file. The views are valid only during a
+/// call.
 class BaseVisitor {
  public:
   virtual ~BaseVisitor() = default;
   virtual Result<> on_bucket(ByteView name) = 0;
   virtual Result<> on_pair(ByteView key, ByteView value) = 0;
 };
-/// Reads ahead on a thread of its own. *Errors:* those of ObjectReader and of `visitor`.
+/// Passes a base to `visitor` while another thread reads ahead.
+/// *Errors:* those of ObjectReader and of `visitor`.
 Result<> read_base(Store& store, const Keys& keys, const ObjectId& id, BaseVisitor& visitor);
 
-/// A pair of bucket `key`. *Errors:* kCorruption.
+/// Decodes a pair of the bucket `key`. *Errors:* kCorruption.
 Result<Event> event_of_pair(ByteView key, ByteView value);
 
-/// *Errors:* kCorruption unless the object of `reader` is of one timeline with `before` and, if it
-/// comes directly after it, goes on where that ends.
+/// Checks that the object of `reader` belongs to the same timeline as `before`, and that it
+/// continues `before` if it directly follows it. *Errors:* kCorruption.
 Result<> check_link(const Head& before, ByteView digest_before, const ObjectReader& reader);
 
 }  // namespace truss::archive

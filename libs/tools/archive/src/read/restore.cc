@@ -2,38 +2,38 @@
 
 #include <algorithm>
 
-#include "read/recipe.h"
+#include "read/restore_plan.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::archive {
 namespace {
 
-/// Puts the state into the token, from which the ids of members and cluster are computed.
-snaptool::RestoreOptions tied_to_state(snaptool::RestoreOptions member, const Recipe& recipe,
+/// Adds the state's identity to the cluster token, from which the member and cluster IDs derive.
+snaptool::RestoreOptions tied_to_state(snaptool::RestoreOptions member, const RestorePlan& plan,
                                        const DbShape& shape) {
-  const Head& base = recipe.span.base;
+  const Head& base = plan.span.base;
   member.initial_cluster_token +=
-      "/" + to_hex(base.timeline_mark) + "/" + std::to_string(base.id.number) + "/" +
-      std::to_string(recipe.moment.revision) + "/" + std::to_string(recipe.lease_notes) + "/" +
+      "/" + to_hex(base.timeline_uid) + "/" + std::to_string(base.id.number) + "/" +
+      std::to_string(plan.moment.revision) + "/" + std::to_string(plan.lease_notes) + "/" +
       std::to_string(shape.compact_at);
-  member.bump_revision = 0;  // the db comes bumped
+  member.bump_revision = 0;  // write_db() has already bumped the revision.
   member.mark_compacted = false;
   return member;
 }
 
-Result<DbShape> shape_of(const Recipe& recipe, const RestoreOptions& options) {
+Result<DbShape> shape_of(const RestorePlan& plan, const RestoreOptions& options) {
   if (options.keep_revisions) return DbShape{};
   const auto bump = static_cast<std::int64_t>(options.members.front().bump_revision);
-  if (bump > INT64_MAX - recipe.moment.revision)
-    return fail(Code::kInvalidArgument, "--bump-revision: beyond the largest revision");
-  return DbShape{bump > 0 ? recipe.moment.revision + bump
-                          : revision_beyond(recipe.archive.catalog)};
+  if (bump > INT64_MAX - plan.moment.revision)
+    return fail(Code::kInvalidArgument,
+                "--bump-revision: the result exceeds the largest possible revision");
+  return DbShape{bump > 0 ? plan.moment.revision + bump : revision_beyond(plan.archive.catalog)};
 }
 
 }  // namespace
 
-/// Clients may have seen revisions that never reached the archive. A round number stays the same
-/// while the archive grows, so members restored one after the other agree on it.
+// Clients may have seen revisions that never reached the archive. A round number stays the same
+// while the archive grows, so members that are restored one after another agree on it.
 std::int64_t revision_beyond(const Catalog& catalog) {
   constexpr std::int64_t kBillion = 1'000'000'000;
   std::int64_t highest = 0;
@@ -41,59 +41,58 @@ std::int64_t revision_beyond(const Catalog& catalog) {
   return (highest / kBillion + 2) * kBillion;
 }
 
-Result<snaptool::Restored> restore_member(Recipe& recipe, const DbShape& shape, Process& process,
+Result<snaptool::Restored> restore_member(RestorePlan& plan, const DbShape& shape, Process& process,
                                           Logger& log, snaptool::RestoreOptions member,
                                           const snaptool::Progress& progress) {
-  member.snapshot = recipe.archive.store->address();
-  member.write_db = [&](const std::string& path) {
-    return write_db(recipe, shape, path, progress);
-  };
-  return snaptool::restore(recipe.archive.host.files, process, log,
-                           tied_to_state(std::move(member), recipe, shape));
+  member.snapshot = plan.archive.store->address();
+  member.write_db = [&](const std::string& path) { return write_db(plan, shape, path, progress); };
+  return snaptool::restore(plan.archive.host.files, process, log,
+                           tied_to_state(std::move(member), plan, shape));
 }
 
 Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
                          const RestoreOptions& options, const snaptool::Progress& progress) {
   FileSystem& files = archive.host.files;
-  if (options.members.empty()) return fail(Code::kInvalidArgument, "no member is named");
+  if (options.members.empty())
+    return fail(Code::kInvalidArgument, "no member to restore was given");
   for (const auto& member : options.members) TRUSS_TRY(snaptool::plan_restore(files, member));
   Restored restored;
-  const auto make_all = [&](Recipe& recipe) -> Result<> {
+  const auto make_all = [&](RestorePlan& plan) -> Result<> {
     restored.members.clear();
-    TRUSS_ASSIGN(const DbShape shape, shape_of(recipe, options));
+    TRUSS_ASSIGN(const DbShape shape, shape_of(plan, options));
+    if (options.dry_run) TRUSS_TRY(count_keys(plan));
     for (const auto& member : options.members) {
       snaptool::Restored& made = restored.members.emplace_back();
       if (options.dry_run) {
-        TRUSS_ASSIGN(made.plan,
-                     snaptool::plan_restore(files, tied_to_state(member, recipe, shape)));
+        TRUSS_ASSIGN(made.plan, snaptool::plan_restore(files, tied_to_state(member, plan, shape)));
       } else {
-        TRUSS_ASSIGN(made, restore_member(recipe, shape, process, log, member, progress));
-        made.revision =
-            std::max(made.revision, recipe.moment.revision);  // its record may be compacted
+        TRUSS_ASSIGN(made, restore_member(plan, shape, process, log, member, progress));
+        // The record of the last revision may have been compacted away.
+        made.revision = std::max(made.revision, plan.moment.revision);
       }
     }
-    restored.moment = recipe.moment;
+    restored.moment = plan.moment;
     return {};
   };
-  TRUSS_TRY(
-      with_recipe(archive, options.point, options.keep_revisions ? 0 : kCompactAll, make_all));
+  TRUSS_TRY(with_restore_plan(archive, options.point, options.keep_revisions ? 0 : kCompactAll,
+                              make_all));
   return restored;
 }
 
 Result<snaptool::DbFile> open_db(const Archive& archive, const Point& point,
                                  const snaptool::Progress& progress) {
   std::optional<snaptool::DbFile> file;
-  const auto make = [&](Recipe& recipe) -> Result<> {
+  const auto make = [&](RestorePlan& plan) -> Result<> {
     const std::string path = archive.host.scratch_path();
     const tool::Unfinished unfinished(path);
-    auto opened = write_db(recipe, {recipe.moment.revision}, path, progress).and_then([&] {
+    auto opened = write_db(plan, {plan.moment.revision}, path, progress).and_then([&] {
       return snaptool::DbFile::open(archive.host.files, path);
     });
     (void)archive.host.files.remove(path);
     TRUSS_ASSIGN(file, std::move(opened));
     return {};
   };
-  TRUSS_TRY(with_recipe(archive, point, kCompactAll, make));
+  TRUSS_TRY(with_restore_plan(archive, point, kCompactAll, make));
   return *std::move(file);
 }
 

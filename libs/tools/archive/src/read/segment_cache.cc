@@ -10,40 +10,40 @@ namespace truss::archive {
 Result<std::string> SegmentCache::read(const std::string& name, std::uint64_t offset,
                                        std::uint64_t size) {
   const auto id = parse_object_name(last_.timeline, name.substr(name.find('/') + 1));
-  if (!remote() || !id || *id > last_ || offset != 0 || size != ObjectReader::kPieceBytes)
+  if (!remote() || !id || *id > last_ || offset != 0 || size != ObjectReader::kChunkBytes)
     return store_.read(name, offset, size);
   if (id->number > fetched_) TRUSS_TRY(fetch_from(id->number));
-  const auto place = places_.find(id->number);
-  if (place == places_.end()) return store_.read(name, offset, size);
-  std::string bytes(place->second.size, '\0');
-  TRUSS_TRY(file_->pread(bytes, place->second.offset));
+  const auto extent = extents_.find(id->number);
+  if (extent == extents_.end()) return store_.read(name, offset, size);
+  std::string bytes(extent->second.size, '\0');
+  TRUSS_TRY(file_->pread(bytes, extent->second.offset));
   return bytes;
 }
 
 Result<> SegmentCache::fetch_from(std::uint64_t first) {
-  constexpr std::uint64_t kAtOnce = 16;
+  constexpr std::uint64_t kParallelReads = 16;
   if (!file_) {
     TRUSS_ASSIGN(file_, host_.scratch_file());
   }
   if (reading_ == Reading::kOnce) {
-    places_.clear();
+    extents_.clear();
     file_bytes_ = 0;
   }
-  fetched_ = std::min(first + kAtOnce - 1, last_.number);
-  std::vector<Result<std::string>> pieces(fetched_ - first + 1);
+  fetched_ = std::min(first + kParallelReads - 1, last_.number);
+  std::vector<Result<std::string>> chunks(fetched_ - first + 1);
   std::vector<Thread> threads;
-  for (std::size_t i = 0; i < pieces.size(); ++i) {
+  for (std::size_t i = 0; i < chunks.size(); ++i) {
     threads.emplace_back("segment", [&, i] {
-      pieces[i] =
-          store_.read(ObjectId{last_.timeline, first + i}.name(), 0, ObjectReader::kPieceBytes);
+      chunks[i] =
+          store_.read(ObjectId{last_.timeline, first + i}.name(), 0, ObjectReader::kChunkBytes);
     });
   }
   for (Thread& thread : threads) thread.join();
-  for (std::size_t i = 0; i < pieces.size(); ++i) {
-    if (!pieces[i]) continue;  // asked for again if it is needed
-    TRUSS_TRY(file_->pwrite(*pieces[i], file_bytes_));
-    places_[first + i] = {file_bytes_, pieces[i]->size()};
-    file_bytes_ += pieces[i]->size();
+  for (std::size_t i = 0; i < chunks.size(); ++i) {
+    if (!chunks[i]) continue;  // read() tries again if the segment is needed.
+    TRUSS_TRY(file_->pwrite(*chunks[i], file_bytes_));
+    extents_[first + i] = {file_bytes_, chunks[i]->size()};
+    file_bytes_ += chunks[i]->size();
   }
   return {};
 }

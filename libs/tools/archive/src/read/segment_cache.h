@@ -7,8 +7,8 @@
 
 namespace truss::archive {
 
-/// Stands before a store for whoever reads the segments of one span. A remote store is asked for
-/// several at a time, and for each only once: they are kept in a scratch file as they came.
+/// Speeds up reading the segments of one span from a remote store. It downloads several segments in
+/// parallel, and keeps them in a scratch file so that each is downloaded only once.
 /// `host` and `store` are borrowed. *Thread:* one.
 class SegmentCache final : public Store {
  public:
@@ -18,8 +18,8 @@ class SegmentCache final : public Store {
 
   const std::string& address() const override { return store_.address(); }
   bool remote() const override { return store_.remote(); }
-  Result<> list(const std::string& folder, const NameSink& sink) override {
-    return store_.list(folder, sink);
+  Result<> list(const std::string& directory, const NameSink& sink) override {
+    return store_.list(directory, sink);
   }
   Result<std::string> read(const std::string& name, std::uint64_t offset,
                            std::uint64_t size) override;
@@ -28,8 +28,12 @@ class SegmentCache final : public Store {
   }
   Result<> remove(const std::string& name) override { return store_.remove(name); }
 
+  Result<bool> test_exclusive_create(const std::string& name, ByteView bytes) override {
+    return store_.test_exclusive_create(name, bytes);
+  }
+
  private:
-  struct Place {
+  struct Extent {
     std::uint64_t offset = 0;
     std::uint64_t size = 0;
   };
@@ -41,8 +45,8 @@ class SegmentCache final : public Store {
   const Reading reading_;
   std::unique_ptr<File> file_;
   std::uint64_t file_bytes_ = 0;
-  std::uint64_t fetched_ = 0;  ///< the highest number tried
-  std::map<std::uint64_t, Place> places_;
+  std::uint64_t fetched_ = 0;  ///< The highest segment number that was requested.
+  std::map<std::uint64_t, Extent> extents_;
 };
 
 }  // namespace truss::archive

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "format/object.h"
+#include "read/problems.h"
 #include "read/replay.h"
 #include "truss/archive/catalog.h"
 
@@ -9,7 +10,7 @@ namespace {
 
 class Verifier {
  public:
-  Verifier(Store& store, const std::function<void(std::uint64_t)>& progress, Verified& found)
+  Verifier(Store& store, const std::function<void(std::uint64_t)>& progress, VerifyResult& found)
       : store_(store), progress_(progress), found_(found) {}
 
   Result<> check(const Timeline& timeline) {
@@ -26,10 +27,10 @@ class Verifier {
   Result<> check(const ObjectId& id) {
     ++found_.objects;
     auto checked = read(id);
-    if (checked || checked.error().code != Code::kCorruption) return checked;
-    const auto same = [&](const Damage& known) { return known.id == id; };
-    if (std::none_of(found_.damage.begin(), found_.damage.end(), same))
-      found_.damage.push_back({id, checked.error().message});
+    if (checked || !concerns_one_object(checked.error())) return checked;
+    const auto same = [&](const Problem& known) { return known.id == id; };
+    if (std::none_of(found_.problems.begin(), found_.problems.end(), same))
+      found_.problems.push_back({id, checked.error().message, checked.error().code});
     return {};
   }
   Result<> read(const ObjectId& id) {
@@ -45,16 +46,16 @@ class Verifier {
 
   Store& store_;
   const std::function<void(std::uint64_t)>& progress_;
-  Verified& found_;
-  Head last_;  ///< that was sound
+  VerifyResult& found_;
+  Head last_;  ///< The last intact object.
   std::string last_digest_;
 };
 
 }  // namespace
 
-Result<Verified> verify(Store& store, const Catalog& catalog,
-                        const std::function<void(std::uint64_t)>& progress) {
-  Verified found{.damage = catalog.damage};
+Result<VerifyResult> verify(Store& store, const Catalog& catalog,
+                            const std::function<void(std::uint64_t)>& progress) {
+  VerifyResult found{.problems = catalog.problems};
   Verifier verifier(store, progress, found);
   for (const Timeline& timeline : catalog.timelines) TRUSS_TRY(verifier.check(timeline));
   return found;

@@ -1,11 +1,14 @@
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
 
-#include "read/recipe.h"
+#include "format/fingerprint.h"
+#include "read/restore_plan.h"
 #include "truss/bolt/builder.h"
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
 
-// A base and its segments, merged into a bolt file.
+// Merges a base and its segments into a bolt file.
 namespace truss::archive {
 namespace {
 
@@ -14,26 +17,101 @@ using schema::BucketId;
 constexpr std::int64_t kDrillTtlSeconds = 86400;
 constexpr std::uint64_t kWriteBackBytes = 8 << 20;
 
-/// Bucket `key` streams through. The others are small: each is gathered, edited and then written.
+/// Counts the live keys of a base. It stores a 64-bit hash of each key, not the key.
+class KeyCounter final : public BaseVisitor {
+ public:
+  Result<> on_bucket(ByteView name) override {
+    in_keys_ = name == schema::bucket_name(BucketId::kKey);
+    return {};
+  }
+  Result<> on_pair(ByteView key, ByteView value) override {
+    if (!in_keys_) return {};
+    return event_of_pair(key, value).map([&](const Event& event) { add(event); });
+  }
+  void add(const Event& event) {
+    if (event.kv.key.empty()) return;  // The record of a bumped revision has no key.
+    const std::size_t hash = std::hash<ByteView>()(event.kv.key);
+    if (event.deleted) {
+      live_.erase(hash);
+    } else {
+      live_.insert(hash);
+    }
+  }
+
+  /// Sets the plan's key count, and warns if an earlier state was not empty but this one is.
+  void finish(RestorePlan& plan) const {
+    RestoredState& state = plan.moment;
+    state.keys =
+        static_cast<std::uint64_t>(std::max<std::int64_t>(std::ssize(live_) + plan.key_growth, 0));
+    if (state.keys > 0) return;
+    std::string advice;
+    if (state.revision > 1)
+      advice = "earlier revisions had keys; select one with --at or --revision";
+    for (const Span& span : plan.archive.catalog.spans) {
+      if (span.end.id.timeline >= state.timeline || span.end.revision <= 1) continue;
+      const std::string number = std::to_string(span.end.id.timeline);
+      advice = "timeline " + number + " had keys; select it with --timeline " + number;
+    }
+    if (!advice.empty()) plan.archive.warn("the selected state is empty, but " + advice);
+  }
+
+ private:
+  absl::flat_hash_set<std::size_t> live_;
+  bool in_keys_ = false;
+};
+
+/// Checks that each change follows from the key's previous one. Segments from a different history
+/// or key space than the base break this chain.
+class VersionChecker {
+ public:
+  void add_from_base(const Event& event) { keys_[map_key(event.kv.key)] = state_after(event); }
+  Result<> check(const Event& event) {
+    KeyState& known = keys_[map_key(event.kv.key)];
+    const KeyState before = std::exchange(known, state_after(event));
+    const std::int64_t created = before.version > 0 ? before.create_revision : event.revision.main;
+    if (event.deleted ? before.version > 0
+                      : known.version - 1 == before.version && known.create_revision == created)
+      return {};
+    return fail(Code::kDataLoss, "revision " + std::to_string(event.revision.main) +
+                                     " does not follow from the state before it: the archive joins "
+                                     "two histories or key spaces");
+  }
+
+ private:
+  struct KeyState {
+    std::int64_t create_revision = 0;
+    std::int64_t version = 0;  ///< 0 if the key does not exist.
+  };
+  static KeyState state_after(const Event& event) {
+    if (event.deleted) return {};
+    return {event.kv.create_revision, std::max<std::int64_t>(event.kv.version, 0)};
+  }
+
+  absl::flat_hash_map<std::string, KeyState> keys_;
+};
+
+/// The bucket `key` is streamed. The other buckets are small, so each is collected, edited and
+/// then written.
 class DbWriter final : public BaseVisitor, public SegmentVisitor {
  public:
-  DbWriter(Recipe& recipe, const DbShape& shape, File& file, const std::string& path,
+  DbWriter(RestorePlan& plan, const DbShape& shape, File& file, const std::string& path,
            const snaptool::Progress& progress)
-      : recipe_(recipe),
+      : plan_(plan),
         shape_(shape),
         file_(file),
         progress_(progress),
-        leases_(recipe.leases),
-        // With a list of free pages, whoever opens the file next needn't walk through it.
+        leases_(plan.leases),
+        // A stored freelist saves the member from scanning the file when it starts.
         builder_(file, path, {.fill = 1.0, .store_freelist = true, .copy = true}) {}
 
   Result<> write() {
-    TRUSS_TRY(read_base(*recipe_.archive.store, recipe_.archive.keys, recipe_.span.base.id, *this));
+    TRUSS_TRY(read_base(*plan_.archive.store, plan_.archive.keys, plan_.span.base.id, *this));
     TRUSS_TRY(end_bucket());
     if (essential_buckets_ != 3)
       return fail(Code::kCorruption,
-                  recipe_.span.base.id.name() + " lacks one of the buckets key, lease and meta");
+                  plan_.span.base.id.name() + " lacks one of the buckets key, lease and meta");
     TRUSS_TRY(builder_.finish());
+    keys_.finish(plan_);
     return {};
   }
 
@@ -51,24 +129,30 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     }
     TRUSS_ASSIGN(const Event event, event_of_pair(key, value));
     TRUSS_TRY(advance(event));
+    keys_.add(event);
+    if (shape_.for_drill && plan_.last_change.contains(map_key(event.kv.key)))
+      versions_.add_from_base(event);
     return keep(event) ? builder_.put(key, value) : Result<>();
   }
 
   Result<> on_event(const Event& event) override {
     TRUSS_TRY(advance(event));
+    if (shape_.for_drill && plan_.last_change.contains(map_key(event.kv.key)) &&
+        shape_.compact_at > plan_.moment.revision)
+      TRUSS_TRY(versions_.check(event));
     if (!keep(event)) return {};
     return builder_.put(schema::RevisionKey(event.revision, event.deleted).view(),
-                        canonical(event.kv, room_));
+                        canonical(event.kv, buffer_));
   }
 
  private:
   bool in(BucketId id) const { return bucket_ == schema::bucket_name(id); }
 
-  /// Leaves out what the compaction would remove of the keys that changed: hours of history might
-  /// not fit the member's quota.
+  /// Drops the old versions of changed keys, which compaction would remove. Hours of history might
+  /// exceed the member's quota.
   bool keep(const Event& event) {
-    const auto last = recipe_.last_change.find(map_key(event.kv.key));
-    if (last != recipe_.last_change.end()) {
+    const auto last = plan_.last_change.find(map_key(event.kv.key));
+    if (last != plan_.last_change.end()) {
       if (event.revision < last->second) return false;
       if (event.deleted && event.revision.main < shape_.compact_at) return false;
     }
@@ -80,7 +164,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     read_bytes_ += event.kv.key.size() + event.kv.value.size();
     if (read_bytes_ < next_report_) return {};
     next_report_ = read_bytes_ + kWriteBackBytes;
-    if (progress_) progress_(read_bytes_, recipe_.span.base.db_bytes + recipe_.changed_bytes);
+    if (progress_) progress_(read_bytes_, plan_.span.base.db_bytes + plan_.changed_bytes);
     return file_.begin_write_back(0, builder_.bytes_written());
   }
 
@@ -90,10 +174,15 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     if (in(BucketId::kAuth) && shape_.for_drill) pairs_.erase(std::string(schema::kAuthEnabledKey));
     if (in(BucketId::kKey)) TRUSS_TRY(append_revisions());
     if (in(BucketId::kLease)) TRUSS_TRY(settle_leases());
-    if (in(BucketId::kMembers) && recipe_.moment.members.empty()) name_members();
-    if (in(BucketId::kMeta) && shape_.compact_at > recipe_.span.base.compact_revision) {
+    if (in(BucketId::kMembers) && plan_.moment.members.empty()) name_members();
+    if (in(BucketId::kMeta) && shape_.compact_at > plan_.span.base.compact_revision) {
       pairs_[std::string(schema::kScheduledCompactKey)] =
           schema::RevisionKey({shape_.compact_at, 0}).view();
+    }
+    if (in(BucketId::kMeta)) {
+      const Head& end = plan_.archive.catalog.spans.back().end;
+      pairs_[std::string(kRestoreMarkerKey)] =
+          encode_restore_marker({end.timeline_uid, end.steady_time});
     }
     for (const auto& [key, value] : pairs_) TRUSS_TRY(builder_.put(key, value));
     pairs_.clear();
@@ -101,15 +190,15 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
   }
 
   Result<> append_revisions() {
-    TRUSS_TRY(replay(recipe_.segments, recipe_.archive.keys, recipe_.span,
-                     {.revision = recipe_.moment.revision}, *this));
-    if (shape_.compact_at <= recipe_.moment.revision) return {};
-    return builder_.put(schema::RevisionKey({shape_.compact_at, 0}).view(),
-                        {});  // as etcdutl bumps
+    TRUSS_TRY(replay(plan_.segments, plan_.archive.keys, plan_.span,
+                     {.revision = plan_.moment.revision}, *this));
+    if (shape_.compact_at <= plan_.moment.revision) return {};
+    // An empty record bumps the revision, as in etcdutl.
+    return builder_.put(schema::RevisionKey({shape_.compact_at, 0}).view(), {});
   }
 
   void name_members() {
-    std::string& text = recipe_.moment.members;
+    std::string& text = plan_.moment.members;
     for (const auto& pair : pairs_) {
       const cluster::Member member =
           cluster::parse_member_json(pair.second).value_or(cluster::MemberContext{}).member;
@@ -121,39 +210,48 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
   Result<> settle_leases() {
     for (const auto& pair : pairs_) {
       TRUSS_ASSIGN(const schema::LeaseRecord lease, schema::decode_lease(pair.second));
-      leases_.add_of_base(lease);
+      leases_.add_from_base(lease);
     }
-    LeaseBook::Bucket settled = leases_.bucket(shape_.for_drill ? kDrillTtlSeconds : 0);
+    LeaseTable::Bucket settled = leases_.bucket(shape_.for_drill ? kDrillTtlSeconds : 0);
     pairs_ = std::move(settled.pairs);
     if (settled.guessed > 0) {
-      recipe_.archive.warn("the time to live of " + std::to_string(settled.guessed) +
-                           " leases isn't known: they get " +
-                           std::to_string(LeaseBook::kGuessedTtlSeconds) + " seconds");
+      plan_.archive.warn("the TTL of " + std::to_string(settled.guessed) +
+                         " leases is unknown; they are restored with " +
+                         std::to_string(LeaseTable::kGuessedTtlSeconds) + " seconds");
     }
     return {};
   }
 
-  Recipe& recipe_;
+  RestorePlan& plan_;
   const DbShape shape_;
   File& file_;
   const snaptool::Progress& progress_;
-  LeaseBook leases_;
+  LeaseTable leases_;
+  KeyCounter keys_;
+  VersionChecker versions_;
   bolt::Builder builder_;
   std::string bucket_;
   std::map<std::string, std::string> pairs_;
   int essential_buckets_ = 0;
-  std::string room_;
+  std::string buffer_;
   std::uint64_t read_bytes_ = 0;
   std::uint64_t next_report_ = 0;
 };
 
 }  // namespace
 
-Result<> write_db(Recipe& recipe, const DbShape& shape, const std::string& path,
+Result<> count_keys(RestorePlan& plan) {
+  KeyCounter keys;
+  TRUSS_TRY(read_base(*plan.archive.store, plan.archive.keys, plan.span.base.id, keys));
+  keys.finish(plan);
+  return {};
+}
+
+Result<> write_db(RestorePlan& plan, const DbShape& shape, const std::string& path,
                   const snaptool::Progress& progress) {
-  TRUSS_ASSIGN(const auto file, recipe.archive.host.files.open(
+  TRUSS_ASSIGN(const auto file, plan.archive.host.files.open(
                                     path, {.write = true, .create = true, .exclusive = true}));
-  return DbWriter(recipe, shape, *file, path, progress).write();
+  return DbWriter(plan, shape, *file, path, progress).write();
 }
 
 }  // namespace truss::archive

@@ -8,9 +8,15 @@
 namespace truss::archive {
 namespace {
 
-/// Amazon hands out the next credentials at least five minutes before the present ones run out.
-constexpr auto kCredentialsLast = std::chrono::minutes(4);
-constexpr auto kLocalPatience = std::chrono::seconds(2);
+/// AWS issues new credentials at least five minutes before the current ones expire.
+constexpr Duration kReloadInterval = std::chrono::minutes(4);
+constexpr Duration kShortestReloadInterval = std::chrono::seconds(1);
+constexpr auto kLocalTimeout = std::chrono::seconds(2);
+
+std::optional<Time> expiration_in(const std::string& text) {
+  const auto time = parse_time(text, {}, "UTC");
+  return time ? std::optional(*time) : std::nullopt;
+}
 
 AwsCredentials credentials_in_json(const std::string& text) {
   rapidjson::Document document;
@@ -19,23 +25,42 @@ AwsCredentials credentials_in_json(const std::string& text) {
     if (document.HasParseError() || !document.IsObject()) return "";
     return document.HasMember(name) && document[name].IsString() ? document[name].GetString() : "";
   };
-  return {field("AccessKeyId"), field("SecretAccessKey"), field("Token")};
+  return {field("AccessKeyId"), field("SecretAccessKey"), field("Token"),
+          expiration_in(field("Expiration"))};
 }
 
 }  // namespace
 
 Result<AwsCredentials> AwsCredentialChain::get() {
   const std::lock_guard lock(mutex_);
-  if (known_ && host_.clock.now() < look_again_) return *known_;
+  if (known_ && host_.clock.now() < reload_at_) return *known_;
+  const auto reloaded = reload();
+  // If the reload failed, the previous credentials may still be valid.
+  if (known_) return *known_;
+  return Unexpected(reloaded.error());
+}
+
+bool AwsCredentialChain::renew(const AwsCredentials& rejected) {
+  const std::lock_guard lock(mutex_);
+  if (known_ == rejected) (void)reload();
+  return known_ != rejected;
+}
+
+Result<> AwsCredentialChain::reload() {
   const auto found = find();
-  if (found && !found->access_key.empty() && !found->secret_key.empty()) {
-    known_ = *found;
-    look_again_ = host_.clock.now() + kCredentialsLast;
+  if (!found || found->access_key.empty() || found->secret_key.empty()) {
+    reload_at_ = host_.clock.now() + kReloadInterval / 24;
+    return fail(Code::kUnauthenticated,
+                "no credentials for S3" + (found ? "" : " (" + found.error().message + ")") +
+                    ": set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE");
   }
-  if (known_) return *known_;  // the old ones may outlast a break of whoever renews them
-  return fail(Code::kUnauthenticated,
-              "no credentials for S3" + (found ? "" : " (" + found.error().message + ")") +
-                  ": set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE");
+  known_ = *found;
+  auto interval = std::chrono::floor<Time::duration>(kReloadInterval);
+  if (found->expires)
+    interval =
+        std::clamp((*found->expires - time_now(host_.clock)) / 2, Time::duration(0), interval);
+  reload_at_ = host_.clock.now() + std::max<Duration>(interval, kShortestReloadInterval);
+  return {};
 }
 
 Result<AwsCredentials> AwsCredentialChain::find() {
@@ -47,7 +72,7 @@ Result<AwsCredentials> AwsCredentialChain::find() {
   if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return of_web_identity(settings);
   for (const std::string way : {"role_arn", "credential_process", "sso_account_id"}) {
     if (!settings.of_profile(way).empty())
-      return fail(Code::kUnimplemented, "a profile's " + way + " isn't supported");
+      return fail(Code::kUnimplemented, "the AWS profile setting " + way + " is not supported");
   }
   if (const std::string key = settings.of_profile("aws_access_key_id"); !key.empty()) {
     return AwsCredentials{key, settings.of_profile("aws_secret_access_key"),
@@ -69,7 +94,7 @@ Result<AwsCredentials> AwsCredentialChain::of_web_identity(const AwsSettings& se
       "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=snapctl&RoleArn=" +
       uri_encoded(host_.variable("AWS_ROLE_ARN")) + "&WebIdentityToken=" + uri_encoded(token);
   std::string url = settings.endpoint("STS");
-  if (url.empty()) url = "https://sts." + settings.amazon_domain();
+  if (url.empty()) url = "https://sts." + amazon_domain(settings.region());
   TRUSS_ASSIGN(
       const std::string text,
       fetch({.method = "POST", .url = url + "/", .body = form, .ca_file = settings.ca_file()}));
@@ -78,13 +103,14 @@ Result<AwsCredentials> AwsCredentialChain::of_web_identity(const AwsSettings& se
   const auto given =
       document.document_element().child("AssumeRoleWithWebIdentityResult").child("Credentials");
   return AwsCredentials{given.child_value("AccessKeyId"), given.child_value("SecretAccessKey"),
-                        given.child_value("SessionToken")};
+                        given.child_value("SessionToken"),
+                        expiration_in(given.child_value("Expiration"))};
 }
 
 Result<AwsCredentials> AwsCredentialChain::of_container(const std::string& url) {
   TRUSS_ASSIGN(std::string token, token_in("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
   if (token.empty()) token = host_.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
-  HttpRequest request{.url = url, .patience = kLocalPatience, .direct = true};
+  HttpRequest request{.url = url, .idle_timeout = kLocalTimeout, .direct = true};
   if (!token.empty()) request.headers = {"Authorization: " + token};
   return fetch(request).map(credentials_in_json);
 }
@@ -96,7 +122,7 @@ Result<AwsCredentials> AwsCredentialChain::of_instance() {
   HttpRequest request{.method = "PUT",
                       .url = service + "/latest/api/token",
                       .headers = {"X-aws-ec2-metadata-token-ttl-seconds: 60"},
-                      .patience = kLocalPatience,
+                      .idle_timeout = kLocalTimeout,
                       .direct = true};
   TRUSS_ASSIGN(const std::string token, fetch(request));
   request.method = "GET";
@@ -108,9 +134,10 @@ Result<AwsCredentials> AwsCredentialChain::of_instance() {
 }
 
 Result<std::string> AwsCredentialChain::fetch(const HttpRequest& request) {
-  TRUSS_ASSIGN(HttpAnswer answer, http_.send(request));
-  if (answer.status == 200) return std::move(answer.body);
-  return fail(Code::kUnauthenticated, request.url + " answers " + std::to_string(answer.status));
+  TRUSS_ASSIGN(HttpResponse response, http_.send(request));
+  if (response.status == 200) return std::move(response.body);
+  return fail(Code::kUnauthenticated,
+              request.url + " responded with status " + std::to_string(response.status));
 }
 
 Result<std::string> AwsCredentialChain::token_in(const std::string& variable) {

@@ -80,8 +80,8 @@ std::string AwsSettings::endpoint(const std::string& service) const {
   return url;
 }
 
-std::string AwsSettings::amazon_domain() const {
-  return region() + (region().starts_with("cn-") ? ".amazonaws.com.cn" : ".amazonaws.com");
+std::string amazon_domain(const std::string& region) {
+  return region + (region.starts_with("cn-") ? ".amazonaws.com.cn" : ".amazonaws.com");
 }
 
 }  // namespace truss::archive

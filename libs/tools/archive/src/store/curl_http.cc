@@ -1,19 +1,18 @@
 #include <absl/strings/ascii.h>
-#include <absl/time/clock.h>
 #include <curl/curl.h>
 #include <dlfcn.h>
-#include <strings.h>
 
+#include <algorithm>
 #include <array>
 #include <mutex>
 
-#include "store/signature.h"
 #include "truss/archive/s3.h"
 
 namespace truss::archive {
 namespace {
 
-/// libcurl brings thirty libraries along. Linked, they would slow the start of every command.
+/// The functions of libcurl, loaded at run time. Linking its thirty dependencies would slow down
+/// the start of every command.
 struct Curl {
   template <class Function>
   Function* find(const char* name) const {
@@ -21,7 +20,7 @@ struct Curl {
   }
 
   void* library;
-#ifdef TRUSS_CURL_LINKED  // a static program can load nothing
+#ifdef TRUSS_CURL_LINKED  // A statically linked program cannot call dlopen().
 #define TRUSS_CURL(name) decltype(curl_##name)* name = &curl_##name
 #else
 #define TRUSS_CURL(name) decltype(curl_##name)* name = find<decltype(curl_##name)>("curl_" #name)
@@ -50,15 +49,15 @@ class Transfer {
     curl_.slist_free_all(headers_);
   }
 
-  Result<HttpAnswer> run() {
+  Result<HttpResponse> run() {
     set_connection();
     set_request();
-    set_answer();
+    set_response();
     const CURLcode code = curl_.easy_perform(handle_);
-    if (code != CURLE_OK)
+    if (code != CURLE_OK && !has_range_)
       return fail(code_of(code), why_[0] != 0 ? why_.data() : curl_.easy_strerror(code));
-    curl_.easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &answer_.status);
-    return std::move(answer_);
+    curl_.easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &response_.status);
+    return std::move(response_);
   }
 
  private:
@@ -67,7 +66,7 @@ class Transfer {
     curl_.easy_setopt(handle_, option, value);
   }
   void set_connection() {
-    const long seconds = request_.patience.count();
+    const long seconds = request_.idle_timeout.count();
     set(CURLOPT_URL, request_.url.c_str());
     set(CURLOPT_PROTOCOLS_STR, "http,https");
     set(CURLOPT_NOSIGNAL, 1L);
@@ -78,9 +77,7 @@ class Transfer {
     if (!request_.ca_file.empty()) set(CURLOPT_CAINFO, request_.ca_file.c_str());
   }
   void set_request() {
-    const std::vector<std::string> headers =
-        request_.region.empty() ? request_.headers : signed_headers(request_, absl::Now());
-    for (const std::string& header : headers)
+    for (const std::string& header : request_.headers)
       headers_ = curl_.slist_append(headers_, header.c_str());
     set(CURLOPT_HTTPHEADER, headers_);
     set(CURLOPT_CUSTOMREQUEST, request_.method.c_str());
@@ -88,7 +85,7 @@ class Transfer {
     set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.body.size()));
     set(CURLOPT_POSTFIELDS, request_.body.empty() ? "" : request_.body.data());
   }
-  void set_answer() {
+  void set_response() {
     set(CURLOPT_ERRORBUFFER, why_.data());
     set(CURLOPT_WRITEFUNCTION, &on_body);
     set(CURLOPT_WRITEDATA, this);
@@ -96,19 +93,48 @@ class Transfer {
     set(CURLOPT_HEADERDATA, this);
   }
 
+  /// Returns whether the server has ignored the Range header and is sending the whole object.
+  bool ignores_range() const {
+    long status = 0;
+    curl_.easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &status);
+    return request_.range && status == 200 && !response_.headers.contains("content-range");
+  }
+  /// Returns false to end the transfer.
+  bool append_body(ByteView bytes) {
+    constexpr std::uint64_t kErrorDocumentBytes = 4096;
+    if (ignores_range()) {
+      // A small offset is kept, because the body may be an error document.
+      const std::uint64_t skip =
+          request_.range->offset > kErrorDocumentBytes ? request_.range->offset : 0;
+      const bool may_be_error =
+          response_.body_offset == 0 && (bytes.starts_with('<') || !response_.body.empty());
+      const std::uint64_t skipped =
+          may_be_error ? 0 : std::min<std::uint64_t>(skip - response_.body_offset, bytes.size());
+      response_.body_offset += skipped;
+      bytes.remove_prefix(skipped);
+      has_range_ = response_.body_offset + response_.body.size() >=
+                   request_.range->offset + request_.range->size + kErrorDocumentBytes;
+    }
+    if (has_range_ || response_.body.size() + bytes.size() > request_.max_response_bytes)
+      return false;
+    response_.body += bytes;
+    return true;
+  }
+  void add_header(ByteView line) {
+    constexpr std::size_t kMaxHeaders = 100;
+    if (line.starts_with("HTTP/")) response_.headers.clear();  // An interim response came first.
+    const std::size_t colon = line.find(':');
+    if (colon == ByteView::npos || response_.headers.size() >= kMaxHeaders) return;
+    std::string value(line.substr(colon + 1));
+    absl::StripAsciiWhitespace(&value);
+    response_.headers[absl::AsciiStrToLower(std::string(line.substr(0, colon)))] = std::move(value);
+  }
+
   static std::size_t on_body(char* bytes, std::size_t, std::size_t size, void* transfer) {
-    auto& self = *static_cast<Transfer*>(transfer);
-    if (self.answer_.body.size() + size > self.request_.max_answer_bytes) return 0;
-    self.answer_.body.append(bytes, size);
-    return size;
+    return static_cast<Transfer*>(transfer)->append_body({bytes, size}) ? size : 0;
   }
   static std::size_t on_header(char* bytes, std::size_t, std::size_t size, void* transfer) {
-    constexpr ByteView kName = "etag:";
-    if (size > kName.size() && ::strncasecmp(bytes, kName.data(), kName.size()) == 0) {
-      std::string& etag = static_cast<Transfer*>(transfer)->answer_.etag;
-      etag.assign(bytes + kName.size(), size - kName.size());
-      absl::StripAsciiWhitespace(&etag);
-    }
+    static_cast<Transfer*>(transfer)->add_header({bytes, size});
     return size;
   }
   static Code code_of(CURLcode code) {
@@ -124,7 +150,9 @@ class Transfer {
   const HttpRequest& request_;
   curl_slist* headers_ = nullptr;
   std::array<char, CURL_ERROR_SIZE> why_{};
-  HttpAnswer answer_;
+  HttpResponse response_;
+  bool has_range_ =
+      false;  ///< The transfer was ended early because the requested bytes had arrived.
 };
 
 class CurlHttp final : public Http {
@@ -136,13 +164,13 @@ class CurlHttp final : public Http {
     for (CURL* handle : idle_) curl_.easy_cleanup(handle);
   }
 
-  Result<HttpAnswer> send(const HttpRequest& request) override {
+  Result<HttpResponse> send(const HttpRequest& request) override {
     CURL* handle = take_handle();
-    if (handle == nullptr) return fail(Code::kResourceExhausted, "libcurl doesn't start");
-    auto answer = Transfer(curl_, handle, request).run();
+    if (handle == nullptr) return fail(Code::kResourceExhausted, "failed to initialize libcurl");
+    auto response = Transfer(curl_, handle, request).run();
     const std::lock_guard lock(mutex_);
     idle_.push_back(handle);
-    return answer;
+    return response;
   }
 
  private:
@@ -156,7 +184,7 @@ class CurlHttp final : public Http {
 
   const Curl curl_;
   std::mutex mutex_;
-  std::vector<CURL*> idle_;  ///< each keeps its connection open
+  std::vector<CURL*> idle_;  ///< Each idle handle keeps its connection open.
 };
 
 }  // namespace

@@ -1,102 +1,120 @@
 #include "store/s3_bucket.h"
 
-#include <pugixml.hpp>
+#include <algorithm>
 
 #include "format/crypto.h"
-#include "truss/tool/json_writer.h"
+#include "store/signature.h"
+#include "truss/common/base64.h"
 
 namespace truss::archive {
 namespace {
 
-constexpr int kS3Tries = 5;
-constexpr auto kFirstS3Pause = std::chrono::milliseconds(100);
+constexpr int kMinS3Attempts = 5;
+constexpr int kMaxS3Corrections = 4;
+constexpr Duration kFirstS3Pause = std::chrono::milliseconds(100);
+constexpr Duration kLongestS3Pause = std::chrono::seconds(10);
 
-std::string bucket_url(const AwsSettings& settings, const std::string& bucket) {
-  if (const std::string own = settings.endpoint("S3"); !own.empty()) return own + "/" + bucket;
-  // Amazon's certificate doesn't cover a host name with more dots.
-  if (bucket.find('.') != std::string::npos)
-    return "https://s3." + settings.amazon_domain() + "/" + bucket;
-  return "https://" + bucket + ".s3." + settings.amazon_domain();
-}
-
-Code code_of_refusal(long status, const std::string& word) {
-  if (word == "NoSuchBucket") return Code::kInvalidArgument;
-  if (status == 401 || status == 403) return Code::kPermissionDenied;
-  if (status == 404) return Code::kNotFound;
-  if (status == 412) return Code::kAlreadyExists;
-  if (status == 416) return Code::kOutOfRange;
-  if (status == 501) return Code::kUnimplemented;
-  const bool passes = status == 200 || status == 408 || status == 409 || status == 429 ||
-                      status >= 500 || word == "RequestTimeout" || word == "IncompleteBody";
-  return passes ? Code::kDeadlineExceeded : Code::kInvalidArgument;
+HttpRequest with_checksums(HttpRequest request) {
+  request.headers.emplace_back("Content-Type: application/octet-stream");
+  request.headers.push_back("x-amz-content-sha256: " + to_hex(sha256({request.body})));
+  // Object Lock requires a checksum. Content-MD5 is the one that every server understands.
+  if (request.method == "PUT")
+    request.headers.push_back("Content-MD5: " + base64_encode(md5(request.body)));
+  return request;
 }
 
 }  // namespace
 
-S3Bucket::S3Bucket(Host host, std::unique_ptr<Http> http, const AwsSettings& settings,
-                   std::string name)
+S3Bucket::S3Bucket(Host host, std::unique_ptr<Http> http, S3Config config, RetryPolicy retries)
     : host_(std::move(host)),
       http_(std::move(http)),
+      config_(std::move(config)),
+      retries_(std::move(retries)),
       credentials_(host_, *http_),
-      name_(std::move(name)),
-      url_(bucket_url(settings, name_)),
-      region_(settings.region()),
-      ca_file_(settings.ca_file()) {}
+      signing_{config_.region} {}
 
-Result<HttpAnswer> S3Bucket::send(const std::string& key, const std::string& query,
-                                  HttpRequest request) {
-  request.url = url_ + "/" + uri_encoded(key, "/") + (query.empty() ? "" : "?" + query);
-  request.ca_file = ca_file_;
-  TRUSS_TRY(sign(request));
-  Duration pause = kFirstS3Pause;
-  for (int tries = 1;; ++tries, pause *= 2) {
-    auto answer = send_once(request);
-    if (answer) return answer;
-    if (tries == kS3Tries || answer.error().code != Code::kDeadlineExceeded) {
-      return fail(request.method + " s3://" + name_ + "/" + key, answer.error());
+Result<HttpResponse> S3Bucket::send(const S3Call& call) {
+  const HttpRequest request = with_checksums(call.request);
+  const Duration period = std::max(retries_.keep_trying_for, call.min_retry_period);
+  const MonoTime start = host_.clock.now();
+  Duration backoff = kFirstS3Pause;
+  for (int attempts = 0, corrections = 0;;) {
+    bool corrected = false;
+    auto response = attempt(call, request, corrected);
+    if (response) return response;
+    if (corrected && ++corrections <= kMaxS3Corrections) continue;
+    const Unexpected failure =
+        fail(request.method + " s3://" + config_.bucket + "/" + call.key, response.error());
+    if (response.error().code != Code::kDeadlineExceeded) return failure;
+    if (++attempts >= kMinS3Attempts) {
+      // A server that has never responded is more likely misconfigured than overloaded.
+      if (!has_responded_ || host_.clock.now() - start >= period) return failure;
+      if (attempts == kMinS3Attempts && retries_.warn) {
+        retries_.warn("S3 bucket " + config_.bucket + ": " + response.error().message +
+                      "; retrying for up to " +
+                      age_text(std::chrono::ceil<Time::duration>(period)));
+      }
     }
-    host_.wait(pause);
+    const auto jitter = static_cast<int>(retries_.random ? retries_.random() % 50 : 0);
+    if (!pause(backoff - backoff / 100 * jitter) && attempts >= kMinS3Attempts) return failure;
+    backoff = std::min(2 * backoff, kLongestS3Pause);
   }
 }
 
-Result<HttpAnswer> S3Bucket::send_if_absent(const std::string& key, const std::string& query,
-                                            const HttpRequest& request) {
-  HttpRequest guarded = request;
-  guarded.headers.emplace_back("If-None-Match: *");
-  auto answer = send(key, query, std::move(guarded));
-  if (answer || answer.error().code != Code::kUnimplemented) return answer;
-  // A server without conditional writes: looking first is the most that can be done.
-  auto there = send(key, "", {.headers = {"Range: bytes=0-0"}});
-  if (there) return fail(Code::kAlreadyExists, "s3://" + name_ + "/" + key + " is there already");
-  if (there.error().code != Code::kNotFound) return there;
-  return send(key, query, request);
-}
-
-Result<> S3Bucket::sign(HttpRequest& request) {
+Result<HttpResponse> S3Bucket::attempt(const S3Call& call, const HttpRequest& request,
+                                       bool& corrected) {
   TRUSS_ASSIGN(const AwsCredentials credentials, credentials_.get());
-  request.region = region_;
-  request.access_key = credentials.access_key;
-  request.secret_key = credentials.secret_key;
-  request.headers.emplace_back("Content-Type: application/octet-stream");
-  request.headers.push_back("x-amz-content-sha256: " + to_hex(sha256({request.body})));
-  if (!credentials.token.empty())
-    request.headers.push_back("x-amz-security-token: " + credentials.token);
-  return {};
+  const Signing signing = [&] {
+    const std::lock_guard lock(mutex_);
+    return signing_;
+  }();
+  HttpRequest sent = request;
+  sent.url = config_.url(signing.region) + "/" + uri_encoded(call.key, "/") +
+             (call.query.empty() ? "" : "?" + call.query);
+  sent.ca_file = config_.ca_file;
+  sent.headers = signed_headers(sent, credentials, signing.region,
+                                time_now(host_.clock) + signing.clock_offset);
+  TRUSS_ASSIGN(HttpResponse response, http_->send(sent));
+  has_responded_ = true;
+  const std::optional<S3Error> error = s3_error_in(response);
+  if (!error) {
+    if (call.check) TRUSS_TRY(call.check(response));
+    return response;
+  }
+  corrected = correct(*error, signing, credentials);
+  Error failure = error->to_error();
+  // The agent that renews the credentials may only be late.
+  if (error->code == "ExpiredToken" && credentials_.renewable())
+    failure.code = Code::kDeadlineExceeded;
+  return Unexpected(std::move(failure));
 }
 
-Result<HttpAnswer> S3Bucket::send_once(const HttpRequest& request) {
-  TRUSS_ASSIGN(HttpAnswer answer, http_->send(request));
-  const bool fine = answer.status / 100 == 2;
-  if (fine && request.method != "POST") return answer;
-  pugi::xml_document document;
-  document.load_buffer(answer.body.data(), answer.body.size());
-  const pugi::xml_node error = document.child("Error");
-  if (fine && error.empty()) return answer;  // the joining of parts may fail after its status 200
-  const std::string word = error.child_value("Code");
-  const std::string said = word.empty() ? "" : " " + word + ": " + error.child_value("Message");
-  return fail(code_of_refusal(answer.status, word),
-              "status " + std::to_string(answer.status) + tool::printable(said.substr(0, 300)) +
-                  (answer.status == 301 ? " (set AWS_REGION to the bucket's)" : ""));
+bool S3Bucket::correct(const S3Error& error, const Signing& used,
+                       const AwsCredentials& credentials) {
+  // A redirect changes only the region. Credentials never go to a host that a response names.
+  if (!error.region.empty() && error.region != used.region && error.status < 404) {
+    const std::lock_guard lock(mutex_);
+    signing_.region = error.region;
+    return true;
+  }
+  if (error.code == "RequestTimeTooSkewed" && error.server_time) {
+    const std::lock_guard lock(mutex_);
+    signing_.clock_offset = *error.server_time - time_now(host_.clock);
+    return true;
+  }
+  return error.to_error().code == Code::kPermissionDenied && credentials_.renew(credentials);
+}
+
+bool S3Bucket::pause(Duration time) const {
+  if (!retries_.stop) {
+    host_.wait(time);
+    return true;
+  }
+  for (; time > Duration(0); time -= kFirstS3Pause) {
+    host_.wait(std::min(time, kFirstS3Pause));
+    if (retries_.stop()) return false;
+  }
+  return true;
 }
 
 }  // namespace truss::archive

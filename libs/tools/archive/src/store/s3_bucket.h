@@ -1,37 +1,74 @@
 #pragma once
 
+#include <atomic>
+#include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "store/aws.h"
+#include "store/s3_response.h"
 
 namespace truss::archive {
 
-/// Signed requests to one bucket, tried again where that may help. *Thread:* any.
+/// Where a bucket is, and how its objects are encrypted by the server.
+struct S3Config {
+  std::string bucket{};
+  std::string endpoint{};  ///< `http[s]://HOST[:PORT][/PATH]`, or "" for AWS.
+  std::string region{};
+  std::string ca_file{};
+  bool virtual_host = false;  ///< The bucket goes in the host name, not in the path.
+  std::vector<std::string> create_headers{};   ///< Sent with requests that create an object.
+  std::vector<std::string> content_headers{};  ///< Sent with requests that transfer object data.
+
+  /// *Errors:* kInvalidArgument; I/O errors.
+  static Result<S3Config> read(const Host& host, std::string bucket);
+  /// Returns the bucket's URL in `in_region`, without a trailing slash.
+  std::string url(const std::string& in_region) const;
+};
+
+/// One S3 operation.
+struct S3Call {
+  std::string key{};
+  std::string query{};    ///< Encoded and sorted by name, with `=` after every name.
+  HttpRequest request{};  ///< S3Bucket adds the URL, the checksum and the signature.
+  /// Checks a successful response. kDeadlineExceeded makes S3Bucket retry the request.
+  std::function<Result<>(HttpResponse&)> check{};
+  Duration min_retry_period{};  ///< Extends RetryPolicy::keep_trying_for.
+};
+
+/// Sends signed requests to one bucket. It retries transient errors, follows the bucket to its
+/// region, renews rejected credentials, and signs with the server's time if the local clock is
+/// wrong. *Thread:* any.
 class S3Bucket {
  public:
-  S3Bucket(Host host, std::unique_ptr<Http> http, const AwsSettings& settings, std::string name);
+  S3Bucket(Host host, std::unique_ptr<Http> http, S3Config config, RetryPolicy retries);
 
-  /// Sends `request`, whose URL and signature are filled in here.
-  /// \param query  encoded, sorted by name and each name with `=`: libcurl 7 signs it as it stands
-  /// *Errors:* kNotFound (the key); kAlreadyExists; kOutOfRange; kPermissionDenied; kUnimplemented;
-  /// kInvalidArgument (bucket or region); kDeadlineExceeded after the last try.
-  Result<HttpAnswer> send(const std::string& key, const std::string& query, HttpRequest request);
-  /// The same for a request that makes an object, which must not be there yet.
-  Result<HttpAnswer> send_if_absent(const std::string& key, const std::string& query,
-                                    const HttpRequest& request);
+  const S3Config& config() const { return config_; }
+  /// *Errors:* those of S3Error::to_error(); kDeadlineExceeded after the last attempt.
+  Result<HttpResponse> send(const S3Call& call);
 
  private:
-  Result<> sign(HttpRequest& request);
-  Result<HttpAnswer> send_once(const HttpRequest& request);
+  /// The inputs of a signature that a response can correct.
+  struct Signing {
+    std::string region;
+    Time::duration clock_offset{};
+  };
+
+  /// Sets `corrected` if the response revealed a mistake that the next attempt will not repeat.
+  Result<HttpResponse> attempt(const S3Call& call, const HttpRequest& request, bool& corrected);
+  bool correct(const S3Error& error, const Signing& used, const AwsCredentials& credentials);
+  /// Returns false if the policy's `stop` interrupted the pause.
+  bool pause(Duration time) const;
 
   const Host host_;
   const std::unique_ptr<Http> http_;
+  const S3Config config_;
+  const RetryPolicy retries_;
   AwsCredentialChain credentials_;
-  const std::string name_;
-  const std::string url_;
-  const std::string region_;
-  const std::string ca_file_;
+  std::atomic<bool> has_responded_{false};
+  std::mutex mutex_;  ///< Guards signing_.
+  Signing signing_;
 };
 
 }  // namespace truss::archive

@@ -1,6 +1,7 @@
 #include "store/signature.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/time/time.h>
 
 #include <algorithm>
 #include <map>
@@ -9,14 +10,18 @@
 
 namespace truss::archive {
 
-std::vector<std::string> signed_headers(const HttpRequest& request, absl::Time now) {
+std::vector<std::string> signed_headers(const HttpRequest& request,
+                                        const AwsCredentials& credentials,
+                                        const std::string& region, Time now) {
   const std::string rest = request.url.substr(request.url.find("://") + 3);
   const std::size_t path_at = std::min(rest.find('/'), rest.size());
   const std::size_t query_at = std::min(rest.find('?', path_at), rest.size());
-  const std::string time = absl::FormatTime("%Y%m%dT%H%M%SZ", now, absl::UTCTimeZone());
+  const std::string time = absl::FormatTime(
+      "%Y%m%dT%H%M%SZ", absl::FromUnixMillis(now.time_since_epoch().count()), absl::UTCTimeZone());
   std::vector<std::string> headers = request.headers;
   headers.push_back("Host: " + rest.substr(0, path_at));
   headers.push_back("X-Amz-Date: " + time);
+  if (!credentials.token.empty()) headers.push_back("x-amz-security-token: " + credentials.token);
 
   std::map<std::string, std::string> by_name;
   for (const std::string& header : headers) {
@@ -33,15 +38,15 @@ std::vector<std::string> signed_headers(const HttpRequest& request, absl::Time n
                                 lines + "\n" + names + "\n" + by_name["x-amz-content-sha256"];
 
   const std::string day = time.substr(0, 8);
-  const std::string scope = day + "/" + request.region + "/s3/aws4_request";
+  const std::string scope = day + "/" + region + "/s3/aws4_request";
   const std::string to_sign =
       "AWS4-HMAC-SHA256\n" + time + "\n" + scope + "\n" + to_hex(sha256({canonical}));
-  std::string key = "AWS4" + request.secret_key;
+  std::string key = "AWS4" + credentials.secret_key;
   for (const ByteView part :
-       std::initializer_list<ByteView>{day, request.region, "s3", "aws4_request", to_sign}) {
+       std::initializer_list<ByteView>{day, region, "s3", "aws4_request", to_sign}) {
     key = hmac_sha256(key, part);
   }
-  headers.push_back("Authorization: AWS4-HMAC-SHA256 Credential=" + request.access_key + "/" +
+  headers.push_back("Authorization: AWS4-HMAC-SHA256 Credential=" + credentials.access_key + "/" +
                     scope + ", SignedHeaders=" + names + ", Signature=" + to_hex(key));
   return headers;
 }

@@ -1,16 +1,16 @@
 #pragma once
 
-#include <absl/time/time.h>
-
 #include <string>
 #include <vector>
 
-#include "truss/archive/s3.h"
+#include "store/aws.h"
 
 namespace truss::archive {
 
-/// The request's headers with those of AWS Signature Version 4 for S3. Its URL must be in the
-/// canonical form: path and query encoded, the query sorted.
-std::vector<std::string> signed_headers(const HttpRequest& request, absl::Time now);
+/// Returns the request's headers plus those of AWS Signature Version 4 for S3. The URL must be in
+/// canonical form: path and query encoded, and the query sorted by name.
+std::vector<std::string> signed_headers(const HttpRequest& request,
+                                        const AwsCredentials& credentials,
+                                        const std::string& region, Time now);
 
 }  // namespace truss::archive

@@ -3,113 +3,92 @@
 namespace truss::archive {
 namespace {
 
-constexpr std::size_t kBytesPerStep = 4 << 20;
-constexpr auto kCallPatience = std::chrono::minutes(10);
-
-Result<ByteView> blob_in(ByteView snapshot_response) {
-  ByteView blob;
-  FieldReader in(snapshot_response);
-  while (in.next()) {
-    if (in.field() == 3) blob = in.bytes();
-  }
-  if (!in.ok()) return undecodable_answer();
-  return blob;
-}
+constexpr auto kHashTimeout = std::chrono::minutes(10);
 
 }  // namespace
 
+void BaseFetch::adopt(std::unique_ptr<Snapshot> snapshot, std::string reason) {
+  prepare_head(writer_.head(), writer_.head().id.number, std::move(reason));
+  accept(std::move(snapshot));
+}
+
 void BaseFetch::on_stored() {
-  if (snapshot_call_ || hash_call_) return;
+  if (download_ || hash_call_) return;
   const Head& end = writer_.last();
-  if (copy_) {
-    if (end.id.number < head_.id.number ||
-        end.revision < std::max(head_.revision, hashed_revision_))
-      return;
-    keeper_.store(std::move(copy_), head_);
-  } else if (std::string reason = keeper_.reason_for_base(end); !reason.empty()) {
-    if (const auto begun = begin_download(std::move(reason)); !begun) keeper_.failed(begun.error());
-  } else if (context_.now() >= next_hash_) {
-    ask_hash();
+  if (snapshot_) {
+    if (end.id.number >= head_.id.number &&
+        end.revision >= std::max(head_.revision, hashed_revision_))
+      state_.bases.upload(std::move(snapshot_), head_);
+  } else if (std::string reason = state_.bases.reason_for_base(end); !reason.empty()) {
+    prepare_head(end, end.id.number + 1, std::move(reason));
+    auto download = SnapshotDownload::begin(context_, source_);
+    if (!download) return state_.bases.failed(download.error());
+    download_ = *std::move(download);
+  } else if (context_.now() >= state_.next_hash) {
+    request_hash();
   }
 }
 
-bool BaseFetch::step() {
-  if (snapshot_call_) {
-    if (const auto taken = take_pieces(); !taken) {
-      give_up_download();
-      keeper_.failed(taken.error());
-    }
+Result<bool> BaseFetch::step() {
+  if (const auto continued = download_ ? continue_download() : Result<>(); !continued) {
+    download_.reset();
+    state_.bases.failed(continued.error());
+    // Reconnecting moves on to the next endpoint, and verifies the history again.
+    const bool has_alternative = context_.options.from.address.find(',') != std::string::npos;
+    if (has_alternative || continued.error().code == Code::kInvalidArgument)
+      return Unexpected(continued.error());
   }
   if (!hash_call_) return false;
-  const auto answered = take_hash();
-  if (answered && !*answered) return false;
-  if (!answered) context_.complain("no hash for drills was taken: " + answered.error().message);
-  next_hash_ =
-      context_.now() + (answered ? context_.options.hash_every : context_.options.hash_every / 10);
+  const auto received = take_hash();
+  if (received && !*received) return false;
+  if (!received) context_.warn("failed to record a hash for drills: " + received.error().message);
+  state_.next_hash = context_.now() + context_.options.hash_every / (received ? 1 : 10);
   hash_call_.reset();
-  return copy_ != nullptr;
+  return snapshot_ != nullptr;
 }
 
-void BaseFetch::give_up_download() {
-  if (!snapshot_call_) return;
-  snapshot_call_.reset();
-  copy_.reset();
-}
-
-Result<> BaseFetch::begin_download(std::string reason) {
-  context_.say("taking a base: " + reason);
-  TRUSS_ASSIGN(auto file, context_.host.scratch_file());
-  const Head& end = writer_.last();
-  head_ = {.id = {end.id.timeline, end.id.number + 1, ObjectKind::kBase},
-           .timeline_mark = end.timeline_mark,
+void BaseFetch::prepare_head(const Head& end, std::uint64_t number, std::string reason) {
+  context_.log("taking a base: " + reason);
+  head_ = {.id = {end.id.timeline, number, ObjectKind::kBase},
+           .timeline_uid = end.timeline_uid,
            .cluster_id = end.cluster_id,
            .revision = end.revision,
            .access = end.access,
            .changed_bytes = end.changed_bytes,
            .reason = std::move(reason)};
-  copy_ = std::make_unique<SnapshotCopy>(std::move(file));
-  snapshot_call_ = std::make_unique<Inbox>(context_.host.clock, source_.member(),
-                                           "/etcdserverpb.Maintenance/Snapshot", "");
-  last_heard_ = context_.now();
-  return {};
 }
 
-Result<> BaseFetch::take_pieces() {
-  for (std::size_t taken = 0; taken < kBytesPerStep;) {
-    TRUSS_ASSIGN(const auto message, snapshot_call_->take());
-    if (!message) break;
-    if (head_.time == Time()) head_.time = message->arrived;
-    TRUSS_ASSIGN(const ByteView blob, blob_in(message->bytes.view()));
-    TRUSS_TRY(copy_->append(blob));
-    taken += message->bytes.size();
-    last_heard_ = context_.now();
-  }
-  if (snapshot_call_->finished()) return finish_download();
-  if (context_.now() < last_heard_ + kCallPatience) return {};
-  return fail(Code::kDeadlineExceeded, "the member's snapshot stands still");
-}
-
-Result<> BaseFetch::finish_download() {
+Result<> BaseFetch::continue_download() {
+  TRUSS_ASSIGN(auto snapshot, download_->step());
+  if (!snapshot) return {};
+  download_.reset();
+  if (snapshot->revision() < head_.revision)
+    return fail(Code::kAborted, "the member's snapshot is older than the revisions of its watch");
+  TRUSS_TRY(snapshot->check_key_space(source_));
   TRUSS_TRY(feed_.check_unbroken());
-  const std::int64_t archived = head_.revision;
-  TRUSS_TRY(copy_->finish(head_));
-  if (head_.revision < archived)
-    return fail(Code::kAborted, "the member's snapshot is older than what its watch told");
-  snapshot_call_.reset();
-  ask_hash();
+  accept(std::move(snapshot));
   return {};
 }
 
-void BaseFetch::ask_hash() {
+void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
+  snapshot_ = std::move(snapshot);
+  snapshot_->describe(head_);
+  head_.time = state_.clock.at(snapshot_->taken);
+  head_.steady_time = context_.steady_now();
+  head_.epoch = writer_.head().epoch;
+  request_hash();
+}
+
+void BaseFetch::request_hash() {
   hash_call_ = std::make_unique<Inbox>(context_.host.clock, source_.member(),
                                        "/etcdserverpb.Maintenance/HashKV", "");
-  last_heard_ = context_.now();
+  hash_requested_ = context_.now();
 }
 
 Result<bool> BaseFetch::take_hash() {
   TRUSS_ASSIGN(const auto message, hash_call_->take());
-  if (!message && context_.now() < last_heard_ + kCallPatience) return false;
-  if (!message) return fail(Code::kDeadlineExceeded, "the member doesn't answer");
+  if (!message && context_.now() < hash_requested_ + kHashTimeout) return false;
+  if (!message) return fail(Code::kDeadlineExceeded, "the member did not respond to HashKV");
   TRUSS_TRY(feed_.check_unbroken());
   TRUSS_ASSIGN(const ClusterHash hash, hash_in(message->bytes.view()));
   writer_.note(Tag::kHash, encode_cluster_hash(hash));

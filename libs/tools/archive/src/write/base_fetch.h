@@ -3,55 +3,68 @@
 #include <memory>
 #include <optional>
 
-#include "write/base_keeper.h"
+#include "write/base_uploader.h"
+#include "write/epoch_clock.h"
 #include "write/feed.h"
 #include "write/segment_writer.h"
 
 namespace truss::archive {
 
-/// Gets snapshots and hashes from the member, a step at a time between the revisions.
+/// The state of an archiver that outlives its connections.
+struct ArchiverState {
+  explicit ArchiverState(Context& context)
+      : pruner(context),
+        appender(context, pruner),
+        bases(context, pruner),
+        clock(context.host.clock) {}
+
+  Pruner pruner;
+  Appender appender;
+  BaseUploader bases;
+  EpochClock clock;
+  MonoTime next_hash;
+  std::string access;  ///< A digest of the users and roles that were seen last.
+};
+
+/// Fetches snapshots and hashes from the member, in small steps between revisions.
 ///
-/// Invariant: a base is stored only after the segments have reached its revision, by the watch that
-/// was open when it was taken. So a base is always a state of its timeline.
+/// Invariant: a base is uploaded only after stored segments have reached its revision and their
+/// continuity has been checked. So a base is always a state of its timeline.
 /// All arguments are borrowed. *Thread:* the archiver's.
 class BaseFetch {
  public:
-  /// \param next_hash  when one is due; outlives connections
-  BaseFetch(Context& context, Source& source, const Feed& feed, SegmentWriter& writer,
-            BaseKeeper& keeper, MonoTime& next_hash)
-      : context_(context),
-        source_(source),
-        feed_(feed),
-        writer_(writer),
-        keeper_(keeper),
-        next_hash_(next_hash) {}
+  BaseFetch(Context& context, ArchiverState& state, Source& source, const Feed& feed,
+            SegmentWriter& writer)
+      : context_(context), state_(state), source_(source), feed_(feed), writer_(writer) {}
 
-  /// When all that the writer has is stored: hands a base over, or asks for what is due.
+  /// Uses a snapshot that was already downloaded as the first base of a new timeline.
+  void adopt(std::unique_ptr<Snapshot> snapshot, std::string reason);
+  /// Call this when the writer has nothing left to store. Uploads a base or requests what is due.
   void on_stored();
-  /// Takes what has come. Returns: true if a base now waits only for the next segment.
-  bool step();
-  /// The call whose bytes are coming in now, if any.
-  Inbox* download() { return snapshot_call_.get(); }
-  /// Ends that call: a member can't reuse pages while it is open.
-  void give_up_download();
+  /// Processes responses. Returns: true if a base now waits only for the next segment.
+  /// *Errors:* those that show that this endpoint cannot provide bases.
+  Result<bool> step();
+  /// Returns the download in progress, or null.
+  SnapshotDownload* download() { return download_.get(); }
+  /// Cancels the download, because the member cannot reuse database pages while it runs.
+  void cancel_download() { download_.reset(); }
 
  private:
-  Result<> begin_download(std::string reason);
-  Result<> take_pieces();
-  Result<> finish_download();
-  void ask_hash();
+  void prepare_head(const Head& end, std::uint64_t number, std::string reason);
+  Result<> continue_download();
+  void accept(std::unique_ptr<Snapshot> snapshot);
+  void request_hash();
   Result<bool> take_hash();
 
   Context& context_;
+  ArchiverState& state_;
   Source& source_;
   const Feed& feed_;
   SegmentWriter& writer_;
-  BaseKeeper& keeper_;
-  MonoTime& next_hash_;
-  std::unique_ptr<Inbox> snapshot_call_;
+  std::unique_ptr<SnapshotDownload> download_;
   std::unique_ptr<Inbox> hash_call_;
-  MonoTime last_heard_;  ///< of either
-  std::unique_ptr<SnapshotCopy> copy_;
+  MonoTime hash_requested_;
+  std::unique_ptr<Snapshot> snapshot_;
   Head head_;
   std::int64_t hashed_revision_ = 0;
 };

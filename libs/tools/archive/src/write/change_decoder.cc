@@ -8,7 +8,7 @@
 namespace truss::archive {
 namespace {
 
-struct WatchAnswer {
+struct WatchResponse {
   ByteView header;
   bool created = false;
   bool canceled = false;
@@ -18,20 +18,20 @@ struct WatchAnswer {
   std::vector<ByteView> events;
 };
 
-Result<WatchAnswer> decode_watch_answer(ByteView response) {
-  WatchAnswer answer;
+Result<WatchResponse> decode_watch_response(ByteView response) {
+  WatchResponse decoded;
   FieldReader in(response);
   while (in.next()) {
-    if (in.field() == 1) answer.header = in.bytes();
-    if (in.field() == 3) answer.created = in.flag();
-    if (in.field() == 4) answer.canceled = in.flag();
-    if (in.field() == 5) answer.compact_revision = in.int64();
-    if (in.field() == 6) answer.cancel_reason = in.bytes();
-    if (in.field() == 7) answer.fragment = in.flag();
-    if (in.field() == 11) answer.events.push_back(in.bytes());
+    if (in.field() == 1) decoded.header = in.bytes();
+    if (in.field() == 3) decoded.created = in.flag();
+    if (in.field() == 4) decoded.canceled = in.flag();
+    if (in.field() == 5) decoded.compact_revision = in.int64();
+    if (in.field() == 6) decoded.cancel_reason = in.bytes();
+    if (in.field() == 7) decoded.fragment = in.flag();
+    if (in.field() == 11) decoded.events.push_back(in.bytes());
   }
-  if (!in.ok()) return undecodable_answer();
-  return answer;
+  if (!in.ok()) return undecodable_response();
+  return decoded;
 }
 
 }  // namespace
@@ -43,29 +43,29 @@ std::string watch_request(std::int64_t revision) {
   out.put_bytes(1, kAllKeys);
   out.put_bytes(2, kAllKeys);
   out.put_varint(3, static_cast<std::uint64_t>(revision));
-  out.put_varint(8, 1);  // in fragments, or a thousand revisions of any size come as one message
+  out.put_varint(8, 1);  // Without fragments, 1,000 revisions of any size arrive as one message.
   PbWriter(request).put_bytes(1, create);
   return request;
 }
 
-Result<> ChangeDecoder::take(ByteView response, Time arrived, std::deque<Change>& out) {
-  TRUSS_ASSIGN(const WatchAnswer answer, decode_watch_answer(response));
-  if (answer.compact_revision > 0) {
-    return fail(Code::kDataLoss, "revision " + std::to_string(open_.revision) +
-                                     " was compacted before it could be archived");
+Result<> ChangeDecoder::take(ByteView response, MonoTime arrived, std::deque<Change>& out) {
+  TRUSS_ASSIGN(const WatchResponse decoded, decode_watch_response(response));
+  if (decoded.compact_revision > 0) {
+    return fail(Code::kOutOfRange, "revision " + std::to_string(open_.revision) +
+                                       " was compacted before it could be archived");
   }
-  if (answer.canceled)
-    return fail(Code::kAborted, "the watch was canceled: " + std::string(answer.cancel_reason));
-  created_ = created_ || answer.created;
-  if (answer.events.empty()) return {};
-  TRUSS_ASSIGN(const std::int64_t newest, number_in(answer.header, 3));
-  if (!std::exchange(in_fragments_, answer.fragment)) open_.from_history = newest > open_.revision;
-  for (const ByteView event : answer.events) TRUSS_TRY(take_event(event, arrived, out));
-  if (!answer.fragment) close_revision(out);  // a fragment may end inside a transaction
+  if (decoded.canceled)
+    return fail(Code::kAborted, "the watch was canceled: " + std::string(decoded.cancel_reason));
+  created_ = created_ || decoded.created;
+  if (decoded.events.empty()) return {};
+  TRUSS_ASSIGN(const std::int64_t newest, number_in(decoded.header, 3));
+  if (!std::exchange(in_fragments_, decoded.fragment)) open_.from_history = newest > open_.revision;
+  for (const ByteView event : decoded.events) TRUSS_TRY(take_event(event, arrived, out));
+  if (!decoded.fragment) close_revision(out);  // A fragment can end inside a transaction.
   return {};
 }
 
-Result<> ChangeDecoder::take_event(ByteView event, Time arrived, std::deque<Change>& out) {
+Result<> ChangeDecoder::take_event(ByteView event, MonoTime arrived, std::deque<Change>& out) {
   bool deleted = false;
   ByteView pair;
   FieldReader in(event);
@@ -74,16 +74,16 @@ Result<> ChangeDecoder::take_event(ByteView event, Time arrived, std::deque<Chan
     if (in.field() == 2) pair = in.bytes();
   }
   auto kv = schema::decode_key_value(pair);
-  if (!in.ok() || !kv) return undecodable_answer();
+  if (!in.ok() || !kv) return undecodable_response();
   const std::int64_t revision = std::exchange(kv->mod_revision, 0);
   if (revision > open_.revision && !open_.records.empty()) close_revision(out);
   if (revision != open_.revision) {
-    return fail(Code::kDataLoss, "the watch gave revision " + std::to_string(revision) + " where " +
-                                     std::to_string(open_.revision) + " was due");
+    return fail(Code::kDataLoss, "the watch delivered revision " + std::to_string(revision) +
+                                     " instead of " + std::to_string(open_.revision));
   }
-  open_.seen = arrived;
+  open_.arrived = arrived;
   add_record(open_.records, deleted ? Tag::kDelete : Tag::kPut,
-             deleted ? kv->key : canonical(*kv, room_));
+             deleted ? kv->key : canonical(*kv, buffer_));
   if (!deleted && kv->lease != 0) open_.leases.push_back(kv->lease);
   return {};
 }

@@ -10,38 +10,38 @@
 
 namespace truss::archive {
 
-/// One revision, whole.
+/// One complete revision.
 struct Change {
   std::int64_t revision = 0;
-  Time seen{};
-  std::string records{};               ///< its kPut and kDelete, in the order of the transaction
-  std::vector<std::int64_t> leases{};  ///< that its puts name
-  bool from_history = false;           ///< first of an answer to a watcher that had fallen behind
+  MonoTime arrived{};
+  std::string records{};               ///< Its kPut and kDelete records, in transaction order.
+  std::vector<std::int64_t> leases{};  ///< The leases that its puts refer to.
+  bool from_history = false;  ///< It is the first revision of a response to a lagging watcher.
 };
 
-/// The WatchRequest for all keys from `revision` on.
+/// Returns the WatchRequest for all keys, starting at `revision`.
 std::string watch_request(std::int64_t revision);
 
-/// Turns the answers of a watch on all keys into whole revisions, one after the other.
+/// Turns the responses of a watch on all keys into complete, consecutive revisions.
 class ChangeDecoder {
  public:
   explicit ChangeDecoder(std::int64_t first_revision) : open_{.revision = first_revision} {}
 
-  /// Appends the revisions that a WatchResponse completes.
-  /// *Errors:* kDataLoss if revisions are compacted or left out; kAborted if the member ended the
-  /// watch; kInternal.
-  Result<> take(ByteView response, Time arrived, std::deque<Change>& out);
-  /// The member has confirmed the watch.
+  /// Appends the revisions that a WatchResponse completes to `out`.
+  /// *Errors:* kOutOfRange if the next revision was compacted; kDataLoss if a revision is skipped
+  /// or repeated; kAborted if the member canceled the watch; kInternal for a malformed response.
+  Result<> take(ByteView response, MonoTime arrived, std::deque<Change>& out);
+  /// Returns whether the member has confirmed the watch.
   bool created() const { return created_; }
 
  private:
-  Result<> take_event(ByteView event, Time arrived, std::deque<Change>& out);
+  Result<> take_event(ByteView event, MonoTime arrived, std::deque<Change>& out);
   void close_revision(std::deque<Change>& out);
 
   Change open_;
   bool created_ = false;
   bool in_fragments_ = false;
-  std::string room_;
+  std::string buffer_;
 };
 
 }  // namespace truss::archive

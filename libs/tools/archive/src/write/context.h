@@ -1,23 +1,25 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <map>
 #include <mutex>
 #include <string>
 
+#include "format/crypto.h"
 #include "truss/archive/archiver.h"
 
 namespace truss::archive {
 
-/// What the parts of an archiver share; all is borrowed. *Thread:* any.
+/// The state that the parts of an archiver share. All arguments are borrowed. *Thread:* any.
 class Context {
  public:
-  Context(const Host& machine, Store& target, const ArchiverOptions& given)
-      : host(machine), store(target), options(given) {}
+  Context(const Host& machine, Store& target, const ArchiverOptions& given, Monitor& observer)
+      : host(machine), store(target), options(given), monitor(observer) {}
 
   MonoTime now() const { return host.clock.now(); }
-  /// Returns early at a stop.
+  /// Sleeps for `time`, or until the archiver is stopped.
   void pause(Duration time) const {
     constexpr Duration kStep = std::chrono::milliseconds(50);
     for (; time > Duration(0) && !options.stop(); time -= kStep) host.wait(std::min(time, kStep));
@@ -26,28 +28,44 @@ class Context {
     pause(std::min<Duration>(options.every, std::chrono::seconds(1)));
   }
 
-  void say(const std::string& what) {
-    const std::lock_guard lock(mutex_);
-    options.say(false, what);
+  /// Returns the present on the archive's own clock. See Head::steady_time.
+  Time steady_now() const { return Time(mono_ms() + steady_offset_.load()); }
+  void set_steady_now(Time time) { steady_offset_ = time.time_since_epoch() - mono_ms(); }
+
+  /// Returns this archiver's value of Head::site.
+  std::string site() const {
+    return short_digest({}, options.host_name + " " + options.from.address);
   }
-  /// The same trouble is told once a minute.
-  void complain(const std::string& what) {
+
+  void log(const std::string& message) {
     const std::lock_guard lock(mutex_);
-    std::erase_if(told_,
-                  [&](const auto& told) { return now() - told.second > std::chrono::minutes(1); });
-    if (told_.emplace(what, now()).second) options.say(true, what);
+    options.log(false, message);
+  }
+  /// Logs a warning. The same warning is logged at most once a minute.
+  void warn(const std::string& message) {
+    monitor.on_warning(message);
+    const std::lock_guard lock(mutex_);
+    std::erase_if(
+        logged_, [&](const auto& entry) { return now() - entry.second > std::chrono::minutes(1); });
+    if (logged_.emplace(message, now()).second) options.log(true, message);
   }
 
   const Host& host;
   Store& store;
   const ArchiverOptions& options;
+  Monitor& monitor;
 
  private:
+  Time::duration mono_ms() const {
+    return std::chrono::floor<Time::duration>(now().time_since_epoch());
+  }
+
+  std::atomic<Time::duration> steady_offset_{};
   std::mutex mutex_;
-  std::map<std::string, MonoTime> told_;
+  std::map<std::string, MonoTime> logged_;
 };
 
-/// Trouble that lies with settings or permissions.
+/// Returns whether an error is caused by settings or permissions, so that retrying will not help.
 inline bool needs_operator(const Error& error) {
   const Code code = error.code;
   return code == Code::kInvalidArgument || code == Code::kNotFound ||

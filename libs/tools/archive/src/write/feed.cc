@@ -10,36 +10,23 @@ namespace {
 constexpr auto kShortWait = std::chrono::milliseconds(5);
 constexpr auto kLongestSilence = std::chrono::minutes(1);
 
-/// A restore with the same names and token gives the same cluster id, but starts the log anew.
-Result<> check_same_cluster(const Head& end, const Position& now) {
-  const auto went_back = [](const std::string& what, auto from, auto to) {
-    return fail(Code::kDataLoss, "the cluster was restored: its " + what + " went back from " +
-                                     std::to_string(from) + " to " + std::to_string(to));
-  };
-  if (now.cluster_id != end.cluster_id)
-    return fail(Code::kDataLoss, "the cluster was restored or replaced: it has another id");
-  if (now.revision < end.revision) return went_back("revision", end.revision, now.revision);
-  if (now.raft_term < end.raft_term) return went_back("raft term", end.raft_term, now.raft_term);
-  if (now.committed_index < end.raft_index)
-    return went_back("raft index", end.raft_index, now.committed_index);
-  return {};
-}
-
 std::int64_t witness_count(ByteView witnesses) {
   return static_cast<std::int64_t>(witnesses.size() / kShortDigestBytes);
 }
 
-/// Those whose revisions lie above the last compaction.
-Result<ByteView> usable_witnesses(Source& source, const Head& end) {
-  for (ByteView left = end.witnesses; !left.empty(); left.remove_prefix(kShortDigestBytes)) {
-    TRUSS_ASSIGN(const bool there, source.has(end.revision - witness_count(left)));
-    if (there) return left;
+/// Returns the witnesses whose revisions the cluster has not compacted.
+Result<ByteView> usable_witnesses(Source& source, const Head& end, ByteView all) {
+  for (ByteView left = all; !left.empty(); left.remove_prefix(kShortDigestBytes)) {
+    if (witness_count(left) >= end.revision) continue;
+    TRUSS_ASSIGN(const bool retained, source.has(end.revision - witness_count(left)));
+    if (retained) return left;
   }
-  if (end.revision == 1) return ByteView();  // all histories begin alike
-  if (end.witnesses.empty())
-    return fail(Code::kDataLoss, "no change was archived by which to recognise the cluster");
-  return fail(Code::kDataLoss, "the cluster has compacted revision " +
-                                   std::to_string(end.revision) + ", the last one archived");
+  if (end.revision == 1) return ByteView();  // All histories begin with the same empty state.
+  if (all.empty())
+    return fail(Code::kOutOfRange,
+                "the archive has no recent revision to compare with the cluster");
+  return fail(Code::kOutOfRange, "the cluster has compacted revision " +
+                                     std::to_string(end.revision) + ", the last one archived");
 }
 
 }  // namespace
@@ -63,31 +50,38 @@ Result<std::unique_ptr<Feed>> Feed::begin(const Clock& clock, Source& source,
   return feed;
 }
 
-Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source, const Head& end,
-                                           const Key& key) {
-  TRUSS_ASSIGN(const Position now, source.position());
-  TRUSS_TRY(check_same_cluster(end, now));
-  TRUSS_ASSIGN(const ByteView witnesses, usable_witnesses(source, end));
+Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source, const Tip& tip,
+                                           const Key& key, const OverlapSink& sink) {
+  const Head& end = tip.head;
+  // The strongest digests are used: those in memory, then the head's content digests, then its
+  // shapes.
+  const bool in_memory = !tip.witnesses.empty(), shapes = !in_memory && end.witnesses.empty();
+  // Release 0.3 salted the content digests of an encrypted archive with the public key.
+  const bool salted = !in_memory && !shapes && !end.key_id.empty();
+  if (salted && end.key_id != key.id())
+    return fail(Code::kOutOfRange, "the encryption key has changed");
+  TRUSS_ASSIGN(ByteView witnesses, usable_witnesses(source, end,
+                                                    in_memory ? tip.witnesses
+                                                    : shapes  ? end.shapes
+                                                              : end.witnesses));
   TRUSS_ASSIGN(auto feed, begin(clock, source, end.revision + 1 - witness_count(witnesses)));
-  TRUSS_TRY(feed->compare(witnesses, key));
+  for (; !witnesses.empty(); witnesses.remove_prefix(kShortDigestBytes)) {
+    TRUSS_ASSIGN(const Change change, feed->await_next());
+    const std::string digest =
+        salted ? short_digest(key, change.records)
+               : revision_digest(change.records, shapes ? Detail::kShape : Detail::kContent);
+    if (!witnesses.starts_with(digest)) return differs_at(change.revision);
+    sink(change);
+  }
   return feed;
 }
 
-Result<> Feed::compare(ByteView witnesses, const Key& key) {
-  while (!witnesses.empty()) {
-    TRUSS_ASSIGN(const auto change, next());
-    if (!change) {
-      TRUSS_TRY(check_moving({}));
-      wait(kShortWait);
-    } else if (witnesses.starts_with(short_digest(key, change->records))) {
-      witnesses.remove_prefix(kShortDigestBytes);
-    } else {
-      return fail(Code::kDataLoss, "the cluster was restored: its revision " +
-                                       std::to_string(change->revision) +
-                                       " is not the one archived");
-    }
+Result<Change> Feed::await_next() {
+  for (;; wait(kShortWait)) {
+    TRUSS_ASSIGN(auto change, next());
+    if (change) return *std::move(change);
+    TRUSS_TRY(check_moving({}));
   }
-  return {};
 }
 
 Result<> Feed::decode_waiting() {
@@ -114,11 +108,11 @@ Result<> Feed::check_deletions_kept(const Change& change) {
   TRUSS_ASSIGN(const bool has_before, source_.has(change.revision - 1));
   if (has_before) return {};
   TRUSS_ASSIGN(const bool compacted_here, source_.has(change.revision));
-  if (!compacted_here)
-    return {};  // a compaction beyond it came later, or the watch would have ended
-  return fail(Code::kDataLoss, "the cluster has compacted revision " +
-                                   std::to_string(change.revision) +
-                                   ", and its release may have dropped deletions of it");
+  // A compaction beyond this revision came later, because otherwise the watch would have ended.
+  if (!compacted_here) return {};
+  return fail(Code::kOutOfRange,
+              "the cluster has compacted revision " + std::to_string(change.revision) +
+                  ", and this etcd release may have dropped that revision's deletions");
 }
 
 Result<> Feed::check_unbroken() const {
@@ -130,7 +124,7 @@ Result<> Feed::check_unbroken() const {
 
 Result<> Feed::check_moving(MonoTime due) const {
   if (clock_.now() < std::max(due, last_heard_) + kLongestSilence) return {};
-  return fail(Code::kDeadlineExceeded, "the watch has stood still for a minute");
+  return fail(Code::kDeadlineExceeded, "the watch has delivered nothing for a minute");
 }
 
 }  // namespace truss::archive

@@ -1,141 +1,273 @@
 #include "write/follower.h"
 
 #include "format/crypto.h"
+#include "write/schedule.h"
 
 namespace truss::archive {
 namespace {
 
-/// Members, users and roles are looked at this seldom. It is also how often an idle cluster gets a
-/// segment, which shows that the archive is up to date.
-constexpr std::uint64_t kTicksPerLook = 12;
+constexpr std::uint64_t kTicksPerSettingsPoll = 12;
 constexpr Duration kBatchTime = std::chrono::milliseconds(50);
-constexpr Duration kPatienceAtStop = std::chrono::seconds(5);
+constexpr std::size_t kBatchChanges = 1024;
+constexpr std::size_t kBatchBytes = 1 << 20;
+constexpr std::size_t kMaxBarriers = 256;
+constexpr Duration kTimeoutAtStop = std::chrono::seconds(5);
+/// A response that takes longer than this no longer shows when a revision was written.
+constexpr Duration kPromptResponse = std::chrono::milliseconds(250);
+
+/// Leaves a tenth of --every for storing the segment.
+Duration tick_interval(const ArchiverOptions& options) { return options.every / 10 * 9; }
 
 }  // namespace
 
-Follower::Follower(Context& context, ArchiverState& state, Source& source, Feed& feed)
+Follower::Follower(Context& context, ArchiverState& state, Source& source, Stream& stream)
     : context_(context),
       state_(state),
       source_(source),
-      feed_(feed),
-      writer_(*state.writer),
-      leases_(context.host.clock, source, writer_, context.options.every / 4),
-      fetch_(context, source, feed, writer_, state.bases, state.next_hash) {}
+      stream_(stream),
+      feed_(*stream.feed),
+      writer_(stream.writer),
+      probe_interval_(std::min<Duration>(tick_interval(context.options), std::chrono::seconds(1))),
+      leases_(context.host.clock, source, writer_),
+      fetch_(context, state, source, feed_, writer_),
+      last_request_(context.now()) {
+  Head& head = writer_.head();
+  head.writer = context.options.name;
+  head.site = context.site();
+  head.interval_ms =
+      static_cast<std::uint64_t>(context.options.every / std::chrono::milliseconds(1));
+  head.writer_state = WriterState::kActive;
+  head.alert.clear();
+  const bool jumped = state.clock.has_jumped();
+  if (jumped || head.id.number == 1 || !state.appender.is_writer()) begin_epoch();
+}
+
+Result<> Follower::begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete,
+                              std::string reason) {
+  barriers_.push_back({snapshot->revision(), complete, snapshot->taken});
+  TRUSS_TRY(poll_settings());
+  fetch_.adopt(std::move(snapshot), std::move(reason));
+  return {};
+}
 
 Result<> Follower::run() {
-  TRUSS_TRY(look_at_settings());
-  if (const Time since = writer_.last().time; since != Time())
-    writer_.note(Tag::kAway, since.time_since_epoch().count());
+  TRUSS_TRY(poll_settings());
   auto followed = follow();
-  // If the cluster has just died, these are the revisions that matter most.
-  if (!followed && followed.error().code != Code::kDataLoss && !out_of_step_)
-    (void)take_changes(context_.now() + kPatienceAtStop);
-  if (!out_of_step_ && writer_.head().revision > writer_.last().revision)
+  if (followed || store_failed_ || followed.error().code == Code::kDataLoss ||
+      !stream_.key_space_checked)
+    return followed;
+  // If the cluster has just died, these revisions matter most. They cannot be read back, so only
+  // those that arrived before the failure are stored.
+  if (!flushing_) {
+    flushing_ = true;
+    if (followed.error().code != Code::kOutOfRange)
+      (void)take_changes(context_.now() + kTimeoutAtStop, last_request_ + kPromptResponse);
+  }
+  if (!store_failed_ && writer_.head().revision > writer_.last().revision)
     TRUSS_TRY(store_segment());
   return followed;
 }
 
 Result<> Follower::follow() {
-  // A tenth of the time is left for the way into the store.
-  const Duration period = context_.options.every / 10 * 9;
-  for (MonoTime next_tick = context_.now(); !context_.options.stop();) {
-    if (fetch_.step() || context_.now() >= next_tick) {
-      next_tick = context_.now() + period;
-      TRUSS_TRY(tick(false));
+  const Duration period = tick_interval(context_.options);
+  for (MonoTime next_tick = context_.now(), next_probe = next_tick; !context_.options.stop();) {
+    TRUSS_TRY(check_clock());
+    TRUSS_ASSIGN(const bool base_waits, fetch_.step());
+    const bool tick_due = base_waits || context_.now() >= next_tick;
+    if (tick_due || context_.now() >= next_probe) {
+      next_probe = context_.now() + probe_interval_;
+      if (tick_due) next_tick = context_.now() + period;
+      TRUSS_TRY(tick_due ? tick(false) : probe(false, {}));
     }
-    const Duration patience = std::min(kBatchTime, next_tick - context_.now());
-    if (Inbox* download = fetch_.download()) {
-      download->wait(patience);
+    const Duration timeout = std::min(kBatchTime, std::min(next_tick, next_probe) - context_.now());
+    if (SnapshotDownload* download = fetch_.download()) {
+      download->wait(timeout);
     } else {
-      feed_.wait(patience);
+      feed_.wait(timeout);
     }
-    TRUSS_TRY(take_changes(context_.now() + period / 4));
+    TRUSS_TRY(take_changes(context_.now() + probe_interval_ / 4));
   }
   return tick(true);
 }
 
-Result<> Follower::take_changes(MonoTime until) {
-  do {
-    TRUSS_ASSIGN(const auto change, feed_.next());
-    if (!change) break;
-    writer_.stamp(change->seen);
-    for (const std::int64_t lease : change->leases) leases_.on_named(lease);
-    TRUSS_TRY(writer_.add(*change));
-    if (writer_.full()) TRUSS_TRY(store_segment());
-  } while (context_.now() < until);
-  return {};
-}
-
 Result<> Follower::tick(bool last) {
-  TRUSS_ASSIGN(const bool keeping_up,
-               catch_up(last ? kPatienceAtStop : context_.options.every / 20));
-  // Not while behind: today's leases would stand among yesterday's revisions.
-  if (keeping_up) TRUSS_TRY(look_at_leases());
-  if (last || !writer_.empty()) TRUSS_TRY(store_segment());
+  const Duration every = context_.options.every;
+  const auto complete_before = complete_at_;
+  TRUSS_TRY(probe(true, last ? kTimeoutAtStop : every / 20));
+  // While the watch lags, current leases would be recorded among much older revisions.
+  if (complete_at_ != complete_before) TRUSS_TRY(poll_leases(last ? kTimeoutAtStop : every / 4));
+  if (last) writer_.head().writer_state = WriterState::kReleased;
+  if (last || !writer_.empty() || context_.now() - last_stored_ >= heartbeat_interval(every))
+    TRUSS_TRY(verify_and_store());
   if (last) return {};
   fetch_.on_stored();
-  return ++ticks_ % kTicksPerLook == 0 ? look_at_settings() : Result<>();
+  return ++ticks_ % kTicksPerSettingsPoll == 0 ? poll_settings() : Result<>();
 }
 
-Result<bool> Follower::catch_up(Duration patience) {
-  const Time asked = time_now(context_.host.clock);
-  TRUSS_ASSIGN(const Position position, source_.position());
+/// Sets a barrier, and waits up to `timeout` for the watch to reach it.
+Result<> Follower::probe(bool with_raft_state, Duration timeout) {
+  const MonoTime asked = last_request_ = context_.now();
+  TRUSS_ASSIGN(const Position now, with_raft_state ? source_.position() : source_.revision());
   TRUSS_TRY(feed_.check_unbroken());
   Head& head = writer_.head();
-  if (position.cluster_id != head.cluster_id)
-    return fail(Code::kDataLoss, "the cluster was replaced: it has another id");
-  head.raft_term = position.raft_term;
-  head.raft_index = position.applied_index;
-  return reach({position.revision, asked, context_.now()}, patience);
-}
-
-Result<bool> Follower::reach(const Barrier& newest, Duration patience) {
-  Head& head = writer_.head();
-  while (head.revision < newest.revision && context_.now() < newest.set + patience) {
+  // The raft index is not compared here, because a proxy may ask a different member each time.
+  TRUSS_TRY(check_not_behind(
+      {.cluster_id = head.cluster_id, .revision = head.revision, .raft_term = head.raft_term},
+      now));
+  head.raft_term = now.raft_term;
+  if (with_raft_state) head.raft_index = now.applied_index;
+  if (barriers_.size() == kMaxBarriers) barriers_.pop_back();
+  barriers_.push_back({now.revision, asked, context_.now()});
+  pass_barriers();
+  for (const MonoTime until = context_.now() + timeout;
+       !barriers_.empty() && context_.now() < until;) {
     feed_.wait(std::chrono::milliseconds(2));
-    TRUSS_TRY(take_changes(newest.set + patience));
+    TRUSS_TRY(take_changes(until));
   }
-  const bool reached = head.revision >= newest.revision;
-  if (reached || !barrier_) barrier_ = newest;
-  if (head.revision < barrier_->revision)
-    return feed_.check_moving(barrier_->set).map([] { return false; });
-  head.time = barrier_->time;
-  barrier_ = reached ? std::nullopt : std::optional(newest);
-  return true;
+  return barriers_.empty() ? Result<>() : feed_.check_moving(barriers_.front().answered);
 }
 
-Result<> Follower::look_at_leases() {
+void Follower::pass_barriers() {
+  Head& head = writer_.head();
+  for (; !barriers_.empty() && barriers_.front().revision <= head.revision; barriers_.pop_front()) {
+    complete_at_ = barriers_.front().asked;
+    const Time time = state_.clock.at(*complete_at_);
+    if (head.epoch_start == Time()) head.epoch_start = head.time = time;
+    head.time = std::max(head.time, time);
+  }
+}
+
+Result<> Follower::take_changes(MonoTime until, MonoTime cutoff) {
+  for (bool more = true; more; more = more && context_.now() < until) {
+    std::vector<Change> batch;
+    Result<std::optional<Change>> next;
+    for (std::size_t bytes = 0; batch.size() < kBatchChanges && bytes < kBatchBytes;) {
+      next = feed_.next();
+      more = next && *next && (*next)->arrived <= cutoff;
+      if (!more) break;
+      bytes += (*next)->records.size();
+      batch.push_back(std::move(**next));
+    }
+    if (!flushing_) leases_.prefetch(batch);
+    // Checked after the batch has arrived, so that no revision after a jump gets a time from before
+    // it.
+    auto added = flushing_ ? Result<>() : check_clock();
+    for (auto change = batch.begin(); added && change != batch.end(); ++change)
+      added = add_change(*change);
+    if (!added) {
+      flushing_ = true;  // The rest of the batch is dropped, so the watch cannot be continued.
+      return added;
+    }
+    if (!next) return Unexpected(next.error());
+    if (flushing_ && writer_.full()) TRUSS_TRY(store_segment());
+    if (!flushing_ && (writer_.full() || stream_.continuity.overdue()))
+      TRUSS_TRY(verify_and_store());
+  }
+  return {};
+}
+
+/// A revision's time is its arrival. That is accurate only if a barrier shortly before the arrival
+/// showed that the watch was current. Otherwise the segment records the period of uncertainty,
+/// whatever caused it: a reconnect, a store outage, a stalled watch or a suspended process.
+Result<> Follower::add_change(const Change& change) {
+  MonoTime seen = change.arrived;
+  const bool late =
+      !complete_at_ || seen - *complete_at_ > probe_interval_ * 3 / 2 + 2 * kPromptResponse;
+  if (late && !barriers_.empty() && change.revision <= barriers_.front().revision) {
+    const Barrier& barrier = barriers_.front();
+    seen = std::min(seen, barrier.answered - barrier.asked < kPromptResponse ? barrier.asked
+                                                                             : barrier.answered);
+  }
+  const Head& head = writer_.head();
+  const Time stamp = std::max(state_.clock.at(seen), last_stamp_);
+  if (late && stamp != last_stamp_) {
+    const Time since = head.epoch_start != Time()
+                           ? head.time
+                           : state_.clock.at(barriers_.empty() ? seen : barriers_.front().asked);
+    writer_.note(Tag::kUnobserved, since.time_since_epoch().count());
+  }
+  writer_.stamp(last_stamp_ = stamp);
+  for (const std::int64_t lease : change.leases) leases_.on_referenced(lease);
+  TRUSS_TRY(writer_.add(change, stamp));
+  stream_.continuity.add(change);
+  pass_barriers();
+  return {};
+}
+
+Result<> Follower::check_clock() {
+  if (!state_.clock.has_jumped()) return {};
+  TRUSS_TRY(verify_and_store());
+  begin_epoch();
+  return {};
+}
+
+void Follower::begin_epoch() {
+  if (state_.clock.has_jumped()) {
+    const Time::duration jump = state_.clock.adopt();
+    context_.monitor.count(&Monitor::Counters::clock_jumps);
+    context_.warn("the wall clock jumped " + age_text(std::chrono::abs(jump)) +
+                  (jump.count() > 0 ? " forward" : " back") +
+                  "; retention is not affected, but --at uses the new time from here on");
+  }
+  Head& head = writer_.head();
+  head.epoch = head.id.number;
+  head.epoch_start = {};
+  head.clock_step_ms = state_.clock.total_jump().count();
+  last_stamp_ = {};
+  last_stored_ = {};
+}
+
+Result<> Follower::poll_leases(Duration budget) {
+  last_request_ = context_.now();
   TRUSS_ASSIGN(const auto ids, source_.lease_ids());
   TRUSS_TRY(feed_.check_unbroken());
-  leases_.on_listed(ids, writer_.head().time);
+  leases_.on_listed(ids, writer_.head().time, context_.now() + budget);
   return {};
 }
 
-Result<> Follower::look_at_settings() {
-  TRUSS_ASSIGN(const std::string access, source_.access());
+Result<> Follower::poll_settings() {
+  last_request_ = context_.now();
+  TRUSS_ASSIGN(const Source::Access access, source_.access());
   TRUSS_ASSIGN(const std::string members, source_.members());
   TRUSS_TRY(feed_.check_unbroken());
-  writer_.head().access = short_digest(context_.options.key, access);
   writer_.note(Tag::kMembers, members);
+  const std::string digest = short_digest({}, access.content);
+  const std::string before = std::exchange(state_.access, digest);
+  std::string& stored = writer_.head().access;
+  if (context_.options.key.public_key.empty()) {
+    stored = digest;
+  } else if (const std::string shape = short_digest({}, access.shape);
+             !stored.starts_with(shape) || (!before.empty() && before != digest)) {
+    stored =
+        shape + random_bytes(kShortDigestBytes);  // A digest would let readers guess user names.
+  }
   return {};
+}
+
+Result<> Follower::verify_and_store() {
+  last_request_ = context_.now();
+  // The key space of an empty cluster cannot be checked, so its first change triggers the check.
+  if (!stream_.key_space_checked && writer_.head().revision > writer_.last().revision) {
+    TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, source_));
+    TRUSS_TRY(snapshot->check_key_space(source_));
+    stream_.key_space_checked = true;
+  }
+  TRUSS_TRY(stream_.continuity.run(source_));
+  TRUSS_TRY(feed_.check_unbroken());
+  return store_segment();
 }
 
 Result<> Follower::store_segment() {
-  out_of_step_ = true;
+  Head& head = writer_.head();
+  head.steady_time = context_.steady_now();
+  head.unfenced = state_.appender.unfenced();
+  store_failed_ = true;
   TRUSS_ASSIGN(const std::string bytes, writer_.close());
-  for (bool again = false;; again = true) {
-    auto stored = put_object(context_.store, writer_.last().id.name(), bytes);
-    if (stored && again) context_.say("the store takes segments again");
-    if (stored) break;
-    const Error& error = stored.error();
-    if (error.code == Code::kAlreadyExists) return fail("another archiver writes here too", error);
-    if (context_.options.stop() || (!state_.has_stored && needs_operator(error))) return stored;
-    context_.complain(error.message + "; trying again");
-    fetch_.give_up_download();
-    context_.pause_before_retry();
-  }
-  out_of_step_ = false;
-  state_.has_stored = true;
+  TRUSS_TRY(state_.appender.append({writer_.last(), writer_.head().previous, writer_.witnesses()},
+                                   bytes, [&] { fetch_.cancel_download(); }));
+  store_failed_ = false;
+  last_stored_ = context_.now();
+  context_.monitor.on_segment(writer_.last(), complete_at_);
   return {};
 }
 

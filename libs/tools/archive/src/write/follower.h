@@ -1,63 +1,79 @@
 #pragma once
 
+#include <deque>
 #include <optional>
 #include <string>
 
 #include "write/base_fetch.h"
+#include "write/continuity.h"
 #include "write/lease_follower.h"
 
 namespace truss::archive {
 
-/// What an archiver knows from one connection to the next.
-struct ArchiverState {
-  explicit ArchiverState(Context& context) : bases(context) {}
-
-  std::optional<SegmentWriter> writer;  ///< nullopt: a timeline has to be begun
-  BaseKeeper bases;
-  MonoTime next_hash;
-  bool has_stored = false;  ///< since the start: the settings work
+/// A watch that is known to continue a timeline.
+struct Stream {
+  SegmentWriter writer;
+  ContinuityCheck continuity{};
+  std::unique_ptr<Feed> feed{};
+  /// A key has been seen both in the watch or a read, and in a snapshot or the archive.
+  bool key_space_checked = false;
 };
 
 /// Writes segments for as long as one watch lasts. All arguments are borrowed.
 /// *Thread:* the archiver's.
 class Follower {
  public:
-  Follower(Context& context, ArchiverState& state, Source& source, Feed& feed);
+  Follower(Context& context, ArchiverState& state, Source& source, Stream& stream);
 
-  /// Returns at a stop or with an error, and stores first what it has seen.
-  /// *Errors:* those of Feed and Source; of the store only if out_of_step().
+  /// Prepares a new timeline. \param complete  the snapshot has every write acknowledged before
+  /// this time
+  Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason);
+  /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before it
+  /// returns, unless they may belong to another history.
+  /// *Errors:* those of Feed, Source and Appender.
   Result<> run();
-  /// A segment wasn't stored: the writer is ahead of the archive, and of no further use.
-  bool out_of_step() const { return out_of_step_; }
 
  private:
-  /// All that the cluster acknowledged before `time` is at or below `revision`.
+  /// Every write that the cluster acknowledged before `asked` is at or below `revision`, and
+  /// `revision` existed at `answered`.
   struct Barrier {
     std::int64_t revision = 0;
-    Time time;
-    MonoTime set;
+    MonoTime asked;
+    MonoTime answered;
   };
 
   Result<> follow();
-  Result<> take_changes(MonoTime until);
   Result<> tick(bool last);
-  /// Both return whether a barrier was passed, which moves the time of the archive's end.
-  Result<bool> catch_up(Duration patience);
-  Result<bool> reach(const Barrier& newest, Duration patience);
-  Result<> look_at_leases();
-  Result<> look_at_settings();
+  Result<> probe(bool with_raft_state, Duration timeout);
+  void pass_barriers();
+  /// \param cutoff  revisions that arrived later are dropped, and so is the rest of the watch
+  Result<> take_changes(MonoTime until, MonoTime cutoff = MonoTime::max());
+  Result<> add_change(const Change& change);
+  Result<> check_clock();
+  void begin_epoch();
+  Result<> poll_leases(Duration budget);
+  Result<> poll_settings();
+  Result<> verify_and_store();
   Result<> store_segment();
 
   Context& context_;
   ArchiverState& state_;
   Source& source_;
+  Stream& stream_;
   Feed& feed_;
   SegmentWriter& writer_;
+  const Duration probe_interval_;
   LeaseFollower leases_;
   BaseFetch fetch_;
-  std::optional<Barrier> barrier_;  ///< of an earlier tick, not reached then
+  std::deque<Barrier> barriers_;  ///< The barriers that the watch has not reached yet.
+  std::optional<MonoTime>
+      complete_at_;  ///< `asked` of the last barrier that the watch has reached.
+  MonoTime last_request_;
+  MonoTime last_stored_;
+  Time last_stamp_;
   std::uint64_t ticks_ = 0;
-  bool out_of_step_ = false;
+  bool store_failed_ = false;
+  bool flushing_ = false;  ///< The connection has failed, so no more requests are sent.
 };
 
 }  // namespace truss::archive

@@ -17,7 +17,7 @@ struct Inbox::Queue final : net::ClientStreamHandler {
     const std::lock_guard lock(mutex);
     if (!stream) return;
     bytes += message.size();
-    messages.push_back({std::move(message), time_now(clock)});
+    messages.push_back({std::move(message), clock.now()});
     if (bytes >= kWakeBytes) changed.notify_one();
     if (bytes >= kPauseBytes && !std::exchange(paused, true)) stream.pause_receiving(true);
   }
@@ -28,7 +28,7 @@ struct Inbox::Queue final : net::ClientStreamHandler {
   }
 
   const Clock& clock;
-  std::mutex mutex;  ///< guards all below
+  std::mutex mutex;  ///< Guards the members below.
   std::condition_variable changed;
   net::ClientStream stream;
   std::deque<Message> messages;
@@ -66,9 +66,9 @@ Result<std::optional<Inbox::Message>> Inbox::take() {
   return message;
 }
 
-void Inbox::wait(Duration patience) {
+void Inbox::wait(Duration timeout) {
   std::unique_lock lock(queue_->mutex);
-  queue_->changed.wait_for(lock, patience,
+  queue_->changed.wait_for(lock, timeout,
                            [&] { return queue_->bytes >= Queue::kWakeBytes || queue_->status; });
 }
 

@@ -8,30 +8,30 @@
 
 namespace truss::archive {
 
-/// The answers of one call, queued until their reader comes for them. With a few MB waiting the
-/// member is held back. The destructor ends the call. *Thread:* one.
+/// Queues the responses of one gRPC call. When a few megabytes are waiting, flow control pauses the
+/// member. The destructor cancels the call. *Thread:* one.
 class Inbox {
  public:
   struct Message {
     SharedBytes bytes;
-    Time arrived;
+    MonoTime arrived;
   };
-  /// `clock` and `member` are borrowed; `path` is a literal.
-  /// \param more_requests  the call is a stream both ways, which stays open
+  /// `clock` and `member` are borrowed, and `path` must be a string literal.
+  /// \param more_requests  the call is a bidirectional stream, whose request side stays open
   Inbox(const Clock& clock, client::Client& member, std::string_view path, ByteView request,
         bool more_requests = false);
   ~Inbox();
   Inbox(const Inbox&) = delete;
   Inbox& operator=(const Inbox&) = delete;
 
-  /// nullopt if none waits. *Errors:* that of the call, after its last message.
+  /// Returns the next message, or nullopt. *Errors:* the call's error, after its last message.
   Result<std::optional<Message>> take();
-  /// Returns after `patience`, or earlier when much waits or the call is over. Single messages wake
-  /// nobody: they are cheaper in batches.
-  void wait(Duration patience);
-  /// The call's status once it is over, even if messages still wait.
+  /// Waits for `timeout`, or until many bytes are queued or the call has ended. A single message
+  /// does not wake the caller, because batches are cheaper.
+  void wait(Duration timeout);
+  /// Returns the call's status once it has ended, even if messages are still queued.
   std::optional<Error> status() const;
-  /// It ended well, and all was taken.
+  /// Returns whether the call has succeeded and all messages have been taken.
   bool finished() const;
 
  private:

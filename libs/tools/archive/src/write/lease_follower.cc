@@ -7,41 +7,54 @@
 
 namespace truss::archive {
 
-void LeaseFollower::on_named(std::int64_t id) {
-  if (!noted_.contains(id)) ask_ttl(id);
+void LeaseFollower::prefetch(const std::vector<Change>& changes) {
+  absl::btree_set<std::int64_t> ids;
+  for (const Change& change : changes) {
+    for (const std::int64_t id : change.leases) {
+      if (!with_ttl_.contains(id)) ids.insert(id);
+    }
+  }
+  prefetched_.clear();
+  // An error is not returned, because the keys are worth storing even if the cluster has just died.
+  if (!failing_)
+    failing_ = !source_.lease_ttls({ids.begin(), ids.end()}, MonoTime::max(), prefetched_);
 }
 
-void LeaseFollower::on_listed(const std::vector<std::int64_t>& ids, Time time) {
-  if (!std::exchange(listed_, true)) {  // nobody knows which ones went while the archiver was away
+void LeaseFollower::on_referenced(std::int64_t id) {
+  if (const auto found = prefetched_.extract(id)) record(id, found.mapped());
+}
+
+void LeaseFollower::on_listed(const std::vector<std::int64_t>& ids, Time time, MonoTime deadline) {
+  if (!std::exchange(listed_, true)) {  // It is unknown which leases ended while no archiver ran.
     writer_.stamp(time);
     writer_.note(Tag::kNoLeases, 0);
-    noted_.clear();
-    asked_.clear();
+    recorded_.clear();
+    with_ttl_.clear();
   }
-  if (!std::equal(ids.begin(), ids.end(), noted_.begin(), noted_.end())) writer_.stamp(time);
-  absl::erase_if(noted_, [&](std::int64_t id) {
+  if (!std::equal(ids.begin(), ids.end(), recorded_.begin(), recorded_.end())) writer_.stamp(time);
+  absl::erase_if(recorded_, [&](std::int64_t id) {
     if (std::binary_search(ids.begin(), ids.end(), id)) return false;
     writer_.note(Tag::kLeaseGone, id);
-    asked_.erase(id);
+    with_ttl_.erase(id);
     return true;
   });
-  for (const std::int64_t id : ids) {
-    ask_ttl(id);
-    if (noted_.insert(id).second) writer_.note(Tag::kLease, schema::encode_lease({.id = id}));
+  std::vector<std::int64_t> unknown;
+  std::ranges::copy_if(ids, std::back_inserter(unknown),
+                       [&](std::int64_t id) { return !with_ttl_.contains(id); });
+  LeaseTtls ttls;
+  failing_ = clock_.now() < deadline && !source_.lease_ttls(unknown, deadline, ttls);
+  for (const std::int64_t id : unknown) {
+    const auto found = ttls.find(id);
+    record(id, found == ttls.end() ? 0 : found->second);
   }
-  left_ = budget_;
 }
 
-void LeaseFollower::ask_ttl(std::int64_t id) {
-  if (left_ <= Duration(0) || asked_.contains(id)) return;
-  const MonoTime start = clock_.now();
-  const auto ttl = source_.lease_ttl(id);
-  left_ = ttl ? left_ - (clock_.now() - start) : Duration(0);
-  if (!ttl) return;  // the keys are worth storing even if the cluster has just died
-  // The leader answers, and may not have applied the grant yet: the next listing asks again.
-  if (*ttl > 0) asked_.insert(id);
-  noted_.insert(id);
-  writer_.note(Tag::kLease, schema::encode_lease({.id = id, .ttl = *ttl}));
+void LeaseFollower::record(std::int64_t id, std::int64_t ttl) {
+  // A TTL of 0 can mean that the leader has not applied the grant yet, so the lease is queried
+  // again.
+  if (ttl > 0) with_ttl_.insert(id);
+  if (recorded_.insert(id).second || ttl > 0)
+    writer_.note(Tag::kLease, schema::encode_lease({.id = id, .ttl = ttl}));
 }
 
 }  // namespace truss::archive

@@ -7,30 +7,32 @@
 
 namespace truss::archive {
 
-/// Notes which leases there are. No watch tells of them: they are asked for, when a put names one
-/// and once for each segment. All arguments are borrowed. *Thread:* one.
+/// Records which leases exist, and their TTLs. Watches do not report leases, so they are queried
+/// when a put refers to one and once per segment. All arguments are borrowed. *Thread:* one.
 class LeaseFollower {
  public:
-  /// \param budget  for questions about single leases between two listings; the rest waits
-  LeaseFollower(const Clock& clock, Source& source, SegmentWriter& writer, Duration budget)
-      : clock_(clock), source_(source), writer_(writer), budget_(budget), left_(budget) {}
+  LeaseFollower(const Clock& clock, Source& source, SegmentWriter& writer)
+      : clock_(clock), source_(source), writer_(writer) {}
 
-  /// Before a revision that names the lease is written.
-  void on_named(std::int64_t id);
-  /// With all the leases that there were at `time`, ascending.
-  void on_listed(const std::vector<std::int64_t>& ids, Time time);
+  /// Queries the TTLs of the new leases that `changes` refer to, so that on_referenced() has them.
+  void prefetch(const std::vector<Change>& changes);
+  /// Records a lease before the revision that refers to it is written.
+  void on_referenced(std::int64_t id);
+  /// Records the leases that existed at `time`. `ids` is ascending. TTL queries stop at `deadline`,
+  /// and the next listing continues them.
+  void on_listed(const std::vector<std::int64_t>& ids, Time time, MonoTime deadline);
 
  private:
-  void ask_ttl(std::int64_t id);
+  void record(std::int64_t id, std::int64_t ttl);
 
   const Clock& clock_;
   Source& source_;
   SegmentWriter& writer_;
-  const Duration budget_;
-  Duration left_;
   bool listed_ = false;
-  absl::btree_set<std::int64_t> noted_;
-  absl::btree_set<std::int64_t> asked_;  ///< those of them whose time to live is noted
+  bool failing_ = false;  ///< A query has failed, so none is sent until the next listing.
+  LeaseTtls prefetched_;
+  absl::btree_set<std::int64_t> recorded_;
+  absl::btree_set<std::int64_t> with_ttl_;  ///< The recorded leases whose TTL is known.
 };
 
 }  // namespace truss::archive

@@ -9,12 +9,24 @@ namespace truss::archive {
 namespace {
 
 constexpr std::size_t kWitnesses = 16;
+constexpr std::size_t kSegmentSamples = 8;
 constexpr std::size_t kFullSegmentBytes = 2 << 20;
+
+void push_digest(std::string& digests, const std::string& digest) {
+  if (digests.size() >= kWitnesses * kShortDigestBytes) digests.erase(0, kShortDigestBytes);
+  digests += digest;
+}
 
 }  // namespace
 
 SegmentWriter::SegmentWriter(Key key, Head last, std::string digest)
-    : key_(std::move(key)), last_(std::move(last)) {
+    : key_(std::move(key)),
+      last_(std::move(last)),
+      fingerprint_(decode_fingerprint(last_.fingerprint).value_or(Fingerprint())) {
+  last_.key_id = key_.id();
+  // A timeline of release 0.3 has no samples yet.
+  if (last_.fingerprint.empty())
+    fingerprint_ = {{.from = last_.revision + 1}, {.from = last_.revision + 1}};
   open_next(std::move(digest));
 }
 
@@ -27,16 +39,37 @@ void SegmentWriter::open_next(std::string digest) {
   block_bytes_ = 0;
 }
 
-Result<> SegmentWriter::add(const Change& change) {
-  TRUSS_CHECK(change.revision == head_.revision + 1, "a timeline lacks no revision");
-  stamp(change.seen);
+void SegmentWriter::add_witness(ByteView records) {
+  push_digest(witnesses_, revision_digest(records, Detail::kContent));
+  if (!head_.key_id.empty()) push_digest(shapes_, revision_digest(records, Detail::kShape));
+}
+
+void SegmentWriter::sample(const Change& change) {
+  const auto is_open = [&](const DigestWindow& window) {
+    return window.size() < kSegmentSamples || window.to == change.revision;
+  };
+  for (FieldReader in(change.records);
+       (is_open(fingerprint_.oldest_keys) || is_open(fingerprint_.oldest_puts)) && in.next();) {
+    if (static_cast<Tag>(in.field()) != Tag::kPut) continue;
+    schema::KeyValueView kv = schema::decode_key_value(in.bytes()).value_or(schema::KeyValueView{});
+    kv.mod_revision = change.revision;
+    const Detail detail = detail_of(head_);
+    if (is_open(fingerprint_.oldest_puts))
+      fingerprint_.oldest_puts.add(change.revision, put_digest(kv, detail), kSegmentSamples);
+    if (kv.version == 1)
+      fingerprint_.oldest_keys.add(change.revision, key_digest(kv, detail), kSegmentSamples);
+  }
+}
+
+Result<> SegmentWriter::add(const Change& change, Time seen) {
+  TRUSS_CHECK(change.revision == head_.revision + 1, "a timeline must not skip a revision");
+  stamp(seen);
   note(Tag::kRevision, 0);
   records_ += change.records;
   head_.revision = change.revision;
   head_.changed_bytes += change.records.size();
-  if (head_.witnesses.size() >= kWitnesses * kShortDigestBytes)
-    head_.witnesses.erase(0, kShortDigestBytes);
-  head_.witnesses += short_digest(key_, change.records);
+  add_witness(change.records);
+  sample(change);
   return records_.size() >= kBlockBytes ? close_block() : Result<>();
 }
 
@@ -55,6 +88,12 @@ Result<> SegmentWriter::close_block() {
 }
 
 Result<std::string> SegmentWriter::close() {
+  const bool encrypted = !head_.key_id.empty();
+  if (encrypted && head_.revision > head_.revision_before)
+    note(Tag::kWitnesses, ByteView(witnesses_));
+  head_.witnesses = encrypted ? "" : witnesses_;
+  head_.shapes = shapes_;
+  head_.fingerprint = encode_fingerprint(fingerprint_);
   if (!records_.empty()) TRUSS_TRY(close_block());
   ObjectEncoder encoder;
   TRUSS_ASSIGN(std::string bytes, encoder.begin(head_, key_));

@@ -3,27 +3,32 @@
 #include <string>
 #include <vector>
 
+#include "format/fingerprint.h"
 #include "format/object.h"
 #include "format/records.h"
 #include "write/change_decoder.h"
 
 namespace truss::archive {
 
-/// The growing end of a timeline: gathers records, and closes them into segments. *Thread:* one.
+/// Collects records and encodes them as consecutive segments of a timeline. *Thread:* one.
 class SegmentWriter {
  public:
-  /// Goes on behind the segment with head `last` and that `digest`. For a new timeline `last` has
-  /// number 0, and `digest` is empty.
+  /// Continues after the segment that has the head `last` and the final digest `digest`. For a new
+  /// timeline, `last` has number 0 and `digest` is empty.
   SegmentWriter(Key key, Head last, std::string digest);
 
-  /// Of the segment closed last.
+  /// Returns the head of the segment that was closed last.
   const Head& last() const { return last_; }
-  /// Of the open one. Time, access and raft's numbers are the caller's to set.
+  /// Returns the head of the open segment. The caller sets its times and the writer's fields.
   Head& head() { return head_; }
+  /// Returns the content digests of the last revisions, oldest first.
+  const std::string& witnesses() const { return witnesses_; }
 
-  /// Adds the next revision. *Errors:* as compress_block().
-  Result<> add(const Change& change);
-  /// What is noted from here on was seen at `time`.
+  /// Adds the next revision. *Errors:* those of compress_block().
+  Result<> add(const Change& change, Time seen);
+  /// Records an already archived revision as a witness. Call it in order, before add().
+  void add_witness(ByteView records);
+  /// Records that the following records were seen at `time`.
   void stamp(Time time);
   template <class Value>
   void note(Tag tag, const Value& value) {
@@ -31,21 +36,26 @@ class SegmentWriter {
   }
 
   bool empty() const { return records_.empty() && blocks_.empty(); }
-  /// It takes so much memory that it should be closed before its time.
+  /// Returns whether the open segment uses so much memory that it should be closed early.
   bool full() const;
-  /// Returns: the bytes of what is then last(). *Errors:* as compress_block() and ObjectEncoder.
+  /// Closes the open segment, which becomes last(). Returns: its bytes.
+  /// *Errors:* those of compress_block() and ObjectEncoder.
   Result<std::string> close();
 
  private:
   void open_next(std::string digest);
   Result<> close_block();
+  void sample(const Change& change);
 
   Key key_;
   Head last_;
   Head head_;
+  Fingerprint fingerprint_;
+  std::string witnesses_;
+  std::string shapes_;
   Time stamped_;
   std::string records_;
-  std::vector<std::string> blocks_;  ///< compressed
+  std::vector<std::string> blocks_;  ///< The open segment's compressed blocks.
   std::size_t block_bytes_ = 0;
 };
 

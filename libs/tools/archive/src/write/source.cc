@@ -2,21 +2,28 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <deque>
+
+#include "write/inbox.h"
 
 namespace truss::archive {
 namespace {
 
-/// Read for the answer's header, whether or not there is such a key.
+/// This key is read only for the response header, so it need not exist.
 constexpr ByteView kProbeKey("\0", 1);
 
-/// Each occurrence of a field of bytes.
+constexpr std::size_t kLeaseRequestsInFlight = 128;
+
+bool is_compacted(const Error& error) { return error.message.ends_with("has been compacted"); }
+
+/// Returns every occurrence of a bytes field.
 Result<std::vector<ByteView>> all_in(ByteView message, std::uint32_t field) {
   std::vector<ByteView> out;
   FieldReader in(message);
   while (in.next()) {
     if (in.field() == field) out.push_back(in.bytes());
   }
-  if (!in.ok()) return undecodable_answer();
+  if (!in.ok()) return undecodable_response();
   return out;
 }
 
@@ -28,8 +35,29 @@ std::string request_naming(ByteView name) {
 
 }  // namespace
 
-Unexpected undecodable_answer() {
-  return fail(Code::kInternal, "an answer of the member doesn't decode");
+Unexpected undecodable_response() {
+  return fail(Code::kInternal, "a response of the member cannot be decoded");
+}
+
+Unexpected differs_at(std::int64_t revision) {
+  return fail(Code::kDataLoss, "the cluster was restored or replaced: its revision " +
+                                   std::to_string(revision) + " is not the one archived");
+}
+
+Result<> check_not_behind(const Head& end, const Position& now) {
+  const auto changed = [](const std::string& how) {
+    return fail(Code::kDataLoss, "the cluster was restored or replaced: " + how);
+  };
+  const auto went_back = [&](const std::string& what, auto from, auto to) {
+    return changed("its " + what + " went back from " + std::to_string(from) + " to " +
+                   std::to_string(to));
+  };
+  if (now.cluster_id != end.cluster_id) return changed("it has another ID");
+  if (now.revision < end.revision) return went_back("revision", end.revision, now.revision);
+  if (now.raft_term < end.raft_term) return went_back("raft term", end.raft_term, now.raft_term);
+  if (now.committed_index < end.raft_index)
+    return went_back("raft index", end.raft_index, now.committed_index);
+  return {};
 }
 
 Result<std::int64_t> number_in(ByteView message, std::uint32_t field) {
@@ -38,24 +66,24 @@ Result<std::int64_t> number_in(ByteView message, std::uint32_t field) {
   while (in.next()) {
     if (in.field() == field) number = in.int64();
   }
-  if (!in.ok()) return undecodable_answer();
+  if (!in.ok()) return undecodable_response();
   return number;
 }
 
 Result<ClusterHash> hash_in(ByteView response) {
   TRUSS_ASSIGN(const auto headers, all_in(response, 1));
-  if (headers.empty()) return undecodable_answer();
+  if (headers.empty()) return undecodable_response();
   TRUSS_ASSIGN(const std::int64_t current, number_in(headers.back(), 3));
   TRUSS_ASSIGN(const std::int64_t hash, number_in(response, 2));
   TRUSS_ASSIGN(const std::int64_t compacted, number_in(response, 3));
-  TRUSS_ASSIGN(const std::int64_t hashed, number_in(response, 4));  // since 3.6
+  TRUSS_ASSIGN(const std::int64_t hashed, number_in(response, 4));  // etcd 3.6 and later send it.
   return ClusterHash{hashed > 0 ? hashed : current, std::max<std::int64_t>(compacted, 0),
                      static_cast<std::uint32_t>(hash)};
 }
 
 Result<Position> Source::position() {
-  TRUSS_ASSIGN(const client::RangeResult read, member_.range(kProbeKey, {}));
-  TRUSS_ASSIGN(const client::Status status, member_.status());
+  TRUSS_ASSIGN(const client::RangeResult read, member_->range(kProbeKey, {}));
+  TRUSS_ASSIGN(const client::Status status, member_->status());
   if (std::sscanf(status.version.c_str(), "%4d.%4d.%4d", &release_[0], &release_[1],
                   &release_[2]) != 3)
     release_ = {};
@@ -64,10 +92,35 @@ Result<Position> Source::position() {
                   std::max(status.raft_index, status.raft_applied_index)};
 }
 
+Result<Position> Source::revision() {
+  TRUSS_ASSIGN(const client::RangeResult read, member_->range(kProbeKey, {}));
+  return Position{read.header.cluster_id, read.header.revision, read.header.raft_term};
+}
+
 Result<bool> Source::has(std::int64_t revision) {
-  const auto read = member_.range(kProbeKey, {}, 0, revision, true);
-  if (read || read.error().message.ends_with("has been compacted")) return read.has_value();
+  const auto read = member_->range(kProbeKey, {}, 0, revision);
+  if (read || is_compacted(read.error())) return read.has_value();
   return Unexpected(read.error());
+}
+
+Result<bool> Source::confirm(const Checkpoint& checkpoint) {
+  auto read = member_->range(checkpoint.key, {}, 0, checkpoint.revision);
+  if (!read && read.error().message.ends_with("is a future revision"))
+    return differs_at(checkpoint.revision);
+  // After a compaction, the key's current state is evidence only if it has not changed since.
+  const bool compacted = !read && is_compacted(read.error());
+  if (compacted) read = member_->range(checkpoint.key, {});
+  if (!read) return Unexpected(read.error());
+  std::string digest;
+  for (const client::KeyValue& kv : read->kvs) {
+    if (compacted && kv.mod_revision > checkpoint.revision) return false;
+    digest =
+        put_digest({kv.key, kv.create_revision, kv.mod_revision, kv.version, kv.value, kv.lease},
+                   Detail::kContent);
+  }
+  if (compacted && digest.empty()) return false;
+  if (digest != checkpoint.digest) return differs_at(checkpoint.revision);
+  return true;
 }
 
 bool Source::compaction_loses_deletions() const {
@@ -76,8 +129,8 @@ bool Source::compaction_loses_deletions() const {
 }
 
 Result<std::vector<std::int64_t>> Source::lease_ids() {
-  TRUSS_ASSIGN(const SharedBytes answer, member_.call("/etcdserverpb.Lease/LeaseLeases", {}));
-  TRUSS_ASSIGN(const auto leases, all_in(answer.view(), 2));
+  TRUSS_ASSIGN(const SharedBytes response, member_->call("/etcdserverpb.Lease/LeaseLeases", {}));
+  TRUSS_ASSIGN(const auto leases, all_in(response.view(), 2));
   std::vector<std::int64_t> ids;
   for (const ByteView lease : leases) {
     TRUSS_ASSIGN(ids.emplace_back(), number_in(lease, 1));
@@ -86,16 +139,27 @@ Result<std::vector<std::int64_t>> Source::lease_ids() {
   return ids;
 }
 
-Result<std::int64_t> Source::lease_ttl(std::int64_t id) {
-  std::string request;
-  PbWriter(request).put_varint(1, static_cast<std::uint64_t>(id));
-  TRUSS_ASSIGN(const SharedBytes answer,
-               member_.call("/etcdserverpb.Lease/LeaseTimeToLive", request));
-  return number_in(answer.view(), 4);
+Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadline,
+                            LeaseTtls& out) {
+  std::deque<Inbox> calls;
+  for (std::size_t sent = 0, received = 0;; ++received, calls.pop_front()) {
+    for (; sent < ids.size() && calls.size() < kLeaseRequestsInFlight && clock_.now() < deadline;
+         ++sent) {
+      std::string request;
+      PbWriter(request).put_varint(1, static_cast<std::uint64_t>(ids[sent]));
+      calls.emplace_back(clock_, *member_, "/etcdserverpb.Lease/LeaseTimeToLive", request);
+    }
+    if (calls.empty()) return {};
+    calls.front().wait(timeout_);
+    TRUSS_ASSIGN(const auto response, calls.front().take());
+    if (!response)
+      return fail(Code::kDeadlineExceeded, "the member did not respond to LeaseTimeToLive");
+    TRUSS_ASSIGN(out[ids[received]], number_in(response->bytes.view(), 4));
+  }
 }
 
 Result<std::string> Source::members() {
-  TRUSS_ASSIGN(const auto all, member_.members());
+  TRUSS_ASSIGN(const auto all, member_->members());
   std::string text;
   for (const client::Member& one : all) {
     for (const std::string& url : one.peer_urls)
@@ -104,38 +168,40 @@ Result<std::string> Source::members() {
   return text;
 }
 
-Result<std::string> Source::access() {
-  // Caution: AuthStatus goes through the log, and ends a member of 3.4 that meets it there. Only a
-  // member of 3.6 proves that the cluster has none.
+Result<Source::Access> Source::access() {
+  // AuthStatus goes through the raft log, and crashes an etcd 3.4 member that applies it. Only a
+  // member of 3.6 or later proves that the cluster has no such member.
   if (release_ >= Release{3, 6, 0}) {
-    TRUSS_ASSIGN(const SharedBytes answer, member_.call("/etcdserverpb.Auth/AuthStatus", {}));
-    TRUSS_ASSIGN(const std::int64_t enabled, number_in(answer.view(), 2));
-    TRUSS_ASSIGN(const std::int64_t revision, number_in(answer.view(), 3));
-    return std::to_string(enabled) + " " + std::to_string(revision);
+    TRUSS_ASSIGN(const SharedBytes response, member_->call("/etcdserverpb.Auth/AuthStatus", {}));
+    TRUSS_ASSIGN(const std::int64_t enabled, number_in(response.view(), 2));
+    TRUSS_ASSIGN(const std::int64_t revision, number_in(response.view(), 3));
+    const std::string counters = std::to_string(enabled) + " " + std::to_string(revision);
+    return Access{counters, counters};
   }
-  const auto anonymous = member_.call("/etcdserverpb.KV/Range", request_naming(kProbeKey),
-                                      client::Client::Token::kLeftOut);
-  const bool refused = !anonymous && (anonymous.error().code == Code::kPermissionDenied ||
-                                      anonymous.error().message.ends_with("user name is empty"));
-  if (!anonymous && !refused) return Unexpected(anonymous.error());
-  std::string out = refused ? "on" : "off";
+  const auto anonymous = member_->call("/etcdserverpb.KV/Range", request_naming(kProbeKey),
+                                       client::Client::Token::kLeftOut);
+  const bool rejected = !anonymous && (anonymous.error().code == Code::kPermissionDenied ||
+                                       anonymous.error().message.ends_with("user name is empty"));
+  if (!anonymous && !rejected) return Unexpected(anonymous.error());
+  std::string out = rejected ? "on" : "off";
   TRUSS_TRY(describe_each("/etcdserverpb.Auth/UserList", "/etcdserverpb.Auth/UserGet", out));
   TRUSS_TRY(describe_each("/etcdserverpb.Auth/RoleList", "/etcdserverpb.Auth/RoleGet", out));
-  return out;
+  return Access{out, (rejected ? "on, " : "off, ") + std::to_string(out.size())};
 }
 
 Result<> Source::describe_each(std::string_view list_path, std::string_view get_path,
                                std::string& out) {
   out += list_path;
-  TRUSS_ASSIGN(const SharedBytes list, member_.call(list_path, {}));
+  TRUSS_ASSIGN(const SharedBytes list, member_->call(list_path, {}));
   TRUSS_ASSIGN(auto names, all_in(list.view(), 2));
   std::sort(names.begin(), names.end());
   for (const ByteView name : names) {
     PbWriter(out).put_bytes(1, name);
-    const auto answer = member_.call(get_path, request_naming(name));
-    if (!answer && answer.error().message.ends_with("name not found")) continue;  // just removed
-    if (!answer) return Unexpected(answer.error());
-    TRUSS_ASSIGN(const auto grants, all_in(answer->view(), 2));
+    const auto response = member_->call(get_path, request_naming(name));
+    if (!response && response.error().message.ends_with("name not found"))
+      continue;  // It was just deleted.
+    if (!response) return Unexpected(response.error());
+    TRUSS_ASSIGN(const auto grants, all_in(response->view(), 2));
     for (const ByteView grant : grants) PbWriter(out).put_bytes(2, grant);
   }
   return {};

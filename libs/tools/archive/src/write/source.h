@@ -1,16 +1,20 @@
 #pragma once
 
+#include <absl/container/btree_map.h>
+
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
+#include "format/fingerprint.h"
 #include "format/records.h"
 #include "truss/client/client.h"
 
 namespace truss::archive {
 
-/// Where a cluster stands, as its quorum confirms.
+/// A cluster's progress, as a linearizable read confirms it.
 struct Position {
   std::uint64_t cluster_id = 0;
   std::int64_t revision = 0;
@@ -19,43 +23,74 @@ struct Position {
   std::uint64_t committed_index = 0;
 };
 
-/// The questions that an archiver puts to the member it follows.
-/// *Errors:* the member's; kInternal for an answer that doesn't decode. *Thread:* one.
+/// A fact about a history that one read can check: the state of a key at a revision.
+struct Checkpoint {
+  std::int64_t revision = 0;
+  std::string key;
+  std::string digest;  ///< The key's put_digest(), or "" if the key does not exist.
+};
+
+/// The granted TTL in seconds of each lease, or 0 if the lease does not exist.
+using LeaseTtls = absl::btree_map<std::int64_t, std::int64_t>;
+
+/// The requests that an archiver sends to an endpoint. All reads are linearizable, which also keeps
+/// a proxy from answering them from its cache. `clock` is borrowed.
+/// *Errors:* the member's; kInternal for a response that cannot be decoded. *Thread:* one.
 class Source {
  public:
-  explicit Source(client::Client& member) : member_(member) {}
-  client::Client& member() { return member_; }
+  Source(const Clock& clock, std::unique_ptr<client::Client> member, Duration timeout)
+      : clock_(clock), member_(std::move(member)), timeout_(timeout) {}
+  client::Client& member() { return *member_; }
 
-  /// Before any other question: it also learns the member's release.
+  /// Call this first, because it also finds out the member's release.
   Result<Position> position();
-  /// Whether keys can still be read as of `revision` >= 1.
+  /// Like position(), but with one request, and without the raft indexes.
+  Result<Position> revision();
+  /// Returns whether keys can still be read at `revision` >= 1.
   Result<bool> has(std::int64_t revision);
-  /// etcd before 3.4.34 and 3.5.16 forgets the deletions of the very revision that it compacts at,
-  /// and lets a watcher pass over them without a word.
+  /// Returns true if the cluster confirms a checkpoint, and false if compaction has removed the
+  /// evidence. *Errors:* kDataLoss if the cluster contradicts the checkpoint.
+  Result<bool> confirm(const Checkpoint& checkpoint);
+  /// etcd before 3.4.34 and 3.5.16 drops the deletions of the revision that it compacts at, and a
+  /// watch that starts at that revision silently misses them.
   bool compaction_loses_deletions() const;
 
-  /// Ascending.
+  /// Returns the IDs of all leases, ascending.
   Result<std::vector<std::int64_t>> lease_ids();
-  /// Seconds that it was granted for; 0 if it is gone.
-  Result<std::int64_t> lease_ttl(std::int64_t id);
-  /// `NAME=PEER_URL,…`
+  /// Adds the TTLs of `ids` to `out`, with many requests in flight. Starts no request after
+  /// `deadline`.
+  Result<> lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadline, LeaseTtls& out);
+  /// Returns the members as `NAME=PEER_URL,…`.
   Result<std::string> members();
-  /// Bytes that change when users, roles or the switch of authentication do.
-  Result<std::string> access();
+
+  struct Access {
+    std::string content;  ///< Changes when users, roles or the authentication switch change.
+    std::string shape;    ///< Usually changes too, but reveals no names.
+  };
+  Result<Access> access();
 
  private:
   using Release = std::array<int, 3>;
   Result<> describe_each(std::string_view list_path, std::string_view get_path, std::string& out);
 
-  client::Client& member_;
+  const Clock& clock_;
+  const std::unique_ptr<client::Client> member_;
+  const Duration timeout_;
   Release release_{};
 };
 
-/// The number in `field` of a message; 0 if it isn't there. *Errors:* kInternal.
+/// Checks that a cluster has not gone back since the segment `end`. A restore with the same names
+/// and token keeps the cluster ID, but restarts the raft log. *Errors:* kDataLoss.
+Result<> check_not_behind(const Head& end, const Position& now);
+
+/// Returns the kDataLoss error for a revision that differs between the cluster and the archive.
+Unexpected differs_at(std::int64_t revision);
+
+/// Returns the number in `field` of a message, or 0 if the field is absent. *Errors:* kInternal.
 Result<std::int64_t> number_in(ByteView message, std::uint32_t field);
-/// Of a HashKVResponse about the newest revision. *Errors:* kInternal.
+/// Decodes a HashKVResponse about the current revision. *Errors:* kInternal.
 Result<ClusterHash> hash_in(ByteView response);
-/// kInternal.
-Unexpected undecodable_answer();
+/// Returns the kInternal error for a response that cannot be decoded.
+Unexpected undecodable_response();
 
 }  // namespace truss::archive

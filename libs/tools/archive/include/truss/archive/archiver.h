@@ -5,6 +5,8 @@
 
 #include "truss/archive/host.h"
 #include "truss/archive/keys.h"
+#include "truss/archive/monitor.h"
+#include "truss/archive/retention.h"
 #include "truss/archive/store.h"
 #include "truss/snaptool/endpoint.h"
 
@@ -13,21 +15,30 @@ namespace truss::archive {
 struct ArchiverOptions {
   snaptool::Endpoint from;
   Key key;
-  Duration every = std::chrono::seconds(5);  ///< a change is stored within this
+  std::string name;       ///< Identifies this process to other archivers.
+  std::string host_name;  ///< Distinguishes clusters that are reached by equal endpoints, such as
+                          ///< localhost.
+  Duration every = std::chrono::seconds(5);  ///< Each change is stored within this time.
   Duration base_every = std::chrono::hours(6);
   Duration hash_every = std::chrono::hours(1);
-  Duration keep = std::chrono::hours(7 * 24);
-  /// Asked often, from two threads; once true it stays so.
+  Retention retention;
+  /// Allows a cluster that is unrelated to the archive to begin the timeline with this number. The
+  /// permission expires with its use, so a flag that stays in a unit file does no harm.
+  std::uint64_t new_timeline = 0;
+  /// Polled often, from two threads. Once it has returned true, it must keep returning true.
   std::function<bool()> stop;
-  /// Told each thing worth a line in a log, one at a time.
-  std::function<void(bool trouble, const std::string& what)> say;
+  /// Receives each log message. Calls do not overlap.
+  std::function<void(bool warning, const std::string& message)> log;
 };
 
-/// Follows a cluster into `store` until `stop` says so, then stores what it has seen. Goes on where
-/// the archive ends, or begins a new timeline and says why. Waits out whatever breaks later on.
-/// *Errors:* at the start, what waiting doesn't mend: a refused login, no such bucket, a folder
-/// that can't be written; kFailedPrecondition for an encrypted archive without `key`. At the stop,
-/// that the last segment couldn't be stored. *Thread:* the caller's, and one that stores bases.
-Result<> run_archiver(const Host& host, Store& store, const ArchiverOptions& options);
+/// Archives a cluster to `store` until `stop` returns true, and then stores the changes it has
+/// received. Resumes at the archive's end, or begins a new timeline and logs the reason. While
+/// another archiver writes to the store, this one stands by.
+/// *Errors:* at startup, errors that retrying cannot fix, such as a rejected login, a missing
+/// bucket or a read-only directory; kFailedPrecondition if the archive belongs to another cluster,
+/// or is encrypted and `key` is empty. Later errors are logged and retried. At the stop, the error
+/// that prevented storing the last segment. *Thread:* the caller's, plus one that uploads bases.
+Result<> run_archiver(const Host& host, Store& store, const ArchiverOptions& options,
+                      Monitor& monitor);
 
 }  // namespace truss::archive

@@ -8,75 +8,94 @@
 
 #include "truss/archive/head.h"
 #include "truss/archive/host.h"
+#include "truss/archive/s3.h"
 #include "truss/archive/store.h"
 
 namespace truss::archive {
 
-/// True for `s3://…`, and for a folder with a timeline in it.
+/// Returns true for an S3 address, even a mistyped one, and for a directory that holds a timeline.
 bool names_archive(FileSystem& fs, const std::string& address);
-/// A folder or `s3://BUCKET/PREFIX`. Asks nothing of it yet. *Errors:* as s3_store().
-Result<std::unique_ptr<Store>> open_store(const Host& host, const std::string& address);
+/// Returns the store for a directory or for `s3://BUCKET/PREFIX`, without accessing it.
+/// *Errors:* kInvalidArgument for an address that looks like a mistyped URL; those of s3_store().
+Result<std::unique_ptr<Store>> open_store(const Host& host, const std::string& address,
+                                          RetryPolicy retries = {});
 
-/// A base and the segments that follow it without a gap: all in between can be restored.
+/// A base and the segments that follow it without a gap. Every revision in it can be restored.
 struct Span {
   Head base;
-  Head end;  ///< the last segment, or the base again; its revision and time are at least the base's
+  Head end;  ///< The last segment, or the base if no segment reaches the base's revision.
 };
 
-/// The names in the folder of one timeline.
+/// The listing of one timeline's directory.
 struct Timeline {
+  /// Consecutive segment numbers, including `last`.
   struct Run {
     std::uint64_t first = 0;
-    std::uint64_t last = 0;  ///< included
+    std::uint64_t last = 0;
+  };
+  /// A file that no restore reads: an unfinished object or a request for a base.
+  struct Extra {
+    ObjectId id;
+    std::string name;  ///< The full name in the store.
   };
   std::uint64_t number = 0;
   std::vector<std::uint64_t> bases{};
   std::vector<Run> segments{};
-  std::vector<ObjectId> unfinished{};  ///< files of an archiver that writes now, or was killed
+  std::vector<Extra> extras{};
 };
 
-struct Damage {
+/// An object that is missing, corrupt or unreadable.
+struct Problem {
   ObjectId id;
-  std::string what;  ///< one line that names the object
+  std::string what;               ///< One line that names the object.
+  Code code = Code::kCorruption;  ///< For an unreadable object, the code of the store's error.
+
+  bool in_cold_storage() const { return code == Code::kUnavailable; }
 };
 
-/// What an archive holds, as far as names and a few heads tell. Everything is oldest first.
+/// The contents of an archive, according to its listing and a few heads. Lists are oldest first.
 struct Catalog {
   std::vector<Timeline> timelines;
   std::vector<Span> spans;
-  std::vector<Damage> damage;
+  std::vector<Problem> problems;
+  std::optional<Head> last_segment;  ///< The newest segment whose head is readable.
 
-  /// The spans that are no part of a longer one.
+  /// Returns the spans that are not part of a longer span.
   std::vector<Span> longest_spans() const;
+  /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
+  std::string alert() const;
 };
-/// Lists the store, and reads the heads of the bases and of the last segments.
-/// *Errors:* those of the store; kFailedPrecondition for a later format.
+/// Lists the store and reads the heads of the bases and of the last segments. An object that
+/// cannot be read becomes a Problem, so it blocks only the restores that need it.
+/// *Errors:* those of a store that cannot be listed or reached; kFailedPrecondition for a newer
+/// format.
 Result<Catalog> read_catalog(Store& store);
 
-/// A moment of the past; the last one if neither time nor revision is given.
+/// Selects a past state. Without a time or revision, it selects the latest state.
 struct Point {
   std::optional<Time> time{};
   std::int64_t revision = 0;
-  std::uint64_t timeline = 0;  ///< 0: any
+  std::uint64_t timeline = 0;  ///< 0 allows any timeline.
 };
-/// The spans that hold `point`, all of one timeline, the one with the newest base first.
-/// *Errors:* kOutOfRange, with what there is instead; kInvalidArgument if two timelines hold it;
-/// kCorruption if damage may hide it.
-Result<std::vector<Span>> spans_with(const Catalog& catalog, const Point& point);
 
-struct Verified {
+struct Location {
+  /// The spans that hold the point, newest base first. All belong to one timeline. For a time,
+  /// each span ends with the epoch that the time refers to.
+  std::vector<Span> spans;
+  std::vector<std::string> warnings{};  ///< Reasons why the state may not be the one at that time.
+};
+/// Finds the spans that hold `point`. *Errors:* kOutOfRange, with the nearest points that exist;
+/// kInvalidArgument if the point is ambiguous; a Problem's code if that problem may hide the point.
+Result<Location> locate(Store& store, const Catalog& catalog, const Point& point);
+
+struct VerifyResult {
   std::uint64_t objects = 0;
   std::uint64_t bytes = 0;
-  std::vector<Damage> damage;
+  std::vector<Problem> problems;
 };
-/// Reads every object, and compares its digests and its link to the one before. Needs no key.
-/// `progress` is told the bytes read. *Errors:* those of the store.
-Result<Verified> verify(Store& store, const Catalog& catalog,
-                        const std::function<void(std::uint64_t)>& progress = {});
-
-/// Removes what no restore to `horizon` or later needs; never the newest base. The base that
-/// becomes the oldest is read through first. Ends early once `stop` says so. Returns: how many
-/// objects went. *Errors:* kCorruption if that base is damaged; those of the store.
-Result<std::uint64_t> prune(Store& store, Time horizon, const std::function<bool()>& stop);
+/// Reads every object and checks its digests and its link to the previous object. Needs no key.
+/// `progress` receives the number of bytes read so far. *Errors:* those of an unreachable store.
+Result<VerifyResult> verify(Store& store, const Catalog& catalog,
+                            const std::function<void(std::uint64_t)>& progress = {});
 
 }  // namespace truss::archive

@@ -11,52 +11,81 @@
 namespace truss::archive {
 
 enum class ObjectKind : std::uint8_t {
-  kBase = 1,     ///< all of a db
-  kSegment = 2,  ///< the revisions of a few seconds
+  kBase = 1,     ///< A base backup: a full copy of the database.
+  kSegment = 2,  ///< The revisions of a few seconds.
 };
 
-/// The place of an object. A timeline is a series of segments that lacks no revision.
+/// Identifies an object in an archive. A timeline is a series of segments with no missing revision.
 struct ObjectId {
-  std::uint64_t timeline = 0;  ///< from 1
-  std::uint64_t number = 0;    ///< from 1; a base has that of the first segment to read after it
+  std::uint64_t timeline = 0;  ///< Starts at 1.
+  std::uint64_t number = 0;    ///< Starts at 1. A base has the number of the segment to read next.
   ObjectKind kind = ObjectKind::kSegment;
 
-  /// `timeline-000001/0000000042.seg`
+  /// Returns the name in the store, such as `timeline-000001/0000000042.seg`.
   std::string name() const;
   friend auto operator<=>(const ObjectId&, const ObjectId&) = default;
 };
 
-/// `timeline-000001`, and back; nullopt for a name that isn't ours.
-std::string timeline_folder(std::uint64_t timeline);
-std::optional<std::uint64_t> parse_timeline_folder(const std::string& name);
-/// \param name  inside the timeline's folder
+/// Returns the directory name of a timeline, such as `timeline-000001`.
+std::string timeline_directory(std::uint64_t timeline);
+/// The inverse of timeline_directory(). Returns nullopt for any other name.
+std::optional<std::uint64_t> parse_timeline_directory(const std::string& name);
+/// Parses a name inside a timeline's directory. Returns nullopt if it names no base or segment.
 std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::string& name);
 
-/// What an object says of itself. Never encrypted: an archiver goes on from it without the secret
-/// key.
+/// What the writer of a segment intends to do next. The values are stored.
+enum class WriterState : std::uint8_t {
+  kActive = 0,    ///< The writer will store more segments.
+  kReleased = 1,  ///< The writer has stopped, so another archiver can take over immediately.
+  kClosed = 2,    ///< The timeline ends with this segment.
+};
+
+/// The header of an object. It is never encrypted, because an archiver must be able to resume
+/// without the private key. In an encrypted archive, no field depends on the bytes of a key or
+/// value.
 struct Head {
   ObjectId id{};
-  std::string timeline_mark{};  ///< random; tells timelines of one number in two archives apart
+  std::string timeline_uid{};  ///< Random. Distinguishes timelines that have the same number.
   std::uint64_t cluster_id = 0;
-  std::int64_t revision = 0;  ///< the last one in it
-  /// Base: nothing in it is newer. Segment: all that was acknowledged before is archived by now.
+  std::int64_t revision = 0;  ///< The last revision in the object.
+  /// A base contains nothing newer than this time. For a segment, every write that was acknowledged
+  /// before this time is in the segment or in an earlier one.
   Time time{};
-  std::string key_id{};             ///< empty: not encrypted
-  std::string sealed_key{};         ///< that its blocks are encrypted with
-  std::string access{};             ///< short digest of users and roles
-  std::uint64_t changed_bytes = 0;  ///< of all revisions since the timeline began
+  std::string key_id{};      ///< Empty if the object is not encrypted.
+  std::string sealed_key{};  ///< The key of the object's blocks, encrypted to the public key.
+  std::string access{};      ///< Changes when users or roles change.
+  std::uint64_t changed_bytes = 0;  ///< The size of all revisions since the timeline began.
+  /// The archive's own clock, which retention uses. It starts at the wall time and then advances
+  /// only with the monotonic clocks of running archivers, so a clock jump does not affect it.
+  Time steady_time{};
+  /// The number of the first segment of this object's epoch, or 0 if release 0.3 wrote the object.
+  /// An epoch is a series of segments that one process wrote while its wall clock did not jump.
+  /// Wall times are comparable only within an epoch.
+  std::uint64_t epoch = 0;
+  std::string fingerprint{};  ///< An encoded Fingerprint, which identifies the cluster's history.
 
   // Segments only.
-  std::int64_t revision_before = 0;  ///< it holds (revision_before, revision]
-  std::string previous{};            ///< last digest of the segment before
-  std::string witnesses{};           ///< short digests of the last revisions, the newest last
+  std::int64_t revision_before = 0;  ///< The segment holds (revision_before, revision].
+  std::string previous{};            ///< The last digest of the previous segment.
+  std::string witnesses{};  ///< Without encryption: digests of the last revisions, oldest first.
+  std::string shapes{};     ///< With encryption: digests of those revisions' sizes and counters.
   std::uint64_t raft_term = 0;
   std::uint64_t raft_index = 0;
+  /// The time from which the epoch covers the cluster. Zero until the writer has caught up.
+  Time epoch_start{};
+  std::int64_t clock_step_ms = 0;  ///< The sum of the clock jumps that the writer has seen.
+  std::string writer{};            ///< The archiver's name, for messages.
+  std::uint64_t interval_ms = 0;   ///< The writer's --every, from which standbys derive timeouts.
+  std::string site{};              ///< A digest of the writer's host name and --endpoints.
+  WriterState writer_state = WriterState::kActive;
+  bool unfenced = false;  ///< The writer found that the store ignores conditional writes.
+  std::string alert{};    ///< Why the writer cannot continue. Empty in normal operation.
 
   // Bases only.
-  std::int64_t compact_revision = 0;  ///< 0: never
-  std::uint64_t db_bytes = 0;         ///< of the member's file
-  std::string reason{};               ///< why it was taken
+  std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
+  std::uint64_t db_bytes = 0;         ///< The size of the member's database file.
+  std::string reason{};               ///< Why the base was taken.
+  std::string origin{};  ///< The timeline UID in the database's RestoreMarker, if it has one.
 };
 
 std::string encode_head(const Head& head);

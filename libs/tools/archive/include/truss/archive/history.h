@@ -8,11 +8,11 @@
 
 namespace truss::archive {
 
-/// A put or a deletion. Views live during the call that shows it.
+/// A put or a deletion. The views are valid only during the call that receives the change.
 struct KeyChange {
-  std::uint64_t timeline = 0;  ///< 0: of a file
+  std::uint64_t timeline = 0;  ///< 0 if the change comes from a database file.
   std::int64_t revision = 0;
-  std::optional<Time> seen{};  ///< nullopt: it comes from a db, which has no times
+  std::optional<Time> seen{};  ///< nullopt for a change from a base or file, which stores no times.
   bool deleted = false;
   schema::KeyValueView kv{};
 };
@@ -20,15 +20,15 @@ using KeyChangeSink = std::function<Result<>(const KeyChange&)>;
 
 struct HistoryOptions {
   snaptool::KeyRange range{};
-  std::optional<Time> since{};  ///< only what was seen then or later
-  std::uint64_t timeline = 0;   ///< 0: all
+  std::optional<Time> since{};  ///< Selects the changes that were seen at or after this time.
+  std::uint64_t timeline = 0;   ///< 0 selects all timelines.
 };
 
-/// Shows the changes of some keys, oldest first: of each unbroken stretch what its first base
-/// holds, then every change. *Errors:* kCorruption; kFailedPrecondition without the key; those of
-/// `sink`.
+/// Passes the changes of a key range to `sink`, oldest first. For each gapless part of the archive,
+/// these are the records in its first base and then every change in its segments.
+/// *Errors:* kCorruption; kFailedPrecondition if the private key is missing; those of `sink`.
 Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink);
-/// The same for what a db holds since its last compaction.
+/// Passes the changes that a database has kept since its last compaction to `sink`, oldest first.
 Result<> history(snaptool::DbFile& file, const snaptool::KeyRange& range,
                  const KeyChangeSink& sink);
 

@@ -8,18 +8,19 @@
 
 namespace truss::archive {
 
-/// What the machine gives. Disk and clock are borrowed. *Thread:* any.
+/// The services that this library takes from its environment. `files` and `clock` are borrowed.
+/// *Thread:* any.
 struct Host {
   FileSystem& files;
   Clock& clock;
-  std::function<void(Duration)> wait;  ///< returns that much later
-  /// The value of an environment variable, "" if it isn't set.
+  std::function<void(Duration)> wait;  ///< Sleeps for the given duration.
+  /// Returns the value of an environment variable, or "" if the variable is not set.
   std::function<std::string(const std::string& name)> variable;
-  std::string scratch;  ///< a folder with room for a copy of the db
+  std::string scratch;  ///< A directory with enough free space for a copy of the database.
 
-  /// A path in `scratch` that nobody can guess.
+  /// Returns an unpredictable path in `scratch`.
   std::string scratch_path() const;
-  /// An empty file there that has no name, so that not even kill -9 leaves it behind.
+  /// Creates an empty, unlinked file in `scratch`, which does not outlive even a SIGKILL.
   Result<std::unique_ptr<File>> scratch_file() const;
 };
 

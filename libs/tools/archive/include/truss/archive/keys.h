@@ -8,20 +8,22 @@
 
 namespace truss::archive {
 
-/// An X25519 key. The public half writes an archive; only the secret half reads it.
+/// An X25519 key pair. Writing an archive needs the public key, and reading needs the private key.
 struct Key {
-  std::string public_half{};  ///< empty: no encryption
-  std::string secret_half{};  ///< empty if not known
+  std::string public_key{};   ///< Empty means no encryption.
+  std::string private_key{};  ///< Empty if only the public key is known.
 
-  /// 8 bytes by which objects name the key; empty without encryption.
+  /// Returns the 8 bytes by which objects refer to this key, or "" without encryption.
   std::string id() const;
 };
 using Keys = std::vector<Key>;
 
-/// Makes a key: the secret half in `path` (0600), the public one in `path`.pub.
-/// *Errors:* kAlreadyExists if either is there; I/O. *Durability:* both are on disk.
+/// Generates a key pair. Writes the private key to `path` (mode 0600) and the public key to
+/// `path`.pub. *Errors:* kAlreadyExists if either file exists; I/O errors.
+/// *Durability:* both files are on disk when the function returns.
 Result<Key> make_key_files(FileSystem& fs, const std::string& path);
-/// Reads either file. *Errors:* kInvalidArgument if it holds no key, or a mistyped one; I/O.
+/// Reads a public or private key file.
+/// *Errors:* kInvalidArgument if the file holds no key or the checksum is wrong; I/O errors.
 Result<Key> read_key_file(FileSystem& fs, const std::string& path);
 
 }  // namespace truss::archive

@@ -12,50 +12,51 @@
 
 namespace truss::archive {
 
-/// An archive, open for reading, as it was when it was listed.
+/// An archive that is open for reading. The catalog shows it as it was when it was listed.
 struct Archive {
   Host host;
   std::unique_ptr<Store> store;
   Catalog catalog;
   Keys keys;
-  /// Told what the user must know although the work goes on, such as a damaged base that was passed
-  /// over.
+  /// Receives problems that do not stop the operation, such as a corrupt base that was skipped.
   std::function<void(const std::string&)> warn;
 };
 
-/// The state that was taken from an archive.
-struct Moment {
+/// Describes the state that a restore selected.
+struct RestoredState {
   std::uint64_t timeline = 0;
   std::int64_t revision = 0;
-  Time seen{};            ///< by when the cluster had reached it
-  std::string members{};  ///< `NAME=PEER_URL,…` of then
+  Time seen{};             ///< The cluster had reached the revision by this time.
+  std::string members{};   ///< The cluster's members at that time, as `NAME=PEER_URL,…`.
+  std::uint64_t keys = 0;  ///< The number of live keys.
 };
 
 struct RestoreOptions {
   Point point{};
-  /// A directory for each. `snapshot` is left aside; `bump_revision` is the first one's.
+  /// One entry per data directory. `snapshot` is ignored, and only the first `bump_revision` is
+  /// used.
   std::vector<snaptool::RestoreOptions> members{};
-  /// Go on at the archived revision, with the history before it. Otherwise, unless `bump_revision`
-  /// says how far, at the second next billion above all that the archive has seen, without history.
+  /// If true, the cluster continues at the archived revision and keeps its history. Otherwise it
+  /// starts without history, at the revision that `bump_revision` or revision_beyond() gives.
   bool keep_revisions = false;
-  bool dry_run = false;  ///< read the segments, make nothing
+  bool dry_run = false;  ///< Read the base and the segments, but create nothing.
 };
 
 struct Restored {
-  Moment moment;
+  RestoredState moment;
   std::vector<snaptool::Restored> members;
 };
 
-/// Makes data directories with the state of a moment. The ids of members and cluster depend on that
-/// state, so members that were restored to different moments refuse each other. Memory grows with
-/// the keys that changed since the base, and those with a lease.
-/// *Errors:* those of spans_with() and snaptool::restore(); kCorruption naming the object;
-/// kFailedPrecondition without its key. *Durability:* each directory is there whole, or not at all.
+/// Creates data directories with a past state. The member and cluster IDs depend on that state, so
+/// members that were restored to different states reject each other. Memory use grows with the
+/// number of keys.
+/// *Errors:* those of locate() and snaptool::restore(); kCorruption, naming the object;
+/// kFailedPrecondition if the private key is missing. *Durability:* each directory appears
+/// atomically.
 Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
                          const RestoreOptions& options, const snaptool::Progress& progress = {});
 
-/// The keys of a moment as a db in the scratch folder, which goes when it is closed.
-/// *Errors:* as restore().
+/// Builds the database of a past state in an unlinked scratch file. *Errors:* those of restore().
 Result<snaptool::DbFile> open_db(const Archive& archive, const Point& point,
                                  const snaptool::Progress& progress = {});
 

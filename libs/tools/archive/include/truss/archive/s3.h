@@ -2,7 +2,10 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,43 +14,64 @@
 
 namespace truss::archive {
 
+struct ByteRange {
+  std::uint64_t offset = 0;
+  std::uint64_t size = 0;
+};
+
 struct HttpRequest {
   std::string method = "GET";
   std::string url{};
-  std::vector<std::string> headers{};  ///< `Name: value`
+  std::vector<std::string> headers{};  ///< Each has the form `Name: value`.
   ByteView body{};
-  std::uint64_t max_answer_bytes = 4 << 20;
-  std::chrono::seconds patience{20};  ///< with a server that neither takes nor sends a byte
-  bool direct = false;                ///< past any proxy that the environment names
-  std::string ca_file{};              ///< empty: the system's authorities
-  /// With a region the request is signed for S3 by these keys (Signature Version 4).
-  std::string region{};
-  std::string access_key{};
-  std::string secret_key{};
+  std::uint64_t max_response_bytes = 4 << 20;
+  /// The range that `headers` request. If the server ignores it and sends the whole object, the
+  /// transport may discard the other bytes; see HttpResponse::body_offset.
+  std::optional<ByteRange> range{};
+  std::chrono::seconds idle_timeout{20};  ///< The longest time without a byte in either direction.
+  bool direct = false;                    ///< Bypass any proxy that the environment configures.
+  std::string ca_file{};                  ///< Empty selects the system's CA certificates.
 };
 
-struct HttpAnswer {
+struct HttpResponse {
   long status = 0;
   std::string body{};
-  std::string etag{};
+  std::map<std::string, std::string> headers{};  ///< Names are in lower case.
+  std::uint64_t body_offset = 0;  ///< The number of leading bytes that were discarded.
+
+  /// Returns the value of a header, or "" if the response lacks it.
+  std::string header(const std::string& name) const {
+    const auto found = headers.find(name);
+    return found == headers.end() ? "" : found->second;
+  }
 };
 
-/// *Thread:* any.
+/// An HTTP transport. *Thread:* any.
 class Http {
  public:
   virtual ~Http() = default;
-  /// One try. *Errors:* kDeadlineExceeded without a whole answer; kPermissionDenied for a
-  /// certificate that isn't trusted; kInvalidArgument for a bad URL.
-  virtual Result<HttpAnswer> send(const HttpRequest& request) = 0;
+  /// Sends a request once. *Errors:* kDeadlineExceeded if no complete response arrives;
+  /// kPermissionDenied for an untrusted certificate; kInvalidArgument for a malformed URL.
+  virtual Result<HttpResponse> send(const HttpRequest& request) = 0;
 };
 
-/// By libcurl, which is loaded now. *Errors:* kNotFound if it isn't installed.
+/// Loads libcurl and returns a transport that uses it. *Errors:* kNotFound if it is not installed.
 Result<std::unique_ptr<Http>> curl_http();
 
-/// The store at `s3://BUCKET/PREFIX`. End point, region and credentials are those that the AWS
-/// tools would take from the host's variables and files. A request is tried five times. *Errors:*
-/// kInvalidArgument.
+/// How an S3 request is retried after throttling, a server error or a broken connection. Every
+/// request gets five attempts. The functions are optional and may be called from any thread.
+struct RetryPolicy {
+  /// Further attempts are made for this long, provided that the server has responded at least once.
+  Duration keep_trying_for{};
+  std::function<bool()> stop{};                    ///< Returning true cancels the retries.
+  std::function<void(const std::string&)> warn{};  ///< Reports that a request is being retried.
+  std::function<std::uint64_t()> random{};         ///< The source of jitter.
+};
+
+/// Returns the store at `s3://BUCKET/PREFIX`. The endpoint, region, addressing style and
+/// credentials come from the same variables and files as in the AWS tools. The SNAPCTL_S3_*
+/// variables select server-side encryption. *Errors:* kInvalidArgument.
 Result<std::unique_ptr<Store>> s3_store(const Host& host, std::unique_ptr<Http> http,
-                                        const std::string& address);
+                                        const std::string& address, RetryPolicy retries = {});
 
 }  // namespace truss::archive

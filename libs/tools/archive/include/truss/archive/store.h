@@ -9,49 +9,59 @@
 #include "truss/common/error.h"
 #include "truss/common/file_system.h"
 
-/// Continuous backups: docs/backups.md, and docs/archive-format.md for the bytes.
+/// Continuous backups. See docs/guides/continuous-backup.md and docs/internals/backup-format.md.
 namespace truss::archive {
 
-/// An object on its way into a store. Dropped before commit(), it leaves nothing. *Thread:* one.
+/// An object that is being written. Destroying it before commit() leaves nothing in the store.
+/// *Thread:* one.
 class Upload {
  public:
   virtual ~Upload() = default;
   virtual Result<> append(ByteView bytes) = 0;
-  /// Gives the object its name. *Errors:* kAlreadyExists; after any other it may be there or not.
-  /// *Durability:* it is stored when this returns.
+  /// Publishes the object under its name. *Errors:* kAlreadyExists. After any other error, the
+  /// object may or may not exist. *Durability:* the object is stored when this returns.
   virtual Result<> commit() = 0;
 };
 
-/// Where an archive lies: objects named `FOLDER/NAME`, which appear whole and are never replaced.
-/// *Errors:* kDeadlineExceeded if the store doesn't answer. *Thread:* any.
+/// The storage of an archive. Objects are named `DIRECTORY/NAME`, appear atomically and never
+/// change. *Errors:* kDeadlineExceeded if the store is unreachable or overloaded. *Thread:* any.
 class Store {
  public:
   using NameSink = std::function<void(const std::string& name)>;
 
   virtual ~Store() = default;
-  /// As the user named it.
+  /// Returns the address as the user gave it.
   virtual const std::string& address() const = 0;
-  /// Each request takes a trip over the network.
+  /// Returns whether each request costs a network round trip.
   virtual bool remote() const = 0;
-  /// Shows the names directly in `folder`, ascending; "" is the top. An absent folder is empty.
-  virtual Result<> list(const std::string& folder, const NameSink& sink) = 0;
-  /// Up to `size` > 0 bytes from `offset`; fewer only at the end. *Errors:* kNotFound.
+  /// Passes the names directly in `directory` to `sink`, usually in ascending order. "" is the top
+  /// level. A directory that does not exist is treated as empty.
+  virtual Result<> list(const std::string& directory, const NameSink& sink) = 0;
+  /// Reads `size` > 0 bytes at `offset`, or fewer at the end of the object.
+  /// *Errors:* kNotFound; kUnavailable if the object is in cold storage.
   virtual Result<std::string> read(const std::string& name, std::uint64_t offset,
                                    std::uint64_t size) = 0;
-  /// *Errors:* kAlreadyExists, here or from commit().
+  /// *Errors:* kAlreadyExists, here or from commit(); kUnavailable if another process has locked
+  /// the object's unfinished file.
   virtual Result<std::unique_ptr<Upload>> create(const std::string& name) = 0;
-  /// Absent is fine.
+  /// Deletes an object. Succeeds if the object does not exist.
   virtual Result<> remove(const std::string& name) = 0;
+  /// Tests whether create() is atomic between processes, which fencing relies on.
+  /// \param name, bytes  an existing object and its content, which the test may store again
+  virtual Result<bool> test_exclusive_create(const std::string& name, ByteView bytes) = 0;
 };
 
-/// Behind the name of a file that is still being written.
-inline constexpr ByteView kUnfinishedEnding = ".part";
+/// The suffix of a file that is still being written.
+inline constexpr ByteView kUnfinishedSuffix = ".part";
 
-/// A folder, made with its first object. `fs` is borrowed.
-std::unique_ptr<Store> folder_store(FileSystem& fs, std::string path);
+/// An object named after the newest base, with this suffix, asks the archiver for another base.
+inline constexpr ByteView kRequestSuffix = ".request";
 
-/// Stores a whole object. May be repeated: the same bytes under that name count as success.
-/// *Errors:* kAlreadyExists if it is there with other bytes; those of the store.
+/// Returns the store in a directory, which is created with the first object. `fs` is borrowed.
+std::unique_ptr<Store> directory_store(FileSystem& fs, std::string path);
+
+/// Stores an object. The call is idempotent: it succeeds if the object exists with the same bytes.
+/// *Errors:* kAlreadyExists if the object exists with other bytes; the store's errors.
 Result<> put_object(Store& store, const std::string& name, ByteView bytes);
 
 }  // namespace truss::archive

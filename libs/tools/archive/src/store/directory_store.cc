@@ -7,10 +7,10 @@ namespace truss::archive {
 namespace {
 
 std::string unfinished_path(const std::string& path) {
-  return path + std::string(kUnfinishedEnding);
+  return path + std::string(kUnfinishedSuffix);
 }
 
-/// Holds the lock of its unfinished file, so no other writer gets to the same name.
+/// Writes NAME.part and renames it. The lock on that file keeps other writers away from NAME.
 class FileUpload final : public Upload {
  public:
   FileUpload(FileSystem& fs, std::string path, std::unique_ptr<File> file)
@@ -23,13 +23,14 @@ class FileUpload final : public Upload {
 
   Result<> begin() {
     if (!exists(fs_, path_)) return file_->truncate(0);
-    TRUSS_TRY(fs_.sync_dir(parent_path(path_)));  // whoever named it may have failed at this
-    return fail(Code::kAlreadyExists, path_ + " is there already");
+    TRUSS_TRY(
+        fs_.sync_dir(parent_path(path_)));  // The process that renamed it may not have synced.
+    return fail(Code::kAlreadyExists, path_ + " already exists");
   }
   Result<> append(ByteView bytes) override {
     TRUSS_TRY(file_->pwrite(bytes, size_));
     const std::uint64_t offset = std::exchange(size_, size_ + bytes.size());
-    return file_->begin_write_back(offset, bytes.size());  // a member's log may share the disk
+    return file_->begin_write_back(offset, bytes.size());  // A member's WAL may share the disk.
   }
   Result<> commit() override {
     TRUSS_TRY(file_->sync());
@@ -46,15 +47,15 @@ class FileUpload final : public Upload {
   bool named_ = false;
 };
 
-class FolderStore final : public Store {
+class DirectoryStore final : public Store {
  public:
-  FolderStore(FileSystem& fs, std::string path) : fs_(fs), path_(std::move(path)) {}
+  DirectoryStore(FileSystem& fs, std::string path) : fs_(fs), path_(std::move(path)) {}
 
   const std::string& address() const override { return path_; }
   bool remote() const override { return false; }
 
-  Result<> list(const std::string& folder, const NameSink& sink) override {
-    const auto names = fs_.list(folder.empty() ? path_ : join_path(path_, folder));
+  Result<> list(const std::string& directory, const NameSink& sink) override {
+    const auto names = fs_.list(directory.empty() ? path_ : join_path(path_, directory));
     if (!names && names.error().code == Code::kNotFound) return {};
     if (!names) return Unexpected(names.error());
     for (const std::string& name : *names) sink(name);
@@ -75,7 +76,7 @@ class FolderStore final : public Store {
     const std::string path = join_path(path_, name);
     TRUSS_TRY(make_durably(parent_path(path)));
     TRUSS_ASSIGN(auto file, fs_.open(unfinished_path(path), {.write = true, .create = true}));
-    // A file system without locks is taken as it is: one archiver needs none.
+    // A file system without locks is accepted, because a single archiver needs none.
     const auto locked = file->try_lock(LockKind::kFlock, true);
     if (!locked && locked.error().code == Code::kUnavailable) return Unexpected(locked.error());
     auto upload = std::make_unique<FileUpload>(fs_, path, std::move(file));
@@ -87,16 +88,25 @@ class FolderStore final : public Store {
     const std::string path = join_path(path_, name);
     auto removed = fs_.remove(path);
     if (!removed && removed.error().code != Code::kNotFound) return removed;
-    (void)fs_.remove(parent_path(path));  // succeeds with its last object
+    (void)fs_.remove(parent_path(path));  // This succeeds only if the directory is now empty.
     return {};
   }
 
+  Result<bool> test_exclusive_create(const std::string& name, ByteView) override {
+    const std::string path = join_path(path_, name);
+    TRUSS_ASSIGN(const auto first, fs_.open(path, {.write = true}));
+    TRUSS_ASSIGN(const auto second, fs_.open(path, {.write = true}));
+    const auto locked = first->try_lock(LockKind::kFlock, true);
+    if (!locked) return locked.error().code == Code::kUnavailable;
+    return !second->try_lock(LockKind::kFlock, true).has_value();
+  }
+
  private:
-  Result<> make_durably(const std::string& folder) {
-    const std::string parent = parent_path(folder);
-    if (parent == folder || exists(fs_, folder)) return {};
+  Result<> make_durably(const std::string& directory) {
+    const std::string parent = parent_path(directory);
+    if (parent == directory || exists(fs_, directory)) return {};
     TRUSS_TRY(make_durably(parent));
-    TRUSS_TRY(make_dirs(fs_, folder));
+    TRUSS_TRY(make_dirs(fs_, directory));
     return fs_.sync_dir(parent);
   }
 
@@ -106,8 +116,8 @@ class FolderStore final : public Store {
 
 }  // namespace
 
-std::unique_ptr<Store> folder_store(FileSystem& fs, std::string path) {
-  return std::make_unique<FolderStore>(fs, std::move(path));
+std::unique_ptr<Store> directory_store(FileSystem& fs, std::string path) {
+  return std::make_unique<DirectoryStore>(fs, std::move(path));
 }
 
 }  // namespace truss::archive

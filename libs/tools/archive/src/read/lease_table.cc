@@ -1,4 +1,4 @@
-#include "read/lease_book.h"
+#include "read/lease_table.h"
 
 #include <absl/container/flat_hash_set.h>
 
@@ -6,24 +6,24 @@
 
 namespace truss::archive {
 
-void LeaseBook::note(const schema::LeaseRecord& lease) {
+void LeaseTable::note(const schema::LeaseRecord& lease) {
   Lease& known = leases_[lease.id];
   known.listed = true;
   if (lease.ttl > 0) known.ttl = lease.ttl;
 }
 
-void LeaseBook::note_none() {
-  listed_anew_ = true;
+void LeaseTable::note_none() {
+  relisted_ = true;
   for (auto& entry : leases_) entry.second.listed = false;
 }
 
-void LeaseBook::add_of_base(const schema::LeaseRecord& lease) {
+void LeaseTable::add_from_base(const schema::LeaseRecord& lease) {
   Lease& known = leases_[lease.id];
-  if (!known.listed.has_value()) known.listed = !listed_anew_;
+  if (!known.listed.has_value()) known.listed = !relisted_;
   if (known.ttl == 0) known.ttl = lease.ttl;
 }
 
-void LeaseBook::track(const Event& event) {
+void LeaseTable::track(const Event& event) {
   if (event.kv.lease != 0) {
     lease_of_key_[map_key(event.kv.key)] = event.kv.lease;
   } else if (!lease_of_key_.empty()) {
@@ -31,7 +31,7 @@ void LeaseBook::track(const Event& event) {
   }
 }
 
-LeaseBook::Bucket LeaseBook::bucket(std::int64_t min_ttl) const {
+LeaseTable::Bucket LeaseTable::bucket(std::int64_t min_ttl) const {
   absl::flat_hash_set<std::int64_t> with_keys;
   for (const auto& entry : lease_of_key_) with_keys.insert(entry.second);
   Bucket out;

@@ -1,0 +1,118 @@
+#include "archive_monitor.h"
+
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cstring>
+
+#include "truss/net/server.h"
+#include "truss/tool/json_writer.h"
+
+namespace truss::snapctl {
+namespace {
+
+net::ServerOptions metrics_server_options() {
+  net::ServerOptions options;
+  options.max_connections = 64;
+  options.max_http_header_bytes = 16 << 10;
+  options.max_buffered_request_bytes = 64 << 10;
+  options.handshake_timeout = options.http_header_timeout = options.write_timeout =
+      std::chrono::seconds(10);
+  options.http_read_timeout = std::chrono::minutes(2);
+  return options;
+}
+
+std::string health_json(const std::string& problem) {
+  std::string out;
+  tool::JsonWriter json(out);
+  json.begin_object();
+  json.field("health", problem.empty() ? std::string("true") : std::string("false"))
+      .field("reason", problem);
+  json.end_object();
+  return out + "\n";
+}
+
+/// Sends one datagram without blocking. Returns false if it was not sent.
+bool send_to_systemd(const std::string& path, const std::string& message) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if (path.size() < 2 || path.size() >= sizeof address.sun_path) return false;
+  std::memcpy(address.sun_path, path.data(), path.size());
+  if (path[0] == '@') address.sun_path[0] = '\0';  // The name is in the abstract namespace.
+  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return false;
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
+  const auto sent = ::sendto(fd, message.data(), message.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
+                             reinterpret_cast<const sockaddr*>(&address), size);
+  ::close(fd);
+  return sent >= 0;
+}
+
+std::int64_t number_or_zero(const std::string& text) {
+  std::int64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+}  // namespace
+
+MetricsServer::MetricsServer(Clock& clock, const archive::Monitor& monitor)
+    : logger_(make_json_logger(LogLevel::kError, {"stderr"})),
+      server_(std::make_unique<net::Server>(metrics_server_options(), clock, *logger_)) {
+  const auto metrics = [&monitor](const net::HttpRequest&, net::HttpReply reply) {
+    reply.send(200, {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}},
+               monitor.metrics_text());
+  };
+  const auto health = [&monitor](const net::HttpRequest&, net::HttpReply reply) {
+    const std::string problem = monitor.health_problem();
+    reply.send(problem.empty() ? 200 : 503, {{"Content-Type", "application/json"}},
+               health_json(problem));
+  };
+  server_->add_http({"/metrics", metrics, 1024});
+  server_->add_http({"/health", health, 1024});
+}
+
+MetricsServer::~MetricsServer() = default;
+
+Result<std::string> MetricsServer::listen(const std::string& address) {
+  TRUSS_ASSIGN(std::string bound, server_->listen({address, net::Protocols::kHttpOnly}));
+  server_->start();
+  return bound;
+}
+
+SystemdNotifier::SystemdNotifier(const archive::Host& host, const archive::Monitor& monitor)
+    : host_(host), monitor_(monitor) {
+  if (!host.variable("NOTIFY_SOCKET").empty()) thread_ = Thread("systemd", [this] { run(); });
+}
+
+SystemdNotifier::~SystemdNotifier() {
+  stopping_ = true;
+  thread_.join();
+}
+
+void SystemdNotifier::run() {
+  constexpr Duration kStep = std::chrono::milliseconds(100);
+  const std::string socket = host_.variable("NOTIFY_SOCKET");
+  const std::int64_t pid = number_or_zero(host_.variable("WATCHDOG_PID"));
+  const std::int64_t timeout_us =
+      pid == 0 || pid == ::getpid() ? number_or_zero(host_.variable("WATCHDOG_USEC")) : 0;
+  const Duration interval = std::chrono::microseconds(
+      timeout_us > 0 ? std::min<std::int64_t>(timeout_us / 4, 1'000'000) : 1'000'000);
+  bool ready = false;
+  std::string reported;
+  for (MonoTime next = host_.clock.now(); !stopping_; host_.wait(kStep)) {
+    if (host_.clock.now() < next) continue;
+    next = host_.clock.now() + interval;
+    ready = ready || send_to_systemd(socket, "READY=1");
+    if (timeout_us > 0 && monitor_.making_progress()) send_to_systemd(socket, "WATCHDOG=1");
+    const std::string problem = monitor_.health_problem();
+    const std::string status =
+        "STATUS=" + (problem.empty() ? "the backup is current" : tool::printable(problem));
+    if (status != reported && send_to_systemd(socket, status)) reported = status;
+  }
+}
+
+}  // namespace truss::snapctl

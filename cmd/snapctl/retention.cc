@@ -1,0 +1,98 @@
+// The commands prune and base, which let an operator manage an archive's contents.
+#include <ostream>
+
+#include "archive_options.h"
+#include "truss/tool/exit_code.h"
+#include "truss/tool/report.h"
+
+namespace truss::snapctl {
+namespace {
+
+struct RetentionArguments {
+  std::string address;
+  archive::PruneOptions prune;
+  bool dry_run = false;
+  Duration timeout = std::chrono::hours(1);
+};
+
+Result<tool::Record> run_prune(const Session& session, const RetentionArguments& args,
+                               tool::Console& console) {
+  TRUSS_ASSIGN(const archive::Archive opened,
+               ArchiveOptions().open(session, args.address, console));
+  archive::PruneOptions options = args.prune;
+  options.now = archive::time_now(session.clock);
+  const archive::PrunePlan plan = archive::plan_prune(opened.catalog, options);
+  if (!args.dry_run) TRUSS_TRY(archive::prune(*opened.store, plan, [] { return false; }));
+  tool::Record record;
+  record.add("expired bases", "bases", std::uint64_t{plan.bases.size()})
+      .add("expired segments", "segments", std::uint64_t{plan.segments.size()})
+      .add("deleted", "deleted", !args.dry_run);
+  if (opened.catalog.spans.empty()) return record;
+  const archive::Head oldest = plan.oldest_kept.value_or(opened.catalog.spans.front().base);
+  record.add("oldest remaining base", "oldestBase", oldest.id.name())
+      .add("restorable from", "firstTime", archive::time_text(oldest.time))
+      .add("restorable from revision", "firstRevision", oldest.revision);
+  return record;
+}
+
+Result<tool::Record> run_base(const Session& session, const RetentionArguments& args,
+                              tool::Console& console) {
+  TRUSS_ASSIGN(const archive::Archive opened,
+               ArchiveOptions().open(session, args.address, console));
+  TRUSS_ASSIGN(const archive::Head base,
+               archive::request_base(opened.host, *opened.store, args.timeout));
+  tool::Record record;
+  record.add("base", "base", base.id.name())
+      .add("revision", "revision", base.revision)
+      .add("time", "time", archive::time_text(base.time));
+  return record;
+}
+
+int print_record(const Session& session, const Result<tool::Record>& record,
+                 tool::Console& console) {
+  if (!record) return report(console, record.error());
+  console.out << record->render(session.format());
+  return tool::kFine;
+}
+
+}  // namespace
+
+Holder add_retention_commands(tool::Command& root, Session& session) {
+  auto args = std::make_shared<RetentionArguments>();
+  tool::Command& prune = root.command("prune", "delete the expired objects of a backup archive");
+  prune
+      .describe(
+          "Deletes the bases and segments that no restore within the retention period needs. The "
+          "archiver does the same after each base. This command can run while an archiver is "
+          "writing, and needs no key. Ages are counted back from the archive's end, and include "
+          "only "
+          "time in which an archiver was running, so a wrong clock cannot delete recent history.")
+      .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder);
+  add_retention(prune, &args->prune.retention);
+  prune
+      .flag("--trust-clock",
+            "measure ages by this machine's clock and the objects' timestamps; if either is wrong, "
+            "recent history is deleted",
+            &args->prune.trust_clock)
+      .flag("--dry-run", "show what has expired, but delete nothing", &args->dry_run)
+      .example("See what a retention period of two days would delete:",
+               "snapctl prune /mnt/backup/etcd --keep 2d --dry-run")
+      .run([&session, args](tool::Console& c) {
+        return print_record(session, run_prune(session, *args, c), c);
+      });
+  tool::Command& base = root.command("base", "make the running archiver take a base backup now");
+  base.describe(
+          "Stores a request in the archive, and waits until the archiver has stored a new base. "
+          "The "
+          "command needs write access to the archive, but no key and no access to the cluster.")
+      .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder);
+  add_period(base, "--timeout", "fail if no new base has been stored after this long",
+             &args->timeout, "1h");
+  base.example("Take a base before an upgrade:", "snapctl base /mnt/backup/etcd")
+      .run([&session, args](tool::Console& c) {
+        return print_record(session, run_base(session, *args, c), c);
+      });
+  return args;
+}
+
+}  // namespace truss::snapctl

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "truss/archive/head.h"
+
+namespace truss::archive {
+
+/// The state of a running archiver, for its metrics, health endpoint and watchdog. All ages come
+/// from the monotonic clock, so a jump of the wall clock cannot hide a stall. *Thread:* any.
+class Monitor {
+ public:
+  struct Counters {
+    std::uint64_t segments = 0;
+    std::uint64_t bases = 0;
+    std::uint64_t pruned_objects = 0;
+    std::uint64_t timelines = 0;
+    std::uint64_t destination_changes = 0;
+    std::uint64_t clock_jumps = 0;
+    std::uint64_t warnings = 0;
+  };
+
+  /// `clock` is borrowed. \param every, base_every  the archiver's intervals
+  Monitor(const Clock& clock, Duration every, Duration base_every);
+
+  /// Records the archive's last segment, which this archiver or another one stored.
+  /// \param complete_at  when the segment last covered the cluster; nullopt if that is unknown
+  void on_segment(const Head& head, std::optional<MonoTime> complete_at);
+  /// Records the age of the current timeline's newest base; nullopt if the timeline has none.
+  void on_base(std::optional<Duration> age);
+  /// Records work that stores no segment yet, such as the download of the first snapshot.
+  void on_progress();
+  void on_warning(const std::string& message);
+  void set_writer(bool writer);
+  void count(std::uint64_t Counters::*counter, std::uint64_t amount = 1);
+
+  /// Returns why the backup is not current, or "" if it is. A standby reports on the writer's work.
+  std::string health_problem() const;
+  /// Returns whether the archive has advanced recently, even if it has not caught up yet.
+  bool making_progress() const;
+  /// Returns the metrics in the Prometheus text format.
+  std::string metrics_text() const;
+
+ private:
+  std::string health_problem_locked() const;
+  Duration stall_limit() const;
+
+  const Clock& clock_;
+  const Duration base_every_;
+  const MonoTime started_;
+  mutable std::mutex mutex_;  ///< Guards the members below.
+  Duration every_;            ///< The interval of the archiver that writes.
+  Counters counters_;
+  MonoTime progress_at_;
+  std::optional<MonoTime> complete_at_;
+  std::optional<MonoTime> base_at_;
+  Head end_;
+  bool writer_ = false;
+  std::string last_warning_;
+};
+
+}  // namespace truss::archive

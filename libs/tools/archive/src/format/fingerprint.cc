@@ -1,0 +1,130 @@
+#include "format/fingerprint.h"
+
+#include "format/crypto.h"
+#include "format/records.h"
+
+namespace truss::archive {
+namespace {
+
+constexpr std::size_t kMaxWindowBytes = 1024 * kShortDigestBytes;
+constexpr std::size_t kMaxUidBytes = 64;
+
+std::string varints(std::initializer_list<std::int64_t> numbers) {
+  std::string bytes;
+  for (const std::int64_t number : numbers)
+    PbWriter(bytes).put_varint(1, static_cast<std::uint64_t>(number));
+  return bytes;
+}
+
+std::string shape_of_put(const schema::KeyValueView& kv) {
+  return varints({std::ssize(kv.key) + std::ssize(kv.value), kv.create_revision, kv.mod_revision,
+                  kv.version, kv.lease});
+}
+
+void write_window(std::string& out, std::uint32_t field, const DigestWindow& window) {
+  std::string bytes;
+  PbWriter writer(bytes);
+  writer.field_varint(1, static_cast<std::uint64_t>(window.from));
+  writer.field_varint(2, static_cast<std::uint64_t>(window.to));
+  writer.field_bytes(3, window.digests);
+  PbWriter(out).field_bytes(field, bytes);
+}
+
+bool read_window(ByteView bytes, DigestWindow& window) {
+  FieldReader in(bytes);
+  while (in.next()) {
+    if (in.field() == 1) window.from = in.int64();
+    if (in.field() == 2) window.to = in.int64();
+    if (in.field() == 3) window.digests = in.bytes();
+  }
+  return in.ok() && window.from >= 0 && window.to >= 0 &&
+         window.digests.size() <= kMaxWindowBytes && window.digests.size() % kShortDigestBytes == 0;
+}
+
+}  // namespace
+
+std::string revision_digest(ByteView records, Detail detail) {
+  if (detail == Detail::kContent) return short_digest({}, records);
+  std::string shape;
+  for (FieldReader in(records); in.next();) {
+    const bool put = static_cast<Tag>(in.field()) == Tag::kPut;
+    const ByteView bytes = in.bytes();
+    shape += put ? shape_of_put(schema::decode_key_value(bytes).value_or(schema::KeyValueView{}))
+                 : varints({std::ssize(bytes)});
+  }
+  return short_digest({}, shape);
+}
+
+std::string put_digest(const schema::KeyValueView& kv, Detail detail) {
+  const std::string shape = shape_of_put(kv);
+  if (detail == Detail::kShape) return short_digest({}, shape);
+  return sha256({shape, varints({std::ssize(kv.key)}), kv.key, kv.value})
+      .substr(0, kShortDigestBytes);
+}
+
+std::string key_digest(const schema::KeyValueView& kv, Detail detail) {
+  const std::string shape = varints({kv.create_revision, std::ssize(kv.key)});
+  return short_digest({}, detail == Detail::kShape ? shape : shape + std::string(kv.key));
+}
+
+std::size_t DigestWindow::size() const { return digests.size() / kShortDigestBytes; }
+
+bool DigestWindow::contains(ByteView digest) const {
+  for (std::size_t at = 0; at < digests.size(); at += kShortDigestBytes) {
+    if (digests.compare(at, kShortDigestBytes, digest) == 0) return true;
+  }
+  return false;
+}
+
+void DigestWindow::add(std::int64_t revision, ByteView digest, std::size_t capacity) {
+  if (revision < from || contains(digest)) return;
+  if (size() < capacity) {
+    digests += digest;
+    to = revision;
+  } else if (revision == to && to > 0) {
+    --to;  // The window lacks an item of this revision, so it no longer covers the revision.
+  }
+}
+
+std::string encode_fingerprint(const Fingerprint& fingerprint) {
+  std::string bytes;
+  write_window(bytes, 1, fingerprint.oldest_keys);
+  write_window(bytes, 2, fingerprint.oldest_puts);
+  write_window(bytes, 3, fingerprint.newest_puts);
+  return bytes;
+}
+
+Result<Fingerprint> decode_fingerprint(ByteView bytes) {
+  Fingerprint out;
+  bool valid = true;
+  FieldReader in(bytes);
+  while (valid && in.next()) {
+    if (in.field() == 1) valid = read_window(in.bytes(), out.oldest_keys);
+    if (in.field() == 2) valid = read_window(in.bytes(), out.oldest_puts);
+    if (in.field() == 3) valid = read_window(in.bytes(), out.newest_puts);
+  }
+  if (valid && in.ok()) return out;
+  return fail(Code::kCorruption, "the cluster fingerprint cannot be decoded");
+}
+
+std::string encode_restore_marker(const RestoreMarker& marker) {
+  std::string bytes;
+  PbWriter out(bytes);
+  out.put_bytes(1, marker.timeline_uid);
+  out.put_varint(2, static_cast<std::uint64_t>(marker.steady_time.time_since_epoch().count()));
+  return bytes;
+}
+
+std::optional<RestoreMarker> decode_restore_marker(ByteView bytes) {
+  RestoreMarker out{};
+  FieldReader in(bytes);
+  while (in.next()) {
+    if (in.field() == 1) out.timeline_uid = in.bytes();
+    if (in.field() == 2) out.steady_time = Time(Time::duration(in.int64()));
+  }
+  const bool valid = in.ok() && !out.timeline_uid.empty() &&
+                     out.timeline_uid.size() <= kMaxUidBytes && out.steady_time >= Time();
+  return valid ? std::optional(out) : std::nullopt;
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,218 @@
+#include <algorithm>
+
+#include "format/object.h"
+#include "read/problems.h"
+#include "truss/archive/catalog.h"
+
+// Finds the bases and segments that lead to a past state. All lists of spans are newest first.
+namespace truss::archive {
+namespace {
+
+bool is_before(const Head& head, const Point& point) {
+  return point.time ? head.time < *point.time : head.revision < point.revision;
+}
+bool is_after(const Head& head, const Point& point) {
+  return point.time ? head.time > *point.time : head.revision > point.revision;
+}
+bool in_timeline(const ObjectId& id, const Point& point) {
+  return point.timeline == 0 || id.timeline == point.timeline;
+}
+
+std::string point_text(const Point& point) {
+  return point.time ? time_text(*point.time) : "revision " + std::to_string(point.revision);
+}
+std::string state_text(const Head& head) {
+  return "revision " + std::to_string(head.revision) + " at " + time_text(head.time);
+}
+
+Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, const Point& point) {
+  const auto before = std::find_if(spans.begin(), spans.end(),
+                                   [&](const Span& span) { return is_before(span.end, point); });
+  const auto after = std::find_if(spans.rbegin(), spans.rend(),
+                                  [&](const Span& span) { return is_after(span.base, point); });
+  std::string text = "the archive does not hold " + point_text(point);
+  if (before != spans.end()) text += "; the last state before it is " + state_text(before->end);
+  if (after != spans.rend()) text += "; the first state after it is " + state_text(after->base);
+  for (const Problem& problem : catalog.problems) {
+    const bool between = (before == spans.end() || problem.id > before->end.id) &&
+                         (after == spans.rend() || problem.id < after->base.id);
+    if (between) return fail(problem.code, problem.what + "; " + text);
+  }
+  return fail(Code::kOutOfRange, text);
+}
+
+Unexpected in_two_timelines(const Head& older, const Head& newer, const Point& point) {
+  return fail(Code::kInvalidArgument, "timelines " + std::to_string(older.id.timeline) + " and " +
+                                          std::to_string(newer.id.timeline) + " both hold " +
+                                          point_text(point) + "; choose one with --timeline N");
+}
+
+/// Fails if a problem hides newer states, so that an older state is never presented as the latest.
+Result<Location> locate_end(const Catalog& catalog, std::vector<Span> spans, const Point& point) {
+  const Head end = spans.front().end;
+  for (const Problem& problem : catalog.problems) {
+    if (problem.id < end.id || !in_timeline(problem.id, point)) continue;
+    return fail(problem.code, problem.what + "; the last state before it is " + state_text(end));
+  }
+  Location found;
+  // Release 0.3 did not fence writers, so an older timeline may have outlived a newer one.
+  for (const Span& span : spans) {
+    if (end.epoch != 0 || span.end.id.timeline == end.id.timeline || span.end.time <= end.time)
+      continue;
+    const std::string number = std::to_string(span.end.id.timeline);
+    found.warnings = {"two archivers have forked this archive: timeline " + number +
+                      " ends later, with " + state_text(span.end) + "; select it with --timeline " +
+                      number};
+  }
+  std::erase_if(spans, [&](const Span& span) { return span.end.id != end.id; });
+  found.spans = std::move(spans);
+  return found;
+}
+
+Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>& spans,
+                                 const Point& point) {
+  std::vector<Span> holding = spans;
+  std::erase_if(holding, [&](const Span& span) {
+    return is_after(span.base, point) || is_before(span.end, point);
+  });
+  if (holding.empty()) return not_held(catalog, spans, point);
+  if (holding.front().base.id.timeline == holding.back().base.id.timeline) return Location{holding};
+  return in_two_timelines(holding.back().base, holding.front().base, point);
+}
+
+/// The part of a span that one epoch covers: the wall times [start, last.time].
+struct Epoch {
+  Time start;
+  Head last;
+  ObjectId span_end;
+  std::optional<Time>
+      resumed;  ///< The nearest start of a later epoch that is after the requested time.
+};
+
+/// Finds a time among the epochs, because wall times are ordered only within an epoch.
+class TimeLocator {
+ public:
+  TimeLocator(Store& store, const Catalog& catalog, const std::vector<Span>& spans,
+              const Point& point)
+      : store_(store), catalog_(catalog), spans_(spans), point_(point), time_(*point.time) {}
+
+  Result<Location> run() {
+    for (const Span& span : catalog_.longest_spans()) {
+      if (in_timeline(span.base.id, point_)) TRUSS_TRY(visit_epochs(span));
+    }
+    if (holding_.size() > 1) return ambiguous();
+    if (holding_.size() == 1) return select(holding_.front(), {});
+    if (unreadable_) return Unexpected(*unreadable_);
+    if (!preceding_ || !preceding_->resumed) return not_held(catalog_, spans_, point_);
+    const Time gap_start = preceding_->last.time, gap_end = *preceding_->resumed;
+    // If the clock had been set back before the gap, the gap may be its return to the right time.
+    // The states before the gap can then be later than the requested time.
+    const Time::duration set_back(-preceding_->last.clock_step_ms);
+    if (set_back >= std::chrono::seconds(1) && gap_end - gap_start > set_back / 2) {
+      return fail(Code::kOutOfRange,
+                  "the archive has no reliable state for " + time_text(time_) +
+                      ", because the archiver's clock had been set back by " + age_text(set_back) +
+                      "; find the revision with `snapctl history` and use --revision");
+    }
+    return select(
+        *preceding_,
+        {"the archive has a gap from " + time_text(gap_start) + " to " + time_text(gap_end) +
+         ", because no archiver was running or its clock jumped; this is the last state before "
+         "the gap by the archiver's clock, and --revision selects other states"});
+  }
+
+ private:
+  /// Each head names the first segment of its epoch, so the epochs form a list from newest to
+  /// oldest.
+  Result<> visit_epochs(const Span& span) {
+    std::optional<Time> resumed;
+    for (Head last = span.end;;) {
+      const bool oldest = last.epoch <= std::max(span.base.epoch, span.base.id.number);
+      const bool has_base = last.epoch == 0 || last.epoch == span.base.epoch;
+      const Time start = has_base ? span.base.time : last.epoch_start;
+      if (start != Time()) visit({start, last, span.end.id, resumed});
+      if (start > time_) resumed = start;
+      if (oldest) return {};
+      auto previous = read_head(store_, {last.id.timeline, last.epoch - 1});
+      if (!previous && !concerns_one_object(previous.error())) return Unexpected(previous.error());
+      if (!previous) {
+        unreadable_ = previous.error();
+        return {};
+      }
+      last = *std::move(previous);
+      if (last.epoch == span.base.epoch) last.time = std::max(last.time, span.base.time);
+    }
+  }
+
+  void visit(const Epoch& epoch) {
+    if (epoch.start > time_) return;
+    if (time_ <= epoch.last.time) {
+      holding_.push_back(epoch);
+    } else if (!preceding_ || preceding_->last.time < epoch.last.time) {
+      preceding_ = epoch;
+    }
+  }
+
+  Unexpected ambiguous() const {
+    const auto [older, newer] =
+        std::ranges::minmax(holding_, {}, [](const Epoch& e) { return e.last.id; });
+    if (older.last.id.timeline != newer.last.id.timeline)
+      return in_two_timelines(older.last, newer.last, point_);
+    return fail(
+        Code::kInvalidArgument,
+        time_text(time_) +
+            " occurs twice in the archive, because the archiver's clock was "
+            "set back: once up to revision " +
+            std::to_string(older.last.revision) +
+            " and once after it; find the revision with `snapctl history` and use --revision");
+  }
+
+  Result<Location> select(const Epoch& epoch, std::vector<std::string> warnings) const {
+    Location found{{}, std::move(warnings)};
+    for (const Span& span : spans_) {
+      const Head& base = span.base;
+      const bool same_clock = epoch.last.epoch == 0 || base.epoch == epoch.last.epoch;
+      const bool earlier = same_clock ? base.time <= time_ : base.epoch < epoch.last.epoch;
+      if (span.end.id == epoch.span_end && base.id <= epoch.last.id && earlier)
+        found.spans.push_back({base, epoch.last});
+    }
+    if (found.spans.empty()) return not_held(catalog_, spans_, point_);
+    const Time::duration step(epoch.last.clock_step_ms);
+    if (std::chrono::abs(step) >= std::chrono::seconds(1) &&
+        time_ - epoch.start < std::chrono::hours(24)) {
+      found.warnings.push_back("the archiver's clock had jumped " +
+                               age_text(std::chrono::abs(step)) +
+                               (step.count() > 0 ? " forward" : " back") +
+                               " before this time; if that jump was a mistake, use --revision");
+    }
+    return found;
+  }
+
+  Store& store_;
+  const Catalog& catalog_;
+  const std::vector<Span>& spans_;
+  const Point& point_;
+  const Time time_;
+  std::vector<Epoch> holding_;
+  std::optional<Epoch> preceding_;  ///< The epoch that ends closest before the time.
+  std::optional<Error> unreadable_;
+};
+
+}  // namespace
+
+Result<Location> locate(Store& store, const Catalog& catalog, const Point& point) {
+  std::vector<Span> spans(catalog.spans.rbegin(), catalog.spans.rend());
+  std::erase_if(spans, [&](const Span& span) { return !in_timeline(span.base.id, point); });
+  if (spans.empty() && !catalog.problems.empty())
+    return fail(catalog.problems.front().code, catalog.problems.front().what);
+  if (spans.empty()) {
+    return fail(Code::kOutOfRange,
+                (point.timeline == 0 ? "the archive" : timeline_directory(point.timeline)) +
+                    " has no base, so nothing can be restored from it");
+  }
+  if (point.time) return TimeLocator(store, catalog, spans, point).run();
+  if (point.revision != 0) return locate_revision(catalog, spans, point);
+  return locate_end(catalog, std::move(spans), point);
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,113 @@
+#include "read/restore_plan.h"
+
+#include "read/segment_cache.h"
+
+namespace truss::archive {
+namespace {
+
+class PlanBuilder final : public SegmentVisitor {
+ public:
+  PlanBuilder(RestorePlan& plan, std::int64_t compact_at) : plan_(plan), compact_at_(compact_at) {}
+
+  Result<> run(const Point& point) {
+    const Head& base = plan_.span.base;
+    TRUSS_ASSIGN(const Replayed reached,
+                 replay(plan_.segments, plan_.archive.keys, plan_.span, point, *this));
+    plan_.moment = {base.id.timeline, reached.revision, reached.seen, members_};
+    for (const ClusterHash& hash : hashes_) {
+      const bool in_reach = base.revision <= hash.revision && hash.revision <= reached.revision;
+      if (in_reach && hash.compact_revision >= base.compact_revision) plan_.hash = hash;
+    }
+    if (!reached.time_warning.empty()) plan_.archive.warn(reached.time_warning);
+    if (access_changed_)
+      plan_.archive.warn("users or roles changed after the base of " + time_text(base.time) +
+                         "; they are restored as they were in that base");
+    return {};
+  }
+
+  void on_segment(const Head& head) override {
+    access_changed_ = head.access != plan_.span.base.access;
+  }
+
+  Result<> on_event(const Event& event) override {
+    if (event.revision.main <= compact_at_)
+      plan_.last_change[map_key(event.kv.key)] = event.revision;
+    if (event.kv.lease != 0) plan_.leases.note_named(event.kv.lease);
+    plan_.key_growth += event.deleted ? -1 : event.kv.version == 1 ? 1 : 0;
+    plan_.changed_bytes += event.kv.key.size() + event.kv.value.size();
+    return {};
+  }
+
+  Result<> on_note(Tag tag, FieldReader& record) override {
+    if (tag == Tag::kMembers) members_ = record.bytes();
+    if (tag == Tag::kHash) {
+      TRUSS_ASSIGN(hashes_.emplace_back(), decode_cluster_hash(record.bytes()));
+    }
+    if (tag == Tag::kLease) {
+      TRUSS_ASSIGN(const schema::LeaseRecord lease, schema::decode_lease(record.bytes()));
+      plan_.leases.note(lease);
+    }
+    if (tag == Tag::kLeaseGone) plan_.leases.note_gone(record.int64());
+    if (tag == Tag::kNoLeases) plan_.leases.note_none();
+    if (tag == Tag::kLease || tag == Tag::kLeaseGone || tag == Tag::kNoLeases) ++plan_.lease_notes;
+    return {};
+  }
+
+ private:
+  RestorePlan& plan_;
+  const std::int64_t compact_at_;
+  std::string members_;
+  std::vector<ClusterHash> hashes_;
+  bool access_changed_ = false;
+};
+
+}  // namespace
+
+void warn_of_catalog(const Archive& archive, const Location& location, const Point& point) {
+  for (const std::string& warning : location.warnings) archive.warn(warning);
+  for (const Problem& problem : archive.catalog.problems) {
+    if (!problem.in_cold_storage())
+      archive.warn(problem.what + "; this operation does not need it");
+  }
+  if (point.time || point.revision != 0 || point.timeline != 0) return;
+  if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
+  const Head& end = location.spans.front().end;
+  const std::uint64_t newest = archive.catalog.timelines.back().number;
+  if (newest != end.id.timeline) {
+    archive.warn(timeline_directory(newest) +
+                 " has no base, so the latest restorable state is from " + time_text(end.time));
+  } else if (end.writer_state == WriterState::kClosed) {
+    archive.warn(
+        "the timeline was closed and no new one has begun, so the latest restorable state is "
+        "from " +
+        time_text(end.time));
+  }
+}
+
+Result<> with_restore_plan(const Archive& archive, const Span& span, const Point& point,
+                           std::int64_t compact_at,
+                           const std::function<Result<>(RestorePlan&)>& use) {
+  SegmentCache segments(archive.host, *archive.store, span, SegmentCache::Reading::kRepeatedly);
+  RestorePlan plan{archive, span, segments};
+  TRUSS_TRY(PlanBuilder(plan, compact_at).run(point));
+  return use(plan);
+}
+
+Result<> with_restore_plan(const Archive& archive, const Point& point, std::int64_t compact_at,
+                           const std::function<Result<>(RestorePlan&)>& use) {
+  TRUSS_ASSIGN(const Location location, locate(*archive.store, archive.catalog, point));
+  warn_of_catalog(archive, location, point);
+  const std::vector<Span>& spans = location.spans;
+  for (auto span = spans.begin();;) {
+    bool segments_intact = false;
+    auto used = with_restore_plan(archive, *span, point, compact_at, [&](RestorePlan& plan) {
+      segments_intact = true;
+      return use(plan);
+    });
+    if (used || !segments_intact || used.error().code != Code::kCorruption || ++span == spans.end())
+      return used;
+    archive.warn(used.error().message + "; using the previous base instead");
+  }
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,84 @@
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+
+#include "format/crypto.h"
+#include "store/s3_bucket.h"
+#include "truss/common/base64.h"
+
+namespace truss::archive {
+namespace {
+
+const char* const kSseHeader = "x-amz-server-side-encryption";
+
+Result<> read_customer_key(const Host& host, const std::string& path, S3Config& config) {
+  constexpr std::size_t kAes256KeyBytes = 32;
+  TRUSS_ASSIGN(std::string key, read_file(host.files, path, 4096));
+  if (key.size() != kAes256KeyBytes) key = base64_decode(key).value_or("");
+  if (key.size() != kAes256KeyBytes) {
+    return fail(Code::kInvalidArgument,
+                "SNAPCTL_S3_SSE_C_KEY_FILE: " + path + " must hold 32 bytes, raw or in base64");
+  }
+  const std::string prefix = std::string(kSseHeader) + "-customer-";
+  config.content_headers = {prefix + "algorithm: AES256", prefix + "key: " + base64_encode(key),
+                            prefix + "key-MD5: " + base64_encode(md5(key))};
+  config.create_headers = config.content_headers;
+  return {};
+}
+
+Result<> read_encryption(const Host& host, S3Config& config) {
+  const std::string kms_key = host.variable("SNAPCTL_S3_SSE_KMS_KEY_ID");
+  const std::string key_file = host.variable("SNAPCTL_S3_SSE_C_KEY_FILE");
+  std::string method = host.variable("SNAPCTL_S3_SSE");
+  if (method.empty() && !kms_key.empty()) method = "aws:kms";
+  if (method.empty())
+    return key_file.empty() ? Result<>() : read_customer_key(host, key_file, config);
+  const auto invalid = [](const std::string& why) {
+    return fail(Code::kInvalidArgument, "server-side encryption: " + why);
+  };
+  if (!key_file.empty()) return invalid("SNAPCTL_S3_SSE_C_KEY_FILE excludes every other method");
+  if (method != "AES256" && method != "aws:kms" && method != "aws:kms:dsse")
+    return invalid("unknown method \"" + method + "\"; use AES256, aws:kms or aws:kms:dsse");
+  config.create_headers = {kSseHeader + (": " + method)};
+  if (kms_key.empty()) return {};
+  if (method == "AES256") return invalid("a KMS key requires the method aws:kms or aws:kms:dsse");
+  if (!std::all_of(kms_key.begin(), kms_key.end(), absl::ascii_isgraph))
+    return invalid("the KMS key ID contains whitespace or control characters");
+  config.create_headers.push_back(kSseHeader + ("-aws-kms-key-id: " + kms_key));
+  return {};
+}
+
+}  // namespace
+
+Result<S3Config> S3Config::read(const Host& host, std::string bucket) {
+  TRUSS_ASSIGN(const AwsSettings settings, AwsSettings::read(host));
+  S3Config config{std::move(bucket), settings.endpoint("S3"), settings.region(),
+                  settings.ca_file()};
+  const std::string& server = config.endpoint;
+  if (server.empty() && !settings.of_profile("services").empty()) {
+    return fail(
+        Code::kInvalidArgument,
+        "the AWS profile setting `services` is not supported; set AWS_ENDPOINT_URL instead");
+  }
+  if (!server.empty() && !server.starts_with("http://") && !server.starts_with("https://")) {
+    return fail(Code::kInvalidArgument,
+                "invalid S3 endpoint \"" + server + "\"; expected https://HOST or http://HOST");
+  }
+  const std::string style = settings.get("SNAPCTL_S3_ADDRESSING_STYLE", "addressing_style");
+  if (!style.empty() && style != "auto" && style != "path" && style != "virtual") {
+    return fail(Code::kInvalidArgument,
+                "invalid S3 addressing style \"" + style + "\"; expected auto, path or virtual");
+  }
+  // The wildcard certificate of AWS does not cover a bucket name that contains dots.
+  const bool automatic = server.empty() && config.bucket.find('.') == std::string::npos;
+  config.virtual_host = style == "virtual" || (style != "path" && automatic);
+  TRUSS_TRY(read_encryption(host, config));
+  return config;
+}
+
+std::string S3Config::url(const std::string& in_region) const {
+  std::string server = endpoint.empty() ? "https://s3." + amazon_domain(in_region) : endpoint;
+  return virtual_host ? server.insert(server.find("://") + 3, bucket + ".") : server + "/" + bucket;
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,116 @@
+#include "write/appender.h"
+
+#include "format/object.h"
+#include "write/schedule.h"
+
+namespace truss::archive {
+namespace {
+
+bool same_segment(const Head& a, const Head& b) {
+  return a.timeline_uid == b.timeline_uid && a.revision == b.revision && a.previous == b.previous &&
+         a.writer == b.writer && a.time == b.time;
+}
+
+}  // namespace
+
+std::string unfenced_warning(const Store& store) {
+  return store.address() +
+         (store.remote() ? " does not honor conditional writes (If-None-Match)"
+                         : " does not support file locks") +
+         ", so writers cannot be fenced; run only one archiver for this archive";
+}
+
+void Appender::reset(std::optional<Tip> tip) {
+  tip_ = std::move(tip);
+  set_writer(false);
+}
+
+void Appender::set_writer(bool writer) {
+  is_writer_ = writer;
+  context_.monitor.set_writer(writer);
+}
+
+Result<> Appender::append(Tip next, ByteView bytes, const std::function<void()>& on_retry) {
+  const std::string name = next.head.id.name();
+  const MonoTime start = context_.now();
+  for (bool retried = false;; retried = true) {
+    const auto stored =
+        check_tip().and_then([&] { return put_object(context_.store, name, bytes); });
+    if (stored && retried) context_.log("the store accepts segments again");
+    if (stored) break;
+    const Error& error = stored.error();
+    if (error.code == Code::kAlreadyExists || context_.options.stop() ||
+        (!has_stored_ && needs_operator(error))) {
+      set_writer(false);
+      return stored;
+    }
+    context_.warn(error.message + "; retrying");
+    if (on_retry) on_retry();
+    // A frozen archiver can hold the lock of the unfinished file. Without the file, its rename
+    // fails.
+    if (error.code == Code::kUnavailable &&
+        context_.now() - start > silence_timeout(context_.options.every))
+      (void)context_.store.remove(name + std::string(kUnfinishedSuffix));
+    if (retried && tip_) pruner_.after_failed_write(tip_->head, error);
+    context_.pause_before_retry();
+  }
+  tip_ = std::move(next);
+  has_stored_ = true;
+  set_writer(true);
+  context_.monitor.count(&Monitor::Counters::segments);
+  if (const auto tested = test_store(name, bytes); !tested)
+    context_.warn("failed to test the store for conditional writes: " + tested.error().message);
+  return {};
+}
+
+Result<> Appender::append_marker(std::uint64_t number, WriterState state,
+                                 const std::string& alert) {
+  Head head = tip_->head;
+  head.id.number = number;
+  head.revision_before = head.revision;
+  head.previous = tip_->digest;
+  head.writer = context_.options.name;
+  head.interval_ms =
+      static_cast<std::uint64_t>(context_.options.every / std::chrono::milliseconds(1));
+  head.writer_state = state;
+  head.alert = alert;
+  ObjectEncoder
+      encoder;  // The marker has no blocks, so it needs no key and keeps the tip's key ID.
+  TRUSS_ASSIGN(std::string bytes, encoder.begin(head, {}));
+  bytes += encoder.end();
+  return append({head, encoder.digest(), tip_->witnesses}, bytes);
+}
+
+Result<> Appender::confirm_writer() {
+  if (!is_writer_) return {};
+  const auto unchanged = check_tip();
+  if (!unchanged && unchanged.error().code != Code::kAlreadyExists) return unchanged;
+  const auto next =
+      context_.store.read(ObjectId{tip_->head.id.timeline, tip_->head.id.number + 1}.name(), 0, 1);
+  if (!next && next.error().code != Code::kNotFound) return Unexpected(next.error());
+  set_writer(unchanged && !next);
+  return {};
+}
+
+Result<> Appender::check_tip() {
+  if (!tip_ || tip_->digest.empty()) return {};
+  const auto found = read_head(context_.store, tip_->head.id);
+  if (found && same_segment(*found, tip_->head)) return {};
+  if (!found && found.error().code != Code::kCorruption) return Unexpected(found.error());
+  const std::string what = found ? tip_->head.id.name() + " was replaced" : found.error().message;
+  context_.monitor.count(&Monitor::Counters::destination_changes);
+  context_.warn("the destination has changed (" + what +
+                "); check that the right volume or bucket is in place");
+  return fail(Code::kAlreadyExists, what);
+}
+
+Result<> Appender::test_store(const std::string& name, ByteView bytes) {
+  if (tested_) return {};
+  TRUSS_ASSIGN(const bool exclusive, context_.store.test_exclusive_create(name, bytes));
+  tested_ = true;
+  unfenced_ = !exclusive;
+  if (unfenced_) context_.warn(unfenced_warning(context_.store));
+  return {};
+}
+
+}  // namespace truss::archive

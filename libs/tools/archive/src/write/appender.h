@@ -1,0 +1,65 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "write/pruner.h"
+
+namespace truss::archive {
+
+/// A stored segment from which a timeline can be continued.
+struct Tip {
+  Head head;
+  std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
+  /// The content digests of the last revisions. Only the process that wrote the segment has them.
+  std::string witnesses{};
+};
+
+/// Stores segments, and fences writers by doing so.
+///
+/// Invariant: segment N + 1 is created only if it does not exist and segment N is the one that it
+/// continues. A new timeline begins only after a closing segment has taken the old timeline's next
+/// name. So of several archivers only one can extend the archive, however long the others pause.
+/// *Thread:* the archiver's.
+class Appender {
+ public:
+  Appender(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}
+
+  /// Sets the archive's end as it was read from the store; nullopt if the archive is empty.
+  void reset(std::optional<Tip> tip);
+  const std::optional<Tip>& tip() const { return tip_; }
+  /// Returns whether this archiver stored tip(), and has not lost the archive since.
+  bool is_writer() const { return is_writer_; }
+  /// Returns whether this process has ever stored a segment, which shows that its settings work.
+  bool has_stored() const { return has_stored_; }
+  /// Returns whether the store was found to ignore conditional writes.
+  bool unfenced() const { return unfenced_; }
+
+  /// Stores `bytes`, the encoding of `next`, and retries until that succeeds. Calls `on_retry`
+  /// after each failed attempt. *Errors:* kAlreadyExists if another archiver was first or the
+  /// destination has changed; the store's error at a stop, or at startup if retrying cannot fix it.
+  /// After any error, is_writer() is false.
+  Result<> append(Tip next, ByteView bytes, const std::function<void()>& on_retry = {});
+  /// Appends a segment without records. \param number  the segment's number in tip()'s timeline
+  Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
+  /// Gives up the writer role if the archive no longer ends with tip(). *Errors:* the store's.
+  Result<> confirm_writer();
+
+ private:
+  Result<> check_tip();
+  Result<> test_store(const std::string& name, ByteView bytes);
+  void set_writer(bool writer);
+
+  Context& context_;
+  Pruner& pruner_;
+  std::optional<Tip> tip_;
+  bool is_writer_ = false;
+  bool has_stored_ = false;
+  bool tested_ = false;
+  bool unfenced_ = false;
+};
+
+/// The warning for a store that ignores conditional writes.
+std::string unfenced_warning(const Store& store);
+
+}  // namespace truss::archive

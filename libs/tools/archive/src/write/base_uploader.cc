@@ -1,0 +1,136 @@
+#include "write/base_uploader.h"
+
+#include "truss/tool/report.h"
+#include "write/base.h"
+#include "write/lineage.h"
+
+namespace truss::archive {
+namespace {
+
+constexpr std::uint64_t kTicksPerPresenceCheck = 24;
+constexpr std::uint64_t kTicksPerRequestCheck = 3;
+constexpr Duration kLongestBackoff = std::chrono::minutes(10);
+
+/// Beyond this many bytes of changes, a new base saves enough restore time to justify its space.
+std::uint64_t most_changed_bytes(const Head& base) {
+  return std::max<std::uint64_t>(8 * base.db_bytes, 1 << 30);
+}
+
+}  // namespace
+
+void BaseUploader::cancel() {
+  canceled_ = true;
+  thread_.join();
+  canceled_ = false;
+}
+
+void BaseUploader::reset(std::optional<Head> newest) {
+  cancel();
+  missing_reason_ = "the timeline had no base";
+  backoff_ = {};
+  not_before_ = {};
+  set_newest(std::move(newest));
+}
+
+void BaseUploader::set_newest(std::optional<Head> base) {
+  newest_ = std::move(base);
+  constexpr Time::duration kLongestAge = std::chrono::hours(24 * 3650);
+  context_.monitor.on_base(
+      newest_ ? std::optional<Duration>(std::clamp(context_.steady_now() - newest_->steady_time,
+                                                   Time::duration(0), kLongestAge))
+              : std::nullopt);
+}
+
+std::string BaseUploader::reason_for_base(const Head& end) {
+  if (busy_ || context_.now() < not_before_) return "";
+  if (++ticks_ % kTicksPerPresenceCheck == 0) check_newest_present();
+  if (!newest_) return missing_reason_;
+  if (newest_->access != end.access) return "users or roles changed";
+  // The wall clock also counts the time in which no archiver ran.
+  const auto age = std::max(context_.steady_now() - newest_->steady_time,
+                            time_now(context_.host.clock) - newest_->time);
+  if (age >= std::chrono::ceil<Time::duration>(context_.options.base_every))
+    return "the previous base was " + age_text(age) + " old";
+  const std::uint64_t changed = end.changed_bytes - newest_->changed_bytes;
+  if (changed > most_changed_bytes(*newest_))
+    return tool::human_bytes(changed) + " were written since the previous base";
+  return ticks_ % kTicksPerRequestCheck == 0 && is_requested() ? "an operator requested it" : "";
+}
+
+/// A lifecycle rule or an operator may have deleted the base, or moved it to cold storage.
+void BaseUploader::check_newest_present() {
+  if (!newest_) return;
+  const auto head = read_head(context_.store, newest_->id);
+  if (head || (head.error().code != Code::kCorruption && head.error().code != Code::kUnavailable))
+    return;
+  missing_reason_ = head.error().message;
+  context_.warn(missing_reason_);
+  set_newest(std::nullopt);
+}
+
+bool BaseUploader::is_requested() const {
+  return context_.store.read(newest_->id.name() + std::string(kRequestSuffix), 0, 1).has_value();
+}
+
+void BaseUploader::failed(const Error& error) {
+  backoff_ = std::min(std::max(2 * backoff_, context_.options.every), kLongestBackoff);
+  not_before_ = context_.now() + backoff_;
+  context_.warn("failed to take a base: " + error.message + "; retrying");
+}
+
+void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head) {
+  thread_.join();
+  snapshot_ = std::move(snapshot);
+  busy_ = true;
+  thread_ = Thread("base", [this, base = std::move(head)]() mutable {
+    const auto stored = store_with_retries(base);
+    snapshot_.reset();
+    if (stored) {
+      backoff_ = {};
+      pruner_.run(base);
+    } else if (!canceled()) {
+      failed(stored.error());
+    }
+    busy_ = false;
+  });
+}
+
+/// Keeps a base out of a destination that was replaced during the upload.
+Result<> BaseUploader::check_timeline_present(const Head& base) const {
+  TRUSS_ASSIGN(const Head first, read_head(context_.store, {base.id.timeline, base.id.number}));
+  if (first.timeline_uid == base.timeline_uid) return {};
+  return fail(Code::kCorruption, context_.store.address() + " now holds a different archive");
+}
+
+Result<> BaseUploader::store_with_retries(Head& head) {
+  const ArchiverOptions& options = context_.options;
+  head.key_id = options.key.id();
+  TRUSS_ASSIGN(const Fingerprint fingerprint,
+               fingerprint_of(snapshot_->db(), head.revision, detail_of(head)));
+  head.fingerprint = encode_fingerprint(fingerprint);
+  for (Duration pause = options.every;; pause = std::min(2 * pause, kLongestBackoff)) {
+    const auto size = store_base(
+        context_.store, snapshot_->db(), head, options.key, [&] { return canceled(); },
+        [&] { return check_timeline_present(head); });
+    // An earlier attempt may have succeeded although its response was lost.
+    const bool present = !size && size.error().code == Code::kAlreadyExists;
+    if (present) TRUSS_TRY(check_object(context_.store, head.id));
+    if (size || present) {
+      // Reading the head back catches a server that acknowledges an upload without storing it.
+      const auto stored = read_head(context_.store, head.id);
+      if (!stored && stored.error().code == Code::kCorruption) return Unexpected(stored.error());
+      set_newest(head);
+      context_.monitor.count(&Monitor::Counters::bases);
+      context_.log("stored " + head.id.name() + " at revision " + std::to_string(head.revision) +
+                   (size ? ", " + tool::human_bytes(*size) : ""));
+      return {};
+    }
+    if (size.error().code == Code::kCorruption || canceled()) return Unexpected(size.error());
+    context_.warn(size.error().message + "; retrying");
+    pruner_.after_failed_write(head, size.error());
+    for (const MonoTime until = context_.now() + pause; context_.now() < until && !canceled();)
+      context_.pause(std::chrono::milliseconds(50));
+  }
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "truss/common/executor.h"
+#include "write/pruner.h"
+#include "write/snapshot.h"
+
+namespace truss::archive {
+
+/// Decides when a base is due, and uploads it on its own thread so that segments do not wait.
+/// Prunes the archive after each base. *Thread:* the archiver's.
+class BaseUploader {
+ public:
+  BaseUploader(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}
+  ~BaseUploader() { cancel(); }
+
+  /// Cancels any upload, and sets the base that leads to the archive's end, if there is one.
+  void reset(std::optional<Head> newest);
+  /// Returns why a base should be taken after the segment `end`, or "" if none is due.
+  std::string reason_for_base(const Head& end);
+  /// Starts the upload of a base.
+  void upload(std::unique_ptr<Snapshot> snapshot, Head head);
+  /// Reports a failed attempt. Each failure doubles the delay, because snapshots load the cluster.
+  void failed(const Error& error);
+
+ private:
+  void cancel();
+  bool canceled() const { return canceled_ || context_.options.stop(); }
+  Result<> store_with_retries(Head& head);
+  Result<> check_timeline_present(const Head& base) const;
+  void check_newest_present();
+  bool is_requested() const;
+  void set_newest(std::optional<Head> base);
+
+  Context& context_;
+  Pruner& pruner_;
+  std::string missing_reason_;
+  std::uint64_t ticks_ = 0;
+  std::atomic<bool> busy_{false};
+  std::atomic<bool> canceled_{false};
+  // While busy_ is true, only the upload thread uses these members.
+  std::unique_ptr<Snapshot> snapshot_;
+  std::optional<Head> newest_;
+  Duration backoff_{};
+  MonoTime not_before_;
+  Thread thread_;
+};
+
+}  // namespace truss::archive

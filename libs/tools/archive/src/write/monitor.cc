@@ -1,0 +1,117 @@
+#include "truss/archive/monitor.h"
+
+#include "write/schedule.h"
+
+namespace truss::archive {
+namespace {
+
+std::string age_of(Duration age) { return age_text(std::chrono::floor<Time::duration>(age)); }
+double in_seconds(std::chrono::duration<double> time) { return time.count(); }
+
+}  // namespace
+
+Monitor::Monitor(const Clock& clock, Duration every, Duration base_every)
+    : clock_(clock),
+      base_every_(base_every),
+      started_(clock.now()),
+      every_(every),
+      progress_at_(started_) {}
+
+void Monitor::on_segment(const Head& head, std::optional<MonoTime> complete_at) {
+  const std::lock_guard lock(mutex_);
+  end_ = head;
+  if (head.interval_ms != 0) every_ = writer_interval(head);
+  if (!head.alert.empty()) return;
+  progress_at_ = clock_.now();
+  if (complete_at) complete_at_ = complete_at;
+}
+
+void Monitor::on_base(std::optional<Duration> age) {
+  const std::lock_guard lock(mutex_);
+  base_at_ = age ? std::optional(clock_.now() - *age) : std::nullopt;
+}
+
+void Monitor::on_progress() {
+  const std::lock_guard lock(mutex_);
+  progress_at_ = clock_.now();
+}
+
+void Monitor::on_warning(const std::string& message) {
+  const std::lock_guard lock(mutex_);
+  ++counters_.warnings;
+  last_warning_ = message;
+}
+
+void Monitor::set_writer(bool writer) {
+  const std::lock_guard lock(mutex_);
+  writer_ = writer;
+}
+
+void Monitor::count(std::uint64_t Counters::*counter, std::uint64_t amount) {
+  const std::lock_guard lock(mutex_);
+  counters_.*counter += amount;
+}
+
+Duration Monitor::stall_limit() const { return silence_timeout(every_); }
+
+std::string Monitor::health_problem_locked() const {
+  const MonoTime now = clock_.now();
+  if (!end_.alert.empty()) return "the cluster no longer continues the archived history";
+  if (!complete_at_) return "nothing has been archived since this process started";
+  if (now - *complete_at_ > stall_limit())
+    return "the archive's end is " + age_of(now - *complete_at_) + " old";
+  if (!writer_) return "";
+  if (!base_at_) return "the current timeline has no base yet";
+  if (now - *base_at_ > 2 * base_every_ + std::chrono::minutes(1))
+    return "the newest base is " + age_of(now - *base_at_) + " old";
+  return "";
+}
+
+std::string Monitor::health_problem() const {
+  const std::lock_guard lock(mutex_);
+  const std::string problem = health_problem_locked();
+  return problem.empty() || last_warning_.empty() ? problem
+                                                  : problem + "; last warning: " + last_warning_;
+}
+
+bool Monitor::making_progress() const {
+  const std::lock_guard lock(mutex_);
+  return clock_.now() - progress_at_ <= stall_limit();
+}
+
+std::string Monitor::metrics_text() const {
+  const std::lock_guard lock(mutex_);
+  std::string text;
+  const auto add = [&](const std::string& suffix, const std::string& help, auto value) {
+    const std::string name = "truss_archiver_" + suffix;
+    text += "# HELP " + name + " " + help + "\n# TYPE " + name +
+            (suffix.ends_with("_total") ? " counter\n" : " gauge\n") + name + " " +
+            std::to_string(value) + "\n";
+  };
+  const MonoTime now = clock_.now();
+  add("healthy", "1 if /health reports that the backup is current.",
+      health_problem_locked().empty() ? 1 : 0);
+  add("is_writer", "1 if this archiver writes the archive, 0 if it stands by.", writer_ ? 1 : 0);
+  add("lag_seconds",
+      "Time since the archive last covered the cluster, or since this process started.",
+      in_seconds(now - complete_at_.value_or(started_)));
+  add("revision", "The last revision in the archive.", end_.revision);
+  add("timeline", "The number of the archive's current timeline.", end_.id.timeline);
+  if (writer_ && base_at_)
+    add("base_age_seconds", "The age of the newest base.", in_seconds(now - *base_at_));
+  add("store_unfenced",
+      "1 if the store ignores conditional writes, so that only one archiver may run.",
+      end_.unfenced ? 1 : 0);
+  add("segments_total", "Segments that this archiver has stored.", counters_.segments);
+  add("bases_total", "Bases that this archiver has stored.", counters_.bases);
+  add("pruned_objects_total", "Expired objects that this archiver has deleted.",
+      counters_.pruned_objects);
+  add("timelines_total", "Timelines that this archiver has begun.", counters_.timelines);
+  add("destination_changes_total", "Times that the destination was emptied or replaced.",
+      counters_.destination_changes);
+  add("clock_jumps_total", "Jumps of the wall clock.", counters_.clock_jumps);
+  add("warnings_total", "Failed operations and other warnings.", counters_.warnings);
+  return text;
+}
+
+}  // namespace truss::archive

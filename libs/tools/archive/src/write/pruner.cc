@@ -1,0 +1,43 @@
+#include "write/pruner.h"
+
+namespace truss::archive {
+
+void Pruner::run(const Head& own) {
+  const std::unique_lock lock(mutex_, std::try_to_lock);
+  if (!lock) return;
+  backoff_ = {};
+  if (const auto removed = prune_expired(own); !removed)
+    context_.warn("failed to delete expired objects: " + removed.error().message);
+}
+
+void Pruner::after_failed_write(const Head& own, const Error& error) {
+  const std::unique_lock lock(mutex_, std::try_to_lock);
+  if (!lock || context_.now() < not_before_) return;
+  const auto removed = prune_expired(own);
+  backoff_ =
+      std::min<Duration>(std::max(2 * backoff_, context_.options.every), std::chrono::minutes(1));
+  not_before_ = context_.now() + backoff_;
+  const bool full = error.code == Code::kResourceExhausted || error.sys_errno == ENOSPC ||
+                    error.sys_errno == EDQUOT;
+  if (!full || removed.value_or(0) > 0) return;
+  context_.warn(removed ? "the store is full and no object has expired; add space, or lower --keep "
+                          "or --keep-bases"
+                        : "the store is full, and deleting expired objects failed: " +
+                              removed.error().message);
+}
+
+Result<std::uint64_t> Pruner::prune_expired(const Head& own) {
+  TRUSS_ASSIGN(const Catalog catalog, read_catalog(context_.store));
+  if (!catalog.last_segment || catalog.last_segment->timeline_uid != own.timeline_uid) return 0;
+  const PrunePlan plan = plan_prune(
+      catalog, {context_.options.retention, time_now(context_.host.clock), context_.steady_now()});
+  TRUSS_ASSIGN(const std::uint64_t removed, prune(context_.store, plan, context_.options.stop));
+  if (removed == 0) return 0;
+  context_.monitor.count(&Monitor::Counters::pruned_objects, removed);
+  context_.log("removed " + std::to_string(removed) +
+               " expired objects; the oldest base is now from " +
+               time_text(plan.oldest_kept->time));
+  return removed;
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <algorithm>
+
+#include "truss/archive/head.h"
+
+// The timeouts that writers and standbys derive from the writer's --every. They affect only how
+// soon a standby takes over. Safety comes from conditional writes, not from timing.
+namespace truss::archive {
+
+/// Returns the --every of the archiver that wrote `head`.
+inline Duration writer_interval(const Head& head) {
+  constexpr std::uint64_t kYearMs = std::uint64_t{365} * 86'400'000;
+  return std::chrono::milliseconds(std::min(head.interval_ms, kYearMs));
+}
+
+/// A writer stores a segment after this long, even if nothing has changed.
+inline Duration heartbeat_interval(Duration every) { return 3 * every; }
+/// A standby takes over when the cluster has been ahead of the archive for this long.
+inline Duration lag_timeout(Duration every) { return 2 * every + std::chrono::seconds(1); }
+/// A standby takes over, and the health check fails, after this long without a new segment.
+inline Duration silence_timeout(Duration every) { return 6 * every + std::chrono::seconds(2); }
+
+}  // namespace truss::archive

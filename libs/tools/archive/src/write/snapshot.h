@@ -1,0 +1,90 @@
+#pragma once
+
+#include <memory>
+
+#include "truss/bolt/bolt.h"
+#include "truss/snap/image.h"
+#include "write/context.h"
+#include "write/inbox.h"
+#include "write/source.h"
+
+namespace truss::archive {
+
+/// A member's snapshot in an unlinked file. *Thread:* one at a time.
+class Snapshot {
+ public:
+  explicit Snapshot(std::unique_ptr<File> empty) : file_(std::move(empty)) {}
+
+  /// Appends the next bytes of the stream. *Errors:* I/O errors.
+  Result<> append(ByteView bytes);
+  /// Verifies the stream's trailing SHA-256 and opens the database. *Errors:* kCorruption.
+  Result<> finish();
+
+  // The functions below require finish().
+  bolt::DB& db() { return *db_; }
+  std::int64_t revision() const { return revision_; }
+  const std::optional<RestoreMarker>& marker() const { return marker_; }
+  /// Sets the fields of a base's head that describe the database.
+  void describe(Head& head) const;
+  /// Checks that `source` serves the snapshot's keys. A proxy with --namespace does not: it filters
+  /// and renames keys, but passes snapshots through. Returns: false if no key could be compared.
+  /// *Errors:* kInvalidArgument if the key spaces differ; the member's errors.
+  Result<bool> check_key_space(Source& source);
+
+  MonoTime taken;  ///< The snapshot contains nothing newer than this time.
+
+ private:
+  std::unique_ptr<File> file_;
+  std::uint64_t size_ = 0;
+  std::string unwritten_;  ///< The last 32 bytes, which may be the SHA-256.
+  snap::ImageHasher hasher_;
+  std::unique_ptr<FileSystem> opener_;
+  std::unique_ptr<bolt::DB> db_;
+  std::int64_t revision_ = 0;
+  std::int64_t compact_revision_ = 0;
+  std::optional<RestoreMarker> marker_;
+};
+
+/// Downloads a snapshot in steps. The destructor cancels the call. *Thread:* one.
+class SnapshotDownload {
+ public:
+  /// Both arguments are borrowed. *Errors:* those of Host::scratch_file().
+  static Result<std::unique_ptr<SnapshotDownload>> begin(Context& context, Source& source);
+  /// Downloads a whole snapshot. *Errors:* those of begin() and step(); kCanceled at a stop.
+  static Result<std::unique_ptr<Snapshot>> run(Context& context, Source& source);
+
+  /// Writes the bytes that have arrived. Returns: the snapshot once it is complete, otherwise null.
+  Result<std::unique_ptr<Snapshot>> step();
+  void wait(Duration timeout) { call_.wait(timeout); }
+
+ private:
+  SnapshotDownload(Context& context, Source& source, std::unique_ptr<File> file);
+
+  Context& context_;
+  std::unique_ptr<Snapshot> snapshot_;
+  Inbox call_;
+  MonoTime last_heard_;
+};
+
+/// Keeps a scan of a mapped database from growing the resident memory. The kernel may map 2 MiB
+/// around each page that is touched, and the pages of an old database are scattered.
+class ResidentLimit {
+ public:
+  explicit ResidentLimit(const bolt::Tx& tx) : tx_(tx) {}
+  void touched(const char* address) {
+    const std::uintptr_t region = reinterpret_cast<std::uintptr_t>(address) >> 21;
+    if (region != region_ && ++regions_ % 2 == 0) tx_.drop_resident();
+    region_ = region;
+  }
+
+ private:
+  const bolt::Tx& tx_;
+  std::uintptr_t region_ = 0;
+  std::uint64_t regions_ = 0;
+};
+
+/// Passes each put in a database to `visit`, oldest first. *Errors:* kCorruption.
+Result<> for_each_put(bolt::DB& db, const std::function<void(const schema::KeyValueView&)>& visit,
+                      std::int64_t first_revision = 0);
+
+}  // namespace truss::archive

@@ -1,0 +1,76 @@
+#include "write/standby.h"
+
+#include "format/object.h"
+#include "truss/tool/json_writer.h"
+#include "write/appender.h"
+#include "write/schedule.h"
+
+namespace truss::archive {
+
+void Standby::observe(const Head& end) {
+  if (seen_ && seen_->id == end.id && seen_->timeline_uid == end.timeline_uid) return;
+  // The wall clock only shortens the wait at startup. If it is wrong, the writer loses its role
+  // once.
+  const auto silence = std::chrono::ceil<Time::duration>(silence_timeout(writer_interval(end)));
+  const bool abandoned = !seen_ && (end.writer == context_.options.name ||
+                                    time_now(context_.host.clock) - end.time > silence);
+  // Release 0.3 recorded no interval. Its archiver has normally been stopped for the upgrade.
+  vacant_ = abandoned || end.writer_state == WriterState::kReleased || end.interval_ms == 0;
+  seen_ = end;
+  seen_at_ = context_.now();
+  behind_since_.reset();
+  context_.set_steady_now(end.steady_time);
+}
+
+bool Standby::is_vacant(const Head& end) {
+  observe(end);
+  return vacant_;
+}
+
+/// Moves `end` to the last segment of its timeline. Returns: whether it moved.
+Result<bool> Standby::advance(Head& end) {
+  for (bool moved = false;; moved = true) {
+    auto next = read_head(context_.store, {end.id.timeline, end.id.number + 1});
+    if (!next && next.error().code != Code::kCorruption) return Unexpected(next.error());
+    if (!next) return moved;
+    end = *std::move(next);
+    if (context_.options.stop()) return true;
+  }
+}
+
+Result<Standby::Outcome> Standby::wait(Head end, Source& source, bool diverged) {
+  // Two clusters can share a history at first, so the caller compares them again at intervals.
+  const MonoTime recheck_at = context_.now() + 10 * silence_timeout(context_.options.every);
+  for (;;) {
+    if (end.unfenced) context_.warn(unfenced_warning(context_.store));
+    if (std::exchange(announced_, end.writer) != end.writer)
+      context_.log("standing by: another archiver, " + tool::printable(end.writer) +
+                   ", is following the cluster");
+    const Duration every = writer_interval(end);
+    context_.pause(
+        std::clamp<Duration>(every / 4, std::chrono::milliseconds(20), std::chrono::seconds(1)));
+    if (context_.options.stop()) return Outcome::kReread;
+    const Head before = end;
+    TRUSS_ASSIGN(const bool moved, advance(end));
+    observe(end);
+    if (vacant_ || end.timeline_uid != before.timeline_uid) return Outcome::kReread;
+    if (moved && (end.writer_state == WriterState::kClosed || !end.alert.empty()))
+      return Outcome::kReread;
+    if (moved && diverged) return Outcome::kWriterIsAlive;
+    if (moved)
+      context_.monitor.on_segment(end,
+                                  end.time != before.time ? std::optional(seen_at_) : std::nullopt);
+    const MonoTime asked = context_.now();
+    TRUSS_ASSIGN(const Position now, source.revision());
+    if (!diverged &&
+        !check_not_behind({.cluster_id = end.cluster_id, .revision = end.revision}, now))
+      return Outcome::kReread;
+    if (!diverged && now.revision > end.revision && !behind_since_) behind_since_ = context_.now();
+    vacant_ = asked - seen_at_ > silence_timeout(every) ||
+              (behind_since_ && asked - *behind_since_ > lag_timeout(every));
+    if (vacant_) announced_.clear();
+    if (vacant_ || asked >= recheck_at) return Outcome::kReread;
+  }
+}
+
+}  // namespace truss::archive

@@ -1,0 +1,39 @@
+#pragma once
+
+#include "write/context.h"
+#include "write/source.h"
+
+namespace truss::archive {
+
+/// Watches the archive's end, and decides when its writer is gone. *Thread:* the archiver's.
+class Standby {
+ public:
+  explicit Standby(Context& context) : context_(context) {}
+
+  /// Returns whether this archiver may try to write after `end` without waiting any longer.
+  bool is_vacant(const Head& end);
+  /// Treats the next end like the one at startup: it is vacant if it is old or this archiver's own.
+  void forget() { seen_.reset(); }
+
+  enum class Outcome : std::uint8_t {
+    kReread,         ///< The writer is gone, or the archive or the cluster has changed.
+    kWriterIsAlive,  ///< Another segment was stored, although the cluster has diverged from `end`.
+  };
+  /// Waits until there is a reason to read the archive again, or until the archiver is stopped.
+  /// \param diverged  the cluster at `source` does not have the history that ends with `end`
+  /// *Errors:* the store's and the member's.
+  Result<Outcome> wait(Head end, Source& source, bool diverged);
+
+ private:
+  void observe(const Head& end);
+  Result<bool> advance(Head& end);
+
+  Context& context_;
+  std::optional<Head> seen_;
+  MonoTime seen_at_;
+  std::optional<MonoTime> behind_since_;  ///< Since when the cluster has been ahead of seen_.
+  bool vacant_ = false;
+  std::string announced_;
+};
+
+}  // namespace truss::archive

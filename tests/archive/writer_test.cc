@@ -1,0 +1,195 @@
+#include <doctest/doctest.h>
+
+#include "format/crypto.h"
+#include "small_archive.h"
+#include "truss/archive/drill.h"
+#include "truss/common/testing/memory_logger.h"
+#include "write/appender.h"
+#include "write/lineage.h"
+
+namespace truss::archive_test {
+namespace {
+
+Key test_key() { return key_pair_of(std::string(kKeyBytes, 'k')); }
+
+/// The part of an archiver that stores segments, starting at the end of an archive.
+struct TestWriter {
+  TestWriter(SmallArchive& small, const std::string& name)
+      : host{small.files, clock, [this](Duration time) { clock.elapsed += time; }, {}, ""},
+        context(host, *small.store, options, monitor) {
+    options.name = name;
+    options.stop = [] { return false; };
+    options.log = [this](bool, const std::string& message) { log += message + "\n"; };
+    const Head end = small.open().catalog.last_segment.value();
+    appender.reset(Tip{end, check_object(*small.store, end.id).value()});
+  }
+  Result<> append(WriterState state = WriterState::kActive) {
+    return appender.append_marker(appender.tip()->head.id.number + 1, state, "");
+  }
+
+  FakeClock clock;
+  Host host;
+  ArchiverOptions options;
+  Monitor monitor{clock, options.every, options.base_every};
+  Context context;
+  Pruner pruner{context};
+  Appender appender{context, pruner};
+  std::string log;
+};
+
+TEST_CASE("only one of two writers extends the archive") {
+  SmallArchive small;
+  small.close_segment();
+  TestWriter first(small, "first"), second(small, "second");
+  REQUIRE(first.append());
+  SUBCASE("the other cannot continue the timeline") {
+    CHECK(fails(second.append(), Code::kAlreadyExists));
+  }
+  SUBCASE("the other cannot close the timeline") {
+    CHECK(fails(second.append(WriterState::kClosed), Code::kAlreadyExists));
+  }
+  SUBCASE("the other stays fenced after pruning has freed its next name") {
+    REQUIRE(first.append());
+    for (const std::uint64_t number : {1U, 2U})
+      REQUIRE(small.store->remove(ObjectId{1, number}.name()));
+    CHECK(fails(second.append(), Code::kAlreadyExists));
+  }
+  CHECK_FALSE(second.appender.is_writer());
+  CHECK(first.append());
+}
+
+TEST_CASE("a writer takes over from one that froze while it held the file lock") {
+  SmallArchive small;
+  small.close_segment();
+  const auto frozen = small.store->create(ObjectId{1, 2}.name()).value();
+  TestWriter writer(small, "second");
+  REQUIRE(writer.append());
+  CHECK_FALSE(frozen->commit());
+  CHECK(read_head(*small.store, {1, 2}).value().writer == "second");
+}
+
+TEST_CASE("a writer stops when the destination holds another archive") {
+  SmallArchive small, other;
+  small.close_segment();
+  other.close_segment();
+  TestWriter writer(small, "first");
+  REQUIRE(small.files.rename(other.path({1, 1}), small.path({1, 1})));
+  CHECK(fails(writer.append(), Code::kAlreadyExists));
+  CHECK(has(writer.log, "the destination has changed"));
+  CHECK_FALSE(exists(small.files, small.path({1, 2})));
+}
+
+TEST_CASE("a cluster is recognized by its history, not by its ID") {
+  for (const Key& key : {Key{}, test_key()}) {
+    SmallArchive small(key), cluster;
+    for (SmallArchive* each : {&small, &cluster}) each->put("shared", "1");
+    small.put("name", "production");
+    small.close_segment();
+    small.take_base();
+    for (int i = 0; i < 40; ++i) small.put("counter", std::to_string(i));
+    small.close_segment();
+    const Catalog catalog = small.open().catalog;
+    const Head& end = *catalog.last_segment;
+    const auto verdict = [&](bool diverged, bool known = false,
+                             std::optional<RestoreMarker> marker = {}) {
+      const auto db = cluster.database();
+      return check_lineage(
+                 catalog, end,
+                 {*db, end.cluster_id, cluster.writer.head().revision, marker, diverged, known})
+          .value();
+    };
+    cluster.put("name", "staging");
+    CHECK(has(verdict(true), "does not contain"));
+    CHECK(has(verdict(false), "contradict"));
+    CHECK(verdict(true, true).empty());  // It may be a restore of an old snapshot in place.
+    CHECK(verdict(true, false, RestoreMarker{end.timeline_uid, end.steady_time}).empty());
+    CHECK_FALSE(verdict(true, false, RestoreMarker{"another", end.steady_time}).empty());
+    CHECK_FALSE(verdict(true, false,
+                        RestoreMarker{end.timeline_uid, end.steady_time - std::chrono::hours(2)})
+                    .empty());
+
+    SmallArchive restored, empty;
+    restored.put("shared", "1");
+    restored.put("name", "production");
+    restored.put("after the restore", "1");
+    CHECK(check_lineage(catalog, end, {*restored.database(), end.cluster_id, 4, {}, true}) == "");
+    CHECK(check_lineage(catalog, end, {*empty.database(), end.cluster_id, 1, {}, true, true}) ==
+          "it is empty");
+  }
+}
+
+TEST_CASE("the heads of an encrypted archive do not depend on keys or values") {
+  const auto heads_for = [](const std::string& name, const std::string& value) {
+    SmallArchive small(test_key());
+    small.put(name, value);
+    small.close_segment();
+    small.take_base();
+    small.remove(name);
+    small.close_segment();
+    const Span span = small.open().catalog.spans.back();
+    std::string bytes;
+    for (Head head : {span.base, span.end}) {
+      head.timeline_uid = head.sealed_key = head.previous = "";  // These are random.
+      bytes += encode_head(head);
+    }
+    return bytes;
+  };
+  CHECK(heads_for("pin", "1234") == heads_for("key", "9999"));
+}
+
+TEST_CASE("a reader detects a join that an archiver with only the public key could not") {
+  SmallArchive small(test_key()), other(test_key());
+  small.put("a", "1");
+  other.put("a", "2");
+  small.close_segment();
+  bool same = false;
+  SUBCASE("same history") { same = true; }
+  SUBCASE("other history") {}
+  small.writer.note(Tag::kOverlap, ByteView((same ? small : other).writer.witnesses()));
+  small.put("b", "1");
+  small.close_segment();
+  CHECK(small.keys_at({.revision = 2}) == "a=1 ");
+  CHECK((same ? small.keys_at() == "a=1 b=1 "
+              : fails(small.keys_at(), Code::kCorruption, "different history")));
+}
+
+TEST_CASE("a drill fails if the segments do not follow from the base") {
+  SmallArchive small;
+  small.close_segment();
+  Change change{2};
+  std::string buffer;
+  add_record(change.records, Tag::kPut,
+             canonical({.key = "a", .create_revision = 1, .version = 7}, buffer));
+  REQUIRE(small.writer.add(change, second(20)));
+  small.writer.note(Tag::kHash, encode_cluster_hash({1, 0, 1}));
+  small.close_segment();
+  SystemProcess process;
+  testing::MemoryLogger log;
+  CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss,
+              "joins two histories"));
+}
+
+TEST_CASE("a restore counts the keys, and warns if only an earlier state has any") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.put("b", "1");
+  small.close_segment();
+  small.take_base();
+  small.put("a", "2");
+  small.remove("a");
+  small.remove("b");
+  small.close_segment();
+  SystemProcess process;
+  testing::MemoryLogger log;
+  for (const auto& [revision, keys] :
+       std::map<std::int64_t, std::uint64_t>{{1, 0}, {3, 2}, {4, 2}, {5, 1}, {6, 0}}) {
+    const RestoreOptions options{.point = {.revision = revision},
+                                 .members = {{"", small.directory / "data"}},
+                                 .dry_run = true};
+    CHECK(restore(small.open(), process, log, options).value().moment.keys == keys);
+    CHECK(has(small.warnings, "is empty") == (revision == 6));
+  }
+}
+
+}  // namespace
+}  // namespace truss::archive_test
