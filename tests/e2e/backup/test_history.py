@@ -1,0 +1,238 @@
+"""An archive holds one cluster, has one writer, and never joins two histories."""
+import shutil
+
+import pytest
+
+from e2e.backup.archive import Archive, against_etcd, compact, leases, new_member, records, transact, twin_of
+from harness import BIN, b64, is_listening, wait_for
+
+
+def start_proxy(lab, member, *flags):
+    port = lab.port()
+    address = f"127.0.0.1:{port}"
+    program = BIN / "member" if member.kind.is_truss else member.kind.program
+    lab.spawn(program, "grpc-proxy", "start", "--listen-addr", address, "--advertise-client-url", address, "--endpoints", member.client_url,
+              "--data-dir", lab.unique_path("proxy"), *flags)
+    wait_for(lambda: is_listening(port), "the proxy to listen")
+    return address
+
+
+@against_etcd()
+def test_interruptions_leave_no_gap_but_a_compaction_does(member, archive):
+    member.call("lease/grant", ID=1, TTL=1000)
+    member.put("a", "1")
+    archive.follow(member).kill()
+    member.call("lease/revoke", ID=1)
+    member.put("a", "while the archiver was down")
+    archiver = archive.follow(member)
+    member.kill()
+    member.start().put("a", "after the member was down")
+    archive.finish(archiver)
+    assert [change["revision"] for change in archive.json_lines("history")] == [2, 3, 4]
+    assert len(archive.reasons()) == 1
+    compact(member, transact(member, {"b": "1"}, "a"))  # Old etcd releases no longer report this deletion to a watcher.
+    archive.finish(archive.follow(member))
+    assert "compacted revision 4" in archive.reasons()[1]
+    assert archive.records() == records(member)
+    archive.drill(member)
+    assert leases(archive.replace(member, archive.address, "--timeline=1")) == {}
+
+
+@against_etcd()
+def test_a_restored_cluster_begins_a_timeline(member, archive):
+    member.put("a", "1")
+    snapshot = archive.save(member)
+    archiver = archive.follow(member)
+    member.put("a", "first life")
+    member.put("b", "alike")
+    archive.finish(archiver)
+    index = int(member.call("maintenance/status")["raftIndex"])
+    # The cluster ID and the last revision are the same as before, and the term and index are not lower.
+    archive.replace(member, snapshot).put("a", "second life")
+    member.put("b", "alike")
+    while int(member.call("maintenance/status")["raftIndex"]) < index:
+        member.call("auth/user/list")
+    archiver = archive.follow(member)
+    assert "revision 3 is not the one archived" in archive.reasons()[1]
+    assert "--timeline" in archive.command("extract", "--rev=4", code=2).err
+    archive.replace(member, archive.address, "--timeline=1").put("c", "third life")
+    archive.finish(archiver)
+    assert "another ID" in archive.reasons()[2]
+    keys = records(member)
+    assert keys[b64("a")][0] == b64("first life")
+    assert archive.records() == keys
+    archive.drill(member)
+    archive.replace(member, archive.address)
+    assert (member.revision(), records(member)) == (4_000_000_000, keys)
+
+
+@pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])
+def test_another_cluster_with_the_same_id_needs_a_flag(lab, member, archive, encrypted):
+    encrypt, decrypt = archive.keygen() if encrypted else ((), ())
+    twin = twin_of(lab, member)
+    archiver = archive.follow(member, *encrypt)
+    member.put("cluster", "production")
+    twin.put("cluster", "staging")
+    archive.caught_up()
+    words = archive.archiver_words([twin], "--keep=1s", *encrypt)
+    assert "--new-timeline 2" in archive.snapctl(*words, code=5).err
+    assert "must be stopped first" in archive.snapctl(*words, "--new-timeline=2", code=5).err
+    archive.finish(archiver)
+    for number in range(30):  # The twin is now ahead, and compaction has removed the revisions that differ.
+        last = twin.put("counter", str(number))
+    compact(twin, last)
+    files = sorted(archive.address.glob("*/*"))
+    assert "contradict" in archive.snapctl(*words, code=5).err
+    assert sorted(archive.address.glob("*/*")) == files
+    assert archive.records(*decrypt) == records(member)
+    archive.finish(archive.follow(twin, "--new-timeline=2", *encrypt))
+    assert archive.records(*decrypt) == records(twin)
+    assert "--new-timeline 3" in archive.snapctl(*archive.archiver_words([member], "--new-timeline=2", *encrypt), code=5).err
+
+
+def test_a_restored_copy_does_not_displace_the_running_cluster(lab, kind, member, archive):
+    member.put("a", "1")
+    archive.follow(member)
+    copy = new_member(lab, kind, start=False)
+    archive.command("restore", *copy.identity_flags)
+    assert "must be stopped first" in archive.snapctl(*archive.archiver_words([copy.start()]), code=5).err
+
+
+def test_a_snapshot_restore_with_a_new_id_continues_only_in_place(lab, kind, member, archive):
+    member.put("a", "1")
+    archive.finish(archive.follow(member))
+    snapshot, copy = archive.save(member), new_member(lab, kind, start=False)
+    archive.snapctl("restore", snapshot, *copy.identity_flags)
+    assert "other endpoints" in archive.snapctl(*archive.archiver_words([copy.start()]), code=5).err
+    archive.replace(member, snapshot, "--initial-cluster-token=new").put("b", "1")
+    archive.finish(archive.follow(member))
+    assert archive.records() == records(member)
+
+
+@against_etcd(everyday=False)
+def test_an_emptied_cluster_is_not_archived_until_it_is_restored(lab, member, archive):
+    member.put("a", "1")
+    archiver, keys = archive.follow(member), records(member)
+    member.wipe()
+    member.start()
+    archiver.wait_for_log("does not belong to the archive .*it is empty")
+    result, found = archive.extract()
+    assert found == keys and "cannot continue" in result.err
+    assert "cannot continue" in archive.command("status", code=1).out
+    assert "cannot continue" in archive.drill(member, code=1)["error"]
+    archive.replace(member, archive.address).put("b", "1")
+    archive.finish(archiver)
+    assert archive.records() == records(member)
+    archive.command("verify")
+
+
+@against_etcd()
+def test_a_standby_takes_over_and_the_old_writer_stays_fenced(member, archive):
+    member.put("a", "1")
+    archivers = [archive.follow(member), archive.spawn([member])]
+    archivers[1].wait_for_log("standing by: another archiver|following")
+    for turn in range(2):
+        writer = next(archiver for archiver in archivers if f"(pid {archiver.pid})" in archive.caught_up()["writer"])
+        writer.pause()
+        member.put("a", f"while the writer was frozen {turn}")
+        if turn == 0:
+            compact(member, member.put("a", "compacted"))
+        archive.caught_up()
+        writer.resume()
+        member.put("a", f"after the writer woke up {turn}")
+        archive.caught_up()
+    assert [archiver.stop() for archiver in archivers] == [0, 0]
+    archive.command("verify")
+    assert archive.records() == records(member)
+
+
+@against_etcd()
+def test_an_emptied_destination_gets_a_base(lab, member, archive):
+    member.put("a", "1")
+    archiver = archive.follow(member)
+    archive.address.rename(lab.dir / "moved away")
+    archive.finish(archiver)
+    assert "the destination has changed" in archiver.log
+    assert "is missing" in archive.reasons()[0]
+    assert archive.records() == records(member)
+
+
+def test_a_destination_that_becomes_another_archive_is_left_alone(lab, member):
+    twin, other, link = twin_of(lab, member), Archive(lab), lab.dir / "mount"
+    twin.put("cluster", "staging")
+    other.finish(other.follow(twin))
+    files = sorted(other.address.glob("*/*"))
+    member.put("cluster", "production")
+    (lab.dir / "disk").mkdir()
+    link.symlink_to(lab.dir / "disk")
+    archive = Archive(lab, link)
+    archiver = archive.follow(member, "--keep=1ms", "--keep-bases=1")
+    for target, expected in (other.address, "does not belong"), (lab.dir / "disk", r"(?s)does not belong.*following"):
+        (lab.dir / "next").symlink_to(target)
+        (lab.dir / "next").rename(link)
+        archiver.wait_for_log(expected)
+    archive.finish(archiver)
+    assert len(sorted(other.address.glob("*/*"))) == len(files) and other.records() == records(twin)
+    assert archive.records() == records(member)
+
+
+def test_a_destination_that_is_rolled_back_is_filled_again(lab, member, archive):
+    archiver = archive.follow(member)
+    archiver.pause()
+    shutil.copytree(archive.address, lab.dir / "copy")
+    archiver.resume()
+    archive.reaches(member.put("a", "1"))
+    archive.caught_up()
+    archiver.pause()
+    archive.address.rename(lab.dir / "newer")
+    (lab.dir / "copy").rename(archive.address)
+    archiver.resume()
+    archive.finish(archiver)
+    archive.command("verify")
+    assert archive.records() == records(member)
+
+
+@against_etcd(everyday=False)
+def test_a_restore_behind_a_proxy_is_noticed(lab, member, archive):
+    member.put("kept", "1")
+    snapshot = archive.save(member)
+    archiver = archive.follow(start_proxy(lab, member))
+    for life in range(2):
+        for number in range(10):
+            member.put(f"undone/{life}/{number}", "x")
+        archive.caught_up()
+        archiver.pause()  # The archiver sees neither the outage nor the lower revision.
+        archive.replace(member, snapshot)
+        for number in range(15 + 15 * life):
+            member.put(f"new/{life}/{number}", "x")
+        archiver.resume()
+        archive.caught_up()
+        assert archive.records() == records(member)
+    archive.finish(archiver)
+    archive.drill(member)
+
+
+@against_etcd(everyday=False)
+def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive):
+    proxy = start_proxy(lab, member, "--namespace=tenant/")
+    archiver = archive.follow(proxy)
+    member.put("tenant/a", "1")
+    archiver.wait_for_log("serves different keys")
+    archiver.kill()
+    assert archive.records() == {}
+    assert "serves different keys" in archive.snapctl(*Archive(lab).archiver_words([proxy]), code=2).err
+    archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
+    assert archive.records() == records(member)
+
+
+@against_etcd(everyday=False)
+def test_endpoints_that_cannot_serve_are_skipped(lab, kind, archive):
+    cluster = lab.cluster(kind)
+    learner, member, stranger = cluster.add(kind, learner=True).launch(), cluster[0], new_member(lab, kind)
+    wait_for(lambda: learner.http("/version"), "the learner to start")
+    member.put("a", "1")
+    member.enable_auth()
+    archive.finish(archive.follow(f"{learner.endpoint},{member.endpoint}", "--user=root:secret"))
+    member.put("a", "2")
+    archive.finish(archive.follow(f"{stranger.endpoint},{learner.endpoint},{member.endpoint}", "--user=root:secret"))
+    assert (len(archive.reasons()), archive.records()) == (1, records(member))

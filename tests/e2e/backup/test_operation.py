@@ -1,0 +1,140 @@
+"""Clocks, retention, monitoring and leases of a running archiver."""
+import socket
+import time
+
+import pytest
+
+from e2e.backup import s3
+from e2e.backup.archive import Clock, against_etcd, leases, records, utc
+from harness import b64, http, wait_for
+
+MONTH = 30 * 86400
+
+
+def count_bases(archive):
+    return sum(span["bases"] for span in archive.status()["spans"])
+
+
+@pytest.mark.parametrize("restart", [False, True], ids=["while running", "across restarts"])
+def test_a_clock_that_is_ahead_deletes_nothing_and_freezes_nothing(lab, member, archive, restart):
+    clock, flags = Clock(lab), ("--base-every=200ms", "--keep=7d", "--keep-bases=1")
+    early = member.put("k", "early")
+    archiver = archive.follow(member, *flags, env=clock.env)
+
+    def set_clock(offset):
+        if restart:
+            archiver.stop()
+        clock.set(offset)
+        if restart:
+            archiver.launch()
+    set_clock(MONTH)
+    archive.reaches(member.put("k", "while the clock was ahead"))
+    bases = count_bases(archive)
+    wait_for(lambda: count_bases(archive) >= bases + 2, "two more bases")
+    assert "in the future" in archive.command("status", "--max-age=1h", code=1).out
+    assert "in the future" in archive.drill(member, "--max-age=1h", code=1)["error"]
+    set_clock(0)
+    member.put("k", "expected")
+    archive.caught_up()
+    moment, expected = archive.caught_up()["time"], records(member)
+    member.put("k", "mistake")
+    archive.finish(archiver)
+    assert archive.records("--at", moment) == expected
+    assert archive.records("--rev", early)[b64("k")][0] == b64("early")
+    archive.command("status", "--max-age=1h")
+
+
+def test_a_local_time_needs_an_installed_zone(lab, member, archive):
+    archive.finish(archive.follow(member))
+    archive.env |= {"TZ": "Asia/Shanghai", "TZDIR": lab.dir}
+    assert "TZ=Asia/Shanghai is not installed" in archive.command("restore", "--at", "2026-03-17 14:00", "--dry-run", code=2).err
+
+
+@pytest.mark.parametrize("cause", ["frozen", "stopped"])
+def test_a_time_in_a_gap_causes_a_warning(member, archive, cause):
+    archiver = archive.follow(member)
+    archiver.pause() if cause == "frozen" else archiver.stop()
+    member.put("k", "1")
+    moment = time.time() + 0.5
+    wait_for(lambda: time.time() > moment + 0.5, "the gap to grow")
+    archiver.resume() if cause == "frozen" else archiver.launch()
+    archive.finish(archiver)
+    assert "--revision selects" in archive.extract("--at", utc(moment))[0].err
+
+
+@against_etcd()
+def test_old_objects_expire(member, archive):
+    member.put("a", "1")
+    archiver = archive.follow(member, "--base-every=200ms", "--keep=400ms")
+    member.put("b", "1")
+    archiver.wait_for_log("removed")
+    wait_for(lambda: not (archive.address / "timeline-000001/0000000002.seg").exists(), "the first segments to expire")
+    archive.finish(archiver)
+    archive.command("verify")
+    assert count_bases(archive) >= 2
+    assert archive.records() == records(member)
+
+
+def test_an_operator_requests_bases_and_prunes(member, archive):
+    archiver = archive.follow(member)
+    for value in "123":
+        revision = member.put("a", value)
+        assert archive.json_lines("base")[0]["revision"] == revision
+    archive.caught_up()
+    archive.finish(archiver)
+    files, bases = sorted(archive.address.glob("*/*")), count_bases(archive)
+    assert archive.json_lines("prune", "--keep=1ms", "--dry-run")[0]["bases"] == bases - 2
+    assert sorted(archive.address.glob("*/*")) == files
+    assert archive.json_lines("prune")[0]["bases"] == 0
+    assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["firstRevision"] == revision
+    assert (count_bases(archive), archive.records()) == (1, records(member))
+    archive.command("verify")
+    assert "check that an archiver is running" in archive.command("base", "--timeout=100ms", code=3).err
+
+
+def test_a_full_store_is_pruned(member, bucket, bucket_archive):
+    archive, objects = bucket_archive, bucket.backend.objects
+    archiver = archive.follow(member, "--base-every=100ms")
+    wait_for(lambda: count_bases(archive) >= 5, "five bases")
+    archive.finish(archiver)
+    quota = sum(map(len, objects.values()))
+    bucket.backend.rule = lambda method, key, headers, body: (
+        method == "PUT" and sum(map(len, objects.values())) + len(body) > quota and s3.error(507, "InsufficientStorage"))
+    member.put("a", "1")
+    archiver = archive.spawn([member])
+    archiver.wait_for_log("the store is full and no object has expired")
+    archiver.kill()
+    archive.spawn([member], "--keep=1ms", "--keep-bases=1")
+    archive.reaches(2)
+
+
+def test_a_stall_shows_in_health_metrics_watchdog_and_status(lab, member, bucket, bucket_archive):
+    systemd, url = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), f"127.0.0.1:{lab.port()}"
+    lab.defer(systemd.close)
+    systemd.bind(str(lab.dir / "notify"))
+    systemd.settimeout(120)
+    bucket_archive.follow(member, "--listen-metrics", url, env={"NOTIFY_SOCKET": lab.dir / "notify", "WATCHDOG_USEC": 400_000})
+    assert [systemd.recv(4096) for _ in range(2)] == [b"READY=1", b"WATCHDOG=1"]
+    wait_for(lambda: http(f"http://{url}/health").status == 200, "the archiver to be healthy")
+    assert "\ntruss_archiver_is_writer 1\n" in http(f"http://{url}/metrics").text
+    bucket.backend.rule = lambda method, *_: method == "PUT" and s3.error(403, "AccessDenied")
+    wait_for(lambda: "AccessDenied" in http(f"http://{url}/health").text, "the health check to name the cause")
+    assert http(f"http://{url}/health").status == 503
+    assert "\ntruss_archiver_healthy 0\n" in http(f"http://{url}/metrics").text
+    assert "exceeds --max-age" in bucket_archive.command("status", "--max-age=1s", code=1).out
+    wait_for(lambda: b"AccessDenied" in systemd.recv(4096), "the status for systemd to name the cause")
+    wait_for(lambda: b"WATCHDOG=1" not in [systemd.recv(4096) for _ in range(2)], "two statuses without a watchdog message between them")
+    bucket.backend.rule = lambda *_: None
+    wait_for(lambda: systemd.recv(4096) == b"WATCHDOG=1", "the watchdog to be fed again")
+
+
+@against_etcd(everyday=False)
+def test_a_burst_of_leases_keeps_its_ttls(member, archive):
+    archiver = archive.follow(member)
+    archiver.pause()
+    for lease in range(1, 301):
+        member.call("lease/grant", ID=lease, TTL=86400 + lease)
+        last = member.put(f"key/{lease}", lease=lease)
+    archiver.resume()
+    archive.finish(archiver)
+    assert leases(archive.replace(member, archive.address, "--revision", last)) == {lease: 86400 + lease for lease in range(1, 301)}
