@@ -20,7 +20,8 @@ install(FILES ${packaging}/truss-archive.service ${packaging}/truss-drill.servic
   DESTINATION lib/systemd/system COMPONENT tools EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/truss-archive.default DESTINATION /etc/default RENAME truss-archive
   PERMISSIONS OWNER_READ OWNER_WRITE COMPONENT tools EXCLUDE_FROM_ALL)  # The file may contain passwords.
-install(FILES docs/guides/continuous-backup.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/guides
+install(FILES docs/guides/continuous-backup.md docs/guides/point-in-time-restore.md docs/guides/backup-to-s3.md
+  DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/guides
   COMPONENT tools EXCLUDE_FROM_ALL)
 foreach(component_package libraries:libs member:member tools:tools development:dev)
   string(REPLACE ":" ";" both ${component_package})

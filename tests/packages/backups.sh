@@ -1,6 +1,6 @@
 #!/bin/bash
-# backups.sh PACKAGES_DIR: docs/backups.md typed on a clean Debian machine that runs Debian's etcd, and has the tools but no member.
-# Needs root, debootstrap and the registry of Debian.
+# backups.sh PACKAGES_DIR: runs the commands of the continuous backup guides on a clean Debian machine that has Debian's etcd and
+# the Truss tools, but not the Truss server. Needs root, debootstrap and Debian's package repository.
 source "$(dirname "$0")/../interop/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 source "$(dirname "$0")/machine.sh"
@@ -10,9 +10,13 @@ root=$TRUSS_SOURCE/build/clean-root
 trap 'halt 2>/dev/null; rm -rf "$WORK"' EXIT
 
 typed() { inside env EDITOR=true bash -ec "cd /root; editor() { test -f \"\$1\"; }; $1"; }
-# page NAME [LINES]: nobody waits ten minutes here; `moment` is when the key was right
-page() { block backups "$1" | sed -n "${2:-1,\$}p" | sed "s/'10m ago'/$moment/"; }
-# archiving TEXT FOLDER: leaves that command running until the archive has a base
+# page NAME [LINES]: prints the block archive-NAME. '10m ago' becomes `moment`, a time at which the key had the right value.
+page() {
+  local guide
+  guide=$(cd "$TRUSS_SOURCE/docs" && grep -lx "\`\`\`sh archive-$1" guides/*.md)
+  block "${guide%.md}" "archive-$1" | sed -n "${2:-1,\$}p" | sed "s/'10m ago'/$moment/"
+}
+# archiving COMMAND DIRECTORY: starts the command in the background and waits until the archive has a base.
 archiving() {
   typed "$1 >>archivers.log 2>&1 & echo \$! >>archivers"
   soon typed "snapctl verify $2 && ls $2/*/*.base"
@@ -29,9 +33,9 @@ boot "$root" "$WORK/machine" || exit 1
 check "Debian's etcd and the tools are installed" typed "apt-get install -y --no-install-recommends /packages/*.deb etcd-server etcd-client"
 
 moment=now
-check "an archive begins" archiving "$(page begin 1)" /mnt/backup/etcd
-check "keys are made" typed "$(page encryption 1)"
-check "an encrypted one begins" archiving "$(page encryption 2)" /mnt/backup/secret
+check "an archive begins" archiving "$(page start)" /mnt/backup/etcd
+check "keys are made" typed "$(page keygen)"
+check "an encrypted archive begins" archiving "$(page encrypted)" /mnt/backup/secret
 
 # The bucket is a mock in the machine's own network.
 "$TRUSS_SOURCE/scripts/certificates" "$WORK/pki" s3=s3.example.org 2>/dev/null
@@ -42,27 +46,31 @@ keys="export $(cat "$WORK/keys") AWS_CA_BUNDLE=s3-ca.crt; $(page bucket 1)"$'\n'
 typed "$keys $(page bucket 2) >>archivers.log 2>&1 & echo \$! >>archivers"
 
 typed "etcdctl put config right" >/dev/null
-check "one in a bucket, by https, has a change" soon says right typed "$keys snapctl extract s3://backups/etcd --only config"
-check "so has the first" soon archived right
+check "an archive in a bucket, reached by HTTPS, has a change" soon says right typed "$keys snapctl extract s3://backups/etcd --only config"
+check "the archive in a directory has the change" soon archived right
 moment=$(date -u +%FT%T.%3NZ)
 typed "etcdctl put later entry; etcdctl del config; etcdctl put last word" >/dev/null
-check "and the last one" soon says word typed "snapctl extract /mnt/backup/etcd --only last"
+check "it also has the last change" soon says word typed "snapctl extract /mnt/backup/etcd --only last"
 
-check "the past is restored" typed "$(page begin 2)"
+check "the archive is current" typed "$(page status)"
+check "a dry run counts the keys" says keys: typed "$(page dry-run)"
+check "a base is taken on request" says .base typed "$(page base)"
+check "prune shows what has expired" says "expired bases" typed "$(page prune-dry-run)"
+check "the past is restored" typed "$(page restore-at 1)"
 check "with the key" says right typed "snapctl extract default.etcd --only config"
-check "the encrypted archive is restored" typed "$(page encryption 3)"
-check "several members are restored" typed "$(page members); ls restored/n3.etcd/member/snap/db"
-check "history tells" says right typed "$(page keys 1)"
-check "extract gives the value" says right typed "$(page keys 2)"
-check "diff names the key" says config typed "$(page keys 3)"
-check "undelete runs" typed "$(page keys 4)"
+check "the encrypted archive is restored" typed "$(page restore-at 2)"
+check "several members are restored" typed "$(page restore-members); ls restored/n3.etcd/member/snap/db"
+check "history lists the change" says right typed "$(page find-key 1)"
+check "extract gives the value" says right typed "$(page find-key 2)"
+check "diff names the key" says config typed "$(page find-key 3)"
+check "undelete runs" typed "$(page undelete)"
 check "and the key is back" says right typed "etcdctl get config"
 check "and archived" soon says right typed "snapctl extract /mnt/backup/etcd --only config"
-check "a drill passes on Debian's etcd" typed "$(block backups drill); grep -x 'truss_archive_drill_success.* 1' drill.prom"
+check "a drill passes on Debian's etcd" typed "$(page drill); grep -x 'truss_archive_drill_success.* 1' drill.prom"
 
-check "Debian's etcd is restored" typed "$(page debian)"
+check "Debian's etcd is restored" typed "$(page restore-debian)"
 check "it has the key" soon says right typed "etcdctl get config"
-check "the archiver goes on in a new timeline" soon typed "ls /mnt/backup/etcd/timeline-000002/*.base"
+check "the archiver continues in a new timeline" soon typed "ls /mnt/backup/etcd/timeline-000002/*.base"
 check "the archivers stop" typed 'kill $(cat archivers)'
 
 check "the service starts" typed "$(page service)"

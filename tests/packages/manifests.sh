@@ -40,16 +40,17 @@ on_node raise
 check "kubeadm: until it is raised" soon says '"storageVersion":"3.6' in_pod endpoint status -w json
 check "kubeadm: with its data" says hello in_pod get greeting
 
-# --- the sidecar of docs/guides/continuous-backup.md; a folder stands in for its bucket, and a probe waits for the first base ------------------------
+# --- The archiver's static pod. It shares the host's network with etcd, so its container runs next to etcd's here. A directory
+# replaces the bucket, and a probe waits for the first base.
 mkdir -p "$WORK/etc/truss"
 "$TRUSS_BIN/snapctl" keygen "$WORK/etc/truss/archive.key" >/dev/null
-block guides/continuous-backup sidecar | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | /usr/bin/python3 -c '
+block guides/continuous-backup archiver-pod | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | /usr/bin/python3 -c '
 import sys, yaml
-pod, more = yaml.safe_load(open(sys.argv[1])), yaml.safe_load(sys.stdin)
+pod, more = yaml.safe_load(open(sys.argv[1])), yaml.safe_load(sys.stdin)["spec"]
 more["containers"][0]["startupProbe"] = {"exec": {"command": "snapctl restore --dry-run --from /var/tmp/archive --decrypt-with /archive/archive.key".split()}}
-for part in more:
+for part in ("containers", "volumes"):
     pod["spec"][part] += more[part]
 yaml.safe_dump(pod, open(sys.argv[1], "w"))' "$pod"
-check "sidecar: it takes a base" in_pod put greeting again
-check "sidecar: and the last change" says again "$TRUSS_BIN/snapctl" extract "$WORK/scratch-etcd/archive" --decrypt-with "$WORK/etc/truss/archive.key"
+check "archiver pod: it takes a base" in_pod put greeting again
+check "archiver pod: it stores the last change" says again "$TRUSS_BIN/snapctl" extract "$WORK/scratch-etcd/archive" --decrypt-with "$WORK/etc/truss/archive.key"
 finish
