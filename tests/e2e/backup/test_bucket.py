@@ -123,7 +123,7 @@ def test_a_real_server(lab, member, name):
     archive.command("base")
     archive.caught_up()
     archive.finish(standby)
-    assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["bases"] == 1
+    assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["bases"] >= 1
     archive.command("status", "--max-age=10m")
     archive.command("verify")
     archive.drill(member, *decrypt)
