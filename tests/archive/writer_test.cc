@@ -108,6 +108,10 @@ TEST_CASE("a cluster is recognized by its history, not by its ID") {
                         RestoreMarker{end.timeline_uid, end.steady_time - std::chrono::hours(2)})
                     .empty());
 
+    // A restore in place can change the cluster ID, however few keys the cluster has.
+    CHECK(check_lineage(catalog, end,
+                        {*cluster.database(), end.cluster_id + 1, 3, {}, true, true}) == "");
+
     SmallArchive restored, empty;
     restored.put("shared", "1");
     restored.put("name", "production");

@@ -11,8 +11,7 @@ namespace truss::archive {
 namespace {
 
 constexpr std::size_t kBaseSamples = 32;
-/// Different clusters can have a few records of the same shape by chance.
-constexpr std::size_t kConvincingShapeMatches = 8;
+
 /// If the archived cluster ran on for longer than this after a restore, the restored one is a copy.
 constexpr auto kLongestOverlap = std::chrono::hours(1);
 
@@ -131,15 +130,14 @@ Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
     const bool contradicted = std::ranges::any_of(all, &Comparison::contradicted);
     return contradicted ? "its keys contradict the archived history" : "";
   }
-  const bool weak =
-      detail_of(end) == Detail::kShape && candidate.cluster_id != end.cluster_id && witnesses == 0;
+
   if (all.empty() && witnesses > 0) return "";  // Release 0.3 stored no fingerprints.
   // A cluster with another ID, in another place, is more likely a copy than the successor.
   if (candidate.cluster_id != end.cluster_id && !candidate.at_known_endpoints &&
       candidate.site != end.site)
     return "it has another ID and other endpoints, and was not restored from this archive";
   for (const Comparison& comparison : all) {
-    if (comparison.matches + witnesses < (weak ? kConvincingShapeMatches : 1)) continue;
+    if (comparison.matches + witnesses == 0) continue;
     // A shared beginning fits a restore from an old snapshot, but also two clusters that one script
     // set up. It suffices only if the candidate has replaced the archived cluster at its endpoints.
     if (candidate.at_known_endpoints) return "";
