@@ -89,6 +89,12 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
                                         .threads = session.processors};
   const auto got = snaptool::read_status(session.files, args.file, options, bar.sink());
   if (!got) return report(console, got.error(), db_of(session, args.file));
+  if (!got->has_key_bucket) {
+    const std::string db = db_of(session, args.file);
+    const std::string problem = db + ": not an etcd database: it has no bucket named \"key\"" +
+                                tool::next_line({"boltctl", "buckets", db});
+    return report(console, fail(Code::kFailedPrecondition, problem).value(), db);
+  }
   switch (session.format()) {
     case tool::Format::kText:
       console.out << status_text(*got);

@@ -122,6 +122,18 @@ TEST_CASE_FIXTURE(Surroundings, "other file types are identified, not sent to sa
   }
 }
 
+TEST_CASE_FIXTURE(Surroundings, "status rejects a bolt file that is not an etcd database") {
+  REQUIRE(bolt::DB::open(posix, dir / "other", {.no_sync = true}));
+  CHECK(type(posix, {"status", dir / "other"}) == tool::kRefused);
+  CHECK_MESSAGE(says("not an etcd database"), said);
+}
+
+TEST_CASE_FIXTURE(Surroundings, "restore works on a file system without locks") {
+  const Words restore = {"restore", db, "--skip-hash-check", "--data-dir", dir / "data"};
+  REQUIRE_MESSAGE(type(nfs, restore) == tool::kFine, said);
+  CHECK_MESSAGE(type(posix, {"verify", dir / "data"}) == tool::kFine, said);
+}
+
 TEST_CASE_FIXTURE(Surroundings, "restore stays on the volumes, and keeps their owners") {
   REQUIRE(make_dirs(posix, dir / "data/lost+found"));
   REQUIRE(make_dirs(posix, dir / "log/lost+found"));

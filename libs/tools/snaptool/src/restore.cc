@@ -7,6 +7,7 @@
 #include "truss/snap/v2_store.h"
 #include "truss/tool/names.h"
 #include "truss/tool/unfinished.h"
+#include "truss/tool/unlocked_files.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/wal.h"
@@ -154,8 +155,10 @@ Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const Rest
   TRUSS_TRY(fs.make_dir(staging.snap));
   const std::string db = join_path(staging.snap, "db");
   TRUSS_ASSIGN(const bolt::PageSet reached, make_db(fs, options, db, progress));
-  TRUSS_ASSIGN(const EditedDb edited, edit_db(fs, process, options, plan, db, reached));
-  TRUSS_TRY(write_log(fs, process, log, plan, staging));
+  // No other process uses the staging directories, so the file system need not support locks.
+  tool::PrivateFiles staged(fs);
+  TRUSS_ASSIGN(const EditedDb edited, edit_db(staged, process, options, plan, db, reached));
+  TRUSS_TRY(write_log(staged, process, log, plan, staging));
   // Only root gives files away: whoever else restores below /tmp keeps them, and means to.
   const Result<> kept =
       options.names != nullptr ? keep_owners(*options.names, staging) : Result<>();

@@ -5,6 +5,7 @@
 #include "trailer_check.h"
 #include "truss/bolt/meta.h"
 #include "truss/bolt/page.h"
+#include "truss/schema/buckets.h"
 #include "truss/schema/meta.h"
 #include "truss/snaptool/records.h"
 
@@ -46,6 +47,8 @@ Result<Status> walk_file(DbFile& file, unsigned threads) {
     TRUSS_TRY(check_pages(file));  // names the first fault, and how many there are
   }
   if (!content) return Unexpected(std::move(content).error());
+  TRUSS_ASSIGN(const auto keys, file.tx().bucket(schema::bucket_name(schema::BucketId::kKey)));
+  out.has_key_bucket = keys.has_value();
   out.hash = content->hash;
   out.total_keys = content->entries;
   out.revision = content->revision;

@@ -16,6 +16,7 @@ struct Status {
   std::uint64_t total_bytes = 0;  ///< of the image: high-water mark times page size
   std::string version;            ///< storage version, "3.6.0"; empty before 3.6
   bool hashed = false;            ///< a SHA-256 follows the image, and it was found right
+  bool has_key_bucket = false;    ///< false: a bolt file that is not an etcd database
 };
 
 struct StatusOptions {
