@@ -110,8 +110,10 @@ TEST_CASE("half a directory is refused") {
     REQUIRE(disk.rename("/data/member/wal", "/data/member/wal.tmp"));
     check_refused(disk, small_config(), {"wal.tmp", "half-created", "contains entries", "rename"});
   }
-  SUBCASE("no db") {
-    make_directory(disk, small_config());
+  SUBCASE("no db, and a log that refers to snapshots") {
+    Config config = small_config();
+    config.snapshot_count = 2;
+    make_directory(disk, config);
     REQUIRE(disk.remove("/data/member/snap/db"));
     check_refused(disk, small_config(), {"/data/member/snap/db", "missing"});
   }
@@ -125,6 +127,21 @@ TEST_CASE("half a directory is refused") {
     write(disk, "/data/member", "x", 0);
     check_refused(disk, small_config(), {"/data/member", "not a directory"});
   }
+}
+
+TEST_CASE("a missing database is rebuilt from a complete log, at the log's compatibility level") {
+  SimFileSystem disk;
+  Config config = small_config();
+  config.compat = CompatLevel::k34;
+  make_directory(disk, config);
+  REQUIRE(disk.remove("/data/member/snap/db"));
+  SimRuntime world(2);
+  SimServer server(world, disk, small_config());
+  REQUIRE_MESSAGE(server.started(), server.error());
+  REQUIRE(server.run_until_ready());
+  CHECK(server->level() == CompatLevel::k34);
+  CHECK(server.get("k4") == "v");
+  CHECK(server->store().current_revision() == 6);
 }
 
 TEST_CASE("a damaged log is refused with segment and offset") {

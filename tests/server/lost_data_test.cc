@@ -1,3 +1,5 @@
+#include "truss/server/lost_data.h"
+
 #include <doctest/doctest.h>
 
 #include "peer_cluster.h"
@@ -28,6 +30,120 @@ void check_write_survives(PeerCluster& cluster) {
   CHECK(cluster.run_until([&] { return cluster["c"].get("acknowledged") == "yes"; }));
 }
 
+bool has_exited(PeerCluster& cluster, const std::string& name) {
+  return !cluster[name].member().alive();
+}
+
+std::optional<LostData> marker(PeerCluster& cluster, const std::string& name) {
+  return load_lost_data(cluster.disk(name), cluster.config(name)).value();
+}
+
+bool has_logged(PeerCluster& cluster, const std::string& name, const std::string& text) {
+  return cluster[name].logger().text().find(text) != std::string::npos;
+}
+
+/// A copy of the files of a stopped member.
+class Backup {
+ public:
+  Backup(PeerCluster& cluster, std::string name) : cluster_(cluster), name_(std::move(name)) {
+    for (const std::string dir : {"/data/member/snap", "/data/member/wal"}) {
+      const auto names = cluster_.disk(name_).list(dir).value();
+      for (const std::string& file : names) {
+        const std::string path = join_path(dir, file);
+        files_[path] = read_file(cluster_.disk(name_), path, 1U << 30).value();
+      }
+    }
+  }
+
+  void put_back() {
+    cluster_.wipe(name_);
+    FileSystem& disk = cluster_.disk(name_);
+    for (const auto& [path, bytes] : files_) {
+      REQUIRE(make_dirs(disk, parent_path(path)));
+      const auto file = disk.open(path, {.write = true, .create = true}).value();
+      REQUIRE(file->pwrite(bytes, 0));
+      REQUIRE(file->sync());
+      for (std::string dir = path; dir != "/";) REQUIRE(disk.sync_dir(dir = parent_path(dir)));
+    }
+  }
+
+ private:
+  PeerCluster& cluster_;
+  const std::string name_;
+  std::map<std::string, std::string> files_;
+};
+
+/// A cluster in which a backup of the follower `victim` has been taken.
+struct BackedUp {
+  explicit BackedUp(std::size_t size = 3) : cluster(size) {
+    for (std::size_t i = 0; i < size; ++i) {
+      REQUIRE(cluster[std::string(1, static_cast<char>('a' + i))].run_until_ready());
+    }
+    victim = cluster.follower();
+    cluster.stop(victim);
+    backup.emplace(cluster, victim);
+    REQUIRE(cluster.start(victim));
+    REQUIRE(cluster[victim].run_until_ready());
+    leader = cluster.leader();
+    for (const std::string name : {"a", "b", "c"}) {
+      if (name != victim && name != leader) third = name;
+    }
+    REQUIRE(leader != victim);
+  }
+
+  /// The victim acknowledges a write, and restarts from the backup before the leader notices.
+  void lose(const std::string& key) {
+    REQUIRE(*cluster[victim].put(key, "yes"));
+    cluster.kill(victim);
+    backup->put_back();
+    REQUIRE(cluster.start(victim));
+    REQUIRE(cluster.run_until([&] { return marker(cluster, victim).has_value(); }));
+  }
+
+  void check_catches_up(const std::string& key) {
+    CHECK(cluster.run_until([&] { return !marker(cluster, victim); }));
+    CHECK(cluster[victim].get(key) == "yes");
+    CHECK(cluster[victim].run_until_ready());
+  }
+
+  PeerCluster cluster;
+  std::string victim;
+  std::string leader;
+  std::string third;
+  std::optional<Backup> backup;
+};
+
+/// Adds a learner through `a` and promotes it.
+void grow(PeerCluster& cluster, const std::string& name) {
+  cluster.settle();
+  REQUIRE(cluster.add("a", name, true));
+  cluster.settle();
+  REQUIRE_MESSAGE(cluster.join(name), cluster.error(name));
+  REQUIRE(cluster[name].run_until_ready());
+  cluster.settle();
+  REQUIRE(cluster.promote("a", cluster.id(name)));
+}
+
+/// A cluster that `a` bootstrapped alone. Its --initial-cluster still lists only itself.
+struct Grown {
+  Grown() {
+    REQUIRE(cluster["a"].run_until_ready());
+    grow(cluster, "b");
+    grow(cluster, "c");
+    REQUIRE(*cluster["a"].put("old", "yes"));
+    cluster.settle();
+  }
+
+  void check_first_member_exits() {
+    CHECK(cluster.run_until([&] { return has_exited(cluster, "a"); }, std::chrono::seconds(10)));
+    cluster.power_off("a");
+    CHECK_FALSE(cluster.start("a"));
+    CHECK(cluster.error("a").find("already been bootstrapped") != std::string::npos);
+  }
+
+  PeerCluster cluster{1};
+};
+
 }  // namespace
 
 TEST_CASE("a wiped initial member that could not ask its peers at startup exits before it votes") {
@@ -40,17 +156,174 @@ TEST_CASE("a wiped initial member that could not ask its peers at startup exits 
   CHECK(cluster.error("b").find("--rejoin") != std::string::npos);
 }
 
-TEST_CASE("a wiped initial member does not vote after another restart, and logs that once") {
+TEST_CASE("a wiped initial member that has been restarted still exits before it votes or follows") {
   PeerCluster cluster;
   wipe_a_witness(cluster);
   cluster.stop("b");
   REQUIRE(cluster.start("b"));
   REQUIRE(cluster.start("c"));
-  cluster.world.run_for(std::chrono::seconds(20));
-  const std::string log = cluster["b"].logger().text();
-  CHECK(log.find("has lost data") != std::string::npos);
-  CHECK(log.find("has lost data") == log.rfind("has lost data"));
-  check_write_survives(cluster);
+  SUBCASE("a candidate speaks first") {}
+  SUBCASE("a leader speaks first") {
+    cluster.wire.isolate(PeerCluster::url("b"));
+    REQUIRE(cluster.start("a"));
+    REQUIRE(*cluster["a"].put("later", "yes"));
+    cluster.wire.heal();
+  }
+  CHECK(cluster.run_until([&] { return has_exited(cluster, "b"); }));
+  CHECK(marker(cluster, "b").has_value());
+}
+
+TEST_CASE("a wiped member whose term has risen abstains across restarts, and then catches up") {
+  PeerCluster cluster(3, [](Config& config) { config.pre_vote = false; });
+  wipe_a_witness(cluster);
+  cluster.world.run_for(std::chrono::seconds(5));
+  REQUIRE(cluster.start("c"));
+  cluster.stop("b");
+  for (int start = 0; start < 2; ++start) {
+    REQUIRE(cluster.start("b"));
+    cluster.world.run_for(std::chrono::seconds(20));
+    CHECK(marker(cluster, "b").has_value());
+    CHECK(cluster["c"]->maintenance().status().leader == raft::kNoNode);
+    cluster.power_off("b");
+  }
+  REQUIRE(cluster.start("a"));
+  REQUIRE(cluster.start("b"));
+  CHECK(cluster.run_until([&] { return !marker(cluster, "b"); }));
+  CHECK(cluster["b"].get("acknowledged") == "yes");
+}
+
+TEST_CASE_FIXTURE(BackedUp, "a member on an outdated directory catches up, twice") {
+  lose("first");
+  check_catches_up("first");
+  REQUIRE(cluster.leader() != victim);
+  lose("second");
+  check_catches_up("second");
+  CHECK(cluster.run_until([&] { return cluster.same_hash(); }));
+}
+
+TEST_CASE_FIXTURE(BackedUp, "an outdated member neither votes nor serves after a power failure") {
+  cluster.stop(third);
+  lose("acknowledged");
+  cluster.kill(leader);
+  cluster.power_off(victim);
+  REQUIRE(cluster.start(victim));
+  REQUIRE(cluster.start(third));
+  cluster.world.run_for(std::chrono::seconds(30));
+  CHECK(cluster[third]->maintenance().status().leader == raft::kNoNode);
+  CHECK(!has_logged(cluster, victim, "published local member"));
+  SUBCASE("until the member with the write returns") {
+    REQUIRE(cluster.start(leader));
+    check_catches_up("acknowledged");
+    cluster.kill(leader);
+    CHECK(cluster.run_until([&] { return cluster[third].read_index(); }));
+  }
+  SUBCASE("until the operator forces a new cluster") {
+    cluster.kill(third);
+    cluster.stop(victim);
+    cluster.config(victim).force_new_cluster = true;
+    REQUIRE(cluster.start(victim));
+    CHECK(cluster[victim].run_until_ready());
+    CHECK(!marker(cluster, victim));
+  }
+}
+
+TEST_CASE("an outdated member of a cluster of two votes for the leader that has its entries") {
+  BackedUp two(2);
+  two.lose("acknowledged");
+  two.check_catches_up("acknowledged");
+}
+
+TEST_CASE_FIXTURE(Grown, "a wiped first member that lists only itself exits") {
+  SUBCASE("after it was the leader") {}
+  SUBCASE("after it was a follower") {
+    cluster.stop("a");
+    REQUIRE(!cluster.leader().empty());
+    REQUIRE(cluster.start("a"));
+    REQUIRE(cluster["a"].run_until_ready());
+  }
+  SUBCASE("when only one other member runs") { cluster.kill("c"); }
+  cluster.kill("a");
+  cluster.wipe("a");
+  REQUIRE(cluster.start("a"));
+  check_first_member_exits();
+}
+
+TEST_CASE_FIXTURE(Grown, "a wiped first member exits even if restarts have raised its term") {
+  cluster.kill("a");
+  cluster.wipe("a");
+  cluster.wire.isolate(PeerCluster::url("a"));
+  for (int start = 0; start < 5; ++start) {
+    if (start > 0) cluster.stop("a");
+    REQUIRE(cluster.start("a"));
+    REQUIRE(cluster["a"].run_until_ready());
+  }
+  REQUIRE(*cluster["b"].put("later", "yes"));
+  cluster.wire.heal();
+  check_first_member_exits();
+}
+
+TEST_CASE_FIXTURE(Grown, "a forced cluster of one ignores a leader that it has never heard of") {
+  cluster.stop("a");
+  REQUIRE(!cluster.leader().empty());
+  cluster.config("a").force_new_cluster = true;
+  cluster.wire.isolate(PeerCluster::url("a"));
+  REQUIRE(cluster.start("a"));
+  REQUIRE(cluster["a"].run_until_ready());
+  cluster.stop("a");
+  cluster.config("a").force_new_cluster = false;
+  REQUIRE(cluster.start("a"));
+  for (int i = 0; i < 50; ++i) {
+    raft::Message heartbeat;
+    heartbeat.type = raft::MessageType::kHeartbeat;
+    heartbeat.from = i % 2 == 0 ? cluster.id("b") : raft::NodeId(77);
+    heartbeat.to = cluster.id("a");
+    heartbeat.term = raft::Term{50};
+    heartbeat.commit = raft::Index{1000};
+    cluster.wire.heal();
+    cluster.wire.carry(PeerCluster::url("b"), PeerCluster::url("a"), std::move(heartbeat));
+    cluster.world.run_for(std::chrono::milliseconds(10));
+  }
+  CHECK(*cluster["a"].put("new", "yes"));
+  CHECK(!marker(cluster, "a"));
+}
+
+TEST_CASE("the only voter ignores a stranger's message that shows no loss") {
+  PeerCluster cluster(1);
+  REQUIRE(cluster["a"].run_until_ready());
+  raft::Message message;
+  message.from = raft::NodeId(77);
+  message.to = cluster.id("a");
+  SUBCASE("a heartbeat with a term that no leader has") {
+    message.type = raft::MessageType::kHeartbeat;
+    message.term = raft::Term{1};
+  }
+  SUBCASE("a vote request long after the bootstrap") {
+    cluster.world.run_for(std::chrono::minutes(2));
+    message.type = raft::MessageType::kVote;
+    message.term = message.log_term = raft::Term{9};
+  }
+  cluster.wire.carry(PeerCluster::url("a"), PeerCluster::url("a"), std::move(message));
+  cluster.settle();
+  REQUIRE(!has_exited(cluster, "a"));
+  CHECK(*cluster["a"].put("key", "value"));
+}
+
+TEST_CASE("a late initial member that restarts before it has stored an entry still votes") {
+  PeerCluster cluster;
+  cluster.kill("c");
+  cluster.wipe("c");
+  REQUIRE(cluster["a"].run_until_ready());
+  REQUIRE(*cluster["a"].put("early", "yes"));
+  REQUIRE(cluster.start("c"));
+  cluster["c"].hang_disk(true);
+  cluster.settle();
+  REQUIRE(cluster["c"]->maintenance().status().leader != raft::kNoNode);
+  cluster.kill("c");
+  cluster.kill("b");
+  cluster.settle();
+  REQUIRE(cluster.start("c"));
+  CHECK(cluster.run_until([&] { return cluster["c"].get("early") == "yes"; }));
+  CHECK(!has_logged(cluster, "c", "lost data"));
 }
 
 TEST_CASE("an initial member that merely starts late votes") {

@@ -67,6 +67,8 @@ TEST_CASE("the sweep fails without any one of the directory syncs") {
     CHECK_MESSAGE(result.failures == 0, result.report);
   }
   CHECK(sites.size() >= 9);
+  // If a crash undoes the rename that creates the database, the member rebuilds it from the WAL.
+  CHECK(sites.erase("/data/member/member/snap after rename") == 1);
   for (const std::string& site : sites) {
     CAPTURE(site);
     MESSAGE("without the sync of ", site);

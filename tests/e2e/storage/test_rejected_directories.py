@@ -7,7 +7,7 @@ import zlib
 
 import pytest
 
-from harness import ETCD, TRUSS, truss
+from harness import ETCD, TRUSS, snapctl, truss
 from harness.faults import overwrite
 
 DB, WAL = "member/snap/db", "member/wal/0000000000000000-0000000000000000.wal"
@@ -15,7 +15,6 @@ DAMAGE = {
     # Offset 130 is in the first membership entry, which was durable long before the end of the WAL.
     "a changed byte in the WAL": (lambda data: overwrite(data / WAL, 130, b"\1"), r"\.wal.*offset \d+"),
     "a WAL record of an unknown type": (lambda data: overwrite(data / WAL, 25, b"\11"), r"\.wal.*offset \d+"),
-    "no database": (lambda data: (data / DB).unlink(), DB),
     "no WAL": (lambda data: shutil.rmtree(data / "member/wal"), "member/wal"),
     "two corrupt meta pages": (lambda data: [overwrite(data / DB, offset, b"\xff" * 64) for offset in (16, 4112)], DB),
     "a database of zeros": (lambda data: (data / DB).write_bytes(bytes(32768)), DB),
@@ -58,6 +57,13 @@ def test_a_damaged_directory(lab, original, name):
     data = shutil.copytree(original.data, lab.dir / "data")
     damage(data)
     assert_rejected(lab, data, pattern)
+
+
+def test_a_restored_directory_without_its_database(lab, original):
+    original.stop()
+    snapctl("restore", original.db, "--skip-hash-check", "--data-dir", lab.dir / "data")
+    (lab.dir / "data" / DB).unlink()
+    assert_rejected(lab, lab.dir / "data", DB)
 
 
 def test_a_file_in_place_of_the_member_directory(lab):

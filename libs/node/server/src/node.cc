@@ -1,6 +1,7 @@
 #include "node.h"
 
 #include "start/initial_check.h"
+#include "truss/raft/codec.h"
 
 namespace truss::server {
 namespace {
@@ -63,6 +64,21 @@ std::unique_ptr<raft::MemoryStorage> log_in_memory(const Opened& opened) {
   log->append(opened.entries);
   log->set_hard_state(opened.hard_state);
   return log;
+}
+
+LostDataGuard::History history_of(const Opened& opened) {
+  const auto& removed = opened.membership.removed;
+  LostDataGuard::History history{opened.fresh, opened.loss, {removed.begin(), removed.end()}};
+  for (const raft::Entry& entry : opened.entries) {
+    if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit) {
+      continue;
+    }
+    const auto change = raft::decode_conf_change(entry.data.view());
+    if (change && change->type == raft::ConfChangeType::kRemoveNode) {
+      history.removed.insert(change->node_id);
+    }
+  }
+  return history;
 }
 
 }  // namespace
@@ -160,8 +176,9 @@ Result<> Node::make_loops(Opened opened) {
   wal_ = std::make_unique<WalThread>(
       WalThread::Parts{*member_, *wal_executor_, std::move(opened.wal), opened.hard_state});
   backend_->set_wal_gate(wal_.get());
-  TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_,
-                                        *removal_, std::move(log), snapshot.index, opened.fresh}));
+  TRUSS_ASSIGN(raft_,
+               RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_, *removal_,
+                                 std::move(log), snapshot.index, history_of(opened)}));
   snapshots_.reset(
       new Snapshots({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
   make_requests();

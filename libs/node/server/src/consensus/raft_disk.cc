@@ -14,7 +14,7 @@ void RaftLoop::note_disk(bool dead, MonoTime now) {
   disk_dead_ = dead;
   status_.disk_dead = dead;
   handing_over_since_.reset();
-  node_->allow_campaigns(!dead);
+  node_->allow_campaigns(!dead && lost_data_.may_campaign());
   if (!dead) return logger_.warn("the disk of the write-ahead log is responding again", {});
   logger_.error(
       "the disk of the write-ahead log is not responding; this member cannot be the leader until "

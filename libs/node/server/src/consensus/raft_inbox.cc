@@ -92,6 +92,11 @@ void RaftLoop::report_unreachable(raft::NodeId peer) {
   run([this, peer] { node_->report_unreachable(peer); });
 }
 
+void RaftLoop::removed() {
+  run([this] { lost_data_.on_removed(); });
+  removal_.leave("a peer reported the removal", Duration{});
+}
+
 void RaftLoop::appended(std::vector<WalThread::Job> jobs) {
   const int count = static_cast<int>(jobs.size());
   Task task = [this, jobs = std::move(jobs)]() mutable { take_appended(std::move(jobs)); };

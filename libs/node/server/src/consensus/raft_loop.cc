@@ -107,6 +107,7 @@ void RaftLoop::tick() {
   const MonoTime now = clock_.now();
   check_disk(now);
   note_tick(now);
+  lost_data_.tick(position());
   node_->tick();
   stand_if_alone();
   reads_.tick(*node_, now);
@@ -140,7 +141,7 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 /// Raft drops proposals during a transfer of leadership, so forwarded ones are kept until it is
 /// over.
 void RaftLoop::step(raft::Message message) {
-  if (lost_data_.intercepts(message)) return;
+  if (LostDataGuard::examines(message) && lost_data_.intercepts(message, position())) return;
   if (status_.appends_paused.load(std::memory_order_relaxed) && brings_entries(message)) return;
   if (message.type == raft::MessageType::kProp && soft_.role == raft::Role::kLeader &&
       forwarded_.size() < kMostForwarded &&
@@ -149,7 +150,6 @@ void RaftLoop::step(raft::Message message) {
   }
   const auto taken = node_->step(std::move(message));
   if (taken) return;
-  if (taken.error() == raft::Refusal::kLogTooShort) return lost_data_.report();
   logger_.debug("rejected a raft message",
                 {{"reason", std::string_view(raft::reason(taken.error()))}});
 }
@@ -169,7 +169,8 @@ void RaftLoop::propose_entries() {
     pump();
     if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;
   }
-  if (!proposals_.empty()) reaches_leader() ? proposals_.propose(*node_) : proposals_.park();
+  if (proposals_.empty()) return;
+  reaches_leader() && lost_data_.may_propose() ? proposals_.propose(*node_) : proposals_.park();
 }
 
 /// Until a leader has applied the first entry of its term, it would replace a membership change by
@@ -330,7 +331,7 @@ bool RaftLoop::sole_voter() const {
 /// But not before every membership change committed before the restart is known.
 void RaftLoop::stand_if_alone() {
   const bool idle = soft_.leader == raft::kNoNode && soft_.role == raft::Role::kFollower;
-  if (idle && sole_voter() && applied_ >= replayed_) node_->campaign();
+  if (idle && sole_voter() && applied_ >= replayed_ && lost_data_.may_campaign()) node_->campaign();
 }
 
 void RaftLoop::note_alone() {

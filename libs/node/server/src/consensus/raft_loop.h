@@ -64,7 +64,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
     Removal& removal;
     std::unique_ptr<raft::MemoryStorage> storage;
     raft::Index applied;  ///< of the snapshot that the log begins behind
-    bool fresh = false;   ///< the log was made by this start
+    LostDataGuard::History history;
   };
   /// Errors: those of raft::RawNode::create.
   static Result<std::unique_ptr<RaftLoop>> create(Parts parts);
@@ -106,7 +106,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void receive_all(std::vector<raft::Message> messages) override;
   void report_unreachable(raft::NodeId peer) override;
   void report_snapshot(raft::NodeId peer, bool delivered) override;
-  void removed() override { removal_.leave("a peer reported the removal", Duration{}); }
+  void removed() override;
   void appended(std::vector<WalThread::Job> jobs) override;
 
  private:
@@ -163,6 +163,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void stand_if_alone();
   void note_alone();
   bool sole_voter() const;
+  LostDataGuard::Position position() const { return {conf_, sole_voter(), applied_}; }
   std::uint64_t kept_entries() const;
   void check_transfers(bool give_up_all = false);
 

@@ -30,15 +30,6 @@ raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   return config;
 }
 
-/// Classifies the log for LostDataGuard. An empty log is trusted: it belongs to a joining member,
-/// and the cluster confirmed that this member had never started.
-LostDataGuard::Log kind_of_log(const raft::MemoryStorage& log, bool fresh) {
-  const bool bootstrapped =
-      log.first_index() == raft::Index{1} && log.term(log.last_index()) == raft::Term{1};
-  if (!bootstrapped) return LostDataGuard::Log::kTrusted;
-  return fresh ? LostDataGuard::Log::kBootstrappedNow : LostDataGuard::Log::kBootstrappedEarlier;
-}
-
 }  // namespace
 
 Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
@@ -47,6 +38,7 @@ Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
   std::unique_ptr<RaftLoop> loop(new RaftLoop(std::move(parts)));
   TRUSS_ASSIGN(loop->node_,
                raft::RawNode::create(config, *loop->storage_, member.env.random, member.logger()));
+  loop->node_->allow_campaigns(loop->lost_data_.may_campaign());
   // A sole member need not wait for a leader, so it skips most of the first election timeout.
   const bool advance = member.members()->size() == 1;
   for (std::uint64_t i = 1; advance && i < config.election_tick; ++i) loop->node_->tick();
@@ -74,7 +66,7 @@ RaftLoop::RaftLoop(Parts parts)
       request_timeout_(parts.member.config.request_timeout()),
       storage_(std::move(parts.storage)),
       reads_(self_, parts.member.request_ids.next(), request_timeout_, status_),
-      lost_data_(parts.member, *this, kind_of_log(*storage_, parts.fresh),
+      lost_data_(parts.member, *this, *storage_, std::move(parts.history),
                  [this](raft::Message message) { step(std::move(message)); }),
       applied_(parts.applied),
       election_timeout_(parts.member.config.election_timeout),

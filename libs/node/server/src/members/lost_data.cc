@@ -1,10 +1,15 @@
 #include "truss/server/lost_data.h"
 
+#include <sstream>
+
 #include "members/paths.h"
+#include "truss/server/vocabulary.h"
 
 namespace truss::server {
 
 namespace {
+
+constexpr std::uint64_t kMaxMarkerBytes = 4096;
 
 std::string comma_separated(const std::vector<std::string>& urls) {
   std::string out;
@@ -37,6 +42,42 @@ std::string last_copy_advice(const Config& config) {
 
 std::string lost_data_mark(const Config& config) {
   return join_path(DataDir(config).member, "lost-data");
+}
+
+/// The file holds `behind LEADER INDEX` in hexadecimal, or is empty for a wiped directory.
+Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config) {
+  const auto text = read_file(files, lost_data_mark(config), kMaxMarkerBytes);
+  if (!text && text.error().code == Code::kNotFound) return std::nullopt;
+  if (!text) return Unexpected(text.error());
+  if (text->empty()) return LostData{};
+  // An unreadable marker must not make --rejoin discard the directory, so it also means "behind".
+  std::istringstream fields(*text);
+  std::string kind;
+  std::uint64_t leader = 0;
+  std::uint64_t index = 0;
+  fields >> kind >> std::hex >> leader >> index;
+  return LostData{LostData::Kind::kBehind, raft::NodeId(leader), raft::Index(index)};
+}
+
+Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss) {
+  const std::string path = lost_data_mark(config);
+  const std::string temporary = path + ".tmp";
+  TRUSS_ASSIGN(const auto file,
+               files.open(temporary, {.write = true, .create = true, .truncate = true}));
+  if (loss.kind == LostData::Kind::kBehind) {
+    TRUSS_TRY(file->pwrite(
+        "behind " + id_text(loss.leader) + " " + id_text(loss.index.value()) + "\n", 0));
+  }
+  TRUSS_TRY(file->sync());
+  TRUSS_TRY(files.rename(temporary, path));
+  return files.sync_dir(parent_path(path));
+}
+
+Result<> clear_lost_data(FileSystem& files, const Config& config) {
+  const std::string path = lost_data_mark(config);
+  if (!exists(files, path)) return {};
+  TRUSS_TRY(files.remove(path));
+  return files.sync_dir(parent_path(path));
 }
 
 }  // namespace truss::server

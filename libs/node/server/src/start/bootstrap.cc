@@ -144,7 +144,7 @@ ClusterId cluster_id(const std::vector<Member>& founders) {
 Result<> make_directory(const Config& config, FileSystem& files, Process& process,
                         Executor& allocator, Opened& opened) {
   opened.fresh = true;
-  TRUSS_TRY(remove_all(files, lost_data_mark(config)));  // of a log that is gone
+  TRUSS_TRY(clear_lost_data(files, config));  // of a log that is gone
   TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
   TRUSS_TRY(make_durable_dirs(files, parent_path(opened.dir.wal)));
   TRUSS_ASSIGN(opened.wal,
@@ -247,14 +247,20 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
 Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
                       FileSystem& files, Process& process, Logger& logger, Executor& allocator) {
   TRUSS_ASSIGN(Verdict verdict, examine(dir, config, files, allocator));
-  if (exists(files, lost_data_mark(config))) {
-    return fail(Code::kFailedPrecondition, lost_data_advice(config, verdict.identity.node_id));
+  TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
+  if (loss && loss->kind == LostData::Kind::kWiped) {
+    return fail(Code::kFailedPrecondition,
+                lost_data_advice(config, verdict.identity.node_id) +
+                    "; if this directory is meant to replace that cluster, stop the old members "
+                    "and delete " +
+                    lost_data_mark(config));
   }
   // This member has joined but received no entry yet, so only the cluster knows its level.
   if (!verdict.level_known && !config.new_cluster) {
     verdict.level = ask_level(config, inquiry).value_or(verdict.level);
   }
   Opened opened{.dir = dir, .level = verdict.level};
+  opened.loss = loss;
   opened.self = verdict.identity.node_id;
   opened.cluster = ClusterId(verdict.identity.cluster_id);
   raft::SnapshotMark from;
@@ -276,6 +282,10 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   opened.entries = std::move(log.contents.entries);
   drop_overtaken(opened.entries, opened.snapshot);
   raise_commit(verdict.db.meta.consistent_index, opened.hard_state, logger);
+  if (!verdict.db_exists && !opened.entries.empty()) {
+    logger.warn("the database is missing; rebuilding it from the WAL",
+                {{"path", std::string_view(dir.db)}});
+  }
   TRUSS_TRY(make_durable_dirs(files, dir.snap));
   TRUSS_TRY(heal_db(verdict, dir, files, logger));
   if (verdict.root && !verdict.root->older && verdict.received_db.empty()) {
@@ -332,7 +342,11 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, File
   if (vacant && config.new_cluster) return found(dir, config, inquiry, files, process, allocator);
   if (vacant) return join(dir, config, inquiry, files, process, allocator);
   TRUSS_ASSIGN(Opened opened, reopen(dir, config, inquiry, files, process, logger, allocator));
-  if (config.force_new_cluster) TRUSS_TRY(force_new_cluster(config, opened, logger));
+  if (!config.force_new_cluster) return opened;
+  TRUSS_TRY(force_new_cluster(config, opened, logger));
+  // The operator has chosen this member's data, and there is no leader left to catch up with.
+  opened.loss.reset();
+  TRUSS_TRY(clear_lost_data(files, config));
   return opened;
 }
 

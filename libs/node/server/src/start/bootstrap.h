@@ -6,6 +6,7 @@
 
 #include "start/cluster_inquiry.h"
 #include "start/data_dir.h"
+#include "truss/server/lost_data.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/wal.h"
 
@@ -23,6 +24,7 @@ struct Opened {
   snap::V2Membership membership{};           ///< as of the snapshot
   std::vector<raft::Entry> entries{};        ///< after the snapshot; some may not be committed
   bool fresh = false;                        ///< the directory is new
+  std::optional<LostData> loss{};            ///< the member has yet to catch up after a loss
   std::optional<bolt::SoundRoot> db_root{};  ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
 };

@@ -161,11 +161,6 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
     if (entry.index.value() > verdict.db.meta.consistent_index) {
       TRUSS_TRY(check_entry(dir, entry));
     }
-    // A start that broke off before the db was made left nothing but membership entries.
-    if (!verdict.db_exists && entry.type == raft::EntryType::kNormal) {
-      return refuse(dir.db, "the database is missing, but the log in " + dir.wal +
-                                " has data; put the file back, or restore from a snapshot");
-    }
   }
   TRUSS_TRY(raise_level(config.compat, log.entries, dir.wal, verdict));
   if (verdict.level < CompatLevel::k36) return {};
@@ -179,15 +174,19 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
                                "restore from a snapshot");
   }
   verdict.db_exists = exists(files, dir.db);
-  if (verdict.db_exists || !exists(files, dir.snap)) return {};
-  TRUSS_ASSIGN(const auto names, files.list(dir.snap));
-  const bool snapshots = std::any_of(names.begin(), names.end(),
-                                     [](const auto& n) { return snap::parse_snap_file_name(n); });
-  const bool received = std::any_of(names.begin(), names.end(),
-                                    [](const auto& n) { return snap::parse_snap_db_file_name(n); });
-  if (!snapshots || received) return {};
-  return refuse(dir.db, "the database is missing, but " + dir.snap +
-                            " has snapshots; put the file back, or restore from a snapshot");
+  return {};
+}
+
+/// A missing database is rebuilt by replaying the whole WAL, as in etcd. That is not possible if
+/// the WAL refers to a snapshot: a restored or received database held keys that no entry has.
+/// `walctl repair` writes a WAL without such references if it can prove that the WAL is complete.
+Result<> check_rebuildable(const DataDir& dir, FileSystem& files, const Verdict& verdict) {
+  if (verdict.db_exists) return {};
+  TRUSS_ASSIGN(const auto snapshots, wal::valid_snapshots(files, dir.wal));
+  const auto is_real = [](const auto& record) { return record.mark.index > raft::Index{}; };
+  if (std::none_of(snapshots.begin(), snapshots.end(), is_real)) return {};
+  return refuse(dir.db, "the database is missing, but the log in " + dir.wal +
+                            " refers to snapshots; put the file back, or restore from a snapshot");
 }
 
 }  // namespace
@@ -210,6 +209,7 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
                       Verdict& verdict) {
   NullLogger quiet;
   TRUSS_TRY(choose_snapshot(dir, files, quiet, verdict));
+  TRUSS_TRY(check_rebuildable(dir, files, verdict));
   TRUSS_TRY(check_reach(dir, files, verdict));
   std::string version;
   if (verdict.snapshot) {

@@ -163,6 +163,11 @@ Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry) {
   if (!fetched) return fail("cannot fetch cluster info from peer urls", fetched.error());
   TRUSS_ASSIGN(const raft::NodeId self, match_members(config, *fetched, inquiry));
   TRUSS_TRY(check_never_ran(config, self, *fetched));
+  // The first member to respond may be lagging.
+  for (const auto& list :
+       inquiry.member_lists(without(fetched->members, self), kBootstrapTimeout)) {
+    if (list && list->cluster == fetched->cluster) TRUSS_TRY(check_never_ran(config, self, *list));
+  }
   TRUSS_ASSIGN(const CompatLevel level,
                choose_level(config, without(fetched->members, self), inquiry));
   return Joining{self, fetched->cluster, level, std::move(fetched->members)};
