@@ -83,7 +83,12 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
                {{"error", started.error().message}});
     return 1;
   }
-  if ((*started)->options.rejoin) (*started)->rejoin.promote(*(*started)->server);
+  const bool rejoins = (*started)->options.rejoin;
+  if (const auto done = rejoins ? (*started)->rejoin.finish(*(*started)->server) : Result<>();
+      !done) {
+    logger.log(LogLevel::kFatal, "failed to start the member", {{"error", done.error().message}});
+    return 1;
+  }
   const int signal = member::wait_for_stop_signal();
   if ((*started)->removed) {
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
@@ -94,7 +99,12 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
         "of the data",
         {{"data-dir", config.data_dir}, {"recovery", server::last_copy_advice(config)}});
     started->reset();
-    return 0;
+    if (!rejoins) return 0;
+    logger.log(LogLevel::kFatal,
+               "--rejoin: this member's ID has been removed from the cluster; if the cluster lists "
+               "the member under a newer ID, start it again to rejoin",
+               {});
+    return 1;
   }
   logger.info("received signal; shutting down",
               {{"signal", signal == 2 ? "interrupt" : "terminated"}});

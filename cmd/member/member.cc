@@ -82,8 +82,8 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   TRUSS_TRY(member->tls.load(member->options));
   {
     const EndAtStopSignal impatient;  // these wait for name servers and peers
-    if (member->options.rejoin) TRUSS_TRY(member->rejoin.prepare());
-    TRUSS_TRY(member->bind());
+    const auto claim = [&member] { return member->claim_resources(); };
+    TRUSS_TRY(member->options.rejoin ? member->rejoin.prepare(claim) : claim());
     TRUSS_TRY(member->start_server());
   }
   member->server->on_removed([m = member.get()] {
@@ -129,9 +129,14 @@ Result<> Member::bind() {
   return listen_all(*metrics_listeners, options.listen_metrics_urls, client);
 }
 
-Result<> Member::start_server() {
+Result<> Member::claim_resources() {
+  TRUSS_TRY(bind());
   TRUSS_ASSIGN(tokens, auth::make_tokens(options.api.auth_token, options.api.auth_token_ttl, files,
                                          runtime, logger));
+  return {};
+}
+
+Result<> Member::start_server() {
   TRUSS_ASSIGN(server, server::Server::start(options.server,
                                              {runtime, data_files, random, logger, process, peers,
                                               queries, *tokens, &data_files, free_bytes_in}));

@@ -76,6 +76,8 @@ struct Member {
  private:
   Member(Options given, Logger& log);
   Result<> bind();
+  /// Does the steps that can fail without any change to the data directory or the cluster.
+  Result<> claim_resources();
   Result<> start_server();
   void install_ui();
   /// Does what comes before the first client.

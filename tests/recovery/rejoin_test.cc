@@ -2,7 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "peer_cluster.h"
+#include "truss/server/lost_data.h"
 
 using namespace truss;
 using namespace truss::recovery;
@@ -28,8 +31,10 @@ class SimMembershipClient final : public MembershipClient {
   }
   Result<> add_learner(const std::vector<std::string>& peer_urls) override {
     TRUSS_TRY(admit());
-    CHECK(peer_urls == std::vector{PeerCluster::url("c")});
-    return cluster_.add("a", "c", true).map([](const auto&) {});
+    return cluster_
+        .await<server::ApplyResponse>(
+            [&](auto done) { cluster_["a"]->cluster().add(peer_urls, true, std::move(done)); })
+        .map([](const auto&) {});
   }
   Result<> remove(std::uint64_t id) override {
     TRUSS_TRY(admit());
@@ -52,13 +57,43 @@ class SimMembershipClient final : public MembershipClient {
 
 /// A cluster of a, b and c in which c has lost its disk.
 struct WipedMember {
-  WipedMember() {
+  explicit WipedMember(std::size_t size = 3, std::function<void(server::Config&)> change = nullptr)
+      : cluster(size, std::move(change)), flags(cluster.config("c")) {
     for (const char* name : {"a", "b", "c"}) REQUIRE(cluster[name].run_until_ready());
     REQUIRE(*cluster["a"].put("kept", "value"));
     cluster.settle();
     old_id = cluster.id("c");
+    wipe();
+  }
+
+  void wipe() {
     cluster.kill("c");
     cluster.wipe("c");
+  }
+
+  /// Starts from the flags again, as a new process does.
+  Result<> prepare() {
+    cluster.config("c") = flags;
+    return make_rejoin().prepare();
+  }
+
+  /// Starts c while it reaches no other member, so that it bootstraps.
+  void start_before_the_others() {
+    cluster.wire.isolate(PeerCluster::url("c"));
+    REQUIRE(prepare());
+    REQUIRE(cluster.start("c"));
+    cluster.settle();
+    cluster.wire.heal();
+  }
+
+  void check_refused(const std::string& reason) {
+    const std::size_t before = cluster["a"]->members()->size();
+    const Result<> prepared = prepare();
+    REQUIRE_FALSE(prepared);
+    CHECK_MESSAGE(prepared.error().message.find(reason) != std::string::npos,
+                  prepared.error().message);
+    CHECK(cluster["a"]->members()->size() == before);
+    CHECK_FALSE(exists(cluster.disk("c"), "/data"));
   }
 
   Rejoin make_rejoin() {
@@ -74,11 +109,10 @@ struct WipedMember {
   }
 
   void check_rejoins() {
-    Rejoin rejoin = make_rejoin();
-    const Result<> prepared = rejoin.prepare();
+    const Result<> prepared = prepare();
     REQUIRE_MESSAGE(prepared, (prepared ? "" : prepared.error().message));
     REQUIRE_MESSAGE(cluster.start("c"), cluster.error("c"));
-    rejoin.promote(*cluster["c"]);
+    CHECK(make_rejoin().finish(*cluster["c"]));
     const auto members = cluster["a"]->members();
     CHECK(members->size() == 3);
     for (const cluster::Member& member : *members) {
@@ -89,6 +123,7 @@ struct WipedMember {
   }
 
   PeerCluster cluster;
+  server::Config flags;  ///< of c
   raft::NodeId old_id;
   int requests_left = 1000;
   int sleeps_left = 1000;
@@ -108,7 +143,7 @@ TEST_CASE("a rejoin that fails at any request is finished after a power failure 
     CAPTURE(successful);
     WipedMember wiped;
     wiped.requests_left = successful;
-    REQUIRE_FALSE(wiped.make_rejoin().prepare());
+    REQUIRE_FALSE(wiped.prepare());
     wiped.cluster.power_off("c");
     wiped.requests_left = 1000;
     wiped.check_rejoins();
@@ -119,6 +154,102 @@ TEST_CASE_FIXTURE(WipedMember, "a member that an operator removed does not add i
   REQUIRE(!cluster.leader().empty());
   REQUIRE(cluster.remove("a", old_id));
   cluster.settle();
-  CHECK(make_rejoin().prepare());
-  CHECK(cluster["a"]->members()->size() == 2);
+  check_refused("etcdctl member add");
+}
+
+TEST_CASE_FIXTURE(WipedMember,
+                  "a member rejoins although its flags no longer yield the cluster ID") {
+  SUBCASE("a longer --initial-cluster") { flags.initial_cluster["d"] = {PeerCluster::url("d")}; }
+  SUBCASE("another token, as after a restore") { flags.initial_cluster_token = "old"; }
+  check_rejoins();
+}
+
+TEST_CASE_FIXTURE(WipedMember, "a member rejoins from a new address") {
+  const std::vector<std::string> moved = {"http://moved:1"};
+  cluster.wire.alias(moved[0], PeerCluster::url("c"));
+  flags.advertise_peer_urls = moved;
+  flags.advertise_peer_urls_given = true;
+  SUBCASE("that --initial-cluster has") { flags.initial_cluster["c"] = moved; }
+  SUBCASE("that --initial-cluster lacks") {}
+  check_rejoins();
+  const auto members = cluster["a"]->members();
+  CHECK(std::ranges::count(*members, moved, &cluster::Member::peer_urls) == 1);
+}
+
+TEST_CASE_FIXTURE(WipedMember,
+                  "a member that started before the others rejoins at its next start") {
+  SUBCASE("after its first loss") {
+    start_before_the_others();
+    REQUIRE(cluster.run_until([&] { return !cluster["c"].member().alive(); }));
+  }
+  SUBCASE("after a second loss") {
+    check_rejoins();
+    cluster.settle();
+    old_id = cluster.id("c");
+    wipe();
+    start_before_the_others();
+    cluster.settle();
+  }
+  cluster.power_off("c");
+  check_rejoins();
+  CHECK(exists(cluster.disk("c"), "/data/member/db.discarded"));
+}
+
+TEST_CASE_FIXTURE(WipedMember, "a member that bootstrapped with another cluster ID notices it") {
+  flags.initial_cluster_token = "old";
+  start_before_the_others();
+  REQUIRE_FALSE(make_rejoin().finish(*cluster["c"]));
+  cluster.power_off("c");
+  check_rejoins();
+}
+
+TEST_CASE_FIXTURE(WipedMember, "a member that is configured to join waits for the others") {
+  flags.new_cluster = false;
+  cluster.wire.isolate(PeerCluster::url("c"));
+  cluster.wire.after(std::chrono::seconds(20), [&] { cluster.wire.heal(); });
+  check_rejoins();
+}
+
+TEST_CASE_FIXTURE(WipedMember, "a member that an operator has added again joins with that ID") {
+  REQUIRE(!cluster.leader().empty());
+  REQUIRE(cluster.remove("a", old_id));
+  cluster.settle();
+  REQUIRE(cluster.add("a", "c"));
+  cluster.settle();
+  requests_left = 0;
+  check_rejoins();
+}
+
+TEST_CASE_FIXTURE(WipedMember, "the old identity stays if the member could not return") {
+  REQUIRE(!cluster.leader().empty());
+  cluster.settle();
+  SUBCASE("the member's level is too low") {
+    flags.compat = cluster::CompatLevel::k35;
+    check_refused("--compat");
+  }
+  SUBCASE("its URL is that of another member") {
+    flags.advertise_peer_urls = {PeerCluster::url("c"), PeerCluster::url("b")};
+    flags.advertise_peer_urls_given = true;
+    cluster.kill("b");
+    check_refused("match two members");
+  }
+  SUBCASE("its ports cannot be bound") {
+    CHECK_FALSE(make_rejoin().prepare([]() -> Result<> { return fail(Code::kUnknown, "in use"); }));
+    CHECK(cluster["a"]->members()->size() == 3);
+  }
+}
+
+TEST_CASE("the old identity stays if no learner slot is free") {
+  WipedMember wiped;
+  wiped.check_rejoins();
+  wiped.cluster.settle();
+  REQUIRE(wiped.cluster.add("a", "standby", true));
+  wiped.wipe();
+  wiped.check_refused("no free learner slot");
+}
+
+TEST_CASE("at level 3.4, the old identity stays while another voter is down") {
+  WipedMember wiped(5, [](server::Config& config) { config.compat = cluster::CompatLevel::k34; });
+  wiped.cluster.kill("e");
+  wiped.check_refused("only 3 of the 4");
 }

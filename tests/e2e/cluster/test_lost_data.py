@@ -1,8 +1,12 @@
 """A member whose data directory was wiped refuses to start under its old identity, and returns with --rejoin."""
 import re
+import shutil
+
+import pytest
 
 from e2e.cluster.workloads import assert_same_hashes
-from harness import ETCD, truss, wait_for
+from harness import ETCD, truss, wait_for, walctl
+from harness.faults import overwrite
 from harness.plugin import Scenario
 
 
@@ -69,3 +73,53 @@ class TestLostData(Scenario):
 
     def test_rejoin_reads_a_password_file_with_a_byte_order_mark_and_crlf(self):
         self.assert_rejoins_as_a_new_voter("--rejoin-user=root", "--rejoin-password-file", self.lab.write("password", "\ufeffsecret\r\n"))
+
+
+@pytest.mark.parametrize("others", [ETCD, truss("3.4")], ids=["etcd", "truss"])
+def test_a_member_on_an_outdated_directory_catches_up_with_its_old_id(lab, others):
+    cluster = lab.cluster(others, others, truss("3.4"), flags=["--pre-vote"])
+    leader, member = cluster[0], cluster[2]
+    old_id, copy = member.id, lab.unique_path("copy")
+    member.stop()
+    shutil.copytree(member.data, copy)
+    member.start()
+    cluster.make_leader(leader)
+    for number in range(20):
+        member.put(f"key{number}", "value")
+    member.kill()
+    member.wipe()
+    shutil.copytree(copy, member.data)
+    member.launch().wait_for_log("has caught up after losing data")
+    member.wait_serving()
+    assert (member.id, member.count()) == (old_id, 20)
+    assert not (member.data / "member/lost-data").exists()
+
+
+def test_a_wiped_first_member_that_lists_only_itself_exits_and_then_rejoins(lab):
+    cluster = lab.cluster(truss("3.4"))
+    first = cluster[0]
+    for kind in (ETCD, truss("3.4")):
+        cluster.add(kind).start()
+    first.put("kept", "value")
+    first.kill()
+    first.wipe()
+    first.initial_cluster = f"{first.name}={first.peer_url}"
+    assert_exits_with(first.launch(), "already been bootstrapped")
+    assert_exits_with(first.launch(), "already been bootstrapped")
+    assert_exits_with(first.launch("--rejoin"), "lists no other member")
+    first.initial_cluster = cluster.initial_cluster
+    first.launch("--rejoin").wait_for_log("is a voting member again")
+    first.wait_serving()
+    assert first.count() == 1
+
+
+def test_a_member_starts_after_repair_has_set_its_database_aside(lab):
+    member = lab.member(truss("3.4"), "--snapshot-count=20")
+    for number in range(60):
+        member.put(f"key{number}", "value")
+    member.stop()
+    overwrite(member.db, 0, bytes(member.db.stat().st_size))
+    walctl("repair", member.data)
+    assert not member.db.exists()
+    assert member.start().count() == 60
+    assert member.restart().count() == 60

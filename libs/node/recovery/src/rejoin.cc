@@ -25,12 +25,39 @@ cluster::ClusterId bootstrap_cluster_id(const server::Config& config) {
 }
 
 /// Whether a retry may succeed. The causes are an election, peers that have been connected for less
-/// than five seconds, and an outdated member list.
+/// than five seconds, an outdated member list, and another member that is rejoining.
 bool is_transient(const Error& error) {
   return error.code == Code::kUnavailable || error.code == Code::kDeadlineExceeded ||
          error.message == server::errors::member_not_found().message ||
+         error.message == server::errors::too_many_learners().message ||
          error.message.ends_with("Peer URLs already exists");
 }
+
+/// Sends a query to each URL concurrently, and returns the responses that arrive.
+template <class T, class Query>
+std::vector<T> query_all(Executor& executor, const std::vector<std::string>& urls, Query query) {
+  std::vector<std::future<Result<T>>> futures;
+  for (const std::string& url : urls) {
+    std::promise<Result<T>> promise;
+    futures.push_back(promise.get_future());
+    query(url, [promise = std::move(promise)](Result<T> response) mutable {
+      promise.set_value(std::move(response));
+    });
+  }
+  std::vector<T> responses;
+  for (auto& future : futures) {
+    if (Result<T> response = await(executor, std::move(future))) {
+      responses.push_back(*std::move(response));
+    }
+  }
+  return responses;
+}
+
+bool share_a_url(const std::vector<std::string>& a, const std::vector<std::string>& b) {
+  return std::find_first_of(a.begin(), a.end(), b.begin(), b.end()) != a.end();
+}
+
+Unexpected refuse(std::string why) { return fail(Code::kFailedPrecondition, std::move(why)); }
 
 }  // namespace
 
@@ -42,38 +69,15 @@ Rejoin::Rejoin(server::Config& config, Environment env)
       voter_marker_(join_path(member_dir_, "rejoin-as-voter")),
       learner_marker_(join_path(member_dir_, "rejoin-as-learner")) {}
 
-Result<> Rejoin::prepare() {
-  if (has_data()) return {};
-  const bool begun = exists(env_.files, voter_marker_) || exists(env_.files, learner_marker_);
-  const auto known = find_cluster();
-  if (!known && !begun) return {};
-  if (!known) {
-    return fail(
-        Code::kUnavailable,
-        "--rejoin: no other member of --initial-cluster responds; start the other members first");
-  }
-  const auto old =
-      std::find_if(known->members.begin(), known->members.end(),
-                   [this](const auto& m) { return is_self(m.peer_urls) && server::has_run(m); });
-  const bool listed = old != known->members.end();
-  if (!listed && !begun) return {};
-  TRUSS_TRY(check_not_running());
-  TRUSS_TRY(begin(exists(env_.files, voter_marker_) || (listed && !old->is_learner)));
-  env_.logger.warn("this member has lost its data; rejoining as a learner",
-                   {{"data-dir", config_.data_dir}});
-  const auto done =
-      send_with_retries(*known, [this](MembershipClient& c) { return replace_identity(c); });
-  if (done) return {};
-  return fail(
-      done.error().code,
-      "--rejoin: " + done.error().message +
-          "; rejoining requires a quorum of the other members, a free learner slot, and permission "
-          "to change the membership (--rejoin-user, --rejoin-cert-file); fix the cause and start "
-          "the member again to continue");
+// --- Recognizing this member -----------------------------------------------------------------
+
+bool Rejoin::is_marked_wiped() const {
+  const auto loss = server::load_lost_data(env_.files, config_).value_or(std::nullopt);
+  return loss && loss->kind == server::LostData::Kind::kWiped;
 }
 
 bool Rejoin::has_data() const {
-  if (exists(env_.files, server::lost_data_mark(config_))) return false;
+  if (is_marked_wiped()) return false;
   const auto names = env_.files.list(wal_dir_);
   if (!names && names.error().code != Code::kNotFound) return true;  // Startup reports the error.
   const auto is_segment = [](const std::string& name) { return name.ends_with(".wal"); };
@@ -81,77 +85,243 @@ bool Rejoin::has_data() const {
          exists(env_.files, join_path(member_dir_, "snap/db"));
 }
 
-bool Rejoin::is_self(const std::vector<std::string>& peer_urls) const {
+bool Rejoin::has_begun() const {
+  return exists(env_.files, voter_marker_) || exists(env_.files, learner_marker_);
+}
+
+/// Returns the peer URLs that the new identity gets.
+std::vector<std::string> Rejoin::own_urls() const {
+  const auto initial = config_.initial_cluster.find(config_.name);
+  const bool advertised =
+      config_.advertise_peer_urls_given || initial == config_.initial_cluster.end();
+  return advertised ? config_.advertise_peer_urls : initial->second;
+}
+
+bool Rejoin::has_own_urls(const std::vector<std::string>& peer_urls) const {
   const auto same = [&](const std::vector<std::string>& own) {
     return std::is_permutation(own.begin(), own.end(), peer_urls.begin(), peer_urls.end());
   };
   const auto initial = config_.initial_cluster.find(config_.name);
-  return same(config_.advertise_peer_urls) ||
-         (initial != config_.initial_cluster.end() && same(initial->second));
+  return same(own_urls()) || (initial != config_.initial_cluster.end() && same(initial->second));
 }
 
-/// Queries these peer URLs concurrently, and returns the member lists of those that respond.
+/// Finds this member by its peer URLs or, if it has moved, by a name that only one member has.
+template <class Member>
+const Member* Rejoin::find_self(const std::vector<Member>& members) const {
+  const Member* named = nullptr;
+  int namesakes = 0;
+  for (const Member& member : members) {
+    if (has_own_urls(member.peer_urls)) return &member;
+    if (member.name != config_.name || member.client_urls.empty()) continue;
+    named = &member;
+    ++namesakes;
+  }
+  return namesakes == 1 ? named : nullptr;
+}
+
+/// Whether this member has used the identity. A wiped member may have lost its data before it had
+/// published its initial identity.
+template <class Member>
+bool Rejoin::is_old_identity(const Member& member) const {
+  if (!member.client_urls.empty()) return true;
+  const raft::NodeId initial =
+      cluster::compute_member_id(member.peer_urls, config_.initial_cluster_token);
+  return raft::NodeId(member.id) == initial && is_marked_wiped();
+}
+
+// --- Finding the cluster ---------------------------------------------------------------------
+
 std::vector<cluster::PeerMembers> Rejoin::member_lists_at(
     const std::vector<std::string>& urls) const {
-  using Response = Result<cluster::PeerMembers>;
-  std::vector<std::future<Response>> responses;
-  for (const std::string& url : urls) {
-    std::promise<Response> promise;
-    responses.push_back(promise.get_future());
-    env_.queries.members(url, kRejoinQueryTimeout,
-                         [promise = std::move(promise)](Response response) mutable {
-                           promise.set_value(std::move(response));
-                         });
-  }
-  std::vector<cluster::PeerMembers> lists;
-  for (auto& response : responses) {
-    if (Response list = await(env_.executor, std::move(response)))
-      lists.push_back(*std::move(list));
-  }
-  return lists;
+  return query_all<cluster::PeerMembers>(env_.executor, urls, [this](const auto& url, auto done) {
+    env_.queries.members(url, kRejoinQueryTimeout, std::move(done));
+  });
 }
 
-/// A member that is configured to bootstrap a cluster ignores a different cluster that runs at the
-/// same addresses.
+/// The cluster's ID cannot be computed from the flags after the cluster has grown or been restored.
+/// A member that is configured to bootstrap therefore also accepts a cluster with another ID, but
+/// only if that cluster lists the member by name or is waiting for it. A list in which this member
+/// has run is preferred, because the others may be outdated.
 std::optional<cluster::PeerMembers> Rejoin::find_cluster() const {
   std::vector<std::string> others;
   for (const auto& [name, urls] : config_.initial_cluster) {
     if (name != config_.name) others.insert(others.end(), urls.begin(), urls.end());
   }
+  const bool expects_any = !config_.new_cluster || has_begun() || is_marked_wiped();
+  std::optional<cluster::PeerMembers> found;
   for (cluster::PeerMembers& list : member_lists_at(others)) {
-    const bool matches = !config_.new_cluster || list.cluster == bootstrap_cluster_id(config_);
-    if (matches && std::any_of(list.members.begin(), list.members.end(), server::has_run)) {
-      return std::move(list);
+    if (std::none_of(list.members.begin(), list.members.end(), server::has_run)) continue;
+    const cluster::Member* self = find_self(list.members);
+    const bool knows_self = self != nullptr && (self->name == config_.name || self->name.empty());
+    if (!expects_any && !knows_self && list.cluster != bootstrap_cluster_id(config_)) continue;
+    if (self != nullptr && server::has_run(*self)) return std::move(list);
+    if (!found || self != nullptr) found = std::move(list);
+  }
+  return found;
+}
+
+/// Returns nullopt if the member may be one of the initial members of a new cluster.
+Result<std::optional<cluster::PeerMembers>> Rejoin::wait_for_cluster() const {
+  auto found = find_cluster();
+  if (found || (config_.new_cluster && !has_begun() && !is_marked_wiped())) return found;
+  if (config_.initial_cluster.size() <= 1) {
+    return refuse(
+        "--rejoin: --initial-cluster lists no other member; add the names and peer URLs of the "
+        "other members to it");
+  }
+  env_.logger.warn("no other member of --initial-cluster responds; waiting for one", {});
+  const MonoTime until = env_.clock.now() + kRejoinTimeout;
+  while (!found && env_.clock.now() < until && env_.sleep(kRejoinPause)) found = find_cluster();
+  if (found) return found;
+  return fail(
+      Code::kUnavailable,
+      "--rejoin: no other member of --initial-cluster responds; start the other members first");
+}
+
+// --- Preconditions ---------------------------------------------------------------------------
+
+Result<> Rejoin::check_not_running(const cluster::Member* self) const {
+  std::vector<std::string> urls = own_urls();
+  if (self != nullptr && self->peer_urls != urls) {
+    urls.insert(urls.end(), self->peer_urls.begin(), self->peer_urls.end());
+  }
+  if (member_lists_at(urls).empty()) return {};
+  return refuse("--rejoin: " + config_.name +
+                " is running and responds at its peer URL; stop it first, or check --name");
+}
+
+/// Checks that the cluster will accept the new identity after `old` has been removed, because that
+/// removal makes the member's old data directory useless. The rules are those of Reconfiguration.
+Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
+                                  const client::Member& old) const {
+  std::uint32_t learners = 0;
+  std::size_t voters = 0;
+  std::size_t responding = 0;
+  std::vector<std::string> responding_urls;
+  for (const client::Member& other : members) {
+    if (other.id == old.id) continue;
+    const bool is_namesake = other.name == config_.name && old.name != config_.name;
+    if (is_namesake || share_a_url(other.peer_urls, own_urls())) {
+      return refuse("this member's name and peer URLs match two members, " +
+                    cluster::id_text(old.id) + " and " + cluster::id_text(other.id) +
+                    "; check --name and --initial-advertise-peer-urls");
     }
+    if (other.is_learner) {
+      ++learners;
+      continue;
+    }
+    ++voters;
+    if (member_lists_at(other.peer_urls).empty()) continue;
+    ++responding;
+    responding_urls.insert(responding_urls.end(), other.peer_urls.begin(), other.peer_urls.end());
   }
-  return std::nullopt;
+  TRUSS_ASSIGN(const cluster::CompatLevel level, check_version(responding_urls));
+  const std::uint32_t limit = level < cluster::CompatLevel::k36 ? 1 : config_.max_learners;
+  if (learners >= limit) {
+    return refuse("the cluster has no free learner slot (the limit is " + std::to_string(limit) +
+                  "); promote or remove a learner");
+  }
+  const bool needs_all =
+      (level == cluster::CompatLevel::k34 && config_.strict_reconfig_check) || voters == 1;
+  const std::size_t needed = needs_all ? voters : (voters + 1) / 2 + 1;
+  if (voters == 1 && !old.is_learner) {
+    return refuse(
+        "a cluster of two has no quorum without this member; restart the other member once with "
+        "--force-new-cluster and add this member again (see docs/guides/disaster-recovery.md)");
+  }
+  if (responding >= needed) return {};
+  return fail(Code::kUnavailable,
+              "only " + std::to_string(responding) + " of the " + std::to_string(voters) +
+                  " other voting members respond, but adding a member requires " +
+                  std::to_string(needed));
 }
 
-Result<> Rejoin::check_not_running() const {
-  std::vector<std::string> own = config_.advertise_peer_urls;
-  if (const auto it = config_.initial_cluster.find(config_.name);
-      it != config_.initial_cluster.end()) {
-    own.insert(own.end(), it->second.begin(), it->second.end());
+/// Returns the cluster's compatibility level, if this member can join at that level.
+Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string>& urls) const {
+  const auto versions =
+      query_all<cluster::PeerVersions>(env_.executor, urls, [this](const auto& url, auto done) {
+        env_.queries.version(url, kRejoinQueryTimeout, std::move(done));
+      });
+  std::optional<cluster::Version> agreed;
+  for (const cluster::PeerVersions& response : versions) {
+    const auto version = cluster::parse_version(response.cluster);
+    if (version && (!agreed || *version > *agreed)) agreed = version->minor_only();
   }
-  if (member_lists_at(own).empty()) return {};
-  return fail(Code::kFailedPrecondition,
-              "--rejoin: " + config_.name +
-                  " is running and responds at its peer URL; stop it first, or check --name");
+  if (!agreed) return fail(Code::kUnavailable, "no other member reports the cluster's version");
+  const cluster::CompatLevel highest = config_.compat.value_or(cluster::CompatLevel::k37);
+  if (*agreed > cluster::version_of(highest).minor_only()) {
+    return refuse("the cluster's version is newer than this member's compatibility level " +
+                  std::string(cluster::level_name(highest)) + "; check --compat");
+  }
+  const auto downgrades = query_all<bool>(env_.executor, urls, [this](const auto& url, auto done) {
+    env_.queries.downgrade_enabled(url, kRejoinQueryTimeout, std::move(done));
+  });
+  if (std::find(downgrades.begin(), downgrades.end(), true) != downgrades.end()) {
+    return refuse("the cluster is being downgraded; wait until the downgrade has finished");
+  }
+  using enum cluster::CompatLevel;
+  for (const cluster::CompatLevel level : {k37, k36, k35}) {
+    if (*agreed >= cluster::version_of(level).minor_only()) return level;
+  }
+  return k34;
 }
 
-/// Creates the marker file, and removes a data directory that was bootstrapped by mistake.
+// --- Replacing the identity ------------------------------------------------------------------
+
+Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
+  if (has_data()) return claim_resources();
+  TRUSS_ASSIGN(const auto known, wait_for_cluster());
+  if (!known) return claim_resources();
+  const cluster::Member* self = find_self(known->members);
+  if (self == nullptr && !has_begun()) {
+    return refuse("--rejoin: the cluster has no member named " + config_.name +
+                  " or with this member's peer URLs; if the member was removed, add it again with "
+                  "`etcdctl member add`");
+  }
+  const bool lost = self == nullptr || is_old_identity(*self);
+  // An initial member that starts late bootstraps as usual.
+  if (!lost && !has_begun() && !is_marked_wiped() && config_.new_cluster &&
+      known->cluster == bootstrap_cluster_id(config_) &&
+      self->id == cluster::compute_member_id(self->peer_urls, config_.initial_cluster_token)) {
+    return claim_resources();
+  }
+  TRUSS_TRY(check_not_running(self));
+  TRUSS_TRY(claim_resources());
+  if (!lost && !has_begun()) {
+    // The member has been added but never started, so it needs no access to the client API.
+    std::vector<client::Member> members;
+    for (const cluster::Member& m : known->members) {
+      members.push_back({m.id.value(), m.name, m.peer_urls, m.client_urls, m.is_learner});
+    }
+    configure_join(members);
+    return discard_wiped_directory();
+  }
+  env_.logger.warn("this member has lost its data; rejoining as a learner",
+                   {{"data-dir", config_.data_dir}});
+  const auto done =
+      send_with_retries(*known, [this](MembershipClient& c) { return replace_identity(c); });
+  if (done) return discard_wiped_directory();
+  const char* const requirements =
+      "; rejoining requires a quorum of the other members, a free learner slot, and permission to "
+      "change the membership (--rejoin-user, --rejoin-cert-file); fix the cause and start the "
+      "member again to continue";
+  const char* const unchanged = "; the member's old identity was not removed";
+  return fail(
+      done.error().code,
+      "--rejoin: " + done.error().message + (has_begun() ? "" : unchanged) +
+          (has_begun() || done.error().code != Code::kFailedPrecondition ? requirements : ""));
+}
+
+/// Checks that the WAL can be created, and creates the marker file.
 Result<> Rejoin::begin(bool voter) {
   const bool was_there = exists(env_.files, config_.data_dir);
   TRUSS_TRY(make_dirs(env_.files, member_dir_));
+  TRUSS_TRY(make_dirs(env_.files, parent_path(wal_dir_)));
+  const std::string probe = wal_dir_ + ".probe";
+  TRUSS_TRY(env_.files.open(probe, {.write = true, .create = true}));
+  TRUSS_TRY(env_.files.remove(probe));
   TRUSS_TRY(
       env_.files.open(voter ? voter_marker_ : learner_marker_, {.write = true, .create = true}));
-  if (const std::string lost = server::lost_data_mark(config_); exists(env_.files, lost)) {
-    TRUSS_TRY(remove_all(env_.files, wal_dir_));
-    TRUSS_TRY(env_.files.sync_dir(parent_path(wal_dir_)));
-    TRUSS_TRY(remove_all(env_.files, join_path(member_dir_, "snap")));
-    TRUSS_TRY(env_.files.sync_dir(member_dir_));
-    TRUSS_TRY(env_.files.remove(lost));
-  }
   TRUSS_TRY(env_.files.sync_dir(member_dir_));
   if (!was_there) TRUSS_TRY(env_.files.sync_dir(parent_path(config_.data_dir)));
   return env_.files.sync_dir(config_.data_dir);
@@ -160,35 +330,79 @@ Result<> Rejoin::begin(bool voter) {
 /// Acts on the current member list, so it can be repeated after a failure at any step.
 Result<> Rejoin::replace_identity(MembershipClient& client) {
   TRUSS_ASSIGN(const auto members, client.members());
-  const auto self = std::find_if(members.begin(), members.end(),
-                                 [this](const auto& m) { return is_self(m.peer_urls); });
-  const bool listed = self != members.end();
-  const bool old = listed && !self->client_urls.empty();
+  const client::Member* self = find_self(members);
+  if (self == nullptr && !has_begun()) return refuse("this member has just been removed");
+  const bool old = self != nullptr && is_old_identity(*self);
   if (old) {
+    TRUSS_TRY(check_can_return(members, *self));
+    TRUSS_TRY(begin(exists(env_.files, voter_marker_) || !self->is_learner));
     TRUSS_TRY(client.remove(self->id));
     env_.logger.info("removed this member's old identity",
                      {{"member-id", cluster::id_text(self->id)}});
   }
-  if (old || !listed) {
-    const auto initial = config_.initial_cluster.find(config_.name);
-    const bool named = initial != config_.initial_cluster.end();
-    TRUSS_TRY(client.add_learner(named ? initial->second : config_.advertise_peer_urls));
-  }
+  if (old || self == nullptr) TRUSS_TRY(client.add_learner(own_urls()));
   TRUSS_ASSIGN(const auto after, client.members());
   configure_join(after);
   return {};
+}
+
+/// Empties a directory that was bootstrapped by mistake. Its database is kept, because a member
+/// that bootstrapped alone may have accepted writes. The marker is removed last.
+Result<> Rejoin::discard_wiped_directory() {
+  if (!is_marked_wiped()) return {};
+  const std::string snap_dir = join_path(member_dir_, "snap");
+  if (const std::string db = join_path(snap_dir, "db"); exists(env_.files, db)) {
+    const std::string kept = join_path(member_dir_, "db.discarded");
+    TRUSS_TRY(env_.files.rename(db, kept));
+    env_.logger.warn("set aside the database that this member created after it had lost its data",
+                     {{"path", kept}});
+  }
+  TRUSS_TRY(remove_all(env_.files, wal_dir_));
+  TRUSS_TRY(env_.files.sync_dir(parent_path(wal_dir_)));
+  TRUSS_TRY(remove_all(env_.files, snap_dir));
+  TRUSS_TRY(env_.files.sync_dir(member_dir_));
+  return server::clear_lost_data(env_.files, config_);
 }
 
 /// The other members are listed under their IDs, because names can be empty or repeated.
 void Rejoin::configure_join(const std::vector<client::Member>& members) {
   cluster::InitialCluster all;
   for (const client::Member& m : members) {
-    all[is_self(m.peer_urls) ? config_.name : cluster::id_text(m.id)] = m.peer_urls;
+    all[has_own_urls(m.peer_urls) ? config_.name : cluster::id_text(m.id)] = m.peer_urls;
   }
   config_.initial_cluster = std::move(all);
   config_.new_cluster = false;
   // Startup fetches the member list from any member, which must have applied the change by then.
   (void)env_.sleep(kRejoinPause);
+}
+
+// --- While the server runs -------------------------------------------------------------------
+
+Result<> Rejoin::finish(server::Server& self) {
+  TRUSS_TRY(watch_bootstrap(self));
+  promote(self);
+  return {};
+}
+
+/// A member that bootstrapped while its peers were down may have computed another cluster ID than
+/// theirs. The transport then rejects all of their messages, so the server cannot notice the loss.
+Result<> Rejoin::watch_bootstrap(server::Server& self) {
+  const auto has_nothing = [&] {
+    const server::Status status = self.maintenance().status();
+    return status.leader == raft::kNoNode && self.store().current_revision() <= 1 &&
+           status.committed.value() <= config_.initial_cluster.size();
+  };
+  if (!config_.new_cluster || has_begun()) return {};
+  while (has_nothing() && env_.sleep(kRejoinPause)) {
+    const auto known = find_cluster();
+    if (!known || known->cluster == self.cluster_id() || !has_nothing()) continue;
+    TRUSS_TRY(server::save_lost_data(env_.files, config_, {}));
+    return refuse(
+        "--rejoin: this member bootstrapped a new cluster while no other member "
+        "responded, but it belongs to cluster " +
+        cluster::id_text(known->cluster) + "; start it again to rejoin that cluster");
+  }
+  return {};
 }
 
 void Rejoin::promote(const server::Server& self) {
@@ -230,8 +444,9 @@ Result<> Rejoin::send_with_retries(const cluster::PeerMembers& known, const Requ
 /// Tries the other voters in turn, until the request succeeds or fails permanently.
 Result<> Rejoin::send_to_any_voter(const cluster::PeerMembers& known, const Request& request) {
   Result<> last = fail(Code::kUnavailable, "no other voting member has a client URL");
+  const cluster::Member* self = find_self(known.members);
   for (const cluster::Member& other : known.members) {
-    if (other.is_learner || is_self(other.peer_urls)) continue;
+    if (other.is_learner || &other == self) continue;
     for (const std::string& url : other.client_urls) {
       last = env_.connect(url, known.cluster).and_then([&](const auto& client) {
         return request(*client);

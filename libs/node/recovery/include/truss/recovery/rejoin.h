@@ -39,24 +39,53 @@ class Rejoin {
   /// prepare() changes `config`, which the server must then be started with.
   Rejoin(server::Config& config, Environment env);
 
-  /// Call this before the ports are bound. If the member has lost its data, obtains a new identity
-  /// and configures the member to join with it. Errors: one line with the failed step and advice.
-  Result<> prepare();
-  /// Call this when the server is running. Requests promotion until the member is a voter again or
-  /// the process is asked to stop. Returns immediately if no promotion is pending.
+  /// If the member has lost its data, obtains a new identity and configures the member to join with
+  /// it. Call this before the ports are bound.
+  ///
+  /// `claim_resources` is called exactly once on success, before any change to the cluster or the
+  /// directory. It should bind the ports and do whatever else could keep the member from starting.
+  /// Errors: one line with the failed step and advice.
+  Result<> prepare(const std::function<Result<>()>& claim_resources);
+  /// The same for a caller that has no resources to claim.
+  Result<> prepare() {
+    return prepare([] { return Result<>(); });
+  }
+  /// Call this when the server is running. Requests promotion until the member is a voter again.
+  /// If the member has bootstrapped because no peer responded, waits until it has a leader. Returns
+  /// early if the process is asked to stop.
+  /// Errors: the peers turned out to run another cluster that knows this member. The process must
+  /// exit, and its next start rejoins that cluster.
+  Result<> finish(server::Server& self);
+  /// Does only the promotion of finish(). Returns immediately if no promotion is pending.
   void promote(const server::Server& self);
 
  private:
   using Request = std::function<Result<>(MembershipClient&)>;
 
+  bool is_marked_wiped() const;
   bool has_data() const;
-  bool is_self(const std::vector<std::string>& peer_urls) const;
+  bool has_begun() const;
+  std::vector<std::string> own_urls() const;
+  bool has_own_urls(const std::vector<std::string>& peer_urls) const;
+  template <class Member>
+  const Member* find_self(const std::vector<Member>& members) const;
+  template <class Member>
+  bool is_old_identity(const Member& member) const;
+
   std::vector<cluster::PeerMembers> member_lists_at(const std::vector<std::string>& urls) const;
   std::optional<cluster::PeerMembers> find_cluster() const;
-  Result<> check_not_running() const;
+  Result<std::optional<cluster::PeerMembers>> wait_for_cluster() const;
+
+  Result<> check_not_running(const cluster::Member* self) const;
+  Result<> check_can_return(const std::vector<client::Member>& members,
+                            const client::Member& old) const;
+  Result<cluster::CompatLevel> check_version(const std::vector<std::string>& urls) const;
+
   Result<> begin(bool voter);
   Result<> replace_identity(MembershipClient& client);
+  Result<> discard_wiped_directory();
   void configure_join(const std::vector<client::Member>& members);
+  Result<> watch_bootstrap(server::Server& self);
   Result<> send_with_retries(const cluster::PeerMembers& known, const Request& request);
   Result<> send_to_any_voter(const cluster::PeerMembers& known, const Request& request);
 
