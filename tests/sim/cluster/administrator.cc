@@ -160,6 +160,8 @@ void Administrator::grow() {
     wait_for_agreement();
     add_voter();
   }
+  if (!configuration.uses(Fault::kFaultyBootstrap)) return wait_for_agreement();
+  cluster_.trace.count_fault(Fault::kFaultyBootstrap, "admin");
 }
 
 void Administrator::change_membership() {

@@ -17,7 +17,9 @@ class Administrator {
  public:
   explicit Administrator(Cluster& cluster) : cluster_(cluster), dice_(cluster.dice("admin")) {}
 
-  /// Adds members until the cluster has the configured number of voters.
+  /// Adds members until the cluster has the configured number of voters, and waits until they
+  /// serve.
+  /// With a faulty bootstrap, it does not wait for the initial members.
   void grow();
   /// Makes the membership changes of the configuration, at random moments of the fault phase.
   void change_membership();

@@ -124,3 +124,11 @@ TEST_CASE("the raft check finds a second leader, a second vote and forgotten ent
   CHECK_FALSE(check.observe(message(kVoteResp, 2, 1, 4)));
   CHECK(check.observe(message(kVote, 2, 1, 4, 10)));
 }
+
+TEST_CASE("a vote request may leave after an acknowledgement of its own term") {
+  using enum raft::MessageType;
+  RaftCheck check;
+  CHECK_FALSE(check.observe(message(kApp, 1, 2, 2, 10)));
+  CHECK_FALSE(check.observe(message(kAppResp, 2, 1, 2, 10)));
+  CHECK_FALSE(check.observe(message(kVote, 2, 1, 2, 9)));
+}

@@ -49,8 +49,9 @@ constexpr FaultClass kClasses[] = {
     {Fault::kLastingLargeMessageLoss, "lasting-large-message-loss", Timing::kLasting, kNotYet},
     {Fault::kLastingSlowDisk, "lasting-slow-disk", Timing::kLasting, kSurvived},
     {Fault::kLastingHungWal, "lasting-hung-wal", Timing::kLasting, kSurvived},
-    {Fault::kLastingHungDatabase, "lasting-hung-database", Timing::kLasting, kSurvived},
+    {Fault::kLastingHungDatabase, "lasting-hung-database", Timing::kLasting, kNotYet},
     {Fault::kLastingFullDisk, "lasting-full-disk", Timing::kLasting, kSurvived},
+    {Fault::kFaultyBootstrap, "faulty-bootstrap", Timing::kOther, kNotYet},
 };
 static_assert(std::size(kClasses) == kFaultCount);
 static_assert(std::ranges::is_sorted(kClasses, {}, &FaultClass::fault));

@@ -53,6 +53,7 @@ enum class Fault : std::uint8_t {
   kLastingHungWal,
   kLastingHungDatabase,
   kLastingFullDisk,
+  kFaultyBootstrap,
   kCount,
 };
 inline constexpr std::size_t kFaultCount = static_cast<std::size_t>(Fault::kCount);
@@ -61,7 +62,7 @@ inline constexpr std::size_t kFaultCount = static_cast<std::size_t>(Fault::kCoun
 enum class Timing : std::uint8_t {
   kRandom,   ///< at random moments of the fault phase
   kLasting,  ///< on a minority of the voters, for the whole liveness phase
-  kOther,    ///< through the behavior of the administrator or the clients
+  kOther,    ///< through the administrator, the clients or the start of the fault phase
 };
 
 struct FaultClass {

@@ -24,11 +24,12 @@ class Bug(NamedTuple):
     path: str
     original: str  # This text must occur exactly once in the file.
     replacement: str
+    liveness: bool = False  # Whether a lack of progress counts as finding the bug.
 
 
-def unless_bug(name, path, statement):
+def unless_bug(name, path, statement, liveness=False):
     """Returns a bug that skips the statement."""
-    return Bug(name, path, statement, f"if (!BUG) {statement}")
+    return Bug(name, path, statement, f"if (!BUG) {statement}", liveness)
 
 
 BUGS = [
@@ -50,7 +51,7 @@ BUGS = [
     Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",
         "entry.index.value() > p_.backend.consistent_index();",
         "entry.index.value() > p_.backend.consistent_index() + (BUG && !attached_ && applied_.value() > 20);"),
-    unless_bug("apply-keeps-old-leases-after-snapshot", SERVER + "apply/apply_snapshot.cc", "TRUSS_TRY(p_.lessor.restore());"),
+    unless_bug("apply-keeps-old-leases-after-snapshot", SERVER + "apply/apply_snapshot.cc", "TRUSS_TRY(p_.lessor.restore());", liveness=True),
     Bug("watch-repeats-event-after-full-queue", MVCC + "watch/watch_publish.cc",
         "watcher->next_revision = source_->current_revision() + 1;", "watcher->next_revision = source_->current_revision() + !BUG;"),
     Bug("watch-skips-event-after-snapshot", MVCC + "watch/watch_hub.cc", "told + 1);", "told + 1 + BUG);"),
@@ -61,7 +62,7 @@ BUGS = [
                "impl_->start(id, *lease, now);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
     Bug("lease-is-shortened-by-election", SERVER + "apply/apply_loop.cc",
         "p_.lessor.promote(member_.config.election_timeout);", "p_.lessor.promote(member_.config.election_timeout * (BUG ? -1 : 1));"),
-    unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());"),
+    unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());", liveness=True),
     unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
                "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));"),
     Bug("recovery-drops-uncommitted-entries", SERVER + "node.cc", "log->append(opened.entries);",
@@ -69,11 +70,11 @@ BUGS = [
         "  if (BUG) std::erase_if(kept, [&](const auto& entry) { return entry.index > opened.hard_state.commit; });\n"
         "  log->append(kept);"),
     Bug("recovery-never-promotes-rejoined-member", "libs/node/recovery/src/rejoin.cc",
-        "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;"),
+        "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "upkeep/space_monitor.cc",
-        "void SpaceMonitor::end_alarm() {", "void SpaceMonitor::end_alarm() {\n  if (BUG) return;"),
+        "void SpaceMonitor::end_alarm() {", "void SpaceMonitor::end_alarm() {\n  if (BUG) return;", liveness=True),
     Bug("leader-with-hung-disk-stays", SERVER + "consensus/raft_disk.cc",
-        "if (disk_.dead(now) != disk_dead_)", "if (!BUG && disk_.dead(now) != disk_dead_)"),
+        "if (disk_.dead(now) != disk_dead_)", "if (!BUG && disk_.dead(now) != disk_dead_)", liveness=True),
 ]
 
 SWITCH = """#pragma once
@@ -129,16 +130,15 @@ def first_failure(program, bug_name, *arguments):
 
 def hunt(program, bug, options):
     """Prints after how many seeds the bug was found. A seed counts only if it passes without the bug."""
-    failure = first_failure(program, bug.name, "--first-seed", options.first_seed, "--seeds", options.seeds, "--jobs", options.jobs)
-    if not failure:
-        print(f"{bug.name}: NOT FOUND in {options.seeds} seeds", flush=True)
-        return False
-    seed, message = failure
-    if first_failure(program, "", "--seed", seed):
-        print(f"{bug.name}: UNDECIDED, because seed {seed} also fails without the bug", flush=True)
-        return False
-    print(f"{bug.name}: found after {seed - options.first_seed + 1} seeds (seed {seed}): {message[:120]}", flush=True)
-    return True
+    seed, end = options.first_seed, options.first_seed + options.seeds
+    while seed < end and (failure := first_failure(program, bug.name, "--first-seed", seed, "--seeds", end - seed, "--jobs", options.jobs)):
+        seed, message = failure
+        if (bug.liveness or not message.startswith("liveness")) and not first_failure(program, "", "--seed", seed):
+            print(f"{bug.name}: found after {seed - options.first_seed + 1} seeds (seed {seed}): {message[:120]}", flush=True)
+            return True
+        seed += 1
+    print(f"{bug.name}: NOT FOUND in {options.seeds} seeds", flush=True)
+    return False
 
 
 def main():

@@ -23,10 +23,11 @@ class RaftCheck {
                                         raft::NodeId candidate);
 
   std::map<raft::Term, raft::NodeId> leaders_;
-  std::map<raft::Term, raft::Index> commits_;         ///< the highest that each leader announced
-  std::map<raft::NodeId, raft::Index> acknowledged_;  ///< committed and stored by each member
-  std::map<Ballot, raft::Index> candidate_logs_;      ///< the last index of each candidate
-  std::map<Ballot, raft::NodeId> votes_;              ///< the choice of each voter
+  std::map<raft::Term, raft::Index> commits_;  ///< the highest that each leader announced
+  /// The highest committed index that each member acknowledged in each term.
+  std::map<raft::NodeId, std::map<raft::Term, raft::Index>> acknowledged_;
+  std::map<Ballot, raft::Index> candidate_logs_;  ///< the last index of each candidate
+  std::map<Ballot, raft::NodeId> votes_;          ///< the choice of each voter
 };
 
 }  // namespace truss::simulator

@@ -89,7 +89,7 @@ class Simulation {
     if (scheduler_.poll([&] { return (last = obstacle()).empty(); }, limit)) return true;
     stuck_ = "after " + std::to_string(limit / 1s) + " s, " + last;
     for (const Host* host : cluster_.active_hosts()) {
-      if (host->failures_in_a_row == 0 || host->serving()) continue;
+      if (host->failures_in_a_row == 0 || host->server() != nullptr) continue;
       stuck_ += "; " + host->name + " keeps exiting: " + host->last_error();
     }
     return false;
