@@ -142,7 +142,7 @@ Result<> MemberProcess::run() {
   if (rejoins) TRUSS_TRY(rejoin.prepare());
   TRUSS_TRY(start_server(config));
   if (!alive()) return {};
-  if (rejoins) rejoin.promote(*server_);
+  if (rejoins) TRUSS_TRY(rejoin.finish(*server_));
   scheduler.wait(must_stop);
   stop_requested_ = true;
   server_->stop();

@@ -25,6 +25,7 @@ constexpr RareState kRareStates[] = {
     {"NOSPACE alarm cleared", "cleared this member's NOSPACE alarm"},
     {"raft queue overflows", "the raft queue is full"},
     {"lost data detected", "has lost data"},
+    {"caught up after losing data", "has caught up after losing data"},
     {"rejoin completed", "rejoined:"},
     {"member learns of its removal", "permanently removed"},
     {"crash during startup"},
