@@ -10,7 +10,7 @@ SOURCE = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("TRUSS_BIN", SOURCE / "build/release/bin")).resolve()
 ORACLE = Path(os.environ.get("TRUSS_ORACLE", SOURCE / "build/oracle/root/usr/bin"))
 
-# The scripts unpack etcd 3.4.23 from Debian. Go builds these releases when a test first needs them.
+# The scripts unpack etcd 3.4.23 from Debian. Go 1.26 or later builds these releases when a test first needs them.
 ETCD_VERSIONS = {"3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
 
 
@@ -68,7 +68,7 @@ def go_tool(name, package, version):
 def go_program(directory, name=None):
     """Builds a Go module of this repository, and returns the path of the program."""
     program = SOURCE / "build/oracle/tools" / (name or Path(directory).name)
-    return _go_build(program, directory, [["build", "-o", program, "."]], cached=False)
+    return _go_build(program, directory, [["list", "-deps", "."], ["build", "-o", program, "."]], cached=False)
 
 
 def _go_build(program, directory, steps, cached):
@@ -84,5 +84,6 @@ def _go_build(program, directory, steps, cached):
         env = os.environ | {"GOTOOLCHAIN": "local", "GOFLAGS": "-mod=mod"}
         for step in steps:
             if subprocess.run(["go", *step], cwd=directory, env=env, stdout=log, stderr=log).returncode != 0:
+                assert cached or step[0] != "build", f"{program.name} does not compile; see {log.name}"
                 raise Unavailable(f"{program.name} cannot be built: the Go module proxy is unreachable or Go is too old (see {log.name})")
     return program

@@ -7,6 +7,7 @@ import json
 import re
 import shlex
 import shutil
+import signal
 import string
 import subprocess
 import time
@@ -100,7 +101,10 @@ class Call:
     def finish(self, endless=False):
         """Returns the body, the status and the content type. An endless stream is read until it is quiet."""
         with contextlib.closing(self.connection):
-            body = self.response.readline() if endless else self.response.read()
+            try:
+                body = self.response.readline() if endless else self.response.read()
+            except TimeoutError:
+                body = b"(the response did not end)"
             if endless and not self.response.isclosed():
                 self.socket.settimeout(QUIET)
                 with contextlib.suppress(TimeoutError):
@@ -207,6 +211,7 @@ def _record_both(release, steps, flags, masks, prepare):
                 except Exception:
                     outputs[id(step)] = f"{traceback.format_exc()}{member.log[-2000:]}"
                     break
-            member.stop()
+            code = member.stop()
+            assert not member.kind.is_truss or code in (0, -signal.SIGTERM), f"Truss exited with {code}:\n{member.log[-2000:]}"
             transcripts.append(outputs)
         return transcripts

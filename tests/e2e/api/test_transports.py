@@ -107,6 +107,7 @@ def test_the_ipv4_wildcard_address_accepts_ipv6(lab, release):
     def version(kind):
         member = lab.member(kind, start=False)
         member.start(f"--listen-peer-urls=http://0.0.0.0:{member.peer_port}")
-        # Without IPv6 in the kernel, both requests fail in the same way.
         return mask(curl("--globoff", f"http://[::1]:{member.peer_port}/version", code=None).out, PATCH_MASKS + HEADER_MASKS)
-    assert version(truss(release)) == version(etcd(release))
+    if not (expected := version(etcd(release))):
+        pytest.skip("no IPv6 here")
+    assert version(truss(release)) == expected

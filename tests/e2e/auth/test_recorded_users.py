@@ -5,7 +5,7 @@ from harness import SOURCE
 from harness.transcripts import comparison, ctl
 
 COMMANDS = ["role list", "user get alice", "user get nopw", "role get reader", "role get writer", "get --prefix k --limit 3",
-            "get --from-key a --count-only", "get --prefix r", "alarm list", "alarm disarm", "put k v", "put w/1 v", "del nothing"]
+            "get --from-key a --limit=1 -w json", "get --prefix r", "alarm list", "alarm disarm", "put k v", "put w/1 v", "del nothing"]
 
 
 def unpack(session):

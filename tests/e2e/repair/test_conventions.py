@@ -81,14 +81,14 @@ def test_an_interrupted_command_leaves_no_file(lab, large, command):
     program, *words = command.replace("DIR", str(large.path)).split()
 
     def interrupt():
-        """On a busy machine the command may finish before the signal arrives. It is then tried again."""
+        """On a busy machine the command may finish its output before the signal arrives. It is then tried again."""
         (directory := lab.unique_path("output")).mkdir()
         process = lab.spawn("env", "--default-signal=INT", BIN / program, *words, cwd=directory)
         while process.running and not os.listdir(directory):
             pass
         code = process.stop(signal.SIGINT)
         assert code in (0, 130, -signal.SIGINT), process.log
-        return code != 0 and directory
+        return code != 0 and os.listdir(directory) != ["new"] and directory
 
     assert os.listdir(wait_for(interrupt, "an interruption")) == []
 

@@ -31,9 +31,11 @@ def comparable(name, response, removed):
 
 def send_everything(server, unused_url):
     removed = int(server.call("cluster/member/add", peerURLs=[unused_url], isLearner=True)["member"]["ID"])
+    if server.kind.is_truss:
+        server.call("cluster/member/remove", ID=removed)
+    else:  # etcd 3.4 can drop a membership change that directly follows another.
+        wait_for(lambda: server.call("cluster/member/remove", ID=removed), "the learner's removal")
     server.put("kept", "value")
-    # Raft drops a configuration change that arrives before it has seen the previous one applied.
-    wait_for(lambda: server.call("cluster/member/remove", ID=removed), "the learner's removal")
     requests = PeerRequests(server.kind.release, server.peer_http("/members").headers["X-Etcd-Cluster-Id"], server.id, f"{removed:x}")
     silent = {name: connect(server.peer_port, content) for name, content in requests.items() if name.startswith(SILENCE)}
     responses = {name: RawResponse(connect(server.peer_port, content), content.split()[0].decode())
