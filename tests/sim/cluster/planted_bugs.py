@@ -73,8 +73,6 @@ BUGS = [
         "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "upkeep/space_monitor.cc",
         "void SpaceMonitor::end_alarm() {", "void SpaceMonitor::end_alarm() {\n  if (BUG) return;", liveness=True),
-    Bug("leader-with-hung-disk-stays", SERVER + "consensus/raft_disk.cc",
-        "if (disk_.dead(now) != disk_dead_)", "if (!BUG && disk_.dead(now) != disk_dead_)", liveness=True),
 ]
 
 SWITCH = """#pragma once

@@ -55,7 +55,8 @@ class Workloads::Client {
   Duration patience() const { return 3 * configuration_.election_timeout(); }
   /// Sometimes the client cancels its request almost immediately.
   Duration any_timeout() {
-    return dice_.one_in(configuration_.cancel_odds) ? dice_.between(0ms, 20ms) : patience();
+    if (dice_.one_in(configuration_.cancel_odds)) return dice_.between(0ms, 20ms);
+    return impatient_ && !dice_.one_in(10) ? configuration_.election_timeout() / 4 : patience();
   }
   void note(const std::string& what) { cluster_.trace.note(name(), what); }
 
@@ -68,6 +69,8 @@ class Workloads::Client {
 
  private:
   std::size_t turn_ = dice_.below(5);
+  /// Patient clients soon all wait for a faulty member. Impatient ones keep the other members busy.
+  const bool impatient_ = dice_.one_in(2);
 };
 
 class Workloads::KvWorkload final : public Client {
@@ -100,6 +103,7 @@ class Workloads::KvWorkload final : public Client {
 
  private:
   Action any_action() {
+    if (read_only_) return Action::kRange;
     const auto& weights = configuration_.action_weights;
     int left = dice_.between(1, std::accumulate(weights.begin(), weights.end(), 0));
     std::size_t index = 0;
@@ -108,8 +112,9 @@ class Workloads::KvWorkload final : public Client {
   }
 
   void send(const Request& request) {
-    Host& host = next_host(request.serializable);
+    Host& host = home_ != nullptr ? *home_ : next_host(request.serializable);
     const auto response = kv_.send(host, request, any_timeout());
+    if (sticky_ && !request.serializable) home_ = response ? &host : nullptr;
     if (!response) return;
     if (!request.serializable) reached_ = response->revision;
     for (const Records& records : response->results) {
@@ -205,6 +210,10 @@ class Workloads::KvWorkload final : public Client {
     });
   }
 
+  const bool sticky_ = dice_.one_in(2);  ///< stays with one member until a request fails
+  /// No write ever blocks a read-only client, so it keeps reading from a deposed leader.
+  const bool read_only_ = sticky_ && name() != "c1" && dice_.one_in(2);
+  Host* home_ = nullptr;
   std::map<std::string, Record> seen_;
   std::int64_t reached_ = 0;
 };
