@@ -203,26 +203,29 @@ void add_bench(tool::Command& root, Session& session) {
               &wanted->freelist_type, {"hashmap", "array"})
       .option("--keys", "N", "number of keys in the benchmark database", &wanted->churn.keys)
       .option("--value-bytes", "N", "size of each value, in bytes", &wanted->churn.value_bytes)
-      .option("--commits", "N", "number of commits in the --no-freelist-sync benchmark",
+      .option("--commits", "N",
+              "number of commits in the key-overwrite benchmark (--no-freelist-sync)",
               &wanted->churn.commits)
       .option("--batch", "N", "number of keys written per commit", &wanted->churn.batch)
       .option("--readers", "N",
-              "number of read transactions kept open during the --no-freelist-sync benchmark",
+              "number of read transactions kept open during the key-overwrite benchmark "
+              "(--no-freelist-sync)",
               &wanted->churn.readers)
       .option("--hold", "N",
-              "how long each read transaction stays open in the --no-freelist-sync benchmark, "
-              "counted in commits",
+              "how long each read transaction stays open, counted in commits, in the key-overwrite "
+              "benchmark (--no-freelist-sync)",
               &wanted->churn.hold)
       .option("--windows", "N",
-              "number of rows in the report of the --no-freelist-sync benchmark; the commits are "
-              "divided evenly among the rows",
+              "number of rows in the report of the key-overwrite benchmark (--no-freelist-sync); "
+              "the commits are divided evenly among the rows",
               &wanted->churn.windows)
-      .option("--reads", "N", "number of random reads in the --map-populate benchmark",
+      .option("--reads", "N",
+              "number of random reads in the file-opening benchmark (--map-populate)",
               &wanted->reads)
       .flag("--sync", "sync each commit to disk, as a member does", &wanted->sync)
       .option("--svg", "FILE",
-              "write an SVG chart of file size and commit latency in the --no-freelist-sync "
-              "benchmark to this file",
+              "write an SVG chart to this file, showing file size and commit latency in the "
+              "key-overwrite benchmark (--no-freelist-sync)",
               &wanted->svg, tool::Hint::kFile)
       .example(
           "Compare file growth and commit latency with and without NoFreelistSync:",

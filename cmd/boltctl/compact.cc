@@ -117,8 +117,10 @@ void add_compact(tool::Command& root, Session& session) {
               "whether the new file stores its list of free pages (synced) or omits the list "
               "(unsynced); the default is the same as in the input file",
               &wanted->freelist, {"synced", "unsynced"})
-      .flag("--no-verify", "do not check the new file or compare it with the input file",
-            &wanted->no_verify)
+      .flag(
+          "--no-verify",
+          "skip verification: do not check the new file, and do not compare it with the input file",
+          &wanted->no_verify)
       .example("Compact a stopped member's database, and keep the old file as db.original:",
                "boltctl compact --in-place /var/lib/etcd/default")
       .example("Write a compacted copy of a snapshot:", "boltctl compact backup.db --to small.db")

@@ -111,7 +111,7 @@ void OutputFile::add_to(tool::Command& command) {
   command
       .option("--to", "FILE", "write the result to this new file and leave the input unchanged",
               &to, tool::Hint::kFile)
-      .flag("--force", "overwrite the --to file if it already exists", &force)
+      .flag("--force", "overwrite the output file (--to) if it already exists", &force)
       .flag("--in-place",
             "replace the input file atomically, and keep the old one as FILE.original", &in_place)
       .flag("--discard-original",

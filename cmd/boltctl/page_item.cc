@@ -92,9 +92,10 @@ void add_page_item(tool::Command& root, Session& session) {
   command.argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .argument("PAGE", "page number", &wanted->page)
       .argument("ITEM", "index of the element in the page, starting at 0", &wanted->item)
-      .flag("--key-only", "print only the element's key", &wanted->key_only)
+      .flag("--key-only", "print only the key of the selected page element", &wanted->key_only)
       .flag("--value-only",
-            "print only the element's value; on a branch page, print the number of the child page",
+            "print only the value of the selected page element; on a branch page, print the number "
+            "of the child page",
             &wanted->value_only)
       .flag(
           "--raw",

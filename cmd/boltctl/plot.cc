@@ -203,7 +203,7 @@ void add_plot(tool::Command& root, Session& session) {
           "--follow", "SECONDS",
           "watch the file for this many seconds and chart its growth, instead of drawing its pages",
           &wanted->follow)
-      .flag("--force", "overwrite the --to file if it already exists", &wanted->force)
+      .flag("--force", "overwrite the output file (--to) if it already exists", &wanted->force)
       .example("See where the free space is:", "boltctl plot db --to db.svg")
       .example("Chart the growth of a member's database over ten minutes:",
                "boltctl plot /var/lib/etcd/default --follow 600 --to growth.svg")

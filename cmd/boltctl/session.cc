@@ -14,7 +14,8 @@ void add_state_option(tool::Command& command, std::int64_t* slot) {
   // Command::option() would print the initial value, -1, which only means "not given".
   command.add({"--state",
                "PAGE",
-               "read the database as recorded in meta page 0 or 1 (default: the newer of the two)",
+               "which meta page to read the database from, 0 or 1; the two meta pages record the "
+               "last two commits (default: the newer commit)",
                tool::Target(slot),
                {},
                tool::Hint::kNone,

@@ -345,8 +345,8 @@ void add_top(tool::Command& root, Session& session) {
               "/registry/pods/",
               &wanted->depth)
       .option("--rows", "N",
-              "maximum number of rows to show; the remaining rows are added up in one extra row, "
-              "and 0 shows all rows",
+              "maximum number of rows to show, or 0 for all; the remaining rows are summed in one "
+              "extra row",
               &wanted->rows)
       .example("See which resource types use the most space in a Kubernetes database:",
                "boltctl top db --depth 2")

@@ -94,9 +94,9 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
     const server::Config& config = (*started)->options.server;
     logger.warn(
-        "the data-dir used by this member must be removed before the member is added again. First "
-        "check that the cluster is healthy, because this directory may otherwise be the last copy "
-        "of the data",
+        "the data-dir used by this member must be removed, but only after you have checked that "
+        "the cluster is healthy, because the directory may hold the last copy of the data. To add "
+        "this member again, see docs/guides/membership.md",
         {{"data-dir", config.data_dir}, {"recovery", server::last_copy_advice(config)}});
     started->reset();
     if (!rejoins) return 0;

@@ -40,8 +40,8 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
   }
   if (const std::string digest = net::weak_signature_digest(fresh.certificate); !digest.empty()) {
     logger_.warn(
-        "the certificate has a weak signature, which clients that verify it will reject; reissue "
-        "it with SHA-256",
+        "the certificate has a weak signature, so clients will reject it during verification; "
+        "reissue the certificate with SHA-256",
         {{"cert-file", std::string_view(options_.cert_file)},
          {"digest", std::string_view(digest)}});
   }

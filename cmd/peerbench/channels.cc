@@ -82,17 +82,21 @@ void add_channels(tool::Command& root, Session& session) {
                  });
   add_tls(command, session);
   add_rate(command, "--rate",
-           "number of messages to send per second on each stream channel. The pipeline channel "
-           "uses a tenth of this rate. With --target, the rate is at most 50 per second",
+           "number of messages to send per second on each long-lived peer stream. The pipeline, "
+           "which sends one HTTP request per message, uses a tenth of this rate. With --target, "
+           "the rate is at most 50 per second",
            &session.channels.per_second, "1000");
-  add_duration(command, "--duration", "how long to measure each channel",
+  add_duration(command, "--duration",
+               "how long to measure each peer channel (a kind of connection between members)",
                &session.channels.duration);
-  add_duration(command, "--warm-up",
-               "how long to generate load on each channel before measurement starts",
-               &session.channels.warm_up);
-  add_duration(command, "--saturation",
-               "how long to saturate each channel to find its maximum throughput",
-               &session.channels.saturation);
+  add_duration(
+      command, "--warm-up",
+      "how long to generate load on each kind of peer connection before measurement starts",
+      &session.channels.warm_up);
+  add_duration(
+      command, "--saturation",
+      "how long to run each kind of peer connection at full load to find its maximum throughput",
+      &session.channels.saturation);
   add_count(command, "--append-bytes", "BYTES",
             "size, in bytes, of each Raft log entry that peerbench sends",
             &session.channels.append_bytes, {0, 1u << 20});
@@ -101,8 +105,8 @@ void add_channels(tool::Command& root, Session& session) {
   add_count(command, "--snapshots", "NUMBER", "number of test snapshots to send",
             &session.channels.snapshots, {1, 100'000});
   command.flag("--limits",
-               "instead of testing the channels, measure how fast this machine can encode and "
-               "decode messages and transfer a snapshot over loopback",
+               "instead of testing the peer connections, measure how fast this machine can encode "
+               "and decode messages and transfer a snapshot over loopback",
                &session.measure_limits);
   command.example("Measure Truss's peer transport on this machine:", "peerbench channels");
   command.example("Measure etcd, and save the report for a later comparison:",

@@ -83,11 +83,12 @@ void add_heartbeat(tool::Command& root, Session& session) {
             &session.heartbeat.snapshot_bytes);
   add_duration(command, "--interval", "time between heartbeats", &session.heartbeat.interval);
   add_count(command, "--gaps", "NUMBER",
-            "minimum number of gaps between consecutive heartbeats to measure",
+            "minimum number of samples to collect; each sample is the time between two consecutive "
+            "heartbeats",
             &session.heartbeat.least_gaps, {20, 10'000'000});
   add_duration(command, "--election-timeout",
-               "election timeout of your cluster; the verdict is `at risk` if no heartbeat arrives "
-               "for this long",
+               "election timeout of your cluster; peerbench reports `at risk` if no heartbeat "
+               "arrives for this long",
                &session.heartbeat.election_timeout);
   command.flag("--no-contrast",
                "skip the comparison run in which heartbeats and snapshots share one connection",

@@ -62,10 +62,10 @@ void add_mix(tool::Command& root, Session& session) {
                  "with `--profile recorded`, take the message sizes from the WAL in this data "
                  "directory or WAL directory",
                  &session.wal_dir, tool::Hint::kFolder);
-  add_rate(
-      command, "--rate",
-      "number of Raft append messages to send per second (default: the rate that --profile sets)",
-      &session.mix.rate, "");
+  add_rate(command, "--rate",
+           "number of Raft append messages to send per second (default: the rate in the --profile "
+           "file, or 1000)",
+           &session.mix.rate, "");
   add_duration(command, "--duration", "how long to measure", &session.mix.duration);
   add_duration(command, "--warm-up", "how long to generate load before measurement starts",
                &session.mix.warm_up);

@@ -50,25 +50,25 @@ Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session) {
 
 void add_rig(tool::Command& command, Session& session) {
   command.flag("--self",
-               "measure a receiver that is built into peerbench, runs on loopback and stores no "
-               "data; this is the default",
+               "measure peerbench's own test server, which runs on loopback and stores no data; "
+               "this is the default",
                &session.self);
   command.option("--against", "PROGRAM",
                  "start this server program (etcd or Truss's `member`) with a temporary data "
                  "directory and measure it; peerbench forms a two-member cluster with the server",
                  &session.rig.program, tool::Hint::kFile);
   command.option("--temp-dir", "DIR",
-                 "where to create the temporary data directory of the server that --against starts "
+                 "where to create the temporary data directory of the server started by --against "
                  "(default: $TMPDIR or /tmp)",
                  &session.rig.temp_dir, tool::Hint::kFolder);
   command.flag(
       "--keep",
-      "after the run, keep the temporary data directory of the server that --against starts",
+      "after the run, keep the temporary data directory of the server started by --against",
       &session.rig.keep);
-  command.flag(
-      "--tls",
-      "use TLS for the connections to the built-in receiver or to the server that --against starts",
-      &session.rig.tls);
+  command.flag("--tls",
+               "use TLS for the benchmark's connections, whether they go to peerbench's own test "
+               "server or to the server started by --against",
+               &session.rig.tls);
   add_bytes(
       command, "--snapshot-rate",
       "maximum snapshot transfer rate, in bytes per second, such as 50MiB (default: unlimited)",

@@ -118,44 +118,48 @@ void add_archive(tool::Command& root, Session& session,
   tool::Command& command = root.command("archive", "keep a continuous backup of a running cluster");
   command
       .describe(
-          "Stores a base backup and then every revision with its time, until it is stopped. After "
-          "an "
-          "interruption it resumes at the archive's end. If that is impossible, it begins a new "
-          "timeline "
-          "with a new base and logs the reason. If authentication is enabled, it needs the role "
-          "root. The "
-          "commands restore, status, verify, drill, history, diff, extract and undelete read the "
-          "archive.")
+          "Runs the archiver until you stop it. The archiver stores a base backup (a full copy of "
+          "the database), and then every change with its time. After an interruption, the archiver "
+          "resumes from the last archived revision. If it cannot resume, it logs the reason and "
+          "begins a new timeline (an unbroken run of revisions) with a new base backup. If "
+          "authentication is enabled, the archiver needs a user with the root role. The commands "
+          "restore, status, verify, drill, history, diff, extract and undelete read the archive.")
       .describe(
-          "An archive belongs to one cluster, and to clusters that were restored from its backups. "
-          "You can "
-          "run several archivers for one archive: one of them writes, and another takes over if it "
-          "fails.")
+          "An archive holds the backups of one cluster, and of any cluster restored from those "
+          "backups. You can run several archivers for one archive: only one archiver writes at a "
+          "time, and another takes over if the writer fails.")
       .describe(
-          "S3 is configured as for the AWS tools: with AWS_ENDPOINT_URL, AWS_REGION, "
-          "AWS_ACCESS_KEY_ID and "
-          "AWS_SECRET_ACCESS_KEY, with AWS_PROFILE, or by the role of the pod or machine. "
-          "SNAPCTL_S3_ADDRESSING_STYLE (path or virtual) overrides the profile's addressing_style, "
-          "and "
-          "SNAPCTL_S3_SSE_C_KEY_FILE names a key for SSE-C.")
-      .option("--to", "ARCHIVE", "destination: a directory or s3://BUCKET/PREFIX", &args->to,
+          "Configure S3 as you would for the AWS CLI. AWS_ENDPOINT_URL and AWS_REGION select the "
+          "server. Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from "
+          "AWS_PROFILE, or from the IAM role of the pod or machine. SNAPCTL_S3_ADDRESSING_STYLE "
+          "(path or virtual) overrides the profile's addressing_style, and "
+          "SNAPCTL_S3_SSE_C_KEY_FILE names the key file for server-side encryption with your own "
+          "key (SSE-C).")
+      .option("--to", "ARCHIVE",
+              "where to store the backup archive: a directory or s3://BUCKET/PREFIX", &args->to,
               tool::Hint::kFolder)
       .option("--encrypt-to", "FILE",
-              "encrypt the backup to this public key from `snapctl keygen`; without it, anyone who "
-              "can read the archive can read all keys and values",
+              "encrypt the backup with the public key in this file, created by `snapctl keygen`. "
+              "Without this flag, anyone with access to the archive can read all keys and values",
               &args->encrypt_to, tool::Hint::kFile);
   archive::ArchiverOptions& to = args->options;
-  add_period(command, "--every", "store each change within this period", &to.every, "5s");
+  add_period(command, "--every",
+             "how often to write new changes to the archive; a shorter period loses less data if "
+             "the cluster is destroyed",
+             &to.every, "5s");
   add_retention(command, &to.retention);
-  add_period(command, "--base-every", "take a new base backup at this interval", &to.base_every,
+  add_period(command, "--base-every",
+             "how often to take a new base backup (a full copy of the database)", &to.base_every,
              "6h");
   add_period(command, "--hash-every",
-             "record the cluster's HashKV value at this interval, for `snapctl drill`",
+             "how often to record a hash of the cluster's data (HashKV); `snapctl drill` checks "
+             "restored data against this hash",
              &to.hash_every, "1h");
   command
       .option("--new-timeline", "N",
-              "let a cluster that is unrelated to the archive begin timeline N, which must be the "
-              "next number; the previous cluster's backups then expire as usual",
+              "reuse an archive that holds another cluster's backups, by starting a separate "
+              "history (timeline) numbered N. N must be one more than the last timeline in "
+              "`snapctl status`. The other cluster's backups expire as usual",
               &to.new_timeline)
       .option("--listen-metrics", "HOST:PORT",
               "serve Prometheus metrics at /metrics and a health check at /health, over plain HTTP "
@@ -170,14 +174,15 @@ void add_archive(tool::Command& root, Session& session,
               "$SNAPCTL_S3_SSE_KMS_KEY_ID)",
               &args->sse_kms_key);
   args->place.add_scratch_to(command);
-  session.member.add_endpoints_to(command, "--endpoints",
-                                  "comma-separated member endpoints; the archiver uses one at a "
-                                  "time and skips those that cannot serve it");
+  session.member.add_endpoints_to(
+      command, "--endpoints",
+      "comma-separated member endpoints; the backup reads from one endpoint at a time, and "
+      "switches to the next if that endpoint fails");
   session.member.add_to(command);
   command
       .example("Back up the member on this machine to another disk:",
                "snapctl archive --to /mnt/backup/etcd")
-      .example("Keep an encrypted backup of 30 days in a bucket:",
+      .example("Keep 30 days of encrypted backups in an S3 bucket:",
                "snapctl archive --endpoints 10.0.0.1:2379,10.0.0.2:2379 --to s3://backups/etcd "
                "--encrypt-to archive.key.pub --keep 30d")
       .run([&session, args](tool::Console& c) -> int {
@@ -194,8 +199,7 @@ Holder add_archive_commands(tool::Command& root, Session& session) {
   root.command("keygen", "generate a key pair for encrypting a backup archive")
       .describe(
           "The archiver needs only the public key, FILE.pub. Keep a copy of the private key, FILE, "
-          "away "
-          "from the cluster, because nothing can be restored without it.")
+          "away from the cluster, because you cannot restore the archive without the private key.")
       .argument("FILE", "private key file to create; an existing file is never replaced",
                 &args->key_file, tool::Hint::kFile)
       .example("Create archive.key and archive.key.pub:", "snapctl keygen archive.key")

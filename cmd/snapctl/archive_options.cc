@@ -10,23 +10,24 @@ namespace truss::snapctl {
 
 void ArchiveOptions::add_scratch_to(tool::Command& command) {
   command.option("--scratch", "DIR",
-                 "directory for a temporary, unencrypted copy of the database when working with a "
-                 "backup archive (default: $TMPDIR or /var/tmp)",
+                 "directory for temporary files when using a backup archive; these files include "
+                 "an unencrypted copy of the database (default: $TMPDIR or /var/tmp)",
                  &scratch, tool::Hint::kFolder);
 }
 
 void ArchiveOptions::add_keys_to(tool::Command& command) {
-  command.option(
-      "--decrypt-with", "FILE",
-      "private key file of an encrypted backup archive; repeat the flag for several keys",
-      &key_files, tool::Hint::kFile);
+  command.option("--decrypt-with", "FILE",
+                 "decrypt the backup archive with the private key in this file; repeat the flag to "
+                 "give several keys",
+                 &key_files, tool::Hint::kFile);
 }
 
 void ArchiveOptions::add_to(tool::Command& command) {
-  command.option(
-      "--timeline", "N",
-      "use only this timeline of the backup archive; `snapctl status` lists the timelines",
-      &timeline);
+  command.option("--timeline", "N",
+                 "use only timeline N of the backup archive. A timeline is an unbroken run of "
+                 "revisions; a new one begins when, for example, the cluster is restored. `snapctl "
+                 "status` lists the timelines",
+                 &timeline);
   add_period(command, "--retry-for",
              "keep retrying an S3 request for this long if the server is throttling or unavailable",
              &retry_for, "10m");
@@ -93,7 +94,7 @@ Result<bool> is_archive(const Session& session, const std::string& address, cons
   if (archive::names_archive(session.files, address)) return true;
   if (at.empty()) return false;
   return fail(Code::kInvalidArgument,
-              "selecting a time requires a backup archive, but " + address + " is not one");
+              "you can select a time only in a backup archive, but " + address + " is not one");
 }
 
 void add_period(tool::Command& command, const std::string& name, const std::string& help,
@@ -107,11 +108,10 @@ void add_period(tool::Command& command, const std::string& name, const std::stri
 
 void add_retention(tool::Command& command, archive::Retention* to) {
   add_period(command, "--keep",
-             "retention period: keep every object that a restore to any point in this period needs",
-             &to->keep, "7d");
+             "how far back in time you can restore; older backup data is deleted", &to->keep, "7d");
   command.option("--keep-bases", "N",
-                 "always keep at least this many base backups and their segments, whatever their "
-                 "age; the newest base is never deleted",
+                 "minimum number of base backups (full copies of the database) to keep, however "
+                 "old they are; the changes made after them are kept too",
                  &to->keep_bases);
 }
 

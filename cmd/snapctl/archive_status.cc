@@ -53,7 +53,7 @@ std::vector<std::string> problems_of(const archive::Catalog& catalog,
   const archive::Timeline& newest = catalog.timelines.back();
   if (newest.bases.empty())
     lines.push_back(archive::timeline_directory(newest.number) +
-                    " has no base yet; check the archiver's log");
+                    " has no base backup yet; check the log of `snapctl archive`");
   return lines;
 }
 

@@ -32,10 +32,8 @@ struct Commands::Impl {
     session.variables = environment.variables;
     root.describe(
         "snapctl works on snapshots of Truss and of etcd 3.4 to 3.7, on copies of a database file, "
-        "on "
-        "members' data directories, and on continuous backups. It never modifies its input. It "
-        "rejects a "
-        "file that another process is writing, and names that process.");
+        "on members' data directories, and on continuous backups. It never modifies its input. If "
+        "another process is writing to a file, snapctl rejects the file and names the process.");
     root.describe(
         "Connections to members use the flags of etcdctl 3.4, with its ETCDCTL_* variables as "
         "defaults "

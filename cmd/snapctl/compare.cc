@@ -24,7 +24,7 @@ struct CompareArguments {
 };
 
 constexpr const char* kSkipHelp =
-    "do not verify the SHA-256 trailer of snapshot files; corruption may go undetected";
+    "do not verify the SHA-256 checksum at the end of snapshot files; corruption may go undetected";
 
 const char* kind_name(Difference::Kind kind) {
   switch (kind) {
@@ -321,21 +321,23 @@ void add_diff(tool::Command& root, Session& session,
                 &args->b, tool::Hint::kFile);
   args->range.add_to(command);
   command
-      .option("--rev-a", "REVISION", "read A at this revision; 0 means the newest",
+      .option("--rev-a", "REVISION",
+              "read the first source (A) at this revision; 0 means the newest revision",
               &args->revision_a)
-      .option("--rev-b", "REVISION", "read B at this revision; 0 means the newest",
+      .option("--rev-b", "REVISION",
+              "read the second source (B) at this revision; 0 means the newest revision",
               &args->revision_b)
       .option("--at-a", "TIME",
-              "if A is a backup archive, read it as of this time, such as '1h ago' or an RFC 3339 "
-              "timestamp",
+              "if the first source (A) is a backup archive, read it as of this time, such as '1h "
+              "ago' or an RFC 3339 timestamp",
               &args->at_a)
       .option("--at-b", "TIME",
-              "if B is a backup archive, read it as of this time, such as '1h ago' or an RFC 3339 "
-              "timestamp",
+              "if the second source (B) is a backup archive, read it as of this time, such as '1h "
+              "ago' or an RFC 3339 timestamp",
               &args->at_b)
       .flag("--touched",
-            "also show keys that have the same value but a different revision, version or lease, "
-            "marked with =",
+            "also show keys that have the same value but a different revision, version or lease; "
+            "these keys are marked with =",
             &args->touched)
       .flag("--values", "print the old and new values, not only their sizes", &args->values)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check);
@@ -365,7 +367,7 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
               &args->revision)
       .option("--at", "TIME", kAtHelp, &args->at)
       .flag("--keys-only", "print only the keys, without their values", &args->keys_only)
-      .flag("--value-only", "print only the raw bytes of the value; requires --only",
+      .flag("--value-only", "print the raw value of a single key; select the key with --only KEY",
             &args->value_only)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
       .example("Print one JSON object per key:",

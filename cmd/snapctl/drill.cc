@@ -35,9 +35,9 @@ Result<std::string> member_program(const std::string& named) {
     if (const auto path = tool::find_program(name))
       return std::filesystem::absolute(*path, ignored).string();
   }
-  return fail(Code::kNotFound,
-              named.empty() ? "neither member nor etcd is in PATH; specify a program with --member"
-                            : named + ": no such program");
+  return fail(Code::kNotFound, named.empty() ? "cannot find a server program: neither `member` nor "
+                                               "`etcd` is in PATH; specify a program with --member"
+                                             : named + ": no such program");
 }
 
 Result<archive::DrillResult> run_drill(const Session& session, const DrillArguments& args,
@@ -134,20 +134,21 @@ Holder add_drill_command(tool::Command& root, Session& session) {
   command
       .describe(
           "Restores the archive's latest state into a scratch directory and starts a member on it. "
-          "Then does "
-          "the same for the last revision whose HashKV value the archiver recorded, and compares "
-          "the hashes. "
-          "The drill does not contact the cluster and opens no port.")
+          "The drill then restores the last revision that has a recorded hash (HashKV), and checks "
+          "the restored data against that hash. The drill does not contact the cluster and opens "
+          "no port.")
       .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder)
       .option("--member", "PROGRAM",
-              "server program to start on the restored data (default: member if it is installed, "
-              "otherwise etcd)",
+              "server program to start on the restored data (default: Truss's `member` if it is "
+              "installed, otherwise `etcd`)",
               &args->program, tool::Hint::kFile)
       .option("--metrics", "FILE",
-              "write the result to this file, for node_exporter's textfile collector",
+              "write the result to this file as Prometheus metrics, for node_exporter's textfile "
+              "collector",
               &args->metrics, tool::Hint::kFile);
   add_period(command, "--max-age",
-             "fail if the archive's end is older than this period, or is in the future",
+             "fail if the backup archive was last updated longer ago than this, or if its last "
+             "update is dated in the future",
              &args->max_age, "");
   args->place.add_keys_to(command);
   args->place.add_scratch_to(command);

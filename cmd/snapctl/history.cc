@@ -130,17 +130,17 @@ Holder add_history_command(tool::Command& root, Session& session) {
       root.command("history", "list the puts and deletions of keys, oldest first");
   command
       .describe(
-          "A backup archive has every change since its first base, with its time. A snapshot has "
-          "the changes "
-          "since the last compaction, without times. Neither records the user who made a change; "
-          "`walctl history` finds that in a member's WAL.")
+          "A backup archive holds every change since its oldest base backup, with the time of each "
+          "change. A snapshot holds the changes since the last compaction, without times. Neither "
+          "source records which user made a change; to find the user, run `walctl history` on a "
+          "member's WAL.")
       .argument("SOURCE", "backup archive, snapshot, database file or data directory",
                 &args->source, tool::Hint::kFile);
   args->range.add_to(command);
   command
       .option("--since", "TIME",
-              "list only the backup archive's changes since this time, such as "
-              "2026-03-17T14:05:00Z or '2d ago'",
+              "list only changes made since this time, such as 2026-03-17T14:05:00Z or '2d ago'; "
+              "the source must be a backup archive",
               &args->since)
       .flag("--redact", tool::kRedactHelp, &args->redact);
   args->place.add_to(command);

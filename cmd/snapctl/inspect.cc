@@ -229,7 +229,7 @@ constexpr const char* kFileHelp = "snapshot, database file or data directory";
 constexpr const char* kFileOrArchiveHelp =
     "snapshot, database file, data directory or backup archive";
 constexpr const char* kSkipImageHelp =
-    "do not verify the snapshot's SHA-256 trailer; corruption may go undetected";
+    "do not verify the SHA-256 checksum at the end of the snapshot; corruption may go undetected";
 
 }  // namespace
 
@@ -248,13 +248,14 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "For a backup archive, status shows the period that can be restored and the age of the "
           "newest data.")
       .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
-      .flag("--check-hash", "also verify the snapshot's SHA-256 trailer", &args->check_hash)
+      .flag("--check-hash", "also verify the SHA-256 checksum at the end of the snapshot",
+            &args->check_hash)
       .flag("--skip-hash-check",
-            "read the file even if its size shows that it was truncated or appended to",
+            "read the snapshot even if it is truncated or has extra bytes at its end",
             &args->skip_hash_check)
       .parsed("--max-age", "PERIOD",
-              "exit with code 1 if the backup archive's end is older than this period, or is in "
-              "the future",
+              "exit with code 1 if the backup archive was last updated longer ago than this, or if "
+              "its last update is dated in the future",
               [args](const std::string& text) {
                 return archive::parse_period(text).map([&](Duration age) { args->max_age = age; });
               })

@@ -27,25 +27,25 @@ void MemberOptions::add_to(tool::Command& command) {
               &tls_.ca_file, Hint::kFile)
       .option("--cert", "FILE", "client certificate (PEM) to present to members that require one",
               &tls_.cert_file, Hint::kFile)
-      .option("--key", "FILE", "private key (PEM) for --cert", &tls_.key_file, Hint::kFile)
+      .option("--key", "FILE", "private key (PEM) of the client certificate given with --cert",
+              &tls_.key_file, Hint::kFile)
       .flag("--insecure-skip-tls-verify",
             "do not verify the member's certificate; insecure, because any server can then "
             "impersonate the member",
             &tls_.skip_verify)
       .flag("--insecure-transport",
-            "connect to HOST:PORT endpoints without encryption, unless a TLS file is given; "
-            "https:// endpoints always use TLS",
+            "connect to HOST:PORT endpoints without encryption, unless --cacert, --cert or --key "
+            "is given; https:// endpoints always use TLS",
             &insecure_transport_)
       .option("--user", "NAME[:PASSWORD]",
               "log in as this user; snapctl prompts for the password if none is given", &user_)
       .option("--password", "PASSWORD",
-              "password for --user, which is then read as a name only; other local users can see "
-              "command lines, so prefer ETCDCTL_PASSWORD",
+              "password for --user. With this flag, --user is not split at a colon. Prefer "
+              "ETCDCTL_PASSWORD, because other local users can see command lines",
               &password_)
       .option("--dial-timeout", "TIME", "timeout for connecting to an endpoint", &dial_timeout_)
       .option("--command-timeout", "TIME",
-              "timeout for each request; it does not apply to a snapshot transfer",
-              &command_timeout_);
+              "timeout for each request to a member, except snapshot transfers", &command_timeout_);
 }
 
 void MemberOptions::add_endpoints_to(tool::Command& command, const std::string& names,

@@ -183,26 +183,25 @@ void add_archive_flags(tool::Command& command, RestoreArguments& args) {
   command
       .describe(
           "A backup archive is restored to its latest state, or to the state that --at or "
-          "--revision selects. "
-          "The new cluster continues at least one billion revisions above the archive's highest "
-          "revision, and "
-          "all earlier revisions are compacted, so that watchers list again. Give every member the "
-          "same "
-          "--revision: members that are restored to different states get different cluster IDs and "
-          "reject each other.")
+          "--revision selects. The new cluster continues at least one billion revisions above the "
+          "archive's highest revision, and all earlier revisions are compacted, so that watch "
+          "clients reload their data. Give every member the same --revision: members that are "
+          "restored to different states get different cluster IDs and reject each other.")
       .option("--from", "ARCHIVE",
-              "backup archive to restore instead of FILE: a directory or s3://BUCKET/PREFIX",
+              "restore from this backup archive instead of a snapshot file; give a directory or "
+              "s3://BUCKET/PREFIX",
               &args.from, tool::Hint::kFolder)
       .parsed("--at", "TIME", kAtHelp, take_time)
       .option("--revision,--rev", "REVISION", "restore the backup archive's state at this revision",
               &args.revision)
       .flag("--keep-revisions",
-            "continue at the revision restored from the backup archive and keep its history; safe "
-            "only if no client remembers a later revision",
+            "when restoring a backup archive, keep the original revision numbers and key history "
+            "instead of skipping ahead to a higher revision. This is safe only if no client has "
+            "seen a revision later than the restored one",
             &args.keep_revisions)
       .flag("--all-members",
-            "restore the backup archive for every member of --initial-cluster, into NAME.etcd "
-            "below --data-dir",
+            "when restoring a backup archive, create a data directory for every member in "
+            "--initial-cluster; each directory is named NAME.etcd and placed inside --data-dir",
             &args.all_members)
       .example("Restore the state of ten minutes ago:",
                "snapctl restore --from /mnt/backup/etcd --at '10m ago' --data-dir default.etcd");
@@ -221,18 +220,18 @@ Holder add_restore_command(tool::Command& root, Session& session) {
   command
       .describe(
           "Bootstraps a new cluster that starts with the snapshot's keys. Run the command once for "
-          "each "
-          "member, with the same file, --initial-cluster and token, and then start the members. "
-          "The directory "
-          "is built under a temporary name, and renamed when it is complete and synced to disk.")
+          "each member, with the same snapshot, --initial-cluster and --initial-cluster-token, and "
+          "then start the members. The directory is built under a temporary name, and renamed when "
+          "it is complete and synced to disk.")
       .describe(
-          "The files get the owner of the data directory, or of its nearest existing parent. The "
-          "data "
-          "directory may be the root of a volume, because lost+found is ignored.")
+          "The restored files get the same owner as the data directory or, if that directory does "
+          "not exist yet, as its nearest existing parent. The data directory may be the root of a "
+          "volume, because lost+found is ignored.")
       .optional_argument("FILE", "snapshot, database file, data directory or backup archive",
                          &to.snapshot, tool::Hint::kFile)
-      .option("--data-dir", "DIR", "data directory to create (default: NAME.etcd)", &to.data_dir,
-              tool::Hint::kFolder)
+      .option("--data-dir", "DIR",
+              "data directory to create (default: the member's name followed by .etcd)",
+              &to.data_dir, tool::Hint::kFolder)
       .option(
           "--wal-dir", "DIR",
           "separate directory to create for the WAL (default: member/wal in the data directory)",
@@ -243,28 +242,32 @@ Holder add_restore_command(tool::Command& root, Session& session) {
               "NAME=http://localhost:2380)",
               &to.initial_cluster)
       .option("--initial-cluster-token", "TOKEN",
-              "token from which the new member and cluster IDs are derived",
+              "token used to generate the IDs of the new cluster and its members; use the same "
+              "token for every member",
               &to.initial_cluster_token)
       .option("--initial-advertise-peer-urls", "URLS",
               "this member's peer URLs, which must match its entry in --initial-cluster",
               &to.advertise_peer_urls)
       .flag("--skip-hash-check",
-            "restore a snapshot even if its SHA-256 trailer is missing or wrong",
+            "restore a snapshot even if the SHA-256 checksum at its end is missing or wrong",
             &to.skip_hash_check)
       .option("--bump-revision", "N",
-              "add N to the latest revision, so that clients never see a revision twice",
+              "increase the restored revision by N, so that clients do not see the revision go "
+              "backwards",
               &to.bump_revision)
-      .flag(
-          "--mark-compacted",
-          "mark all revisions up to the bumped revision as compacted, so that watchers list again",
-          &to.mark_compacted)
+      .flag("--mark-compacted",
+            "mark all earlier revisions as compacted, so that watch clients reload their data; use "
+            "together with --bump-revision",
+            &to.mark_compacted)
       .option("--initial-memory-map-size", "BYTES",
               "accepted for compatibility with etcdutl; has no effect", &args->memory_map_size)
       .option("--timeout", "TIME",
-              "wait this long for a process that is writing FILE to finish; by default, such a "
-              "file is rejected immediately",
+              "if another process is still writing the snapshot file, wait up to this long "
+              "(default: fail immediately)",
               &args->timeout)
-      .flag("--dry-run", "check the flags and directories and print the result, but create nothing",
+      .flag("--dry-run",
+            "check the flags and directories and show what would be restored, without creating any "
+            "file",
             &args->dry_run)
       .example("Restore a single-member cluster:",
                "snapctl restore backup.db --data-dir /var/lib/etcd/default")
@@ -272,7 +275,7 @@ Holder add_restore_command(tool::Command& root, Session& session) {
                "snapctl restore backup.db --name n1 --data-dir n1.etcd --initial-cluster "
                "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 "
                "--initial-advertise-peer-urls http://10.0.0.1:2380")
-      .example("Restore so that watchers list again instead of missing changes:",
+      .example("Restore so that watch clients reload their data instead of missing changes:",
                "snapctl restore backup.db --bump-revision 1000000000 --mark-compacted")
       .run([&session, args](tool::Console& c) { return restore(session, *args, c); });
   add_archive_flags(command, *args);

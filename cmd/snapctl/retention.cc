@@ -62,19 +62,21 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
   tool::Command& prune = root.command("prune", "delete the expired objects of a backup archive");
   prune
       .describe(
-          "Deletes the bases and segments that no restore within the retention period needs. The "
-          "archiver does the same after each base. This command can run while an archiver is "
-          "writing, and needs no key. Ages are counted back from the archive's end, and include "
-          "only "
-          "time in which an archiver was running, so a wrong clock cannot delete recent history.")
+          "Deletes expired base backups and changes. You can still restore to any time in the "
+          "retention period (--keep). The archiver also deletes expired data after each base "
+          "backup. This command can run while an archiver is writing, and needs no encryption key. "
+          "The age of a backup is counted back from the archive's last update, and includes only "
+          "the time when an archiver was running, so a wrong clock cannot cause recent backups to "
+          "be deleted.")
       .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder);
   add_retention(prune, &args->prune.retention);
   prune
       .flag("--trust-clock",
-            "measure ages by this machine's clock and the objects' timestamps; if either is wrong, "
-            "recent history is deleted",
+            "compute the age of each backup from its timestamp and this machine's clock; a wrong "
+            "clock can then cause recent backups to be deleted (default: count only the time when "
+            "`snapctl archive` was running)",
             &args->prune.trust_clock)
-      .flag("--dry-run", "show what has expired, but delete nothing", &args->dry_run)
+      .flag("--dry-run", "show which backup data has expired, without deleting it", &args->dry_run)
       .example("See what a retention period of two days would delete:",
                "snapctl prune /mnt/backup/etcd --keep 2d --dry-run")
       .run([&session, args](tool::Console& c) {
@@ -82,13 +84,13 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
       });
   tool::Command& base = root.command("base", "make the running archiver take a base backup now");
   base.describe(
-          "Stores a request in the archive, and waits until the archiver has stored a new base. "
-          "The "
-          "command needs write access to the archive, but no key and no access to the cluster.")
+          "Stores a request in the archive, and waits until the archiver has stored a new base "
+          "backup (a full copy of the database). The command needs write access to the archive, "
+          "but no encryption key and no access to the cluster.")
       .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder);
-  add_period(base, "--timeout", "fail if no new base has been stored after this long",
+  add_period(base, "--timeout", "how long to wait for the new base backup before failing",
              &args->timeout, "1h");
-  base.example("Take a base before an upgrade:", "snapctl base /mnt/backup/etcd")
+  base.example("Take a base backup before an upgrade:", "snapctl base /mnt/backup/etcd")
       .run([&session, args](tool::Console& c) {
         return print_record(session, run_base(session, *args, c), c);
       });

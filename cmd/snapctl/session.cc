@@ -55,7 +55,7 @@ snaptool::Progress Bar::sink() {
 
 void RangeOptions::add_to(tool::Command& command) {
   command.option("--prefix", "PREFIX", "include only keys that start with PREFIX", &prefix)
-      .option("--only", "KEY", "include only the key KEY", &key);
+      .option("--only", "KEY", "include only this key (an exact match)", &key);
 }
 
 Result<snaptool::KeyRange> RangeOptions::range() const {

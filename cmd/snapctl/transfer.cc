@@ -117,18 +117,16 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
   root.command("cut", "create a snapshot from a stopped member's database")
       .describe(
           "Checks the database's pages, copies its newest commit and appends a SHA-256 trailer. "
-          "WAL entries "
-          "after the database's consistent index are not included. The command fails if another "
-          "process has "
-          "locked the database, unless you pass --in-use. With that flag, the copy is kept only if "
-          "no commit "
-          "happened while it was being made, which proves that it is consistent.")
+          "WAL entries after the database's consistent index are not included. The command fails "
+          "if another process has locked the database, unless you pass --in-use. With that flag, "
+          "the copy is kept only if no commit happened while it was being made, so the copy is "
+          "always consistent.")
       .argument("SOURCE", "data directory or database file", &args->source, tool::Hint::kFile)
       .argument("FILE", "snapshot file to write; an existing file is replaced", &args->path,
                 tool::Hint::kFile)
       .flag("--in-use",
-            "copy the database even if a running process has locked it; fails if the database "
-            "changes during every attempt",
+            "copy the database even if a running process has locked it; the copy is retried if the "
+            "database changes, and the command fails if no attempt succeeds",
             &args->in_use)
       .example("Create a snapshot after the cluster has lost its quorum:",
                "snapctl cut /var/lib/etcd/default backup.db")

@@ -187,11 +187,13 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
                                   "comma-separated endpoints of the cluster to write the keys to");
   command
       .option("--rev", "REVISION",
-              "restore the values at this revision of the --from source; 0 means the newest",
+              "restore the values that the keys had at this revision; 0 means the newest revision "
+              "in the backup",
               &args->revision)
       .option("--at", "TIME", kAtHelp, &args->at)
       .choice("--if-changed", "WHAT",
-              "action to take for keys that now have a different value in the cluster",
+              "what to do if a key exists in the cluster with a different value than in the "
+              "backup; `refuse` writes no keys at all",
               &args->if_changed, {"refuse", "skip", "overwrite"})
       .flag("--dry-run", "list the keys that would be restored, without writing them",
             &args->dry_run);

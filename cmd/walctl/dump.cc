@@ -153,7 +153,7 @@ void add_dump(tool::Command& root, Session& session) {
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
       .option("--start-snap", "NAME",
-              "print only the entries that follow this snapshot; NAME is the name of a .snap file",
+              "print only the entries that follow this snapshot; give the name of a .snap file",
               &options->start_snap)
       .option("--start-index", "N", "start at the entry with index N instead of the first entry",
               &options->start_index)

@@ -77,7 +77,8 @@ void add_migrate(tool::Command& root, Session& session) {
           "member list "
           "in the database, which etcd 3.6 and later rely on.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
-      .choice("--target-version", "X.Y", "etcd release that will run on the directory; required",
+      .choice("--target-version", "X.Y",
+              "etcd release to migrate the data directory to; this flag is required",
               &options->target, {"3.5", "3.6", "3.7"})
       .flag("--force",
             "migrate even if the WAL has entries that the target release cannot read; that release "

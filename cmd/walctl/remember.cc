@@ -173,12 +173,12 @@ void add_remember(tool::Command& root, Session& session) {
               "more than one member",
               &options->name)
       .option("--cluster-token", "TEXT",
-              "token that is used to generate the IDs of the new cluster and its members; use the "
-              "same token for every member",
+              "token used to generate the IDs of the new cluster and its members; use the same "
+              "token for every member",
               &options->token)
       .option("--undo", "FILE",
-              "revert an earlier `walctl remember`; FILE is the member/remember.undo file in the "
-              "data directory",
+              "revert the membership change made by an earlier `walctl remember`; FILE is the "
+              "member/remember.undo file in the data directory",
               &options->undo, tool::Hint::kFile)
       .flag("-n,--dry-run",
             "print the steps of the membership change without changing any file; cannot "

@@ -48,9 +48,9 @@ TEST_CASE("every revision and every second of a random history can be restored")
   }
   CHECK(small.keys_at() == states.back());
   CHECK(fails(small.keys_at({.revision = 62}), Code::kOutOfRange,
-              "the last state before it is revision 61"));
+              "the nearest earlier restorable state is revision 61"));
   CHECK(fails(small.keys_at({second(9)}), Code::kOutOfRange,
-              "the first state after it is revision 1"));
+              "the nearest later restorable state is revision 1"));
 }
 
 TEST_CASE("a base with several batches of blocks restores to a tree of three levels") {
@@ -147,7 +147,7 @@ TEST_CASE("a time between two timelines is an error") {
   small.take_base();
   small.close_segment();
   CHECK(fails(small.keys_at({second(50)}), Code::kOutOfRange,
-              "the last state before it is revision 4"));
+              "the nearest earlier restorable state is revision 4"));
   // The first timeline is over, but at the horizon it was all that could be restored.
   CHECK(small.prune_before(60) == 0U);
 }

@@ -170,7 +170,7 @@ TEST_CASE("a drill fails if the segments do not follow from the base") {
   SystemProcess process;
   testing::MemoryLogger log;
   CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss,
-              "joins two histories"));
+              "mixes data from two different clusters"));
 }
 
 TEST_CASE("a restore counts the keys, and warns if only an earlier state has any") {

@@ -5,8 +5,9 @@ namespace truss::bolt {
 
 Result<> Cursor::Impl::usable() const {
   if (!bucket.tx.done && !bucket.removed) return {};
-  return fail(Code::kFailedPrecondition,
-              "bolt " + *bucket.tx.view.path + ": the cursor's transaction or bucket has ended");
+  return fail(Code::kFailedPrecondition, "bolt " + *bucket.tx.view.path +
+                                             ": the cursor is no longer valid, because its "
+                                             "transaction has ended or its bucket was deleted");
 }
 
 Result<> Cursor::Impl::placed() const {

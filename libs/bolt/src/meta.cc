@@ -46,7 +46,7 @@ Result<Meta> probe_second(ByteView head) {
     auto meta = decode_tree_meta(head.substr(size));
     if (meta && meta->page_size == size) return meta;
   }
-  return bad("no valid second meta page at any page size");
+  return bad("cannot find a valid second meta page (tried every supported page size)");
 }
 
 Result<Meta> second_of_size(ByteView head, std::uint32_t page_size) {

@@ -38,7 +38,7 @@ Error View::explain(std::uint64_t id) const {
     return corrupt(p, "flags " + number(flags) + " are neither leaf (2) nor branch (1)");
   }
   return corrupt(p, "its " + number(count) +
-                        " elements do not fit in the page, or it is an empty branch page");
+                        " elements do not fit in the page, or the page is an empty branch page");
 }
 
 Error View::explain_element(const PageRef& page, std::uint32_t i) const {

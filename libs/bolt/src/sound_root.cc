@@ -69,7 +69,8 @@ Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& 
   walk_difference(newest, meta.root, shared, as_written, [](std::uint64_t) {});
   if (wrong == nullptr) return {};
   return Unexpected(newest.corrupt(
-      wrong, "the page does not contain what transaction " + std::to_string(meta.txid) + " wrote"));
+      wrong,
+      "the page does not contain the data written by transaction " + std::to_string(meta.txid)));
 }
 
 /// Checks that no later transaction has overwritten a page of the older root's tree.

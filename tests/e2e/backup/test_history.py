@@ -217,10 +217,10 @@ def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive):
     proxy = start_proxy(lab, member, "--namespace=tenant/")
     archiver = archive.follow(proxy)
     member.put("tenant/a", "1")
-    archiver.wait_for_log("serves different keys")
+    archiver.wait_for_log("serves keys that do not match its snapshot")
     archiver.kill()
     assert archive.records() == {}
-    assert "serves different keys" in archive.snapctl(*Archive(lab).archiver_words([proxy]), code=2).err
+    assert "do not match its snapshot" in archive.snapctl(*Archive(lab).archiver_words([proxy]), code=2).err
     archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
     assert archive.records() == records(member)
 

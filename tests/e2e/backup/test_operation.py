@@ -59,7 +59,7 @@ def test_a_time_in_a_gap_causes_a_warning(member, archive, cause):
     wait_for(lambda: time.time() > moment + 0.5, "the gap to grow")
     archiver.resume() if cause == "frozen" else archiver.launch()
     archive.finish(archiver)
-    assert "--revision selects" in archive.extract("--at", utc(moment))[0].err
+    assert "use --revision" in archive.extract("--at", utc(moment))[0].err
 
 
 @against_etcd()
@@ -89,7 +89,7 @@ def test_an_operator_requests_bases_and_prunes(member, archive):
     assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["firstRevision"] == revision
     assert (count_bases(archive), archive.records()) == (1, records(member))
     archive.command("verify")
-    assert "check that an archiver is running" in archive.command("base", "--timeout=100ms", code=3).err
+    assert "check that `snapctl archive` is running" in archive.command("base", "--timeout=100ms", code=3).err
 
 
 def test_a_full_store_is_pruned(member, bucket, bucket_archive):
@@ -102,7 +102,7 @@ def test_a_full_store_is_pruned(member, bucket, bucket_archive):
         method == "PUT" and sum(map(len, objects.values())) + len(body) > quota and s3.error(507, "InsufficientStorage"))
     member.put("a", "1")
     archiver = archive.spawn([member])
-    archiver.wait_for_log("the store is full and no object has expired")
+    archiver.wait_for_log("storage is full and no backup data has expired")
     archiver.kill()
     archive.spawn([member], "--keep=1ms", "--keep-bases=1")
     archive.reaches(2)

@@ -20,7 +20,7 @@ class TestLostData(Scenario):
         self.etcd, self.member = self.cluster[0], self.cluster[2]
         self.etcd.put("kept", "value")
         self.old_id = self.member.id
-        self.advice = f"already been bootstrapped.*--rejoin.*etcdctl member remove {self.old_id:x}"
+        self.advice = f"already been bootstrapped.*etcdctl member remove {self.old_id:x}.*--learner.*--rejoin"
 
     def assert_rejoins_as_a_new_voter(self, *flags):
         def new_voters():

@@ -169,7 +169,7 @@ Result<std::optional<cluster::PeerMembers>> Rejoin::wait_for_cluster() const {
         "--rejoin: --initial-cluster lists no other member; add the names and peer URLs of the "
         "other members to it");
   }
-  env_.logger.warn("no other member of --initial-cluster responds; waiting for one", {});
+  env_.logger.warn("no other member of --initial-cluster responds; waiting until one responds", {});
   const MonoTime until = env_.clock.now() + kRejoinTimeout;
   while (!found && env_.clock.now() < until && env_.sleep(kRejoinPause)) found = find_cluster();
   if (found) return found;
@@ -354,8 +354,9 @@ Result<> Rejoin::discard_wiped_directory() {
   if (const std::string db = join_path(snap_dir, "db"); exists(env_.files, db)) {
     const std::string kept = join_path(member_dir_, "db.discarded");
     TRUSS_TRY(env_.files.rename(db, kept));
-    env_.logger.warn("set aside the database that this member created after it had lost its data",
-                     {{"path", kept}});
+    env_.logger.warn(
+        "moved this member's database aside, because it was created after the member lost its data",
+        {{"path", kept}});
   }
   TRUSS_TRY(remove_all(env_.files, wal_dir_));
   TRUSS_TRY(env_.files.sync_dir(parent_path(wal_dir_)));

@@ -99,13 +99,15 @@ Result<Duration> parse_period(const std::string& text) {
 Result<> check_age(Time end, Time now, Duration max_age) {
   const auto limit = std::chrono::ceil<Time::duration>(max_age);
   if (end - now > std::min<Time::duration>(limit / 10, std::chrono::seconds(5))) {
-    return fail(Code::kDataLoss, "the archive ends in the future, at " + time_text(end) +
+    return fail(Code::kDataLoss, "the archive's last update is dated in the future, at " +
+                                     time_text(end) +
                                      ", so its age is unknown; check the clocks of the archiver "
                                      "and of this machine");
   }
   if (now - end <= limit) return {};
-  return fail(Code::kDataLoss, "the archive's end is " + age_text(now - end) +
-                                   " old, which exceeds --max-age; check the archiver's log");
+  return fail(Code::kDataLoss,
+              "the archive's last update is " + age_text(now - end) +
+                  " old, which exceeds --max-age; check the log of `snapctl archive`");
 }
 
 }  // namespace truss::archive

@@ -110,7 +110,8 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
     for (const Quantile& q : kQuantiles) out.differences.push_back(difference(before, *after, q));
   }
   if (out.differences.empty()) {
-    return fail(Code::kFailedPrecondition, "the reports have no latency distribution in common");
+    return fail(Code::kFailedPrecondition,
+                "cannot compare the reports: they have no latency measurement in common");
   }
   out.verdict = overall(out.differences);
   if (out.verdict == "can't tell" || out.verdict == "slower") out.next = later.command;

@@ -31,7 +31,7 @@ class DiscardFile final : public File {
   Result<> try_lock(LockKind, bool) override { return {}; }
   Result<std::unique_ptr<Mapping>> map(std::uint64_t, MapOptions) override {
     return fail(Code::kUnimplemented,
-                "the built-in receiver discards all data, so its files cannot be mapped");
+                "peerbench's own test server discards all data, so its files cannot be mapped");
   }
 
  private:
@@ -43,11 +43,12 @@ class DiscardFile final : public File {
 Result<std::unique_ptr<File>> DiscardFiles::open(const std::string& path, OpenOptions options) {
   if (!options.create)
     return fail(Code::kNotFound,
-                path + ": not found, because the built-in receiver stores no files");
+                path + ": not found, because peerbench's own test server stores no files");
   return std::make_unique<DiscardFile>();
 }
 Result<FileInfo> DiscardFiles::stat(const std::string& path) {
-  return fail(Code::kNotFound, path + ": not found, because the built-in receiver stores no files");
+  return fail(Code::kNotFound,
+              path + ": not found, because peerbench's own test server stores no files");
 }
 Result<std::vector<std::string>> DiscardFiles::list(const std::string&) {
   return std::vector<std::string>{};

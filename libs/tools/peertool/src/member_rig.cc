@@ -191,8 +191,8 @@ class MemberRig final : public DrivingRig {
       queries_.members(target_url_, 1s, [done](Result<Members> got) {
         if (got && got->members.size() < 2)
           got = fail(Code::kUnavailable,
-                     "the server that --against started does not list both itself and peerbench as "
-                     "cluster members yet");
+                     "the server started by --against does not yet list both itself and peerbench "
+                     "as cluster members");
         done(std::move(got));
       });
     });
@@ -210,7 +210,7 @@ class MemberRig final : public DrivingRig {
     if (self_ != raft::kNoNode && target_ != raft::kNoNode) return {};
     return fail(Code::kUnavailable, options_.program +
                                         ": this server's member list does not match the "
-                                        "--initial-cluster that peerbench passed");
+                                        "--initial-cluster value set by peerbench");
   }
 
   void start_transports(cluster::ClusterId cluster) {

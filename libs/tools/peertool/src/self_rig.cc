@@ -149,8 +149,9 @@ class SelfRig final : public DrivingRig {
     poll_streams(until, attached);
     if (await(station_.thread(), std::move(future))) return {};
     if (stopped()) return fail(Code::kCanceled, "interrupted");
-    return fail(Code::kUnavailable,
-                "the streams to the built-in receiver on loopback did not connect within 10 s");
+    return fail(
+        Code::kUnavailable,
+        "the streams to peerbench's own test server on loopback did not connect within 10 s");
   }
   void poll_streams(MonoTime until, std::promise<bool>& attached) {
     if (streams_attached()) return attached.set_value(true);

@@ -47,8 +47,8 @@ class Receiver final : public net::HttpResponseHandler {
   }
   void on_end(Result<> how) override {
     finish(how ? fail(Code::kUnavailable,
-                      "the comparison run failed: the connection that heartbeats and snapshots "
-                      "share closed early; use --no-contrast to skip this run")
+                      "the comparison run failed: the connection shared by heartbeats and "
+                      "snapshots closed early; use --no-contrast to skip this run")
                : std::move(how));
   }
 
@@ -187,8 +187,8 @@ Result<GapMeter> measure_shared_connection(Runtime& runtime, std::uint64_t snaps
   receiving.stop();
   if (receiver->gaps().count() == 0)
     return fail(Code::kUnavailable,
-                "the comparison run failed: no heartbeat arrived on the connection that heartbeats "
-                "and snapshots share; use --no-contrast to skip this run");
+                "the comparison run failed: no heartbeat arrived on the connection shared by "
+                "heartbeats and snapshots; use --no-contrast to skip this run");
   return receiver->gaps();
 }
 

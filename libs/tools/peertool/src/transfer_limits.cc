@@ -111,7 +111,8 @@ Result<double> plain_copy_rate(Runtime& runtime, PlainCopy how, std::uint64_t by
   const double seconds = std::chrono::duration<double>(runtime.clock().now() - start).count();
   executor->stop();
   if (!sent || got != bytes)
-    return fail(Code::kUnavailable, "the plain copy over loopback was interrupted");
+    return fail(Code::kUnavailable,
+                "the baseline test, a plain data copy over loopback, was interrupted");
   return static_cast<double>(bytes) / seconds;
 }
 
@@ -120,7 +121,7 @@ namespace {
 Result<double> channel_rate(Rig& rig, std::uint64_t bytes) {
   const TransferResult sent = drive_snapshots(rig, bytes, 1, {});
   if (sent.took.empty())
-    return fail(Code::kUnavailable, "the snapshot transfer to the built-in receiver failed");
+    return fail(Code::kUnavailable, "the snapshot transfer to peerbench's own test server failed");
   return static_cast<double>(bytes) / std::chrono::duration<double>(sent.took.front()).count();
 }
 

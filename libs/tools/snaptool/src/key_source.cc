@@ -120,12 +120,12 @@ Result<std::int64_t> revision_of(bolt::Tx& tx, std::int64_t wanted) {
   if (wanted == 0) return revisions.current;
   if (wanted > revisions.current) {
     return fail(Code::kOutOfRange, "revision " + std::to_string(wanted) +
-                                       " is a future revision: the newest is " +
+                                       " is a future revision: the newest revision is " +
                                        std::to_string(revisions.current));
   }
   if (wanted >= revisions.compact) return wanted;
   return fail(Code::kOutOfRange, "revision " + std::to_string(wanted) +
-                                     " has been compacted: the oldest is " +
+                                     " has been compacted: the oldest available revision is " +
                                      std::to_string(revisions.compact));
 }
 

@@ -106,7 +106,7 @@ Result<> check_bump(const RestoreOptions& options) {
   if ((options.bump_revision > 0) != options.mark_compacted) {
     return fail(Code::kInvalidArgument,
                 "--bump-revision and --mark-compacted must be used together: otherwise, watchers "
-                "would not be told that the skipped revisions are missing");
+                "would not know that they must reload their data");
   }
   if (options.bump_revision <= std::uint64_t{INT64_MAX} / 2) return {};
   return fail(Code::kInvalidArgument,

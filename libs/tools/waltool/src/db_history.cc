@@ -30,7 +30,7 @@ Result<> read_records(bolt::Tx& tx, std::int64_t compacted) {
     if (at.revision.main > next)
       return fail(Code::kCorruption,
                   revisions(next, at.revision.main - 1) +
-                      ": the database file has an outdated page where their records should be");
+                      ": the database file has an outdated page in place of these records");
     next = std::max(next, at.revision.main + 1);
     TRUSS_ASSIGN(pair, cursor.next());
   }

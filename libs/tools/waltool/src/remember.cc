@@ -48,7 +48,10 @@ struct LogFacts {
 };
 Result<LogFacts> facts_of(FileSystem& fs, const std::string& dir) {
   TRUSS_ASSIGN(const Evidence evidence, gather(fs, {dir, "", ""}));
-  if (!evidence.identity) return fail(Code::kCorruption, dir + ": no METADATA record is readable");
+  if (!evidence.identity)
+    return fail(Code::kCorruption, dir +
+                                       ": cannot determine the member and cluster IDs, because no "
+                                       "METADATA record is readable in the WAL");
   return LogFacts{*evidence.identity, evidence.segments.back().end_crc};
 }
 
@@ -238,7 +241,7 @@ std::string undo_path(const DataDir& dir) {
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement) {
   if (judgement.repair.kind == RepairKind::kRefused)
     return fail(Code::kFailedPrecondition,
-                "cannot use this directory because its fsck verdict is " +
+                "cannot use this directory because `walctl fsck` rates it as " +
                     verdict_name(judgement.verdict) + ": run walctl fsck for details");
   if (!evidence.db || evidence.db_lost() || evidence.db->consistent_index == 0)
     return fail(Code::kFailedPrecondition,

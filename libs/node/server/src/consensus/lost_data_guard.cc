@@ -192,8 +192,8 @@ bool LostDataGuard::on_missing_entries(const raft::Message& heartbeat, const Pos
   }
   if (may_be_serving) {
     member_.env.process.fatal(
-        "this member has lost data that it had acknowledged; restart it, and "
-        "it catches up before it serves clients again");
+        "this member has lost data that it had acknowledged; restart the member, which will then "
+        "catch up before it serves clients again");
   }
   if (!current) return false;  // Raft's response makes that leader step down.
   ignored_term_ = heartbeat.term;
@@ -245,7 +245,7 @@ void LostDataGuard::fall_behind(raft::NodeId leader, raft::Index index) {
   loss_ = {LostData::Kind::kBehind, leader, std::max(index, loss_ ? loss_->index : index)};
   // Without the marker, a restart would forget the loss.
   if (const auto saved = save_lost_data(member_.env.files, member_.config, *loss_); !saved) {
-    member_.env.process.fatal("this member has lost data, and cannot record that: " +
+    member_.env.process.fatal("this member has lost data, and failed to record the loss on disk: " +
                               saved.error().message);
   }
   if (!first) return;

@@ -15,10 +15,10 @@ void RaftLoop::note_disk(bool dead, MonoTime now) {
   status_.disk_dead = dead;
   handing_over_since_.reset();
   node_->allow_campaigns(!dead && lost_data_.may_campaign());
-  if (!dead) return logger_.warn("the disk of the write-ahead log is responding again", {});
+  if (!dead) return logger_.warn("the disk that holds the write-ahead log is responding again", {});
   logger_.error(
-      "the disk of the write-ahead log is not responding; this member cannot be the leader until "
-      "the disk recovers",
+      "the disk that holds the write-ahead log is not responding; this member cannot be the leader "
+      "until the disk recovers",
       {{"waiting", std::chrono::duration<double>(disk_.waiting(now)).count()},
        {"leads", soft_.role == raft::Role::kLeader}});
 }

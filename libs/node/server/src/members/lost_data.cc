@@ -21,11 +21,12 @@ std::string comma_separated(const std::vector<std::string>& urls) {
 
 std::string lost_data_advice(const Config& config, raft::NodeId id) {
   return "member " + id_text(id) + " has already been bootstrapped, but " + config.data_dir +
-         " lacks its data, so the member must not vote; check --data-dir; if the data is lost, "
-         "restart the member on an empty directory with --rejoin, or run `etcdctl member remove " +
+         " lacks its data, so the member must not vote. Check --data-dir. If the data is lost, "
+         "replace the member (see docs/guides/membership.md): run `etcdctl member remove " +
          id_text(id) + "` and `etcdctl member add " + config.name +
-         " --peer-urls=" + comma_separated(config.advertise_peer_urls) +
-         "` and restart it on an empty directory with --initial-cluster-state=existing";
+         " --learner --peer-urls=" + comma_separated(config.advertise_peer_urls) +
+         "`, start the member on an empty directory with --initial-cluster-state=existing, and "
+         "then promote it. Alternatively, restart the member on an empty directory with --rejoin";
 }
 
 std::string last_copy_advice(const Config& config) {

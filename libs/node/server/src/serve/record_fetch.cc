@@ -38,8 +38,9 @@ void log_replacement(Logger& logger, const StoredRecord& record) {
   if (!kv) return;  // the store never accepts an undecodable record
   std::string key;
   append_printable(key, kv->key.substr(0, cluster::StoredKey::kShownBytes));
-  logger.warn("repaired a stored value by replacing it with the value that most members have",
-              {{"key", key}, {"revision", kv->mod_revision}});
+  logger.warn(
+      "repaired a stored value by replacing it with the value held by a majority of the members",
+      {{"key", key}, {"revision", kv->mod_revision}});
 }
 
 }  // namespace

@@ -227,8 +227,8 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
   const std::string_view damage = verdict.root->damage;
   if (!verdict.root->older) {
     logger.warn(
-        "the database's last transaction is corrupt and no earlier one is usable; starting with "
-        "the database as it is (see docs/guides/repair.md)",
+        "the database's last transaction is corrupt and no earlier transaction is usable; starting "
+        "with the corrupt database (see docs/guides/repair.md)",
         {{"path", std::string_view(dir.db)}, {"error", damage}});
     return {};
   }
@@ -249,11 +249,10 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   TRUSS_ASSIGN(Verdict verdict, examine(dir, config, files, allocator));
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
   if (loss && loss->kind == LostData::Kind::kWiped) {
-    return fail(Code::kFailedPrecondition,
-                lost_data_advice(config, verdict.identity.node_id) +
-                    "; if this directory is meant to replace that cluster, stop the old members "
-                    "and delete " +
-                    lost_data_mark(config));
+    return fail(Code::kFailedPrecondition, lost_data_advice(config, verdict.identity.node_id) +
+                                               ". If this directory is meant to replace the whole "
+                                               "old cluster, stop the old members and delete " +
+                                               lost_data_mark(config));
   }
   // This member has joined but received no entry yet, so only the cluster knows its level.
   if (!verdict.level_known && !config.new_cluster) {

@@ -169,9 +169,11 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
 
 Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
   if (!wal::has_wal(files, dir.wal)) {
-    return refuse(dir.wal, "there is no log, but " + dir.db +
-                               " exists; set --wal-dir to the directory that holds the log, or "
-                               "restore from a snapshot");
+    return refuse(dir.wal,
+                  "there is no log, but " + dir.db +
+                      " exists; set --wal-dir to the directory that holds the write-ahead log, or "
+                      "restore from a snapshot. If this member has never started successfully, you "
+                      "can move the data directory aside and start the member again");
   }
   verdict.db_exists = exists(files, dir.db);
   return {};

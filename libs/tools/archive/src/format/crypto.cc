@@ -84,7 +84,7 @@ Result<std::string> open_object_key(const Key& key, ByteView sealed) {
   if (sealed.size() != kKeyBytes + crypto_box_SEALBYTES ||
       crypto_box_seal_open(writable(object_key), readable(sealed), sealed.size(),
                            readable(key.public_key), readable(key.private_key)) != 0) {
-    return fail(Code::kCorruption, "the object key cannot be decrypted");
+    return fail(Code::kCorruption, "the file's encryption key cannot be decrypted");
   }
   return object_key;
 }
@@ -102,7 +102,7 @@ Result<std::string> decrypt_block(ByteView object_key, ByteView digest_before, B
   if (crypto_aead_xchacha20poly1305_ietf_decrypt(
           writable(plain), nullptr, nullptr, readable(encrypted), encrypted.size(), nullptr, 0,
           readable(digest_before), readable(object_key)) != 0) {
-    return fail(Code::kCorruption, "a block cannot be decrypted");
+    return fail(Code::kCorruption, "a data block cannot be decrypted");
   }
   plain.resize(encrypted.size() - kTagBytes);
   return plain;

@@ -104,7 +104,8 @@ Result<Fingerprint> decode_fingerprint(ByteView bytes) {
     if (in.field() == 3) valid = read_window(in.bytes(), out.newest_puts);
   }
   if (valid && in.ok()) return out;
-  return fail(Code::kCorruption, "the cluster fingerprint cannot be decoded");
+  return fail(Code::kCorruption,
+              "the record that identifies the archived cluster cannot be decoded");
 }
 
 std::string encode_restore_marker(const RestoreMarker& marker) {

@@ -133,7 +133,7 @@ Result<Head> decode_head(ByteView bytes) {
   while (in.next()) for_each_head_field(head, take);
   if (head.steady_time == Time()) head.steady_time = head.time;  // Release 0.3 had only one clock.
   if (in.ok() && is_plausible(head)) return head;
-  return fail(Code::kCorruption, "the head cannot be decoded");
+  return fail(Code::kCorruption, "the file header cannot be decoded");
 }
 
 }  // namespace truss::archive

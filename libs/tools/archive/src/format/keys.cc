@@ -35,9 +35,10 @@ std::string Key::id() const { return public_key.empty() ? "" : short_digest(*thi
 Result<Key> make_key_files(FileSystem& fs, const std::string& path) {
   for (const std::string& name : {path, path + ".pub"}) {
     if (exists(fs, name))
-      return fail(
-          Code::kAlreadyExists,
-          name + " already exists, and archives may depend on it; choose another file name");
+      return fail(Code::kAlreadyExists,
+                  name +
+                      " already exists; refusing to overwrite a key file, because existing backups "
+                      "may be encrypted with that key; choose another file name");
   }
   Key key = key_pair_of(random_bytes(kKeyBytes));
   TRUSS_TRY(write_key_file(fs, path, kSecretLabel, key.private_key, 0600));

@@ -33,7 +33,8 @@ bool decompress_block(ByteView compressed, std::string& records) {
 Result<std::string> compress_block(ByteView records) {
   const std::size_t bound = ZSTD_compressBound(records.size());
   if (bound >= kMaxBlockBytes)
-    return fail(Code::kResourceExhausted, "a revision larger than 1 GiB cannot be archived");
+    return fail(Code::kResourceExhausted,
+                "cannot archive a revision that contains more than 1 GiB of changes");
   std::string buffer(bound, '\0');
   const std::size_t size =
       ZSTD_compress(buffer.data(), bound, records.data(), records.size(), ZSTD_CLEVEL_DEFAULT);
@@ -79,20 +80,23 @@ Result<ObjectReader> ObjectReader::open(Store& store, const ObjectId& id,
 Result<> ObjectReader::read_head(const ObjectId& id) {
   TRUSS_ASSIGN(const ByteView preamble, peek(kPreambleBytes));
   if (preamble.size() < kPreambleBytes || !preamble.starts_with(kMagic))
-    return corrupt("the file signature is missing");
+    return corrupt("the file does not start with the signature of a backup archive file");
   const auto version = load_le<std::uint32_t>(preamble.data() + kMagic.size());
   digest_ = sha256({preamble});
   offset_ = kPreambleBytes;
   // The digest is verified first, so that a flipped bit is not mistaken for a newer format.
   TRUSS_ASSIGN(const ByteView bytes, next_frame());
   if (version != kFormatVersion) {
-    return fail(Code::kFailedPrecondition, path() + " has format " + std::to_string(version) +
+    return fail(Code::kFailedPrecondition, path() + " has format version " +
+                                               std::to_string(version) +
                                                ", which requires a newer release of snapctl");
   }
   auto decoded = decode_head(bytes);
   if (!decoded) return corrupt(decoded.error().message);
   head_ = *std::move(decoded);
-  if (head_.id != id) return corrupt("it was written as " + head_.id.name());
+  if (head_.id != id)
+    return corrupt("the file was renamed or copied: its header gives its name as " +
+                   head_.id.name());
   return {};
 }
 
@@ -105,7 +109,7 @@ Result<> ObjectReader::unlock(const Keys& keys) {
     object_key_ = *opened;
     return {};
   }
-  return fail(Code::kFailedPrecondition, path() + " is encrypted to key " + to_hex(head_.key_id) +
+  return fail(Code::kFailedPrecondition, path() + " is encrypted with key " + to_hex(head_.key_id) +
                                              "; pass the private key with --decrypt-with FILE");
 }
 
@@ -120,7 +124,7 @@ Result<bool> ObjectReader::next_block(const Keys& keys, std::string& records) {
     if (!decrypted) return corrupt(decrypted.error().message);
     bytes = *decrypted;
   }
-  if (!decompress_block(bytes, records)) return corrupt("a block cannot be decompressed");
+  if (!decompress_block(bytes, records)) return corrupt("a data block cannot be decompressed");
   return true;
 }
 
@@ -160,9 +164,11 @@ Result<ByteView> ObjectReader::next_frame() {
   TRUSS_ASSIGN(const ByteView frame, peek(frame_bytes + 1));
   if (frame.size() < frame_bytes) return bad("is truncated");
   digest_ = sha256({digest_, frame.substr(0, kLengthBytes + size)});
-  if (digest_ != frame.substr(kLengthBytes + size, kDigestBytes)) return bad("has a wrong SHA-256");
+  if (digest_ != frame.substr(kLengthBytes + size, kDigestBytes))
+    return bad("has a wrong SHA-256 checksum");
   ended_ = size == 0;
-  if (ended_ && frame.size() > frame_bytes) return bad("marks the end, but more bytes follow");
+  if (ended_ && frame.size() > frame_bytes)
+    return bad("marks the end of the file, but more bytes follow");
   offset_ += frame_bytes;
   return frame.substr(kLengthBytes, size);
 }

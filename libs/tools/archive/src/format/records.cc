@@ -20,7 +20,7 @@ Result<ClusterHash> decode_cluster_hash(ByteView bytes) {
     if (in.field() == 3) hash.hash = static_cast<std::uint32_t>(in.uint64());
   }
   if (in.ok()) return hash;
-  return fail(Code::kCorruption, "a hash record cannot be decoded");
+  return fail(Code::kCorruption, "a recorded HashKV value cannot be decoded");
 }
 
 ByteView canonical(const schema::KeyValueView& kv, std::string& buffer) {

@@ -67,7 +67,7 @@ class ScratchMember {
                                        std::to_string(revision));
     }
     return fail(Code::kDataLoss,
-                program + " failed to serve the restored directory: " + last_log_line());
+                program + " failed to serve the restored data directory: " + last_log_line());
   }
 
   Result<> compare(const ClusterHash& expected) {
@@ -78,8 +78,9 @@ class ScratchMember {
       if (tries == 3) {
         return fail(Code::kDataLoss,
                     "at revision " + std::to_string(expected.revision) +
-                        " the cluster had HashKV " + std::to_string(expected.hash) +
-                        ", but the restored member has " + std::to_string(got.hash));
+                        ", the restored data differs from the original: the cluster had HashKV " +
+                        std::to_string(expected.hash) + ", but the restored member has " +
+                        std::to_string(got.hash));
       }
       host_.wait(std::chrono::seconds(1));
     }
@@ -123,8 +124,10 @@ Result<DrillResult> drill(const Archive& archive, Process& process, Logger& log,
   ClusterHash hash;
   const auto restore_end = [&](RestorePlan& plan) -> Result<> {
     if (!plan.hash)
-      return fail(Code::kDataLoss, "no HashKV value has been recorded since " +
-                                       span.base.id.name() + "; check the archiver's log");
+      return fail(
+          Code::kDataLoss,
+          "cannot verify the restored data: no HashKV value has been recorded since base backup " +
+              span.base.id.name() + "; check the log of `snapctl archive`");
     hash = *plan.hash;
     ScratchMember member(archive.host, process, log);
     TRUSS_TRY(member.restore(plan, revision_beyond(archive.catalog), progress));

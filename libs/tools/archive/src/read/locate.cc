@@ -31,8 +31,10 @@ Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, cons
   const auto after = std::find_if(spans.rbegin(), spans.rend(),
                                   [&](const Span& span) { return is_after(span.base, point); });
   std::string text = "the archive does not hold " + point_text(point);
-  if (before != spans.end()) text += "; the last state before it is " + state_text(before->end);
-  if (after != spans.rend()) text += "; the first state after it is " + state_text(after->base);
+  if (before != spans.end())
+    text += "; the nearest earlier restorable state is " + state_text(before->end);
+  if (after != spans.rend())
+    text += "; the nearest later restorable state is " + state_text(after->base);
   for (const Problem& problem : catalog.problems) {
     const bool between = (before == spans.end() || problem.id > before->end.id) &&
                          (after == spans.rend() || problem.id < after->base.id);
@@ -43,7 +45,8 @@ Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, cons
 
 Unexpected in_two_timelines(const Head& older, const Head& newer, const Point& point) {
   return fail(Code::kInvalidArgument, "timelines " + std::to_string(older.id.timeline) + " and " +
-                                          std::to_string(newer.id.timeline) + " both hold " +
+                                          std::to_string(newer.id.timeline) +
+                                          " (separate histories in this archive) both hold " +
                                           point_text(point) + "; choose one with --timeline N");
 }
 
@@ -52,7 +55,8 @@ Result<Location> locate_end(const Catalog& catalog, std::vector<Span> spans, con
   const Head end = spans.front().end;
   for (const Problem& problem : catalog.problems) {
     if (problem.id < end.id || !in_timeline(problem.id, point)) continue;
-    return fail(problem.code, problem.what + "; the last state before it is " + state_text(end));
+    return fail(problem.code,
+                problem.what + "; the nearest earlier restorable state is " + state_text(end));
   }
   Location found;
   // Release 0.3 did not fence writers, so an older timeline may have outlived a newer one.
@@ -60,9 +64,9 @@ Result<Location> locate_end(const Catalog& catalog, std::vector<Span> spans, con
     if (end.epoch != 0 || span.end.id.timeline == end.id.timeline || span.end.time <= end.time)
       continue;
     const std::string number = std::to_string(span.end.id.timeline);
-    found.warnings = {"two archivers have forked this archive: timeline " + number +
-                      " ends later, with " + state_text(span.end) + "; select it with --timeline " +
-                      number};
+    found.warnings = {"two archivers have forked this archive into separate histories: timeline " +
+                      number + " ends later, with " + state_text(span.end) +
+                      "; select it with --timeline " + number};
   }
   std::erase_if(spans, [&](const Span& span) { return span.end.id != end.id; });
   found.spans = std::move(spans);
@@ -117,8 +121,8 @@ class TimeLocator {
     return select(
         *preceding_,
         {"the archive has a gap from " + time_text(gap_start) + " to " + time_text(gap_end) +
-         ", because no archiver was running or its clock jumped; this is the last state before "
-         "the gap by the archiver's clock, and --revision selects other states"});
+         ", because no archiver was running or its clock jumped; using the last state recorded "
+         "before the gap; to choose another state, use --revision"});
   }
 
  private:
@@ -183,7 +187,8 @@ class TimeLocator {
       found.warnings.push_back("the archiver's clock had jumped " +
                                age_text(std::chrono::abs(step)) +
                                (step.count() > 0 ? " forward" : " back") +
-                               " before this time; if that jump was a mistake, use --revision");
+                               " before the requested time; if the clock was wrong, select the "
+                               "state with --revision instead");
     }
     return found;
   }
@@ -208,7 +213,7 @@ Result<Location> locate(Store& store, const Catalog& catalog, const Point& point
   if (spans.empty()) {
     return fail(Code::kOutOfRange,
                 (point.timeline == 0 ? "the archive" : timeline_directory(point.timeline)) +
-                    " has no base, so nothing can be restored from it");
+                    " has no base backup, so nothing can be restored from it");
   }
   if (point.time) return TimeLocator(store, catalog, spans, point).run();
   if (point.revision != 0) return locate_revision(catalog, spans, point);

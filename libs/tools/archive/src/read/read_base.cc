@@ -30,7 +30,7 @@ Result<> show_pairs(ByteView block, BaseVisitor& visitor) {
     if (tag == Tag::kValue) TRUSS_TRY(visitor.on_pair(key, in.bytes()));
   }
   if (in.ok()) return {};
-  return fail(Code::kCorruption, "a record cannot be decoded");
+  return fail(Code::kCorruption, "a record in the file cannot be decoded");
 }
 
 }  // namespace

@@ -50,12 +50,13 @@ class Replay {
     if (unobserved_since_ && *unobserved_since_ < *point_.time) {
       return "the archiver could not observe the cluster from " + time_text(*unobserved_since_) +
              " to " + time_text(event_.seen) +
-             "; this is the last state that it saw, and --revision selects later states";
+             "; using the last state recorded before that period; to choose a later state, use "
+             "--revision";
     }
     // Release 0.3 recorded no epochs, so only a time beyond the end reveals a clock jump.
     if (span_.end.epoch != 0 || event_.seen <= span_.end.time + std::chrono::minutes(10)) return "";
     return "the archiver's clock jumped to " + time_text(event_.seen) +
-           " after this state, so later states can be selected only with --revision";
+           " after the selected state, so later states can be selected only with --revision";
   }
 
   /// In an encrypted archive, a new writer can compare only the shapes of revisions. It stores
@@ -63,7 +64,8 @@ class Replay {
   Result<> check_overlap(ByteView overlap) const {
     const std::size_t size = std::min(overlap.size(), witnesses_.size());
     if (overlap.ends_with(ByteView(witnesses_).substr(witnesses_.size() - size))) return {};
-    return fail(Code::kCorruption, "it was written from a cluster with a different history");
+    return fail(Code::kCorruption,
+                "the file comes from a cluster with a different history than the earlier files");
   }
 
   Result<> read_segment(const ObjectId& id) {
@@ -83,14 +85,14 @@ class Replay {
     TRUSS_TRY(reader.skip_rest());
     digest_before_ = reader.digest();
     if (passed_ || event_.revision.main == before_.revision) return {};
-    return reader.corrupt("its revisions do not match its head");
+    return reader.corrupt("the revisions in the file do not match the file's header");
   }
 
   Result<> read_block() {
     FieldReader in(block_);
     while (!passed_ && in.next()) TRUSS_TRY(read_record(static_cast<Tag>(in.field()), in));
     if (in.ok()) return {};
-    return fail(Code::kCorruption, "a record cannot be decoded");
+    return fail(Code::kCorruption, "a record in the file cannot be decoded");
   }
 
   Result<> read_record(Tag tag, FieldReader& in) {
@@ -129,7 +131,7 @@ class Replay {
 
   Result<> read_event(bool deleted, ByteView bytes) {
     if (event_.revision.main == before_.revision_before)
-      return fail(Code::kCorruption, "a change belongs to no revision");
+      return fail(Code::kCorruption, "the file contains a change without a revision number");
     if (event_.revision.main <= span_.base.revision) return {};
     event_.deleted = deleted;
     event_.kv = {.key = bytes};
@@ -162,7 +164,7 @@ class Replay {
 Result<> check_link(const Head& before, ByteView digest_before, const ObjectReader& reader) {
   const Head& head = reader.head();
   if (head.timeline_uid != before.timeline_uid)
-    return reader.corrupt("it belongs to a different archive than " + before.id.name());
+    return reader.corrupt("the file belongs to a different archive than " + before.id.name());
   if (head.id.kind == ObjectKind::kBase) return {};
   const bool follows =
       before.id.kind == ObjectKind::kBase
@@ -170,7 +172,7 @@ Result<> check_link(const Head& before, ByteView digest_before, const ObjectRead
           : head.id.number != before.id.number + 1 ||
                 (head.previous == digest_before && head.revision_before == before.revision);
   if (follows) return {};
-  return reader.corrupt("it does not continue " + before.id.name());
+  return reader.corrupt("the file does not continue the history in " + before.id.name());
 }
 
 Result<Replayed> replay(Store& store, const Keys& keys, const Span& span, const Point& point,

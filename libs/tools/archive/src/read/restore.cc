@@ -54,7 +54,7 @@ Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
                          const RestoreOptions& options, const snaptool::Progress& progress) {
   FileSystem& files = archive.host.files;
   if (options.members.empty())
-    return fail(Code::kInvalidArgument, "no member to restore was given");
+    return fail(Code::kInvalidArgument, "the list of members to restore is empty");
   for (const auto& member : options.members) TRUSS_TRY(snaptool::plan_restore(files, member));
   Restored restored;
   const auto make_all = [&](RestorePlan& plan) -> Result<> {

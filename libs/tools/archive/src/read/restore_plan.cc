@@ -20,8 +20,8 @@ class PlanBuilder final : public SegmentVisitor {
     }
     if (!reached.time_warning.empty()) plan_.archive.warn(reached.time_warning);
     if (access_changed_)
-      plan_.archive.warn("users or roles changed after the base of " + time_text(base.time) +
-                         "; they are restored as they were in that base");
+      plan_.archive.warn("users or roles changed after the base backup of " + time_text(base.time) +
+                         "; those changes are not restored");
     return {};
   }
 
@@ -67,7 +67,7 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
   for (const std::string& warning : location.warnings) archive.warn(warning);
   for (const Problem& problem : archive.catalog.problems) {
     if (!problem.in_cold_storage())
-      archive.warn(problem.what + "; this operation does not need it");
+      archive.warn(problem.what + "; continuing, because this operation does not need that data");
   }
   if (point.time || point.revision != 0 || point.timeline != 0) return;
   if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
@@ -75,11 +75,12 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
   const std::uint64_t newest = archive.catalog.timelines.back().number;
   if (newest != end.id.timeline) {
     archive.warn(timeline_directory(newest) +
-                 " has no base, so the latest restorable state is from " + time_text(end.time));
+                 " has no base backup, so the latest restorable state is from " +
+                 time_text(end.time));
   } else if (end.writer_state == WriterState::kClosed) {
     archive.warn(
-        "the timeline was closed and no new one has begun, so the latest restorable state is "
-        "from " +
+        "the archiver could not continue the archived history and has not yet started a new "
+        "backup, so the latest restorable state is from " +
         time_text(end.time));
   }
 }
@@ -106,7 +107,7 @@ Result<> with_restore_plan(const Archive& archive, const Point& point, std::int6
     });
     if (used || !segments_intact || used.error().code != Code::kCorruption || ++span == spans.end())
       return used;
-    archive.warn(used.error().message + "; using the previous base instead");
+    archive.warn(used.error().message + "; using the previous base backup instead");
   }
 }
 

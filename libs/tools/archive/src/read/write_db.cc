@@ -52,7 +52,8 @@ class KeyCounter final : public BaseVisitor {
       const std::string number = std::to_string(span.end.id.timeline);
       advice = "timeline " + number + " had keys; select it with --timeline " + number;
     }
-    if (!advice.empty()) plan.archive.warn("the selected state is empty, but " + advice);
+    if (!advice.empty())
+      plan.archive.warn("the selected state is empty (it has no keys), but " + advice);
   }
 
  private:
@@ -73,8 +74,8 @@ class VersionChecker {
                       : known.version - 1 == before.version && known.create_revision == created)
       return {};
     return fail(Code::kDataLoss, "revision " + std::to_string(event.revision.main) +
-                                     " does not follow from the state before it: the archive joins "
-                                     "two histories or key spaces");
+                                     " is inconsistent with the earlier revisions: the archive "
+                                     "mixes data from two different clusters or key namespaces");
   }
 
  private:
@@ -108,8 +109,10 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     TRUSS_TRY(read_base(*plan_.archive.store, plan_.archive.keys, plan_.span.base.id, *this));
     TRUSS_TRY(end_bucket());
     if (essential_buckets_ != 3)
-      return fail(Code::kCorruption,
-                  plan_.span.base.id.name() + " lacks one of the buckets key, lease and meta");
+      return fail(
+          Code::kCorruption,
+          plan_.span.base.id.name() +
+              " is not a complete etcd database: the bucket `key`, `lease` or `meta` is missing");
     TRUSS_TRY(builder_.finish());
     keys_.finish(plan_);
     return {};
@@ -216,7 +219,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     pairs_ = std::move(settled.pairs);
     if (settled.guessed > 0) {
       plan_.archive.warn("the TTL of " + std::to_string(settled.guessed) +
-                         " leases is unknown; they are restored with " +
+                         " leases is unknown; these leases are restored with a TTL of " +
                          std::to_string(LeaseTable::kGuessedTtlSeconds) + " seconds");
     }
     return {};

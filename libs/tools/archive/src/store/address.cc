@@ -44,9 +44,9 @@ Result<std::unique_ptr<Store>> open_store(const Host& host, const std::string& a
     return s3_store(host, std::move(http), address, std::move(retries));
   }
   if (resembles_s3(address) || (resembles_url(address) && !holds_timeline(host.files, address))) {
-    return fail(Code::kInvalidArgument,
-                "invalid archive address \"" + address +
-                    "\"; write s3://BUCKET/PREFIX for a bucket, or begin a directory with / or ./");
+    return fail(Code::kInvalidArgument, "invalid archive address \"" + address +
+                                            "\"; use s3://BUCKET/PREFIX for a bucket, or a path "
+                                            "that starts with / or ./ for a directory");
   }
   return directory_store(host.files, address);
 }

@@ -16,8 +16,8 @@ Result<> read_customer_key(const Host& host, const std::string& path, S3Config& 
   TRUSS_ASSIGN(std::string key, read_file(host.files, path, 4096));
   if (key.size() != kAes256KeyBytes) key = base64_decode(key).value_or("");
   if (key.size() != kAes256KeyBytes) {
-    return fail(Code::kInvalidArgument,
-                "SNAPCTL_S3_SSE_C_KEY_FILE: " + path + " must hold 32 bytes, raw or in base64");
+    return fail(Code::kInvalidArgument, "SNAPCTL_S3_SSE_C_KEY_FILE: " + path +
+                                            " must contain a 32-byte key, either raw or in base64");
   }
   const std::string prefix = std::string(kSseHeader) + "-customer-";
   config.content_headers = {prefix + "algorithm: AES256", prefix + "key: " + base64_encode(key),
@@ -36,7 +36,8 @@ Result<> read_encryption(const Host& host, S3Config& config) {
   const auto invalid = [](const std::string& why) {
     return fail(Code::kInvalidArgument, "server-side encryption: " + why);
   };
-  if (!key_file.empty()) return invalid("SNAPCTL_S3_SSE_C_KEY_FILE excludes every other method");
+  if (!key_file.empty())
+    return invalid("SNAPCTL_S3_SSE_C_KEY_FILE cannot be combined with another encryption method");
   if (method != "AES256" && method != "aws:kms" && method != "aws:kms:dsse")
     return invalid("unknown method \"" + method + "\"; use AES256, aws:kms or aws:kms:dsse");
   config.create_headers = {kSseHeader + (": " + method)};

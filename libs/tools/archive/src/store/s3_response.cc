@@ -129,8 +129,9 @@ Result<ObjectPart> range_in(HttpResponse response, ByteRange range) {
     more = valid && total && *last + 1 < *total;
   }
   if (!valid || start > range.offset) {
-    return fail(Code::kDeadlineExceeded, "status " + std::to_string(response.status) +
-                                             ", but the response lacks the requested bytes");
+    return fail(Code::kDeadlineExceeded,
+                "status " + std::to_string(response.status) +
+                    ", but the S3 response lacks the requested byte range");
   }
   response.body.erase(0, range.offset - start);
   if (response.body.size() > range.size) response.body.resize(range.size);

@@ -13,7 +13,8 @@ constexpr std::size_t kS3PartBytes = 5 << 20;
 constexpr Duration kPartRetryPeriod = std::chrono::minutes(2);
 
 Unexpected incomplete_response(const std::string& missing) {
-  return fail(Code::kDeadlineExceeded, "status 200, but the response has no " + missing);
+  return fail(Code::kDeadlineExceeded,
+              "the S3 server returned status 200, but the response has no " + missing);
 }
 
 /// What is known about a server's support for `If-None-Match: *`.
@@ -280,9 +281,10 @@ Result<std::unique_ptr<Store>> s3_store(const Host& host, std::unique_ptr<Http> 
   if (!path.ends_with('/')) path += '/';
   const std::string bucket = path.substr(0, path.find('/'));
   if (bucket.empty() || bucket != uri_encoded(bucket)) {
-    return fail(Code::kInvalidArgument,
-                "invalid S3 address \"" + address +
-                    "\"; expected s3://BUCKET/PREFIX, with the server in AWS_ENDPOINT_URL");
+    return fail(
+        Code::kInvalidArgument,
+        "invalid S3 address \"" + address +
+            "\"; expected s3://BUCKET/PREFIX (set the server's address in AWS_ENDPOINT_URL)");
   }
   TRUSS_ASSIGN(S3Config config, S3Config::read(host, bucket));
   return std::make_unique<S3Store>(

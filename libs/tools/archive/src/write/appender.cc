@@ -17,7 +17,8 @@ std::string unfenced_warning(const Store& store) {
   return store.address() +
          (store.remote() ? " does not honor conditional writes (If-None-Match)"
                          : " does not support file locks") +
-         ", so writers cannot be fenced; run only one archiver for this archive";
+         ", so two archivers could overwrite each other's data; run only one archiver for this "
+         "archive";
 }
 
 void Appender::reset(std::optional<Tip> tip) {
@@ -36,7 +37,7 @@ Result<> Appender::append(Tip next, ByteView bytes, const std::function<void()>&
   for (bool retried = false;; retried = true) {
     const auto stored =
         check_tip().and_then([&] { return put_object(context_.store, name, bytes); });
-    if (stored && retried) context_.log("the store accepts segments again");
+    if (stored && retried) context_.log("writes to the archive are succeeding again");
     if (stored) break;
     const Error& error = stored.error();
     if (error.code == Code::kAlreadyExists || context_.options.stop() ||
@@ -59,7 +60,8 @@ Result<> Appender::append(Tip next, ByteView bytes, const std::function<void()>&
   set_writer(true);
   context_.monitor.count(&Monitor::Counters::segments);
   if (const auto tested = test_store(name, bytes); !tested)
-    context_.warn("failed to test the store for conditional writes: " + tested.error().message);
+    context_.warn("failed to check whether the archive's storage supports conditional writes: " +
+                  tested.error().message);
   return {};
 }
 
@@ -99,7 +101,7 @@ Result<> Appender::check_tip() {
   if (!found && found.error().code != Code::kCorruption) return Unexpected(found.error());
   const std::string what = found ? tip_->head.id.name() + " was replaced" : found.error().message;
   context_.monitor.count(&Monitor::Counters::destination_changes);
-  context_.warn("the destination has changed (" + what +
+  context_.warn("the destination has changed unexpectedly (" + what +
                 "); check that the right volume or bucket is in place");
   return fail(Code::kAlreadyExists, what);
 }

@@ -166,9 +166,9 @@ class Archiver {
   /// A forgotten flag must not put secrets into the store unencrypted.
   Result<> check_encryption(const Head& head) const {
     if (head.key_id.empty() || !options_.key.id().empty()) return {};
-    return fail(Code::kFailedPrecondition,
-                context_.store.address() +
-                    " is encrypted; pass --encrypt-to FILE, or use another destination");
+    return fail(Code::kFailedPrecondition, context_.store.address() +
+                                               " is encrypted; pass its public key with "
+                                               "--encrypt-to FILE, or use another destination");
   }
 
   /// Sets defect_ if the archive itself rules out continuing its last timeline.
@@ -306,7 +306,8 @@ class Archiver {
                 "the cluster at " + connection.address + " does not belong to the archive " +
                     context_.store.address() + ": " + reason + " (" + connection.obstacle +
                     "); check --endpoints and --to, or pass --new-timeline " +
-                    std::to_string(next_timeline()) + " to archive this cluster there anyway");
+                    std::to_string(next_timeline()) +
+                    " to store this cluster's backups in that archive anyway");
   }
 
   void reject(const Connection& connection, const Error& error) {

@@ -41,14 +41,16 @@ Result<bool> BaseFetch::step() {
   if (!hash_call_) return false;
   const auto received = take_hash();
   if (received && !*received) return false;
-  if (!received) context_.warn("failed to record a hash for drills: " + received.error().message);
+  if (!received)
+    context_.warn("failed to record the cluster's hash (HashKV) for `snapctl drill`: " +
+                  received.error().message);
   state_.next_hash = context_.now() + context_.options.hash_every / (received ? 1 : 10);
   hash_call_.reset();
   return snapshot_ != nullptr;
 }
 
 void BaseFetch::prepare_head(const Head& end, std::uint64_t number, std::string reason) {
-  context_.log("taking a base: " + reason);
+  context_.log("taking a base backup: " + reason);
   head_ = {.id = {end.id.timeline, number, ObjectKind::kBase},
            .timeline_uid = end.timeline_uid,
            .cluster_id = end.cluster_id,
@@ -63,7 +65,9 @@ Result<> BaseFetch::continue_download() {
   if (!snapshot) return {};
   download_.reset();
   if (snapshot->revision() < head_.revision)
-    return fail(Code::kAborted, "the member's snapshot is older than the revisions of its watch");
+    return fail(
+        Code::kAborted,
+        "the member sent an outdated snapshot: it is older than the changes already received");
   TRUSS_TRY(snapshot->check_key_space(source_));
   TRUSS_TRY(feed_.check_unbroken());
   accept(std::move(snapshot));
@@ -88,7 +92,8 @@ void BaseFetch::request_hash() {
 Result<bool> BaseFetch::take_hash() {
   TRUSS_ASSIGN(const auto message, hash_call_->take());
   if (!message && context_.now() < hash_requested_ + kHashTimeout) return false;
-  if (!message) return fail(Code::kDeadlineExceeded, "the member did not respond to HashKV");
+  if (!message)
+    return fail(Code::kDeadlineExceeded, "the member did not respond to a HashKV request");
   TRUSS_TRY(feed_.check_unbroken());
   TRUSS_ASSIGN(const ClusterHash hash, hash_in(message->bytes.view()));
   writer_.note(Tag::kHash, encode_cluster_hash(hash));

@@ -75,7 +75,7 @@ bool BaseUploader::is_requested() const {
 void BaseUploader::failed(const Error& error) {
   backoff_ = std::min(std::max(2 * backoff_, context_.options.every), kLongestBackoff);
   not_before_ = context_.now() + backoff_;
-  context_.warn("failed to take a base: " + error.message + "; retrying");
+  context_.warn("failed to take a base backup: " + error.message + "; retrying");
 }
 
 void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head) {
@@ -99,7 +99,10 @@ void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head) {
 Result<> BaseUploader::check_timeline_present(const Head& base) const {
   TRUSS_ASSIGN(const Head first, read_head(context_.store, {base.id.timeline, base.id.number}));
   if (first.timeline_uid == base.timeline_uid) return {};
-  return fail(Code::kCorruption, context_.store.address() + " now holds a different archive");
+  return fail(
+      Code::kCorruption,
+      context_.store.address() +
+          " now holds a different archive: its files were replaced while snapctl was running");
 }
 
 Result<> BaseUploader::store_with_retries(Head& head) {

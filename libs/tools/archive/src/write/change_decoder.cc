@@ -55,7 +55,8 @@ Result<> ChangeDecoder::take(ByteView response, MonoTime arrived, std::deque<Cha
                                        " was compacted before it could be archived");
   }
   if (decoded.canceled)
-    return fail(Code::kAborted, "the watch was canceled: " + std::string(decoded.cancel_reason));
+    return fail(Code::kAborted,
+                "the member canceled the archiver's watch: " + std::string(decoded.cancel_reason));
   created_ = created_ || decoded.created;
   if (decoded.events.empty()) return {};
   TRUSS_ASSIGN(const std::int64_t newest, number_in(decoded.header, 3));

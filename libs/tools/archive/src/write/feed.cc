@@ -118,13 +118,14 @@ Result<> Feed::check_deletions_kept(const Change& change) {
 Result<> Feed::check_unbroken() const {
   const auto status = inbox_.status();
   if (!status) return {};
-  return fail(Code::kUnavailable,
-              "the watch has ended" + (status->message.empty() ? "" : ": " + status->message));
+  return fail(Code::kUnavailable, "the archiver's watch on the cluster has ended" +
+                                      (status->message.empty() ? "" : ": " + status->message));
 }
 
 Result<> Feed::check_moving(MonoTime due) const {
   if (clock_.now() < std::max(due, last_heard_) + kLongestSilence) return {};
-  return fail(Code::kDeadlineExceeded, "the watch has delivered nothing for a minute");
+  return fail(Code::kDeadlineExceeded,
+              "the archiver's watch has received nothing from the member for a minute");
 }
 
 }  // namespace truss::archive

@@ -207,7 +207,8 @@ void Follower::begin_epoch() {
     context_.monitor.count(&Monitor::Counters::clock_jumps);
     context_.warn("the wall clock jumped " + age_text(std::chrono::abs(jump)) +
                   (jump.count() > 0 ? " forward" : " back") +
-                  "; retention is not affected, but --at uses the new time from here on");
+                  "; retention is not affected, but later changes get timestamps from the new "
+                  "clock, which affects `snapctl restore --at`");
   }
   Head& head = writer_.head();
   head.epoch = head.id.number;

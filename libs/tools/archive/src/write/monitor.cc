@@ -59,11 +59,11 @@ std::string Monitor::health_problem_locked() const {
   if (!end_.alert.empty()) return "the cluster no longer continues the archived history";
   if (!complete_at_) return "nothing has been archived since this process started";
   if (now - *complete_at_ > stall_limit())
-    return "the archive's end is " + age_of(now - *complete_at_) + " old";
+    return "the archive's last update is " + age_of(now - *complete_at_) + " old";
   if (!writer_) return "";
-  if (!base_at_) return "the current timeline has no base yet";
+  if (!base_at_) return "the current timeline has no base backup yet";
   if (now - *base_at_ > 2 * base_every_ + std::chrono::minutes(1))
-    return "the newest base is " + age_of(now - *base_at_) + " old";
+    return "the newest base backup is " + age_of(now - *base_at_) + " old";
   return "";
 }
 
@@ -98,12 +98,12 @@ std::string Monitor::metrics_text() const {
   add("revision", "The last revision in the archive.", end_.revision);
   add("timeline", "The number of the archive's current timeline.", end_.id.timeline);
   if (writer_ && base_at_)
-    add("base_age_seconds", "The age of the newest base.", in_seconds(now - *base_at_));
+    add("base_age_seconds", "The age of the newest base backup.", in_seconds(now - *base_at_));
   add("store_unfenced",
       "1 if the store ignores conditional writes, so that only one archiver may run.",
       end_.unfenced ? 1 : 0);
   add("segments_total", "Segments that this archiver has stored.", counters_.segments);
-  add("bases_total", "Bases that this archiver has stored.", counters_.bases);
+  add("bases_total", "Base backups that this archiver has stored.", counters_.bases);
   add("pruned_objects_total", "Expired objects that this archiver has deleted.",
       counters_.pruned_objects);
   add("timelines_total", "Timelines that this archiver has begun.", counters_.timelines);

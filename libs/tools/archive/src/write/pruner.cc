@@ -7,7 +7,7 @@ void Pruner::run(const Head& own) {
   if (!lock) return;
   backoff_ = {};
   if (const auto removed = prune_expired(own); !removed)
-    context_.warn("failed to delete expired objects: " + removed.error().message);
+    context_.warn("failed to delete expired objects from the archive: " + removed.error().message);
 }
 
 void Pruner::after_failed_write(const Head& own, const Error& error) {
@@ -20,9 +20,9 @@ void Pruner::after_failed_write(const Head& own, const Error& error) {
   const bool full = error.code == Code::kResourceExhausted || error.sys_errno == ENOSPC ||
                     error.sys_errno == EDQUOT;
   if (!full || removed.value_or(0) > 0) return;
-  context_.warn(removed ? "the store is full and no object has expired; add space, or lower --keep "
-                          "or --keep-bases"
-                        : "the store is full, and deleting expired objects failed: " +
+  context_.warn(removed ? "the archive's storage is full and no backup data has expired; add "
+                          "space, or lower --keep or --keep-bases"
+                        : "the archive's storage is full, and deleting expired objects failed: " +
                               removed.error().message);
 }
 
@@ -35,7 +35,7 @@ Result<std::uint64_t> Pruner::prune_expired(const Head& own) {
   if (removed == 0) return 0;
   context_.monitor.count(&Monitor::Counters::pruned_objects, removed);
   context_.log("removed " + std::to_string(removed) +
-               " expired objects; the oldest base is now from " +
+               " expired objects; the oldest base backup is now from " +
                time_text(plan.oldest_kept->time));
   return removed;
 }

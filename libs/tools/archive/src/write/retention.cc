@@ -35,7 +35,10 @@ const Head* oldest_needed(const Catalog& catalog, const PruneOptions& options) {
 Result<> check_still_present(Store& store, const Head& base) {
   TRUSS_ASSIGN(const Head found, read_head(store, base.id));
   if (found.timeline_uid == base.timeline_uid) return {};
-  return fail(Code::kCorruption, store.address() + " now holds a different archive");
+  return fail(
+      Code::kCorruption,
+      store.address() +
+          " now holds a different archive: its files were replaced while snapctl was running");
 }
 
 }  // namespace
@@ -100,8 +103,8 @@ Result<Head> request_base(const Host& host, Store& store, Duration timeout) {
     }
     if (host.clock.now() >= deadline) {
       return fail(Code::kDeadlineExceeded,
-                  "no new base was stored within --timeout; the request remains, so check that an "
-                  "archiver is running");
+                  "no new base backup was stored within --timeout; the request is still pending; "
+                  "check that `snapctl archive` is running");
     }
     host.wait(std::min(pause, deadline - host.clock.now()));
     TRUSS_ASSIGN(catalog, read_catalog(store));

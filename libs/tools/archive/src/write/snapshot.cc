@@ -29,7 +29,8 @@ class OneOpenFile final : public FileSystem {
 
  private:
   static Unexpected unsupported() {
-    return fail(Code::kUnimplemented, "the snapshot's file has no name");
+    return fail(Code::kUnimplemented,
+                "this operation is not supported on the temporary snapshot file");
   }
 
   std::unique_ptr<File> file_;
@@ -87,7 +88,8 @@ Result<> Snapshot::append(ByteView bytes) {
 Result<> Snapshot::finish() {
   const snap::ImageHash hash = hasher_.finish();
   if (ByteView(hash.data(), hash.size()) != unwritten_)
-    return fail(Code::kCorruption, "the member's snapshot has a wrong SHA-256");
+    return fail(Code::kCorruption,
+                "the member's snapshot is corrupt: it has a wrong SHA-256 checksum");
   opener_ = std::make_unique<OneOpenFile>(std::move(file_), size_);
   TRUSS_ASSIGN(db_, bolt::DB::open(*opener_, "snapshot", {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db_->begin_read());
@@ -114,11 +116,10 @@ Result<bool> Snapshot::check_key_space(Source& source) {
   for (const Checkpoint& checkpoint : checkpoints) {
     const auto confirmed = source.confirm(checkpoint);
     if (!confirmed && confirmed.error().code == Code::kDataLoss) {
-      return fail(
-          Code::kInvalidArgument,
-          source.member().endpoint() +
-              " serves different keys than its snapshot contains, as a proxy with --namespace "
-              "does; use the endpoints of the members");
+      return fail(Code::kInvalidArgument,
+                  source.member().endpoint() +
+                      " serves keys that do not match its snapshot, so it may be a proxy that runs "
+                      "with --namespace; set --endpoints to the members' own addresses");
     }
     if (!confirmed) return confirmed;
     compared = compared || *confirmed;

@@ -36,7 +36,7 @@ std::string request_naming(ByteView name) {
 }  // namespace
 
 Unexpected undecodable_response() {
-  return fail(Code::kInternal, "a response of the member cannot be decoded");
+  return fail(Code::kInternal, "cannot decode a response from the member");
 }
 
 Unexpected differs_at(std::int64_t revision) {
@@ -153,7 +153,8 @@ Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadl
     calls.front().wait(timeout_);
     TRUSS_ASSIGN(const auto response, calls.front().take());
     if (!response)
-      return fail(Code::kDeadlineExceeded, "the member did not respond to LeaseTimeToLive");
+      return fail(Code::kDeadlineExceeded,
+                  "the member did not respond to a LeaseTimeToLive request");
     TRUSS_ASSIGN(out[ids[received]], number_in(response->bytes.view(), 4));
   }
 }
