@@ -36,10 +36,10 @@ DrivingRig::DrivingRig(Runtime& runtime, const RigOptions& options, Inbox& inbox
       pipeline_(station_.thread(), runtime, logger_, transport_options(options)) {}
 
 void DrivingRig::start_driving(const peer::Identity& who, raft::NodeId target,
-                               const std::string& url) {
+                               const std::string& url, std::vector<cluster::Member> members) {
   station_.transport().observe(meter_);
   pipeline_.observe(meter_);
-  station_.local().set({who.server_version, "", std::nullopt}, {});
+  station_.local().set({who.server_version, "", std::nullopt}, std::move(members));
   station_.start(who, inbox_);
   pipeline_.identify(who);
   pipeline_.answer_by(station_.local());

@@ -48,7 +48,10 @@ class DrivingRig : public Rig {
   ~DrivingRig() override = default;
 
   /// Both transports as `who`, with `target` at `url`. After Station::listen().
-  void start_driving(const peer::Identity& who, raft::NodeId target, const std::string& url);
+  /// `members` is the response to `GET /members`. A new Truss member requests that list before it
+  /// trusts its first leader.
+  void start_driving(const peer::Identity& who, raft::NodeId target, const std::string& url,
+                     std::vector<cluster::Member> members = {});
   /// No message comes or goes after this, and all that was posted to the thread has run.
   void stop_driving();
 

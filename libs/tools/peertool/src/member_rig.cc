@@ -70,7 +70,7 @@ class MemberRig final : public DrivingRig {
     TRUSS_TRY(learn_ids(members));
     TRUSS_ASSIGN(const cluster::PeerVersions versions, ask_version());
     version_ = versions.server;
-    start_transports(members.cluster);
+    start_transports(members);
     TRUSS_TRY(win_election());
     return {};
   }
@@ -213,16 +213,16 @@ class MemberRig final : public DrivingRig {
                                         "--initial-cluster value set by peerbench");
   }
 
-  void start_transports(cluster::ClusterId cluster) {
+  void start_transports(const cluster::PeerMembers& members) {
     const auto version = peer::parse_semver(version_);
     const bool older = version && version->major == 3 && version->minor < 6;
     form_ = older ? raft::MessageForm::k34 : raft::MessageForm::k36;
     const peer::Identity who{.self = self_,
-                             .cluster = cluster,
+                             .cluster = members.cluster,
                              .server_version = version ? version_ : "3.4.23",
                              .form = form_,
                              .peer_urls = {station_.url()}};
-    start_driving(who, target_, target_url_);
+    start_driving(who, target_, target_url_, members.members);
   }
 
   Result<> win_election() {
