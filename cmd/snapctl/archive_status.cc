@@ -37,7 +37,7 @@ tool::Record end_record(const Session& session, const archive::Head& end) {
   tool::Record record;
   record.add("last revision", "revision", end.revision)
       .add("complete up to", "time", archive::time_text(end.time))
-      .add("age of the end", "age", archive::age_text(age))
+      .add("age of the newest state", "age", archive::age_text(age))
       .also("ageSeconds", std::chrono::duration<double>(age).count())
       .add("cluster", "clusterId", cluster::id_text(cluster::ClusterId(end.cluster_id)))
       .add(end.key_id.empty() ? "" : "encrypted to key", "keyId", to_hex(end.key_id))

@@ -10,11 +10,12 @@ root=$TRUSS_SOURCE/build/clean-root
 trap 'halt 2>/dev/null; rm -rf "$WORK"' EXIT
 
 typed() { inside env EDITOR=true bash -ec "cd /root; editor() { test -f \"\$1\"; }; $1"; }
-# page NAME [LINES]: prints the block archive-NAME. '10m ago' becomes `moment`, a time at which the key had the right value.
+# page NAME [LINES]: prints the block NAME of continuous-backup.md, point-in-time-restore.md or backup-to-s3.md.
+# '10m ago' becomes `moment`, a time at which the key had the right value.
 page() {
   local guide
-  guide=$(cd "$TRUSS_SOURCE/docs" && grep -lx "\`\`\`sh archive-$1" guides/*.md)
-  block "${guide%.md}" "archive-$1" | sed -n "${2:-1,\$}p" | sed "s/'10m ago'/$moment/"
+  guide=$(cd "$TRUSS_SOURCE/docs" && grep -lx "\`\`\`sh $1" guides/*.md)
+  block "${guide%.md}" "$1" | sed -n "${2:-1,\$}p" | sed "s/'10m ago'/$moment/"
 }
 # archiving COMMAND DIRECTORY: starts the command in the background and waits until the archive has a base.
 archiving() {
@@ -33,17 +34,17 @@ boot "$root" "$WORK/machine" || exit 1
 check "Debian's etcd and the tools are installed" typed "apt-get install -y --no-install-recommends /packages/*.deb etcd-server etcd-client"
 
 moment=now
-check "an archive begins" archiving "$(page start)" /mnt/backup/etcd
-check "keys are made" typed "$(page keygen)"
-check "an encrypted archive begins" archiving "$(page encrypted)" /mnt/backup/secret
+check "an archive begins" archiving "$(page archive-start)" /mnt/backup/etcd
+check "keys are made" typed "$(page archive-keygen)"
+check "an encrypted archive begins" archiving "$(page archive-encrypted)" /mnt/backup/secret
 
 # The bucket is a mock in the machine's own network.
 "$TRUSS_SOURCE/scripts/certificates" "$WORK/pki" s3=s3.example.org 2>/dev/null
 typed "cat >s3-ca.crt; echo 127.0.0.1 s3.example.org >>/etc/hosts" <"$WORK/pki/ca.crt"
 nsenter --target "$MACHINE" --net --pid python3 "$(dirname "$0")/bucket.py" "$WORK/pki/s3" eu-central-1 >"$WORK/keys" &
 soon grep -q AWS "$WORK/keys"
-keys="export $(cat "$WORK/keys") AWS_CA_BUNDLE=s3-ca.crt; $(page bucket 1)"$'\n'
-typed "$keys $(page bucket 2) >>archivers.log 2>&1 & echo \$! >>archivers"
+keys="export $(cat "$WORK/keys") AWS_CA_BUNDLE=s3-ca.crt; $(page archive-bucket 1)"$'\n'
+typed "$keys $(page archive-bucket 2) >>archivers.log 2>&1 & echo \$! >>archivers"
 
 typed "etcdctl put config right" >/dev/null
 check "an archive in a bucket, reached by HTTPS, has a change" soon says right typed "$keys snapctl extract s3://backups/etcd --only config"
@@ -52,28 +53,28 @@ moment=$(date -u +%FT%T.%3NZ)
 typed "etcdctl put later entry; etcdctl del config; etcdctl put last word" >/dev/null
 check "it also has the last change" soon says word typed "snapctl extract /mnt/backup/etcd --only last"
 
-check "the archive is current" typed "$(page status)"
-check "a dry run counts the keys" says keys: typed "$(page dry-run)"
-check "a base is taken on request" says .base typed "$(page base)"
-check "prune shows what has expired" says "expired bases" typed "$(page prune-dry-run)"
-check "the past is restored" typed "$(page restore-at 1)"
+check "the archive is current" typed "$(page archive-status)"
+check "a dry run counts the keys" says keys: typed "$(page archive-dry-run)"
+check "a base is taken on request" says .base typed "$(page archive-base)"
+check "prune shows what has expired" says "expired bases" typed "$(page archive-prune-dry-run)"
+check "the past is restored" typed "$(page archive-restore-at 1)"
 check "with the key" says right typed "snapctl extract default.etcd --only config"
-check "the encrypted archive is restored" typed "$(page restore-at 2)"
-check "several members are restored" typed "$(page restore-members); ls restored/n3.etcd/member/snap/db"
-check "history lists the change" says right typed "$(page find-key 1)"
-check "extract gives the value" says right typed "$(page find-key 2)"
-check "diff names the key" says config typed "$(page find-key 3)"
-check "undelete runs" typed "$(page undelete)"
+check "the encrypted archive is restored" typed "$(page archive-restore-at 2)"
+check "several members are restored" typed "$(page archive-restore-members); ls restored/n3.etcd/member/snap/db"
+check "history lists the change" says right typed "$(page archive-find-key 1)"
+check "extract gives the value" says right typed "$(page archive-find-key 2)"
+check "diff names the key" says config typed "$(page archive-find-key 3)"
+check "undelete runs" typed "$(page archive-undelete)"
 check "and the key is back" says right typed "etcdctl get config"
 check "and archived" soon says right typed "snapctl extract /mnt/backup/etcd --only config"
-check "a drill passes on Debian's etcd" typed "$(page drill); grep -x 'truss_archive_drill_success.* 1' drill.prom"
+check "a drill passes on Debian's etcd" typed "$(page archive-drill); grep -x 'truss_archive_drill_success.* 1' drill.prom"
 
-check "Debian's etcd is restored" typed "$(page restore-debian)"
+check "Debian's etcd is restored" typed "$(page archive-restore-debian)"
 check "it has the key" soon says right typed "etcdctl get config"
 check "the archiver continues in a new timeline" soon typed "ls /mnt/backup/etcd/timeline-000002/*.base"
 check "the archivers stop" typed 'kill $(cat archivers)'
 
-check "the service starts" typed "$(page service)"
+check "the service starts" typed "$(page archive-service)"
 check "it archives" soon says right typed "snapctl extract /var/backups/truss"
 check "and its drill passes" soon typed "systemctl start truss-drill.service"
 [ "$failed" = 0 ] || typed "tail archivers.log; journalctl --no-pager -n 20 -u truss-drill -u etcd"
