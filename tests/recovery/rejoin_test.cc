@@ -239,6 +239,39 @@ TEST_CASE_FIXTURE(WipedMember, "the old identity stays if the member could not r
   }
 }
 
+TEST_CASE_FIXTURE(WipedMember, "--force-new-cluster keeps a directory that is marked wiped") {
+  start_before_the_others();
+  REQUIRE(cluster.run_until([&] { return !cluster["c"].member().alive(); }));
+  cluster.power_off("c");
+  flags.force_new_cluster = true;
+  REQUIRE(prepare());
+  CHECK(exists(cluster.disk("c"), "/data/member/snap/db"));
+  REQUIRE_MESSAGE(cluster.start("c"), cluster.error("c"));
+  CHECK(cluster.id("c") == old_id);
+}
+
+// The leader of a restored cluster would take bootstrap entries for its restored snapshot.
+TEST_CASE("an initial member that has never run joins a running cluster with an empty log") {
+  PeerCluster cluster;
+  const raft::NodeId id = cluster.id("c");
+  cluster.kill("c");
+  cluster.wipe("c");
+  REQUIRE(cluster["a"].run_until_ready());
+  REQUIRE(*cluster["a"].put("kept", "value"));
+  cluster.settle();
+  truss::testing::MemoryLogger logger;
+  WireQueries queries(cluster.wire, PeerCluster::url("c"));
+  const auto executor = cluster.world.make_executor("rejoin");
+  const auto sleep = [](Duration) { return true; };
+  Rejoin rejoin(cluster.config("c"),
+                {cluster.disk("c"), cluster.world.clock(), logger, queries, *executor, {}, sleep});
+  REQUIRE(rejoin.prepare());
+  CHECK_FALSE(cluster.config("c").new_cluster);
+  REQUIRE_MESSAGE(cluster.start("c"), cluster.error("c"));
+  CHECK(cluster.id("c") == id);
+  CHECK(cluster.run_until([&] { return cluster["c"].get("kept") == "value"; }));
+}
+
 TEST_CASE("the old identity stays if no learner slot is free") {
   WipedMember wiped;
   wiped.check_rejoins();

@@ -57,6 +57,15 @@ bool share_a_url(const std::vector<std::string>& a, const std::vector<std::strin
   return std::find_first_of(a.begin(), a.end(), b.begin(), b.end()) != a.end();
 }
 
+std::vector<std::string> peer_urls_except(const std::vector<cluster::Member>& members,
+                                          raft::NodeId id) {
+  std::vector<std::string> urls;
+  for (const cluster::Member& member : members) {
+    if (member.id != id) urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  return urls;
+}
+
 Unexpected refuse(std::string why) { return fail(Code::kFailedPrecondition, std::move(why)); }
 
 }  // namespace
@@ -77,7 +86,7 @@ bool Rejoin::is_marked_wiped() const {
 }
 
 bool Rejoin::has_data() const {
-  if (is_marked_wiped()) return false;
+  if (is_marked_wiped() && !config_.force_new_cluster) return false;
   const auto names = env_.files.list(wal_dir_);
   if (!names && names.error().code != Code::kNotFound) return true;  // Startup reports the error.
   const auto is_segment = [](const std::string& name) { return name.ends_with(".wal"); };
@@ -279,10 +288,13 @@ Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
                   "`etcdctl member add`");
   }
   const bool lost = self == nullptr || is_old_identity(*self);
-  // An initial member that starts late bootstraps as usual.
+  // An initial member that starts late joins with an empty log. A restored cluster has the same IDs
+  // as a new one, and its leader would take the bootstrap entries for the restored snapshot. The
+  // member bootstraps only if it cannot join, as when a new cluster has no version yet.
   if (!lost && !has_begun() && !is_marked_wiped() && config_.new_cluster &&
       known->cluster == bootstrap_cluster_id(config_) &&
-      self->id == cluster::compute_member_id(self->peer_urls, config_.initial_cluster_token)) {
+      self->id == cluster::compute_member_id(self->peer_urls, config_.initial_cluster_token) &&
+      !check_version(peer_urls_except(known->members, self->id))) {
     return claim_resources();
   }
   TRUSS_TRY(check_not_running(self));

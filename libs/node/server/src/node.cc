@@ -1,5 +1,8 @@
 #include "node.h"
 
+#include <algorithm>
+
+#include "requests/log_request.h"
 #include "start/initial_check.h"
 #include "truss/raft/codec.h"
 
@@ -66,9 +69,26 @@ std::unique_ptr<raft::MemoryStorage> log_in_memory(const Opened& opened) {
   return log;
 }
 
+/// Whether a member writes such an entry by itself when it starts.
+bool is_startup_entry(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return false;
+  if (entry.data.empty()) return true;
+  const auto request = decode_log_request(entry.data.view());
+  return request && (std::holds_alternative<MemberAttributesSet>(request->op) ||
+                     std::holds_alternative<ClusterVersionSet>(request->op) ||
+                     std::holds_alternative<LegacyRequest>(request->op));
+}
+
+/// The first entry of a complete log adds the first member.
+bool is_blank(const Opened& opened) {
+  return !opened.snapshot && !opened.entries.empty() &&
+         std::all_of(opened.entries.begin() + 1, opened.entries.end(), is_startup_entry);
+}
+
 LostDataGuard::History history_of(const Opened& opened) {
   const auto& removed = opened.membership.removed;
   LostDataGuard::History history{opened.fresh, opened.loss, {removed.begin(), removed.end()}};
+  history.blank = is_blank(opened);
   for (const raft::Entry& entry : opened.entries) {
     if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit) {
       continue;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/raft_loop.h"
+#include "members/mark_file.h"
 #include "members/peer_poll.h"
 
 namespace truss::server {
@@ -14,7 +15,7 @@ constexpr std::size_t kMaxHeldMessages = 64;
 constexpr int kMaxFailedQueries = 3;
 /// The number of election timeouts between two requests for a leadership transfer.
 constexpr int kTimeoutsBetweenTransfers = 10;
-/// For this long after a bootstrap, a stranger's vote request shows that the directory was wiped.
+/// For this long after a start on a blank directory, a stranger's vote request shows a wipe.
 /// Later, it more likely comes from a forgotten member of an earlier cluster.
 constexpr Duration kVoteEvidenceWindow = std::chrono::minutes(1);
 /// The term of the entries that a bootstrap or a restore writes. No leader ever has this term.
@@ -41,10 +42,12 @@ LostDataGuard::LostDataGuard(const ThisMember& member, RaftLoop& loop,
       initial_state_(log.hard_state()),
       started_(member.clock().now()),
       restored_(starts_at_restore(log)),
+      blank_(history.blank),
       loss_(history.loss),
       unconfirmed_(!loss_ && holds_only_bootstrap_entries() &&
                    &member.env.queries != &NullPeerQueries::instance()),
       awaits_first_entry_(unconfirmed_ && log.last_index() > raft::Index{1}) {
+  record_origin();
   if (!loss_) return;
   member_.logger().warn(
       "this member has lost data and has not caught up yet; it does not vote or serve clients "
@@ -56,8 +59,7 @@ bool LostDataGuard::intercepts(raft::Message& message, const Position& position)
   // The transport rejects removed members too, but only after their removal has been replayed.
   if (removed_.contains(message.from)) return true;
   if (!loss_ && (position.sole_voter || is_replaying_to_sole_voter(position))) {
-    if (position.sole_voter && member_.status.alone) check_stranger(message);
-    return true;
+    return intercepts_as_sole_voter(message, position);
   }
   if (message.to != member_.id) return false;  // Raft rejects the message.
   if (unconfirmed_ && hold_until_confirmed(message)) return true;
@@ -80,15 +82,55 @@ bool LostDataGuard::is_replaying_to_sole_voter(const Position& position) const {
          member_.config.new_cluster && member_.config.initial_cluster.size() <= 1;
 }
 
-/// The only voter never follows another member: its own entries can have the same index and term
-/// as different entries of that leader. After a restore or --force-new-cluster, the operator has
-/// chosen this member's data, so the sender is merely ignored.
-void LostDataGuard::check_stranger(const raft::Message& message) {
-  if (message.term <= kBootstrapTerm || member_.membership.is_removed(message.from)) return;
-  const bool just_bootstrapped = fresh_ && member_.clock().now() - started_ < kVoteEvidenceWindow;
-  const bool convincing =
-      !asks_vote(message) || (just_bootstrapped && message.log_term > kBootstrapTerm);
-  if (convincing && !restored_ && removed_.empty()) exit_as_wiped();
+/// The log shows a restore only until the next raft snapshot, and it does not show
+/// --force-new-cluster at all, so a marker file keeps that knowledge.
+void LostDataGuard::record_origin() {
+  FileSystem& files = member_.env.files;
+  const std::string path = join_path(member_.dir.member, "authoritative");
+  const bool recorded = exists(files, path);
+  chosen_ = !fresh_ && (recorded || restored_ || member_.config.force_new_cluster);
+  if (chosen_ == recorded) return;
+  const Result<> updated = chosen_ ? make_mark(files, path) : files.remove(path);
+  if (updated) return;
+  member_.logger().warn("failed to update the marker file of a restored or forced cluster",
+                        {{"path", path}, {"error", updated.error().message}});
+}
+
+/// Handles a message from a member that the only voter does not know as a voter. If the operator
+/// has chosen this member's data, the sender is ignored. If the directory is blank, it was wiped.
+/// Otherwise it may be a copy from before the cluster grew, so the member follows a leader, as etcd
+/// does.
+bool LostDataGuard::intercepts_as_sole_voter(const raft::Message& message,
+                                             const Position& position) {
+  if (!position.sole_voter || position.applied < initial_state_.commit) return true;
+  if (message.term <= kBootstrapTerm || member_.membership.is_removed(message.from)) return true;
+  if (chosen_ || blank_ || asks_vote(message)) {
+    if (!member_.status.alone) return true;
+    if (shows_wipe(message)) exit_as_wiped();
+    report_stranger(message);
+    return true;
+  }
+  const raft::BasicStatus own = loop_.node().basic_status();
+  if (message.type == raft::MessageType::kHeartbeat && message.commit > own.last_index &&
+      message.term >= own.hard_state.term) {
+    // Either side may be the outdated one, so the member writes no marker.
+    member_.env.process.fatal(
+        "unknown leader " + id_text(message.from) + " expects entries that " +
+        member_.config.data_dir +
+        " lacks; if the directory is an outdated copy, replace this member (see "
+        "docs/guides/membership.md); to keep this member's data instead, restart it once with "
+        "--force-new-cluster");
+  }
+  return false;
+}
+
+bool LostDataGuard::shows_wipe(const raft::Message& message) const {
+  if (chosen_ || !blank_) return false;
+  return !asks_vote(message) || (message.log_term > kBootstrapTerm &&
+                                 member_.clock().now() - started_ < kVoteEvidenceWindow);
+}
+
+void LostDataGuard::report_stranger(const raft::Message& message) {
   if (std::exchange(reported_stranger_, true)) return;
   member_.logger().error(
       "ignoring raft messages from an unknown member that has this cluster's ID; if it belongs to "
@@ -260,6 +302,7 @@ void LostDataGuard::fall_behind(raft::NodeId leader, raft::Index index) {
 /// A linearizable read completes when this member has applied, and therefore stored, everything
 /// that a leader with a quorum had committed when the read began.
 void LostDataGuard::tick(const Position& position) {
+  if (position.conf.voters.size() > 1) blank_ = false;
   if (awaits_first_entry_) awaits_first_entry_ = holds_only_bootstrap_entries();
   if (!loss_ || reading_) return;
   // An offline tool or etcd has made this member the only voter since the marker was written.

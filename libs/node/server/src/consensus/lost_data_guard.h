@@ -26,8 +26,8 @@ class RaftLoop;
 ///    only after its log has grown.
 /// 2. A heartbeat's commit index is beyond the end of the log. A leader never sends a commit index
 ///    that the follower has not acknowledged.
-/// 3. This member is the only voter and has applied its whole log, but another member leads a
-///    cluster with the same ID. Only an entry that this log lacks can have added that member.
+/// 3. The log shows that the member bootstrapped alone and had stored no client request before this
+///    start, but an unknown member leads a cluster with the same ID.
 ///
 /// Lives on: raft executor.
 class LostDataGuard {
@@ -37,6 +37,9 @@ class LostDataGuard {
     bool fresh = false;              ///< this start created the directory
     std::optional<LostData> loss;    ///< the contents of the marker file
     std::set<raft::NodeId> removed;  ///< by the snapshot and the committed entries
+    /// The log begins with a bootstrap of this member alone, and holds no later membership change
+    /// and no client request.
+    bool blank = false;
   };
   /// The raft loop's progress.
   struct Position {
@@ -70,7 +73,10 @@ class LostDataGuard {
  private:
   bool holds_only_bootstrap_entries() const;
   bool is_replaying_to_sole_voter(const Position& position) const;
-  void check_stranger(const raft::Message& message);
+  void record_origin();
+  bool intercepts_as_sole_voter(const raft::Message& message, const Position& position);
+  bool shows_wipe(const raft::Message& message) const;
+  void report_stranger(const raft::Message& message);
 
   bool hold_until_confirmed(raft::Message& message);
   std::vector<Member> members_to_ask(const raft::Message& message) const;
@@ -93,6 +99,8 @@ class LostDataGuard {
   const raft::HardState initial_state_;
   const MonoTime started_;
   const bool restored_;  ///< the log starts at the snapshot that a restore wrote
+  bool chosen_ = false;  ///< a restore or --force-new-cluster made this data authoritative
+  bool blank_;           ///< History::blank, until the cluster gains a second voter
 
   std::optional<LostData> loss_;  ///< set while the member is catching up
   bool unconfirmed_;              ///< no peer has confirmed yet that this member has never run

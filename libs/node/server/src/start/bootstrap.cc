@@ -248,11 +248,12 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
                       FileSystem& files, Process& process, Logger& logger, Executor& allocator) {
   TRUSS_ASSIGN(Verdict verdict, examine(dir, config, files, allocator));
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
-  if (loss && loss->kind == LostData::Kind::kWiped) {
-    return fail(Code::kFailedPrecondition, lost_data_advice(config, verdict.identity.node_id) +
-                                               ". If this directory is meant to replace the whole "
-                                               "old cluster, stop the old members and delete " +
-                                               lost_data_mark(config));
+  if (loss && loss->kind == LostData::Kind::kWiped && !config.force_new_cluster) {
+    return fail(Code::kFailedPrecondition,
+                lost_data_advice(config, verdict.identity.node_id) +
+                    ". If this directory is meant to replace the whole old cluster, start the "
+                    "member once with --force-new-cluster, or stop the old members and delete " +
+                    lost_data_mark(config));
   }
   // This member has joined but received no entry yet, so only the cluster knows its level.
   if (!verdict.level_known && !config.new_cluster) {
