@@ -5,6 +5,7 @@
 #include "truss/archive/drill.h"
 #include "truss/common/testing/memory_logger.h"
 #include "write/appender.h"
+#include "write/base_uploader.h"
 #include "write/lineage.h"
 
 namespace truss::archive_test {
@@ -99,27 +100,139 @@ TEST_CASE("a cluster is recognized by its history, not by its ID") {
           .value();
     };
     cluster.put("name", "staging");
-    CHECK(has(verdict(true), "does not contain"));
+    CHECK(has(verdict(true), key.id().empty() ? "does not contain" : "encrypted"));
     CHECK(has(verdict(false), "contradict"));
-    CHECK(verdict(true, true).empty());  // It may be a restore of an old snapshot in place.
+    CHECK_FALSE(verdict(true, true).empty());  // A rebuilt cluster repeats its first write.
     CHECK(verdict(true, false, RestoreMarker{end.timeline_uid, end.steady_time}).empty());
     CHECK_FALSE(verdict(true, false, RestoreMarker{"another", end.steady_time}).empty());
     CHECK_FALSE(verdict(true, false,
                         RestoreMarker{end.timeline_uid, end.steady_time - std::chrono::hours(2)})
                     .empty());
 
-    // A restore in place can change the cluster ID, however few keys the cluster has.
-    CHECK(check_lineage(catalog, end,
-                        {*cluster.database(), end.cluster_id + 1, 3, {}, true, true}) == "");
-
     SmallArchive restored, empty;
     restored.put("shared", "1");
     restored.put("name", "production");
     restored.put("after the restore", "1");
-    CHECK(check_lineage(catalog, end, {*restored.database(), end.cluster_id, 4, {}, true}) == "");
+    // A restore in place can change the cluster ID. Equal sizes do not identify a restored cluster.
+    for (const std::uint64_t id : {end.cluster_id, end.cluster_id + 1}) {
+      const auto reason = check_lineage(catalog, end, {*restored.database(), id, 4, {}, true});
+      CHECK(reason.value().empty() == key.id().empty());
+    }
     CHECK(check_lineage(catalog, end, {*empty.database(), end.cluster_id, 1, {}, true, true}) ==
           "it is empty");
   }
+}
+
+TEST_CASE("a cluster that cannot be compared with the archive is rejected") {
+  SmallArchive small, other;
+  small.put("a", "1");
+  small.close_segment();
+  other.put("z", "1");
+  Catalog catalog = small.open().catalog;
+  Head& end = *catalog.last_segment;
+  end.fingerprint = catalog.spans.back().base.fingerprint = "";  // As release 0.3 wrote them.
+  CHECK(
+      has(check_lineage(catalog, end, {*other.database(), end.cluster_id, 9}).value(), "none of"));
+  CHECK(check_lineage(catalog, end, {*small.database(), end.cluster_id, 9}) == "");
+}
+
+TEST_CASE("an emptied cluster that repeats an archived state is rejected") {
+  SmallArchive small;
+  small.put("boot", "1");
+  small.close_segment();
+  const Catalog catalog = small.open().catalog;
+  const auto db = small.database();
+  Candidate candidate{.db = *db, .revision = 2, .diverged = true, .at_known_endpoints = true};
+  CHECK(check_lineage(catalog, *catalog.last_segment, candidate) == "");
+  candidate.may_be_rebuilt = true;
+  CHECK(has(check_lineage(catalog, *catalog.last_segment, candidate).value(), "was empty"));
+}
+
+TEST_CASE("a restored cluster in another place is a copy if the original has new writes") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.close_segment();
+  const Catalog catalog = small.open().catalog;
+  const Head& end = *catalog.last_segment;
+  const auto verdict = [&](std::int64_t restored_at, bool in_place) {
+    const RestoreMarker marker{end.timeline_uid, end.steady_time, restored_at};
+    return check_lineage(catalog, end,
+                         {*small.database(),
+                          end.cluster_id + 1,
+                          2,
+                          decode_restore_marker(encode_restore_marker(marker)),
+                          true,
+                          in_place,
+                          {},
+                          "elsewhere"})
+        .value();
+  };
+  CHECK(has(verdict(1, false), "restored copy"));
+  CHECK(verdict(1, true).empty());
+  CHECK(verdict(2, false).empty());
+}
+
+TEST_CASE("an automatic timeline keeps the earlier history recognizable and restorable") {
+  SmallArchive small, snapshot;
+  for (SmallArchive* each : {&small, &snapshot}) each->put("a", "1");
+  small.close_segment();
+  const Head first_end = small.writer.last();
+  small.put("a", "2");
+  small.begin_timeline();
+  bool automatic = true;
+  SUBCASE("automatic") { succeed(small.writer.head(), first_end, false); }
+  SUBCASE("requested") { automatic = false; }
+  for (const char* value : {"3", "4"}) {
+    small.put("a", value);
+    small.take_base();
+    small.close_segment();
+  }
+  snapshot.put("b", "after the restore");
+  const Catalog catalog = small.open().catalog;
+  const auto reason =
+      check_lineage(catalog, *catalog.last_segment, {*snapshot.database(), 0, 3, {}, true});
+  CHECK(reason.value().empty() == automatic);
+  CHECK(small.prune_before(1000).value() > 0);
+  CHECK(small.keys_at() == "a=4 ");
+  CHECK(has(small.warnings, "--timeline 1") == automatic);
+  CHECK((small.keys_at({.timeline = 1}) == "a=1 ") == automatic);
+}
+
+TEST_CASE("an anchor covers every revision since its hash, and stays out of encrypted heads") {
+  const auto anchor_for = [](const Key& key, const std::string& value) {
+    SmallArchive small(key);
+    small.writer.expect_hash();
+    small.put("flag", value);
+    small.writer.note_hash({1, 0, 7});
+    for (int i = 0; i < 30; ++i) small.put("heartbeat", "alive");
+    small.close_segment();
+    return small.writer.last().anchor;
+  };
+  CHECK(decode_anchor(anchor_for({}, "on")).value().hash.hash == 7);
+  CHECK(anchor_for({}, "on") == anchor_for({}, "on"));
+  CHECK(anchor_for({}, "on") != anchor_for({}, "no"));
+  CHECK(anchor_for(test_key(), "on").empty());
+}
+
+TEST_CASE("a lost segment calls for a new base") {
+  SmallArchive small;
+  for (int i = 0; i < 3; ++i) small.close_segment();
+  CHECK(why_not_restorable(small.open().catalog, {1, 3}).empty());
+  REQUIRE(small.store->remove(ObjectId{1, 2}.name()));
+  CHECK(has(why_not_restorable(small.open().catalog, {1, 3}), "0000000002.seg"));
+  small.take_base();
+  small.close_segment();
+  CHECK(why_not_restorable(small.open().catalog, {1, 4}).empty());
+}
+
+TEST_CASE("a drill fails while the newest timeline has no base") {
+  SmallArchive small;
+  small.close_segment();
+  small.begin_timeline();
+  small.close_segment();
+  SystemProcess process;
+  testing::MemoryLogger log;
+  CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has no base"));
 }
 
 TEST_CASE("the heads of an encrypted archive do not depend on keys or values") {

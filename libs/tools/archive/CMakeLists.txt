@@ -31,6 +31,7 @@ truss_library(archive
     src/store/signature.cc
     src/store/store.cc
     src/times.cc
+    src/write/anchor.cc
     src/write/appender.cc
     src/write/archiver.cc
     src/write/base.cc

@@ -152,7 +152,7 @@ class TestChaos(Scenario):
             assert self.archive.records("--rev", revision, "--timeline", self.timeline_of(revision), *self.key) == self.extras.states[revision]
 
     def test_timelines_begin_only_for_good_reasons(self):
-        expected = ("compacted", "had no base", "no recent revision", "was closed")
+        expected = ("compacted", "had no base", "no recent revision", "was closed", "cannot be proven")
         assert [span for span in self.status["spans"][1:] if not any(reason in span["reason"] for reason in expected)] == []
 
     def test_a_drill_passes(self):

@@ -20,7 +20,7 @@ def start_proxy(lab, member, *flags):
 @against_etcd()
 def test_interruptions_leave_no_gap_but_a_compaction_does(member, archive):
     member.call("lease/grant", ID=1, TTL=1000)
-    member.put("a", "1")
+    member.put("kept", "1")  # After the compaction, only this key identifies the cluster.
     archive.follow(member).kill()
     member.call("lease/revoke", ID=1)
     member.put("a", "while the archiver was down")
@@ -64,6 +64,24 @@ def test_a_restored_cluster_begins_a_timeline(member, archive):
     archive.drill(member)
     archive.replace(member, archive.address)
     assert (member.revision(), records(member)) == (4_000_000_000, keys)
+
+
+@against_etcd(everyday=False)
+@pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])
+def test_equal_heartbeats_do_not_hide_a_restore(member, archive, encrypted):
+    encrypt, decrypt = archive.keygen() if encrypted else ((), ())
+    member.put("a", "1")
+    snapshot = archive.save(member)
+    archive.finish(archive.follow(member, *encrypt))
+    for life, heartbeats in enumerate((20, 40)):
+        if life:
+            archive.replace(member, snapshot)
+        member.put("flag", str(life))
+        for _ in range(heartbeats):
+            member.put("heartbeat", "alive")
+        archive.finish(archive.follow(member, *encrypt))
+    result, found = archive.extract(*decrypt)
+    assert found == records(member) and "began automatically" in result.err
 
 
 @pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])

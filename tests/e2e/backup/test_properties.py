@@ -39,7 +39,6 @@ class World:
         self.change(lambda: member.put("owner", "right"))
         self.flags = ("--base-every=700ms", "--keep=3s", *self.encrypt)
         self.archivers = [archive.follow(member, *self.flags, env=clock.env) for clock in self.clocks]
-        self.snapshot = archive.save(member)
 
     def change(self, action):
         requested = time.time()
@@ -58,17 +57,27 @@ class World:
         compact(self.member, self.member.revision())
 
     def restore_snapshot(self):
-        self.change(lambda: self.archive.replace(self.member, self.snapshot))
+        snapshot = self.archive.save(self.member)
         self.write()
+        if self.encrypt:  # An encrypted archive accepts a restored snapshot only with --new-timeline.
+            self.settle()
+            for archiver in self.archivers:
+                archiver.kill()
+        self.change(lambda: self.archive.replace(self.member, snapshot))
+        self.write()
+        if self.encrypt:
+            self.archive.finish(self.follow_in_new_timeline())
         self.settle()
-        self.snapshot = self.archive.save(self.member)
+
+    def follow_in_new_timeline(self):
+        last = max(int(re.search(r"timeline-(\d+)", name)[1]) for name in list(self.store.objects))
+        return self.archive.follow(self.member, *self.flags, f"--new-timeline={last + 1}")
 
     def restore_archive(self):
         self.settle()
         self.change(lambda: self.archive.replace(self.member, self.archive.address, *self.decrypt))
         assert self.states[-1].records == self.states[-2].records
         self.settle()
-        self.snapshot = self.archive.save(self.member)
 
     def restart_archiver(self):
         archiver = self.random.choice(self.archivers)

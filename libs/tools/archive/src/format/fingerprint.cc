@@ -113,6 +113,7 @@ std::string encode_restore_marker(const RestoreMarker& marker) {
   PbWriter out(bytes);
   out.put_bytes(1, marker.timeline_uid);
   out.put_varint(2, static_cast<std::uint64_t>(marker.steady_time.time_since_epoch().count()));
+  out.put_varint(3, static_cast<std::uint64_t>(marker.revision));
   return bytes;
 }
 
@@ -122,6 +123,7 @@ std::optional<RestoreMarker> decode_restore_marker(ByteView bytes) {
   while (in.next()) {
     if (in.field() == 1) out.timeline_uid = in.bytes();
     if (in.field() == 2) out.steady_time = Time(Time::duration(in.int64()));
+    if (in.field() == 3) out.revision = in.int64();
   }
   const bool valid = in.ok() && !out.timeline_uid.empty() &&
                      out.timeline_uid.size() <= kMaxUidBytes && out.steady_time >= Time();

@@ -59,6 +59,7 @@ Result<Fingerprint> decode_fingerprint(ByteView bytes);
 struct RestoreMarker {
   std::string timeline_uid;  ///< The archive's last restorable timeline at the time of the restore.
   Time steady_time;          ///< The end of that timeline, on the archive's own clock.
+  std::int64_t revision = 0;  ///< The last revision of that timeline.
 };
 inline constexpr ByteView kRestoreMarkerKey = "trussRestoredFrom";
 std::string encode_restore_marker(const RestoreMarker& marker);

@@ -59,6 +59,10 @@ void for_each_head_field(SomeHead& head, Visit visit) {
   visit(30, head.fingerprint);
   visit(31, head.origin);
   visit(32, head.site);
+  visit(33, head.anchor);
+  visit(34, head.first_timeline);
+  visit(35, head.unconfirmed);
+  visit(36, head.held);
 }
 
 bool is_plausible(const Head& head) {

@@ -4,6 +4,7 @@
 
 #include "format/object.h"
 #include "read/problems.h"
+#include "truss/common/field_reader.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::archive {
@@ -149,6 +150,21 @@ std::vector<Span> Catalog::longest_spans() const {
   for (const Span& span : spans) {
     if (out.empty() || out.back().end.id != span.end.id) out.push_back(span);
   }
+  return out;
+}
+
+std::vector<Span> Catalog::held_spans() const {
+  std::vector<Span> out;
+  if (!last_segment || !last_segment->unconfirmed) return out;
+  const auto hold = [&](std::uint64_t timeline) {
+    const auto last = std::find_if(spans.rbegin(), spans.rend(), [&](const Span& span) {
+      return span.base.id.timeline <= timeline;
+    });
+    if (last != spans.rend() && (out.empty() || out.back().base.id != last->base.id))
+      out.push_back(*last);
+  };
+  for (FieldReader in(last_segment->held); in.next();) hold(in.uint64());
+  hold(last_segment->id.timeline - 1);
   return out;
 }
 

@@ -117,6 +117,15 @@ Result<DrillResult> drill(const Archive& archive, Process& process, Logger& log,
   }
   if (const std::string alert = archive.catalog.alert(); !alert.empty())
     return fail(Code::kDataLoss, alert);
+  if (const std::uint64_t newest = archive.catalog.timelines.back().number;
+      newest != span.base.id.timeline)
+    return fail(
+        Code::kDataLoss,
+        timeline_directory(newest) +
+            " has no base, so the latest state cannot be restored; check the archiver's log");
+  if (span.end.writer_state == WriterState::kClosed)
+    return fail(Code::kDataLoss,
+                "the last timeline was closed and no new one has begun; check the archiver's log");
   if (!location.warnings.empty()) return fail(Code::kDataLoss, location.warnings.front());
   warn_of_catalog(archive, location, {});
   const MonoTime start = archive.host.clock.now();

@@ -61,6 +61,19 @@ class PlanBuilder final : public SegmentVisitor {
   bool access_changed_ = false;
 };
 
+/// An archiver can mistake a copy or a rebuilt cluster for the successor of the archived one.
+void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
+  for (const Span& span : archive.catalog.held_spans()) {
+    if (span.base.id.timeline >= timeline) continue;
+    const std::string number = std::to_string(span.base.id.timeline);
+    archive.warn("this state is from timeline " + std::to_string(timeline) +
+                 ", which the archiver began automatically; if it is not the cluster that you "
+                 "want, --timeline " +
+                 number + " selects the earlier history, which ends with revision " +
+                 std::to_string(span.end.revision) + " at " + time_text(span.end.time));
+  }
+}
+
 }  // namespace
 
 void warn_of_catalog(const Archive& archive, const Location& location, const Point& point) {
@@ -69,7 +82,9 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
     if (!problem.in_cold_storage())
       archive.warn(problem.what + "; continuing, because this operation does not need that data");
   }
-  if (point.time || point.revision != 0 || point.timeline != 0) return;
+  if (point.timeline != 0) return;
+  warn_of_unconfirmed(archive, location.spans.front().base.id.timeline);
+  if (point.time || point.revision != 0) return;
   if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
   const Head& end = location.spans.front().end;
   const std::uint64_t newest = archive.catalog.timelines.back().number;

@@ -185,7 +185,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     if (in(BucketId::kMeta)) {
       const Head& end = plan_.archive.catalog.spans.back().end;
       pairs_[std::string(kRestoreMarkerKey)] =
-          encode_restore_marker({end.timeline_uid, end.steady_time});
+          encode_restore_marker({end.timeline_uid, end.steady_time, end.revision});
     }
     for (const auto& [key, value] : pairs_) TRUSS_TRY(builder_.put(key, value));
     pairs_.clear();

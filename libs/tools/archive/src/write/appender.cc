@@ -80,7 +80,7 @@ Result<> Appender::append_marker(std::uint64_t number, WriterState state,
       encoder;  // The marker has no blocks, so it needs no key and keeps the tip's key ID.
   TRUSS_ASSIGN(std::string bytes, encoder.begin(head, {}));
   bytes += encoder.end();
-  return append({head, encoder.digest(), tip_->witnesses}, bytes);
+  return append({head, encoder.digest(), tip_->witnesses, tip_->anchor}, bytes);
 }
 
 Result<> Appender::confirm_writer() {

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "write/anchor.h"
 #include "write/pruner.h"
 
 namespace truss::archive {
@@ -13,6 +14,7 @@ struct Tip {
   std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
   /// The content digests of the last revisions. Only the process that wrote the segment has them.
   std::string witnesses{};
+  std::optional<Anchor> anchor{};  ///< With encryption, only that process has this too.
 };
 
 /// Stores segments, and fences writers by doing so.

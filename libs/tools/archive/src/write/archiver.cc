@@ -2,6 +2,8 @@
 
 #include <absl/strings/str_split.h>
 
+#include <utility>
+
 #include "format/crypto.h"
 #include "write/follower.h"
 #include "write/lineage.h"
@@ -21,6 +23,7 @@ struct Connection {
   std::unique_ptr<Stream> stream{};  ///< Not null if the cluster continues the archive's end.
   std::string obstacle{};            ///< Otherwise, why the timeline cannot be continued.
   bool diverged = false;             ///< See Candidate::diverged.
+  bool reproduces_end = false;       ///< See Candidate::reproduces_end.
 };
 
 /// An attempt that failed after it had downloaded a snapshot, or tried to. Snapshots load the
@@ -89,10 +92,14 @@ class Archiver {
         others.clear();
         return finish_round(use(*connection));
       }
-      if (connection) others.push_back(*std::move(connection));
-      if (!connection) errors.push_back(connection.error());
+      if (connection) {
+        others.push_back(*std::move(connection));
+      } else {
+        errors.push_back(connection.error());
+      }
     }
-    std::ranges::stable_partition(others, [](const Connection& other) { return !other.diverged; });
+    std::stable_partition(others.begin(), others.end(),
+                          [](const Connection& other) { return !other.diverged; });
     const bool all_responded = std::ranges::all_of(errors, is_permanent);
     for (Connection& other : others) {
       if (options_.stop()) break;
@@ -159,7 +166,8 @@ class Archiver {
     if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
     if (!digest) defect_ = digest.error().message;
     const bool same = before && digest && before->digest == *digest;
-    appender_.reset(Tip{*last, digest.value_or(""), same ? before->witnesses : ""});
+    appender_.reset(Tip{*last, digest.value_or(""), same ? before->witnesses : "",
+                        same ? before->anchor : decode_anchor(last->anchor)});
     return {};
   }
 
@@ -210,6 +218,8 @@ class Archiver {
     out.stream.reset();
     if (resumed) return out;
     out.diverged = resumed.error().code == Code::kDataLoss;
+    out.reproduces_end &= !out.diverged;
+    seen_empty_ |= out.diverged && out.position.revision == 1;
     if (!out.diverged && resumed.error().code != Code::kOutOfRange)
       return fail(address, resumed.error());
     if (out.diverged || defect_.empty()) out.obstacle = resumed.error().message;
@@ -230,7 +240,25 @@ class Archiver {
                                             }));
     if (!tip.head.key_id.empty())
       stream->writer.note(Tag::kOverlap, ByteView(stream->writer.witnesses()));
+    connection.reproduces_end = true;
+    // The proof makes the member read its whole database, so a standby waits until it takes over.
+    if (defect_.empty() && (appender_.is_writer() || standby_.is_vacant(tip.head)))
+      TRUSS_TRY(prove(connection, *stream));
     connection.stream = std::move(stream);
+    return {};
+  }
+
+  Result<> prove(Connection& connection, Stream& stream) {
+    const Tip& tip = *appender_.tip();
+    Rejection& failed = failed_proofs_[connection.address];
+    if (failed.timeline_uid == tip_uid() && context_.now() < failed.until)
+      return Unexpected(failed.error);
+    stream.feed.reset();
+    auto feed = Feed::prove(context_.host.clock, *connection.source, tip);
+    if (!feed && feed.error().code == Code::kDataLoss)
+      failed = {{}, tip_uid(), feed.error(), {}, context_.now() + silence_timeout(options_.every)};
+    TRUSS_ASSIGN(stream.feed, std::move(feed));
+    if (tip.anchor) stream.writer.set_anchor(*tip.anchor);
     return {};
   }
 
@@ -291,7 +319,7 @@ class Archiver {
     outlived_ = true;
     return not_this_cluster(
         connection,
-        "another archiver is still archiving the original cluster, and must be stopped first");
+        "another archiver is still archiving a different cluster there, and must be stopped first");
   }
 
   std::uint64_t next_timeline() const {
@@ -344,11 +372,16 @@ class Archiver {
     if (catalog_.timelines.empty() || options_.new_timeline == next_timeline()) return {};
     std::string reason = "no segment can be read, so the archived cluster is unknown";
     if (appender_.tip()) {
+      // A snapshot restore restarts the raft log, but keeps the revision.
+      const bool may_be_rebuilt =
+          seen_empty_ && connection.diverged &&
+          std::cmp_greater_equal(connection.position.committed_index, connection.position.revision);
       TRUSS_ASSIGN(
-          reason, check_lineage(catalog_, appender_.tip()->head,
-                                {snapshot.db(), connection.position.cluster_id, snapshot.revision(),
-                                 snapshot.marker(), connection.diverged, at_known_endpoints_,
-                                 options_.key, context_.site()}));
+          reason,
+          check_lineage(catalog_, appender_.tip()->head,
+                        {snapshot.db(), connection.position.cluster_id, snapshot.revision(),
+                         snapshot.marker(), connection.diverged, at_known_endpoints_, options_.key,
+                         context_.site(), connection.reproduces_end, may_be_rebuilt}));
     }
     if (reason.empty()) return {};
     return not_this_cluster(connection, reason);
@@ -387,11 +420,13 @@ class Archiver {
     // Starting one revision earlier provides a witness before the next change arrives.
     TRUSS_ASSIGN(const bool with_witness, start > 1 ? source.has(start - 1) : Result<bool>(false));
     start -= with_witness ? 1 : 0;
-    const Head head{.id = {next_timeline(), 0},
-                    .timeline_uid = random_bytes(8),
-                    .cluster_id = now.cluster_id,
-                    .revision = start,
-                    .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}})};
+    Head head{.id = {next_timeline(), 0},
+              .timeline_uid = random_bytes(8),
+              .cluster_id = now.cluster_id,
+              .revision = start,
+              .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}})};
+    if (appender_.tip() && options_.new_timeline != head.id.timeline)
+      succeed(head, appender_.tip()->head, connection.reproduces_end);
     connection.stream = std::make_unique<Stream>(Stream{SegmentWriter(options_.key, head, "")});
     TRUSS_ASSIGN(connection.stream->feed, Feed::begin(context_.host.clock, source, start + 1));
     // Checking again shows that the watch was opened on the history of the snapshot.
@@ -419,6 +454,7 @@ class Archiver {
     context_.log("following " + connection.address + " from revision " +
                  std::to_string(head.revision) + " into " +
                  join_path(context_.store.address(), timeline_directory(head.id.timeline)));
+    seen_empty_ = false;
     auto ended = follower.run();
     const std::optional<Tip>& tip = appender_.tip();
     const bool in_timeline = tip && tip->head.timeline_uid == head.timeline_uid;
@@ -445,11 +481,13 @@ class Archiver {
 
   Catalog catalog_;
   std::string defect_;  ///< Why no cluster can continue the last timeline. Empty if one can.
-  std::map<std::string, Rejection> rejections_;  ///< By endpoint.
+  std::map<std::string, Rejection> rejections_;     ///< By endpoint.
+  std::map<std::string, Rejection> failed_proofs_;  ///< By endpoint.
   std::optional<MonoTime> diverged_since_;
   std::string last_break_;
   std::optional<Error> repeated_break_;
   bool at_known_endpoints_ = false;  ///< See Candidate::at_known_endpoints.
+  bool seen_empty_ = false;  ///< An endpoint has been empty since the cluster was last followed.
 
   bool started_ = false;  ///< This archiver has stood by, so its errors are no longer fatal.
   bool fatal_ = false;    ///< Retrying cannot fix the error of this round.

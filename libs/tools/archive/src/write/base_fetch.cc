@@ -4,6 +4,7 @@ namespace truss::archive {
 namespace {
 
 constexpr auto kHashTimeout = std::chrono::minutes(10);
+constexpr int kPeriodsBetweenHashes = 12;
 
 }  // namespace
 
@@ -24,7 +25,7 @@ void BaseFetch::on_stored() {
     auto download = SnapshotDownload::begin(context_, source_);
     if (!download) return state_.bases.failed(download.error());
     download_ = *std::move(download);
-  } else if (context_.now() >= state_.next_hash) {
+  } else if (context_.now() >= state_.next_hash || anchor_is_stale()) {
     request_hash();
   }
 }
@@ -83,7 +84,21 @@ void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
   request_hash();
 }
 
+/// A hash can be compared only until the next compaction, and a long chain is slow to check.
+bool BaseFetch::anchor_is_stale() {
+  const std::optional<Anchor>& anchor = writer_.anchor();
+  const std::int64_t revision = writer_.head().revision;
+  if (!anchor || revision < hashed_revision_ ||
+      context_.now() < hash_requested_ + kPeriodsBetweenHashes * context_.options.every)
+    return false;
+  const std::int64_t compacted = anchor->hash.compact_revision;
+  return revision - anchor->after > kMaxAnchorRevisions / 2 ||
+         (anchor->after <= compacted && revision > compacted) ||
+         !source_.has(std::max<std::int64_t>(compacted, 1)).value_or(true);
+}
+
 void BaseFetch::request_hash() {
+  writer_.expect_hash();
   hash_call_ = std::make_unique<Inbox>(context_.host.clock, source_.member(),
                                        "/etcdserverpb.Maintenance/HashKV", "");
   hash_requested_ = context_.now();
@@ -96,7 +111,7 @@ Result<bool> BaseFetch::take_hash() {
     return fail(Code::kDeadlineExceeded, "the member did not respond to a HashKV request");
   TRUSS_TRY(feed_.check_unbroken());
   TRUSS_ASSIGN(const ClusterHash hash, hash_in(message->bytes.view()));
-  writer_.note(Tag::kHash, encode_cluster_hash(hash));
+  writer_.note_hash(hash);
   hashed_revision_ = hash.revision;
   return true;
 }

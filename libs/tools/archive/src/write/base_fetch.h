@@ -53,6 +53,7 @@ class BaseFetch {
   void prepare_head(const Head& end, std::uint64_t number, std::string reason);
   Result<> continue_download();
   void accept(std::unique_ptr<Snapshot> snapshot);
+  bool anchor_is_stale();
   void request_hash();
   Result<bool> take_hash();
 

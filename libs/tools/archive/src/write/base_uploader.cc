@@ -8,6 +8,7 @@ namespace truss::archive {
 namespace {
 
 constexpr std::uint64_t kTicksPerPresenceCheck = 24;
+constexpr std::uint64_t kTicksPerListingCheck = 120;
 constexpr std::uint64_t kTicksPerRequestCheck = 3;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
@@ -17,6 +18,13 @@ std::uint64_t most_changed_bytes(const Head& base) {
 }
 
 }  // namespace
+
+std::string why_not_restorable(const Catalog& catalog, const ObjectId& end) {
+  for (const Span& span : catalog.spans) {
+    if (span.end.id.timeline == end.timeline && span.end.id >= end) return "";
+  }
+  return catalog.problems.empty() ? "no base leads to " + end.name() : catalog.problems.back().what;
+}
 
 void BaseUploader::cancel() {
   canceled_ = true;
@@ -54,7 +62,25 @@ std::string BaseUploader::reason_for_base(const Head& end) {
   const std::uint64_t changed = end.changed_bytes - newest_->changed_bytes;
   if (changed > most_changed_bytes(*newest_))
     return tool::human_bytes(changed) + " were written since the previous base";
-  return ticks_ % kTicksPerRequestCheck == 0 && is_requested() ? "an operator requested it" : "";
+  if (ticks_ % kTicksPerRequestCheck == 0 && is_requested()) return "an operator requested it";
+  if (ticks_ % kTicksPerListingCheck == 0) begin_listing_check(end.id);
+  return "";
+}
+
+/// A lost segment breaks every later restore. Listing a bucket is slow, so segments do not wait.
+void BaseUploader::begin_listing_check(const ObjectId& end) {
+  thread_.join();
+  busy_ = true;
+  thread_ = Thread("listing", [this, end] {
+    const auto catalog = read_catalog(context_.store);
+    if (!catalog) context_.warn("failed to check the archive: " + catalog.error().message);
+    if (std::string reason = catalog ? why_not_restorable(*catalog, end) : ""; !reason.empty()) {
+      missing_reason_ = std::move(reason);
+      context_.warn(missing_reason_);
+      set_newest(std::nullopt);
+    }
+    busy_ = false;
+  });
 }
 
 /// A lifecycle rule or an operator may have deleted the base, or moved it to cold storage.

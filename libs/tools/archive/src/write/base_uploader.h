@@ -11,6 +11,9 @@
 
 namespace truss::archive {
 
+/// Returns why no base and segments lead to the stored segment `end`, or "" if some do.
+std::string why_not_restorable(const Catalog& catalog, const ObjectId& end);
+
 /// Decides when a base is due, and uploads it on its own thread so that segments do not wait.
 /// Prunes the archive after each base. *Thread:* the archiver's.
 class BaseUploader {
@@ -33,17 +36,18 @@ class BaseUploader {
   Result<> store_with_retries(Head& head);
   Result<> check_timeline_present(const Head& base) const;
   void check_newest_present();
+  void begin_listing_check(const ObjectId& end);
   bool is_requested() const;
   void set_newest(std::optional<Head> base);
 
   Context& context_;
   Pruner& pruner_;
-  std::string missing_reason_;
   std::uint64_t ticks_ = 0;
   std::atomic<bool> busy_{false};
   std::atomic<bool> canceled_{false};
   // While busy_ is true, only the upload thread uses these members.
   std::unique_ptr<Snapshot> snapshot_;
+  std::string missing_reason_;
   std::optional<Head> newest_;
   Duration backoff_{};
   MonoTime not_before_;

@@ -23,6 +23,9 @@ class Feed {
   /// Checks that the cluster has the history that ends with `tip`, and watches from there.
   static Result<std::unique_ptr<Feed>> resume(const Clock& clock, Source& source, const Tip& tip,
                                               const Key& key, const OverlapSink& sink);
+  /// Proves that the cluster's whole state at the revision of `tip` is the archived one, and
+  /// watches from there. resume() compares only the last revisions, which can be equal by chance.
+  static Result<std::unique_ptr<Feed>> prove(const Clock& clock, Source& source, const Tip& tip);
   /// Watches from `first_revision`.
   static Result<std::unique_ptr<Feed>> begin(const Clock& clock, Source& source,
                                              std::int64_t first_revision);

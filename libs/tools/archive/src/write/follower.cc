@@ -38,6 +38,10 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       static_cast<std::uint64_t>(context.options.every / std::chrono::milliseconds(1));
   head.writer_state = WriterState::kActive;
   head.alert.clear();
+  if (context.options.new_timeline == head.id.timeline) {
+    head.unconfirmed = false;
+    head.held.clear();
+  }
   const bool jumped = state.clock.has_jumped();
   if (jumped || head.id.number == 1 || !state.appender.is_writer()) begin_epoch();
 }
@@ -264,8 +268,9 @@ Result<> Follower::store_segment() {
   head.unfenced = state_.appender.unfenced();
   store_failed_ = true;
   TRUSS_ASSIGN(const std::string bytes, writer_.close());
-  TRUSS_TRY(state_.appender.append({writer_.last(), writer_.head().previous, writer_.witnesses()},
-                                   bytes, [&] { fetch_.cancel_download(); }));
+  TRUSS_TRY(state_.appender.append(
+      {writer_.last(), writer_.head().previous, writer_.witnesses(), writer_.anchor()}, bytes,
+      [&] { fetch_.cancel_download(); }));
   store_failed_ = false;
   last_stored_ = context_.now();
   context_.monitor.on_segment(writer_.last(), complete_at_);

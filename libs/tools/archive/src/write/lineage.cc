@@ -22,13 +22,14 @@ struct Comparison {
   const Head* head;
   Fingerprint fingerprint;
   std::size_t matches = 0;
+  bool shares_key = false;
   bool contradicted = false;
 
   void add(const schema::KeyValueView& kv) {
     const Detail detail = detail_of(*head);
-    // Many clusters use the same key names, so an equal key is no evidence of a shared history.
+    // Many clusters use the same key names, so an equal key does not count as a match.
     if (fingerprint.oldest_keys.covers(kv.create_revision))
-      contradicted |= !fingerprint.oldest_keys.contains(key_digest(kv, detail));
+      (fingerprint.oldest_keys.contains(key_digest(kv, detail)) ? shares_key : contradicted) = true;
     bool matched = false;
     for (const DigestWindow* window : {&fingerprint.oldest_puts, &fingerprint.newest_puts}) {
       if (window->size() == 0 && !window->covers(kv.mod_revision)) continue;
@@ -41,17 +42,41 @@ struct Comparison {
   }
 };
 
-/// Returns a comparison for each fingerprint of the last timeline: its bases, oldest first, then
-/// `end`.
-std::vector<Comparison> comparisons_for(const Catalog& catalog, const Head& end) {
-  std::vector<Comparison> out;
-  const auto add = [&](const Head& head) {
-    if (head.timeline_uid != end.timeline_uid || head.fingerprint.empty()) return;
+/// The comparisons with one timeline: with its bases, oldest first, and then with its end.
+struct Ancestor {
+  const Head* end;
+  const Head* base = nullptr;  ///< The newest one.
+  std::vector<Comparison> comparisons{};
+  std::size_t witnesses = 0;
+
+  void compare_with(const Head& head) {
+    if (head.fingerprint.empty()) return;
     if (auto decoded = decode_fingerprint(head.fingerprint))
-      out.push_back({&head, *std::move(decoded)});
-  };
-  for (const Span& span : catalog.spans) add(span.base);
-  add(end);
+      comparisons.push_back({&head, *std::move(decoded)});
+  }
+  bool contradicted() const { return std::ranges::any_of(comparisons, &Comparison::contradicted); }
+  bool shares_anything() const {
+    return witnesses > 0 || std::ranges::any_of(comparisons, [](const Comparison& comparison) {
+             return comparison.matches > 0 || comparison.shares_key;
+           });
+  }
+};
+
+/// Returns the timelines of the archived cluster, oldest first. The last one is that of `end`.
+std::vector<Ancestor> ancestors_of(const Catalog& catalog, const Head& end) {
+  const std::uint64_t first = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
+  std::vector<Ancestor> out;
+  for (const Span& span : catalog.spans) {
+    if (span.base.id.timeline < first || span.base.id.timeline > end.id.timeline) continue;
+    if (out.empty() || out.back().end->timeline_uid != span.base.timeline_uid)
+      out.push_back({&span.end});
+    out.back().end = &span.end;
+    out.back().base = &span.base;
+    out.back().compare_with(span.base);
+  }
+  if (out.empty() || out.back().end->timeline_uid != end.timeline_uid) out.push_back({&end});
+  out.back().end = &end;
+  for (Ancestor& ancestor : out) ancestor.compare_with(*ancestor.end);
   return out;
 }
 
@@ -68,20 +93,51 @@ bool is_witness(const Head& end, const Key& key, schema::KeyValueView kv) {
       .starts_with(short_digest(end.key_id.empty() ? Key{} : key, records));
 }
 
-bool restored_from_end(const Catalog& catalog, const Head& end, const RestoreMarker& marker) {
-  const auto matches = [&](const Head& head) {
-    return head.timeline_uid == marker.timeline_uid &&
-           end.steady_time - marker.steady_time <= kLongestOverlap;
-  };
-  return matches(end) || (!catalog.spans.empty() && matches(catalog.spans.back().end));
+/// Returns whether the candidate has taken the place of the archived cluster.
+bool is_in_place(const Head& end, const Candidate& candidate) {
+  return candidate.at_known_endpoints || candidate.site == end.site;
 }
 
-/// Returns whether the archived cluster and the candidate come from different restores.
-bool differs_in_origin(const Catalog& catalog, const Head& end, const Candidate& candidate) {
-  if (catalog.spans.empty()) return false;
-  const Head& base = catalog.spans.back().base;
-  if (base.timeline_uid != end.timeline_uid || base.epoch == 0) return false;
-  return base.origin != (candidate.marker ? candidate.marker->timeline_uid : "");
+/// A cluster that was restored elsewhere is a copy if the original accepted writes afterwards.
+bool is_successor(const Head& end, const RestoreMarker& marker, const Candidate& candidate) {
+  return end.steady_time - marker.steady_time <= kLongestOverlap &&
+         (marker.revision == end.revision || is_in_place(end, candidate));
+}
+
+/// Returns whether a timeline's cluster and the candidate come from different restores.
+bool differs_in_origin(const Ancestor& ancestor, const Candidate& candidate) {
+  if (candidate.at_known_endpoints || !ancestor.base || ancestor.base->epoch == 0) return false;
+  return ancestor.base->origin != (candidate.marker ? candidate.marker->timeline_uid : "");
+}
+
+/// Returns whether the candidate contains a state of the timeline. A shared beginning is not
+/// enough, because a rebuilt cluster repeats its first writes. Neither are equal sizes.
+bool contains_state_of(const Ancestor& ancestor, const Candidate& candidate) {
+  // Release 0.3 stored no fingerprints.
+  if (ancestor.comparisons.empty()) return ancestor.witnesses > 0;
+  return std::ranges::any_of(ancestor.comparisons, [&](const Comparison& comparison) {
+    const Head& head = *comparison.head;
+    if (comparison.contradicted || detail_of(head) == Detail::kShape) return false;
+    if (head.id.kind == ObjectKind::kBase)
+      return comparison.matches > 0 && candidate.revision >= head.revision;
+    return comparison.matches + ancestor.witnesses > 0 &&
+           !ancestor.comparisons.front().contradicted;
+  });
+}
+
+std::string why_rejected(const Ancestor& last, const Candidate& candidate) {
+  if (candidate.revision == 1) return "it is empty";
+  if (differs_in_origin(last, candidate))
+    return "it and the archived cluster come from different restores";
+  if (!candidate.diverged) {
+    return last.contradicted() ? "its keys contradict the archived history"
+                               : "it has none of the records that the archive has sampled";
+  }
+  if (candidate.cluster_id != last.end->cluster_id && !is_in_place(*last.end, candidate))
+    return "it has another ID and other endpoints, and was not restored from this archive";
+  if (detail_of(*last.end) == Detail::kShape)
+    return "it was not restored from this archive, and encrypted contents cannot be compared";
+  return "it does not contain any archived state";
 }
 
 }  // namespace
@@ -115,39 +171,45 @@ Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail d
 
 Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
                                   const Candidate& candidate) {
-  if (candidate.marker && restored_from_end(catalog, end, *candidate.marker)) return "";
+  std::vector<Ancestor> ancestors = ancestors_of(catalog, end);
+  const bool restored =
+      candidate.marker && std::ranges::any_of(ancestors, [&](const Ancestor& one) {
+        return one.end->timeline_uid == candidate.marker->timeline_uid;
+      });
+  if (restored && is_successor(end, *candidate.marker, candidate)) return "";
   // An archive that holds only an empty cluster has nothing to protect.
   if (end.revision == 1 && catalog.timelines.size() == 1) return "";
-  if (!candidate.at_known_endpoints && differs_in_origin(catalog, end, candidate))
-    return "it and the archived cluster come from different restores";
-  std::vector<Comparison> all = comparisons_for(catalog, end);
-  std::size_t witnesses = 0;
+  if (candidate.may_be_rebuilt && candidate.revision > 1)
+    return "it was empty, and has not been restored from this archive since";
   TRUSS_TRY(for_each_put(candidate.db, [&](const schema::KeyValueView& kv) {
-    for (Comparison& comparison : all) comparison.add(kv);
-    if (is_witness(end, candidate.key, kv)) ++witnesses;
+    for (Ancestor& ancestor : ancestors) {
+      for (Comparison& comparison : ancestor.comparisons) comparison.add(kv);
+      if (is_witness(*ancestor.end, candidate.key, kv)) ++ancestor.witnesses;
+    }
   }));
-  if (!candidate.diverged) {
-    const bool contradicted = std::ranges::any_of(all, &Comparison::contradicted);
-    return contradicted ? "its keys contradict the archived history" : "";
+  const Ancestor& last = ancestors.back();
+  if (!candidate.diverged && !differs_in_origin(last, candidate) && !last.contradicted() &&
+      (candidate.reproduces_end || last.shares_anything()))
+    return "";
+  for (const Ancestor& ancestor : ancestors) {
+    // A cluster with another ID, in another place, is more likely a copy than the successor.
+    // Release 0.3 did not record the place.
+    const bool may_succeed = candidate.cluster_id == ancestor.end->cluster_id ||
+                             is_in_place(end, candidate) || end.epoch == 0;
+    if (may_succeed && !differs_in_origin(ancestor, candidate) &&
+        contains_state_of(ancestor, candidate))
+      return "";
   }
+  if (restored && differs_in_origin(last, candidate))
+    return "it is a restored copy, and the original cluster was still in use after the restore";
+  return why_rejected(last, candidate);
+}
 
-  if (all.empty() && witnesses > 0) return "";  // Release 0.3 stored no fingerprints.
-  // A cluster with another ID, in another place, is more likely a copy than the successor.
-  if (candidate.cluster_id != end.cluster_id && !candidate.at_known_endpoints &&
-      candidate.site != end.site)
-    return "it has another ID and other endpoints, and was not restored from this archive";
-  for (const Comparison& comparison : all) {
-    if (comparison.matches + witnesses == 0) continue;
-    // A shared beginning fits a restore from an old snapshot, but also two clusters that one script
-    // set up. It suffices only if the candidate has replaced the archived cluster at its endpoints.
-    if (candidate.at_known_endpoints) return "";
-    const bool is_base = comparison.head->id.kind == ObjectKind::kBase;
-    const bool has_all =
-        is_base ? comparison.matches > 0 && candidate.revision >= comparison.head->revision
-                : !all.front().contradicted;
-    if (has_all && !comparison.contradicted) return "";
-  }
-  return candidate.revision == 1 ? "it is empty" : "it does not contain any archived state";
+void succeed(Head& first, const Head& end, bool reproduces_end) {
+  first.first_timeline = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
+  first.unconfirmed = true;
+  first.held = end.held;
+  if (!reproduces_end) PbWriter(first.held).put_varint(1, end.id.timeline);
 }
 
 }  // namespace truss::archive

@@ -25,13 +25,22 @@ struct Candidate {
   bool at_known_endpoints = false;
   Key key{};           ///< The archiver's public key, with which release 0.3 salted its digests.
   std::string site{};  ///< The archiver's Head::site.
+  bool reproduces_end = false;  ///< Its watch has delivered the last archived revisions again.
+  /// It was seen empty, and its raft log is long enough to have produced all of its revisions.
+  bool may_be_rebuilt = false;
 };
 
 /// Decides whether a candidate is the archived cluster or was restored from it. The evidence is a
-/// RestoreMarker, or records that the candidate shares with the fingerprints of the last timeline.
-/// Returns: why the candidate is a different cluster, or "" if it is accepted.
-/// \param end  the archive's last readable segment. *Errors:* kCorruption of the snapshot.
+/// RestoreMarker, or records that the candidate shares with the fingerprints of the last timeline
+/// or of the timelines from which that one descends. Returns: why the candidate is a different
+/// cluster, or "" if it is accepted. \param end  the archive's last readable segment. *Errors:*
+/// kCorruption of the snapshot.
 Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
                                   const Candidate& candidate);
+
+/// Marks `first` as the start of a timeline that automatically succeeds the one that ends with
+/// `end`. \param reproduces_end  see Candidate; only then may a later timeline end the hold on
+/// `end`
+void succeed(Head& first, const Head& end, bool reproduces_end);
 
 }  // namespace truss::archive

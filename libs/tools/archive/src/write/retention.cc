@@ -47,8 +47,12 @@ PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options) {
   PrunePlan plan;
   if (catalog.spans.empty()) return plan;
   const Head* kept = oldest_needed(catalog, options);
-  const ObjectId limit = kept ? kept->id : ObjectId{};
+  const std::vector<Span> held = catalog.held_spans();
   for (const Timeline& timeline : catalog.timelines) {
+    ObjectId limit = kept ? kept->id : ObjectId{};
+    for (const Span& span : held) {
+      if (span.base.id.timeline == timeline.number) limit = std::min(limit, span.base.id);
+    }
     for (const std::uint64_t number : timeline.bases) {
       if (const ObjectId id{timeline.number, number, ObjectKind::kBase}; id < limit)
         plan.bases.push_back(id);

@@ -69,8 +69,16 @@ Result<> SegmentWriter::add(const Change& change, Time seen) {
   head_.revision = change.revision;
   head_.changed_bytes += change.records.size();
   add_witness(change.records);
+  const ByteView digest = ByteView(witnesses_).substr(witnesses_.size() - kShortDigestBytes);
+  if (anchor_) anchor_->extend(digest);
+  if (next_anchor_) next_anchor_->extend(digest);
   sample(change);
   return records_.size() >= kBlockBytes ? close_block() : Result<>();
+}
+
+void SegmentWriter::note_hash(const ClusterHash& hash) {
+  note(Tag::kHash, encode_cluster_hash(hash));
+  if (next_anchor_) next_anchor_->hash = hash;
 }
 
 void SegmentWriter::stamp(Time time) {
@@ -93,6 +101,10 @@ Result<std::string> SegmentWriter::close() {
     note(Tag::kWitnesses, ByteView(witnesses_));
   head_.witnesses = encrypted ? "" : witnesses_;
   head_.shapes = shapes_;
+  if (next_anchor_ && next_anchor_->after <= next_anchor_->hash.revision &&
+      next_anchor_->hash.revision <= head_.revision)
+    anchor_ = std::exchange(next_anchor_, std::nullopt);
+  head_.anchor = encrypted || !anchor_ ? "" : encode_anchor(*anchor_);
   head_.fingerprint = encode_fingerprint(fingerprint_);
   if (!records_.empty()) TRUSS_TRY(close_block());
   ObjectEncoder encoder;

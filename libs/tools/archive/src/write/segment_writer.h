@@ -6,6 +6,7 @@
 #include "format/fingerprint.h"
 #include "format/object.h"
 #include "format/records.h"
+#include "write/anchor.h"
 #include "write/change_decoder.h"
 
 namespace truss::archive {
@@ -23,6 +24,15 @@ class SegmentWriter {
   Head& head() { return head_; }
   /// Returns the content digests of the last revisions, oldest first.
   const std::string& witnesses() const { return witnesses_; }
+
+  /// Returns the anchor of the revisions added so far, if there is one.
+  const std::optional<Anchor>& anchor() const { return anchor_; }
+  /// Continues the anchor of the segment last().
+  void set_anchor(Anchor anchor) { anchor_ = std::move(anchor); }
+  /// Begins the next anchor. Call it before requesting the hash that note_hash() receives.
+  void expect_hash() { next_anchor_ = Anchor{.after = head_.revision}; }
+  /// Records a HashKV response. It becomes the anchor when a segment has reached its revision.
+  void note_hash(const ClusterHash& hash);
 
   /// Adds the next revision. *Errors:* those of compress_block().
   Result<> add(const Change& change, Time seen);
@@ -53,6 +63,8 @@ class SegmentWriter {
   Fingerprint fingerprint_;
   std::string witnesses_;
   std::string shapes_;
+  std::optional<Anchor> anchor_;
+  std::optional<Anchor> next_anchor_;
   Time stamped_;
   std::string records_;
   std::vector<std::string> blocks_;  ///< The open segment's compressed blocks.

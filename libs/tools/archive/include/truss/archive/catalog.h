@@ -62,6 +62,8 @@ struct Catalog {
 
   /// Returns the spans that are not part of a longer span.
   std::vector<Span> longest_spans() const;
+  /// Returns the last span of each timeline that an unconfirmed timeline has superseded.
+  std::vector<Span> held_spans() const;
   /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
   std::string alert() const;
 };

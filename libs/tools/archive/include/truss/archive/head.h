@@ -80,6 +80,13 @@ struct Head {
   WriterState writer_state = WriterState::kActive;
   bool unfenced = false;  ///< The writer found that the store ignores conditional writes.
   std::string alert{};    ///< Why the writer cannot continue. Empty in normal operation.
+  std::string anchor{};   ///< Without encryption: an encoded Anchor, which proves continuity.
+  /// The timeline from which this one descends through automatically begun timelines, or 0 if none.
+  std::uint64_t first_timeline = 0;
+  /// The timeline began automatically, and no operator has confirmed it. Retention then keeps the
+  /// last backup of the previous timeline.
+  bool unconfirmed = false;
+  std::string held{};  ///< More timelines whose last backup stays, as a repeated varint field 1.
 
   // Bases only.
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.

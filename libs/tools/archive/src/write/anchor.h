@@ -1,0 +1,28 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "format/records.h"
+
+namespace truss::archive {
+
+/// A description of a cluster's whole state at the end of a segment. The HashKV value covers the
+/// state up to its revision, and the chain covers every archived revision since then.
+struct Anchor {
+  ClusterHash hash{};
+  std::int64_t after = 0;  ///< The chain begins after this revision, which is at most the hash's.
+  std::string chain{};
+
+  /// Adds the content digest of the next revision to the chain.
+  void extend(ByteView digest);
+};
+
+/// A reconnect fetches at most this many revisions again to check an anchor.
+inline constexpr std::int64_t kMaxAnchorRevisions = 500'000;
+
+std::string encode_anchor(const Anchor& anchor);
+/// Returns nullopt for bytes that are not an anchor.
+std::optional<Anchor> decode_anchor(ByteView bytes);
+
+}  // namespace truss::archive
