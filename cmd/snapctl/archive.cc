@@ -159,7 +159,9 @@ void add_archive(tool::Command& root, Session& session,
       .option("--new-timeline", "N",
               "reuse an archive that holds another cluster's backups, by starting a separate "
               "history (timeline) numbered N. N must be one more than the last timeline in "
-              "`snapctl status`. The other cluster's backups expire as usual",
+              "`snapctl status`. If timeline N already exists because the archiver started it "
+              "automatically, this flag confirms it. In both cases, the earlier backups then "
+              "expire as usual",
               &to.new_timeline)
       .option("--listen-metrics", "HOST:PORT",
               "serve Prometheus metrics at /metrics and a health check at /health, over plain HTTP "

@@ -72,9 +72,9 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
   add_retention(prune, &args->prune.retention);
   prune
       .flag("--trust-clock",
-            "compute the age of each backup from its timestamp and this machine's clock; a wrong "
-            "clock can then cause recent backups to be deleted (default: count only the time when "
-            "`snapctl archive` was running)",
+            "use this machine's clock to decide how old each backup is. If the clock is wrong, "
+            "recent backups can be deleted. By default, a backup ages only while `snapctl archive` "
+            "is running",
             &args->prune.trust_clock)
       .flag("--dry-run", "show which backup data has expired, without deleting it", &args->dry_run)
       .example("See what a retention period of two days would delete:",

@@ -53,7 +53,7 @@ def test_a_restored_cluster_begins_a_timeline(member, archive):
     while int(member.call("maintenance/status")["raftIndex"]) < index:
         member.call("auth/user/list")
     archiver = archive.follow(member)
-    assert "revision 3 is not the one archived" in archive.reasons()[1]
+    assert "revision 3 differ from the archived ones" in archive.reasons()[1]
     assert "--timeline" in archive.command("extract", "--rev=4", code=2).err
     archive.replace(member, archive.address, "--timeline=1").put("c", "third life")
     archive.finish(archiver)

@@ -162,13 +162,13 @@ class TimeLocator {
         std::ranges::minmax(holding_, {}, [](const Epoch& e) { return e.last.id; });
     if (older.last.id.timeline != newer.last.id.timeline)
       return in_two_timelines(older.last, newer.last, point_);
-    return fail(
-        Code::kInvalidArgument,
-        time_text(time_) +
-            " occurs twice in the archive, because the archiver's clock was "
-            "set back: once up to revision " +
-            std::to_string(older.last.revision) +
-            " and once after it; find the revision with `snapctl history` and use --revision");
+    return fail(Code::kInvalidArgument,
+                time_text(time_) +
+                    " occurs twice in the archive, because the archiver's clock was "
+                    "set back. It matches one point at or before revision " +
+                    std::to_string(older.last.revision) +
+                    " and another point after that revision. Find the revision with `snapctl "
+                    "history` and use --revision");
   }
 
   Result<Location> select(const Epoch& epoch, std::vector<std::string> warnings) const {

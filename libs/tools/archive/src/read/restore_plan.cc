@@ -93,10 +93,9 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
                  " has no base backup, so the latest restorable state is from " +
                  time_text(end.time));
   } else if (end.writer_state == WriterState::kClosed) {
-    archive.warn(
-        "the archiver could not continue the archived history and has not yet started a new "
-        "backup, so the latest restorable state is from " +
-        time_text(end.time));
+    archive.warn("the newest restorable state is from " + time_text(end.time) +
+                 ", because the archiver could not record later changes and has not yet taken a "
+                 "new base backup");
   }
 }
 

@@ -40,8 +40,8 @@ Unexpected undecodable_response() {
 }
 
 Unexpected differs_at(std::int64_t revision) {
-  return fail(Code::kDataLoss, "the cluster was restored or replaced: its revision " +
-                                   std::to_string(revision) + " is not the one archived");
+  return fail(Code::kDataLoss, "the cluster was restored or replaced: its changes at revision " +
+                                   std::to_string(revision) + " differ from the archived ones");
 }
 
 Result<> check_not_behind(const Head& end, const Position& now) {
