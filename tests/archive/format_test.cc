@@ -46,7 +46,7 @@ TEST_CASE("a later format is rejected by name, and unknown records are ignored")
   CHECK(small.keys_at() == "a=1 ");
   const std::string preamble("TRUSSARC\2\0\0\0", 12), frame("\1\0\0\0?", 5);
   overwrite(small.path({1, 2}), preamble + frame + sha256({sha256({preamble}), frame}));
-  CHECK(fails(read_catalog(*small.store), Code::kFailedPrecondition, "format 2"));
+  CHECK(fails(read_catalog(*small.store), Code::kFailedPrecondition, "format version 2"));
 }
 
 TEST_CASE("key files survive an editor, detect typos and are never replaced") {
