@@ -5,7 +5,4 @@ target_include_directories(tests-ui PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/ui/s
 
 add_executable(truss_ui_pages EXCLUDE_FROM_ALL pages.cc)
 target_link_libraries(truss_ui_pages PRIVATE truss_ui truss_flags)
-add_test(NAME ui-pictures COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/pictures.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(ui-pictures PROPERTIES LABELS long TIMEOUT 600
-  ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_property(GLOBAL APPEND PROPERTY TRUSS_LONG_TESTS truss_ui_pages)
