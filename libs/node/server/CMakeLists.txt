@@ -3,6 +3,7 @@ truss_library(server
     src/errors.cc
     src/node.cc
     src/proposal.cc
+    src/serving.cc
     src/start/bootstrap.cc
     src/start/cluster_inquiry.cc
     src/start/data_dir.cc
@@ -26,6 +27,8 @@ truss_library(server
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
     src/upkeep/record_repair.cc
+    src/upkeep/peer_health_poll.cc
+    src/upkeep/serving_monitor.cc
     src/upkeep/peer_url_check.cc
     src/upkeep/space_monitor.cc
     src/upkeep/upkeep.cc
@@ -55,6 +58,7 @@ truss_library(server
     src/consensus/wal_thread.cc
     src/members/corruption.cc
     src/members/divergence.cc
+    src/members/health.cc
     src/members/lost_data.cc
     src/members/membership.cc
     src/members/newcomer_check.cc

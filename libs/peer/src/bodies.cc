@@ -8,6 +8,8 @@ namespace truss::peer {
 namespace {
 
 constexpr std::size_t kMaxBodyBytes = 4u << 20;
+constexpr auto kWorstCondition = static_cast<std::uint64_t>(cluster::Condition::kFailing);
+constexpr std::uint64_t kLongestDelayMs = 1'000'000'000;
 
 Unexpected malformed(const char* what) {
   return fail(Code::kInvalidArgument, std::string(what) + ": malformed message");
@@ -49,6 +51,8 @@ std::string versions_json(const PeerVersions& v) {
     out += R"(,"storage":")" + (v.storage->empty() ? std::string("unknown") : *v.storage) + "\"";
   }
   if (v.disk_full) out += R"(,"diskFull":true)";
+  add_number("condition", static_cast<std::int64_t>(v.condition), out);
+  add_number("delayMs", v.delay / std::chrono::milliseconds(1), out);
   return out + "}";
 }
 
@@ -59,6 +63,10 @@ Result<PeerVersions> parse_versions(std::string_view json) {
   PeerVersions versions{*server, json_string(document, "etcdcluster").value_or(""),
                         json_string(document, "storage")};
   versions.disk_full = json_bool(document, "diskFull").value_or(false);
+  versions.condition = static_cast<cluster::Condition>(
+      std::min(json_uint(document, "condition").value_or(0), kWorstCondition));
+  versions.delay = std::chrono::milliseconds(
+      std::min(json_uint(document, "delayMs").value_or(0), kLongestDelayMs));
   if (versions.cluster == "not_decided") versions.cluster.clear();
   if (versions.storage == "unknown") versions.storage->clear();
   return versions;

@@ -37,8 +37,15 @@ void get_members(const ImplPtr& impl, const net::HttpRequest& request, net::Http
 
 void get_version(const ImplPtr& impl, const net::HttpRequest& request, net::HttpReply reply) {
   if (!check_method(request, reply, "GET")) return;
-  ask(impl, reply, [](Transport::Impl&, LocalMember& local, net::HttpReply r) {
-    r.send(200, {{"Content-Type", "application/json"}}, versions_json(local.versions()));
+  // Only Truss members ask for the health fields, so everyone else gets etcd's response.
+  const bool with_health = !request.header("x-truss-health").empty();
+  ask(impl, reply, [with_health](Transport::Impl&, LocalMember& local, net::HttpReply r) {
+    PeerVersions versions = local.versions();
+    if (!with_health) {
+      versions.condition = cluster::Condition::kHealthy;
+      versions.delay = {};
+    }
+    r.send(200, {{"Content-Type", "application/json"}}, versions_json(versions));
   });
 }
 

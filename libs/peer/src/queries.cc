@@ -165,8 +165,10 @@ void Queries::members(const std::string& url, Duration timeout, Callback<PeerMem
 }
 
 void Queries::version(const std::string& url, Duration timeout, Callback<PeerVersions> done) {
+  net::HttpCall call = get(url + "/version");
+  call.headers.emplace_back("X-Truss-Health", "1");
   impl_->ask<PeerVersions>(
-      get(url + "/version"), timeout, std::move(done),
+      std::move(call), timeout, std::move(done),
       [](const net::HttpResponse& r) { return readable(parse_versions(r.body)); });
 }
 

@@ -120,12 +120,14 @@ Node::Node(Config config, const Environment& environment)
       watch_executor_(env_.runtime.make_executor("watch")),
       upkeep_executor_(env_.runtime.make_executor("upkeep")),
       maintenance_executor_(env_.runtime.make_executor("maintenance")),
-      snapshot_executor_(env_.runtime.make_executor("snapshot")) {}
+      snapshot_executor_(env_.runtime.make_executor("snapshot")),
+      serving_executor_(env_.runtime.make_executor("serving")) {}
 
 /// Without stop() before it this is a crash: threads end, nothing is committed or closed.
 Node::~Node() {
   if (member_) member_->stopping = true;
   if (space_executor_) space_executor_->stop();
+  serving_executor_->stop();
   env_.queries.stop();
   for (Executor* executor :
        {snapshot_executor_.get(), upkeep_executor_.get(), raft_executor_.get(),
@@ -152,6 +154,7 @@ Result<> Node::open() {
     TRUSS_TRY(compare_with_peers(*member_, *backend_, *store_, inquiry));
   }
   TRUSS_TRY(make_loops(std::move(opened)));
+  serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
   connect_peers();
   raft_->start();
   upkeep_->start();
@@ -254,6 +257,7 @@ void Node::stop() {
   if (apply_) members_->hand_over(*maintenance_executor_);
   if (member_) member_->stopping = true;
   if (space_executor_) space_executor_->stop();
+  serving_executor_->stop();
   upkeep_executor_->stop();
   env_.transport.stop();
   env_.queries.stop();

@@ -15,6 +15,7 @@
 #include "serve/peer_requests.h"
 #include "start/bootstrap.h"
 #include "truss/server/server.h"
+#include "upkeep/serving_monitor.h"
 #include "upkeep/space_monitor.h"
 #include "upkeep/upkeep.h"
 
@@ -37,6 +38,10 @@ class Node final : public Server {
   void on_removed(absl::AnyInvocable<void()> gone) override {
     removal_->on_removed(std::move(gone));
   }
+  void on_serving_changed(std::function<void(ServingState)> changed) override {
+    serving_->on_change(std::move(changed));
+  }
+  ServingState serving_state() const override { return member_->health.state(); }
   CompatLevel level() const override { return member_->level; }
   const Config& config() const override { return member_->config; }
   raft::Term term() const override { return raft::Term(member_->status.term.load()); }
@@ -75,6 +80,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> upkeep_executor_;
   std::unique_ptr<Executor> maintenance_executor_;
   std::unique_ptr<Executor> snapshot_executor_;
+  std::unique_ptr<Executor> serving_executor_;
   std::unique_ptr<Executor> space_executor_;  ///< null without `space_`
 
   Waiters waiters_;
@@ -103,6 +109,7 @@ class Node final : public Server {
   std::unique_ptr<PeerRequests> peers_;
 
   std::unique_ptr<Upkeep> upkeep_;
+  std::unique_ptr<ServingMonitor> serving_;
   std::unique_ptr<SpaceMonitor> space_;  ///< null: not wanted
   std::unique_ptr<ApplyLoop> apply_;
 

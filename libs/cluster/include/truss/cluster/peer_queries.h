@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "truss/cluster/condition.h"
 #include "truss/cluster/member.h"
 #include "truss/cluster/slots.h"
 #include "truss/common/clock.h"
@@ -27,6 +28,9 @@ struct PeerVersions {
   /// `3.6.0`, from level 3.6 on; empty: unknown. nullopt: the field isn't there.
   std::optional<std::string> storage;
   bool disk_full = false;  ///< it lives on its reserve of disk space; etcd never says so
+  /// etcd and Truss before 0.4.0 report neither a condition nor a delay.
+  Condition condition = Condition::kHealthy;
+  Duration delay{};  ///< the longest recent delay of its disks, CPU or links
 };
 
 /// Answer of `POST /leases/internal`.

@@ -22,6 +22,7 @@ struct LiveStatus {
   std::atomic<bool> disk_low{false};   ///< see DiskSpace
   std::atomic<bool> disk_full{false};  ///< see DiskSpace
   std::atomic<std::uint64_t> disk_free_bytes{0};
+  std::atomic<std::uint64_t> disk_reserve_bytes{0};
   /// Entries from other members are dropped, for want of space; raft sends them again.
   std::atomic<bool> appends_paused{false};
   /// A snapshot is to be saved with the next entry, so that old log segments can go.

@@ -29,6 +29,7 @@ ThisMember::ThisMember(Config configured, const Environment& environment, raft::
       cluster(cluster_id),
       level(compat),
       request_ids(id, env.runtime.clock().wall()),
+      health(env.runtime.clock(), config.election_timeout),
       membership(config.max_learners) {}
 
 std::vector<Member> ThisMember::other_members() const {

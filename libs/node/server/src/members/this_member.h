@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "members/health.h"
 #include "members/live_status.h"
 #include "members/membership.h"
 #include "members/paths.h"
@@ -38,6 +39,7 @@ struct ThisMember {
   const CompatLevel level;
   RequestIds request_ids;
   LiveStatus status;
+  Health health;
   Membership membership;
   std::atomic<bool> stopping{false};  ///< once set, new requests are rejected
 };

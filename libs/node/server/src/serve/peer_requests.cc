@@ -23,6 +23,8 @@ PeerVersions PeerRequests::versions() const {
   PeerVersions out{std::move(status.version), std::move(status.cluster_version), {}};
   if (p_.member.level >= CompatLevel::k36) out.storage = std::move(status.storage_version);
   out.disk_full = status.disk_space == DiskSpace::kFull;
+  out.condition = p_.member.health.condition();
+  out.delay = p_.member.health.delay();
   return out;
 }
 

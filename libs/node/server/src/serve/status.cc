@@ -51,6 +51,8 @@ Status MaintenanceRequests::status() const {
   if (s.leader == raft::kNoNode) s.errors.push_back(errors::no_leader().message);
   if (member_.status.disk_dead) s.errors.push_back(errors::disk_dead().message);
   s.disk_free_bytes = member_.status.disk_free_bytes;
+  s.disk_reserve_bytes = member_.status.disk_reserve_bytes;
+  s.serving = member_.health.status();
   if (member_.status.disk_low) s.disk_space = DiskSpace::kLow;
   if (member_.status.disk_full) {
     s.disk_space = DiskSpace::kFull;

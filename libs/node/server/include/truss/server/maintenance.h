@@ -14,6 +14,7 @@
 #include "truss/schema/membership.h"
 #include "truss/server/apply_times.h"
 #include "truss/server/callbacks.h"
+#include "truss/server/serving.h"
 #include "truss/server/snapshot_reader.h"
 
 namespace truss::snap {
@@ -46,7 +47,9 @@ struct Status {
   std::int64_t quota_bytes = 0;     ///< the effective quota; negative if disabled
   std::vector<std::string> errors;  ///< `etcdserver: no leader`, text forms of alarms
   DiskSpace disk_space = DiskSpace::kAmple;
-  std::uint64_t disk_free_bytes = 0;  ///< excluding the reserve; meaningful unless kAmple
+  std::uint64_t disk_free_bytes = 0;  ///< excluding the reserve
+  std::uint64_t disk_reserve_bytes = 0;
+  ServingStatus serving;
 };
 
 /// The number of keys on which a member differs from the majority. `member` is kNoNode for keys on

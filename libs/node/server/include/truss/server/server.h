@@ -79,6 +79,11 @@ class Server {
   /// time-out apart: streams of clients that asked for a leader end then. On a thread of the
   /// server: it must only post. Set once, before clients are served.
   virtual void on_leader_lost(std::function<void()> lost) = 0;
+  /// Runs `changed` with the current serving state, and then with each new state. It runs on a
+  /// thread of the server, and must only post. There is one such callback.
+  virtual void on_serving_changed(std::function<void(ServingState)> changed) = 0;
+  /// The serving state. This call is cheap; Maintenance::status() also has the causes.
+  virtual ServingState serving_state() const = 0;
 
   virtual Kv& kv() const = 0;
   virtual Leases& leases() const = 0;

@@ -1,0 +1,58 @@
+#include "truss/server/serving.h"
+
+#include "truss/cluster/member.h"
+#include "truss/common/log_text.h"
+
+namespace truss::server {
+namespace {
+
+struct FaultWords {
+  std::string_view name;
+  std::string_view phrase;
+};
+
+/// In the order of `Fault`.
+constexpr std::array<FaultWords, kFaults.size()> kFaultWords = {{
+    {"corruption", "corrupt data"},
+    {"recovery", "recovery from lost or corrupt data"},
+    {"disk_full", "full disk"},
+    {"slow_wal", "slow WAL sync"},
+    {"slow_database", "slow database disk"},
+    {"cpu_starved", "CPU starvation"},
+    {"slow_link", "slow link"},
+    {"apply_backlog", "backlog of entries to apply"},
+}};
+
+const FaultWords& words_of(Fault fault) { return kFaultWords.at(static_cast<std::size_t>(fault)); }
+
+}  // namespace
+
+std::string_view fault_name(Fault fault) { return words_of(fault).name; }
+
+std::string_view state_name(ServingState state) {
+  if (state == ServingState::kServing) return "serving";
+  return state == ServingState::kDegraded ? "degraded" : "not_serving";
+}
+
+std::string describe(const ActiveFault& fault) {
+  const Evidence& evidence = fault.evidence;
+  std::string text(words_of(fault.fault).phrase);
+  if (evidence.peer != raft::kNoNode) text += " to member " + cluster::id_text(evidence.peer);
+  std::string figures;
+  if (evidence.delay > Duration{}) {
+    const auto rounded = std::chrono::round<std::chrono::milliseconds>(evidence.delay);
+    figures = "delay of " + duration_text(rounded);
+  }
+  if (!evidence.detail.empty()) figures += (figures.empty() ? "" : ", ") + evidence.detail;
+  return figures.empty() ? text : text + " (" + figures + ")";
+}
+
+std::string describe(const ServingStatus& status) {
+  std::string text;
+  for (const ActiveFault& fault : status.faults) {
+    text += (text.empty() ? "" : "; ") + describe(fault);
+  }
+  return text;
+}
+
+}  // namespace truss::server
