@@ -5,6 +5,7 @@
 #include "page_checksum.h"
 #include "truss/bolt/freelist_page.h"
 #include "truss/common/check.h"
+#include "truss/common/space_claims.h"
 
 // Order of a commit: build all page images in memory; data pages -> sync -> one meta page -> sync;
 // then the new state becomes visible. Until the first write everything can still be undone.
@@ -115,7 +116,7 @@ Result<std::shared_ptr<Mapping>> Database::map(std::uint64_t wanted_bytes) {
 Result<> Database::fits(std::uint64_t high_water) const {
   const std::uint64_t bytes = high_water * page_size_;
   if (options_.max_size_bytes == 0 || bytes <= std::max(options_.max_size_bytes, file_bytes_)) {
-    return {};
+    return claim_space(fs_, path_, bytes);
   }
   return fail(Code::kResourceExhausted, "bolt " + path_ + ": the file would grow to " +
                                             std::to_string(bytes) + " bytes, but at most " +

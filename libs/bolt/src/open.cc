@@ -7,6 +7,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/check.h"
+#include "truss/common/space_claims.h"
 
 namespace truss::bolt {
 namespace {
@@ -177,6 +178,7 @@ Result<> Database::open() {
   TRUSS_TRY(await_file());
   TRUSS_TRY(load_state());
   if (options_.read_only) return {};
+  TRUSS_TRY(claim_space(fs_, path_, state_.meta.high_water * page_size_));
   writer_ = std::make_unique<Writer>(options_, page_size_, state_.meta.high_water);
   to_cut_ = options_.defragment_pages > 0;  // a crash may have come before it
   TRUSS_TRY(load_freelist(view_of(state_)));

@@ -8,6 +8,7 @@
 #include "page_checksum.h"
 #include "root_difference.h"
 #include "truss/bolt/check.h"
+#include "truss/common/space_claims.h"
 
 namespace truss::bolt {
 namespace {
@@ -191,7 +192,10 @@ Result<> set_aside(const Roots& roots, const PageSet& kept, FileSystem& fs, cons
 Result<> go_back_to(const SoundRoot& root, FileSystem& fs, const std::string& path,
                     const std::string& aside) {
   TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {.write = true}, false));
-  TRUSS_TRY(set_aside(roots, *root.pages, fs, path, aside));
+  if (auto kept = set_aside(roots, *root.pages, fs, path, aside); !kept) {
+    if (!is_out_of_space(kept.error())) return kept;
+    (void)fs.remove(aside);  // The copy is optional, and a full disk must not prevent the start.
+  }
   // Use a new transaction ID, so that pages left by the corrupt transaction cannot be mistaken for
   // pages of the next one.
   Meta meta = root.meta;

@@ -4,6 +4,7 @@
 
 #include "replay.h"
 #include "segment_files.h"
+#include "truss/common/space_claims.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"
 
@@ -92,7 +93,15 @@ Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits) {
   if (!is_torn(found.error())) return Unexpected(found.error());
 
   File& file = *held.back().file;
-  TRUSS_TRY(copy_sparse(fs, file, held.back().path + ".broken"));
+  const std::string broken = held.back().path + ".broken";
+  if (auto copied = copy_sparse(fs, file, broken); !copied) {
+    if (!is_out_of_space(copied.error())) return copied;
+    // On a full disk, the copy is optional and the segment must keep its blocks.
+    (void)fs.remove(broken);
+    TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(file, reader.end().offset));
+    TRUSS_TRY(write_zeros(file, reader.end().offset, used));
+    return file.sync();
+  }
   TRUSS_TRY(fs.sync_dir(dir));
   TRUSS_TRY(file.truncate(reader.end().offset));
   return file.sync();

@@ -1,5 +1,7 @@
 #include "segment_files.h"
 
+#include <algorithm>
+
 #include "truss/common/zeros.h"
 
 namespace truss::wal {
@@ -52,6 +54,14 @@ Result<std::uint64_t> end_of_non_zero(File& file, std::uint64_t from) {
     return {};
   }));
   return end;
+}
+
+Result<> write_zeros(File& file, std::uint64_t from, std::uint64_t to) {
+  const std::string zeros(std::min<std::uint64_t>(to - from, kChunkBytes), '\0');
+  for (std::uint64_t offset = from; offset < to; offset += zeros.size()) {
+    TRUSS_TRY(file.pwrite(ByteView(zeros).substr(0, to - offset), offset));
+  }
+  return {};
 }
 
 Result<> copy_sparse(FileSystem& fs, File& from, const std::string& to) {

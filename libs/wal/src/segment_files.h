@@ -30,6 +30,9 @@ std::vector<SegmentSource> sources(const std::vector<HeldSegment>& held);
 /// One past the last non-zero byte at or after `from`; `from` if all are zero.
 Result<std::uint64_t> end_of_non_zero(File& file, std::uint64_t from);
 
+/// Overwrites [from, to) with zeros. Unlike a truncation, this keeps the file's disk blocks.
+Result<> write_zeros(File& file, std::uint64_t from, std::uint64_t to);
+
 /// Copies a file's bytes to a new (or overwritten) one, leaving runs of zeros as holes.
 /// *Durability:* the bytes are on disk, the name is not.
 Result<> copy_sparse(FileSystem& fs, File& from, const std::string& to);

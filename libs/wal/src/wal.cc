@@ -34,10 +34,7 @@ void Wal::Impl::sync_directory(const std::string& path) {
 
 void Wal::Impl::clear_stray_bytes() {
   File& file = *tail().file;
-  const auto size = file.size();
-  must(size ? Result<>() : Unexpected(size.error()), "stat");
-  must(file.truncate(offset), "truncate");
-  must(file.allocate(*size), "allocate");
+  must(write_zeros(file, offset, offset + stray_bytes), "write");
   sync_file(file);
   stray_bytes = 0;
 }
@@ -93,13 +90,29 @@ void Wal::Impl::begin_segment(File& file) {
   sync_file(file);
 }
 
-void Wal::Impl::cut() {
+void Wal::Impl::claim_tail() {
+  if (claims != nullptr) (void)claims->claim(tail().path, offset);
+}
+
+void Wal::Impl::make_room(std::span<const raft::Entry> entries) {
+  constexpr std::uint64_t kFrameOverheadBytes = 64;
+  if (claims == nullptr) return;
+  std::uint64_t end = offset + frames.bytes() + kAheadBytes + kDirectAlign;
+  for (const raft::Entry& entry : entries) end += entry.data.size() + kFrameOverheadBytes;
+  if (claims->claim(tail().path, end)) return;
+  add_state();
+  flush();
+  (void)cut();
+}
+
+bool Wal::Impl::cut() {
+  auto ready = next.take();
+  if (!ready && claims != nullptr && is_out_of_space(ready.error())) return false;
   // The old tail ends at its last record, for good, before a newer segment can be seen.
   must(tail().file->truncate(offset), "truncate");
   sync_file(*tail().file);
   mark_durable();
 
-  auto ready = next.take();
   must(ready ? Result<>() : Unexpected(ready.error()), "preallocation of a segment");
   begin_segment(*ready->file);
   const SegmentName name{tail().name.sequence + 1, last_index + 1};
@@ -108,8 +121,10 @@ void Wal::Impl::cut() {
   sync_directory(dir);
   held.push_back({name, std::move(path), std::move(ready->file)});
   direct.reset();
-  filled_to = 0;
+  filled_to = stray_bytes = 0;
+  claim_tail();
   next.prepare();
+  return true;
 }
 
 Wal::Wal(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -118,6 +133,7 @@ Wal::~Wal() = default;
 void Wal::append(const raft::HardState& state, std::span<const raft::Entry> entries) {
   Impl& w = *impl_;
   TRUSS_CHECK(!w.readable && !w.closed, "append requires a WAL that is open for writing");
+  w.make_room(entries);
   for (const raft::Entry& entry : entries) {
     const bool follows = &entry == entries.data() ? entry.index <= w.last_index + 1
                                                   : entry.index == w.last_index + 1;
@@ -137,7 +153,7 @@ void Wal::sync() {
   TRUSS_CHECK(!w.readable && !w.closed, "sync requires a WAL that is open for writing");
   w.add_state();
   w.flush();
-  if (w.offset >= w.options.segment_bytes) return w.cut();
+  if (w.offset >= w.options.segment_bytes && w.cut()) return;
   w.sync_file(*w.tail().file);
   w.mark_durable();
 }

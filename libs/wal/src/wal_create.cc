@@ -75,6 +75,7 @@ Result<std::unique_ptr<Wal>> Wal::create(FileSystem& fs, Process& process, std::
   impl->frames = std::move(frames);
   impl->offset = impl->bytes_written = bytes;
   impl->syncs = options.sync ? 1 : 0;
+  impl->claim_tail();
   impl->next.prepare();
   return std::unique_ptr<Wal>(new Wal(std::move(impl)));
 }

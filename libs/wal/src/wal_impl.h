@@ -6,6 +6,7 @@
 #include "frame_buffer.h"
 #include "preallocator.h"
 #include "segment_files.h"
+#include "truss/common/space_claims.h"
 #include "truss/wal/wal.h"
 
 namespace truss::wal {
@@ -31,6 +32,7 @@ struct Wal::Impl {
   std::uint64_t filled_to = 0;    ///< of the tail: blocks below were written to
   std::uint64_t stray_bytes = 0;  ///< non-zero bytes after `offset` to be cleared before writing
   Preallocator next;
+  SpaceClaims* const claims = dynamic_cast<SpaceClaims*>(&fs);  ///< null: a full disk is fatal
 
   raft::Index last_index;
   raft::Index durable_index;
@@ -60,7 +62,12 @@ struct Wal::Impl {
   void sync_directory(const std::string& path);
   /// Zeroes what an interrupted write left after the last good record.
   void clear_stray_bytes();
-  void cut();
+  /// Starts a new segment. Returns false, and changes nothing, if the disk has no space for one.
+  bool cut();
+  /// Tells the file system where the records of a new or newly opened tail end.
+  void claim_tail();
+  /// Allocates space for `entries` in the tail, or else tries to cut it early.
+  void make_room(std::span<const raft::Entry> entries);
   /// Writes CRC, METADATA and, unless empty, STATE at the head of a new segment and syncs it.
   void begin_segment(File& file);
   void mark_durable();

@@ -52,6 +52,7 @@ Result<ReadResult> Wal::read_all() {
   w.offset = reader.end().offset;
   w.last_index = replay.last_index();
   w.mark_durable();
+  w.claim_tail();
   w.readable = false;
   return result;
 }

@@ -221,12 +221,15 @@ std::uint64_t Backend::in_use_bytes() const { return stats().in_use_bytes; }
 const std::string& Backend::path() const { return impl_->options.path; }
 
 void Backend::close() {
+  std::promise<void> ended;
   {
     std::unique_lock lock(impl_->mutex);
     if (impl_->shut) return;
     impl_->shut = true;
+    impl_->closing = [&ended] { ended.set_value(); };
   }
-  force_commit();
+  commit([impl = impl_.get()] { impl->end_close(); });
+  await(impl_->executor, ended.get_future());
 }
 
 }  // namespace truss::mvcc

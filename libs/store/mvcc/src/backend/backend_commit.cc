@@ -1,4 +1,5 @@
 #include "backend/backend_impl.h"
+#include "truss/common/space_claims.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
 
@@ -64,8 +65,10 @@ void Backend::Impl::commit_front() {
   }
   drop_file_view();
   const MonoTime start = clock.now();
-  if (Result<> written = write_batch(*batch); !written)
+  if (Result<> written = write_batch(*batch); !written) {
+    if (is_out_of_space(written.error())) return wait_for_space();
     process.fatal("backend commit: " + written.error().message);
+  }
   metrics.commits.add(clock.now() - start);
   std::vector<Task> waiters, room;
   std::function<void(std::uint64_t)> notify;
@@ -86,6 +89,30 @@ void Backend::Impl::commit_front() {
   if (notify) notify(batch->consistent_index);
   for (Task& task : waiters) task();
   for (Task& task : room) task();
+}
+
+/// The commit was rolled back before it wrote anything. Its batch stays readable in memory and is
+/// durable in the WAL, so the commit can be retried, or left to the next start.
+void Backend::Impl::wait_for_space() {
+  constexpr Duration kRetryPause = std::chrono::milliseconds(100);
+  free_pending_pages();
+  end_close();
+  executor.post_at(clock.now() + kRetryPause,
+                   [impl = shared_from_this()] { impl->commit_front(); });
+}
+
+/// Freed pages become reusable only after another commit, and an empty commit needs no space.
+void Backend::Impl::free_pending_pages() {
+  drop_file_view();
+  if (db->stats().pending_pages > 0) (void)db->defragment(0, false);
+  drop_file_view();
+}
+
+void Backend::Impl::end_close() {
+  std::unique_lock lock(mutex);
+  Task done = std::exchange(closing, nullptr);
+  lock.unlock();
+  if (done) done();
 }
 
 Result<> Backend::Impl::write_batch(const Batch& batch) {
@@ -123,6 +150,7 @@ void Backend::Impl::run_update(const std::function<Result<>(bolt::Tx&)>& change,
   drop_file_view();
   Result<> outcome = attempt();
   drop_file_view();
+  if (!outcome && is_out_of_space(outcome.error())) free_pending_pages();
   done(std::move(outcome));
 }
 

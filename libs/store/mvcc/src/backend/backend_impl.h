@@ -76,6 +76,9 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void timer_fired(const Batch* batch);
   void pass_gate(std::uint64_t index);
   void commit_front();
+  void wait_for_space();
+  void free_pending_pages();
+  void end_close();
   Result<> write_batch(const Batch& batch);
   Result<> write_batch(bolt::Tx& tx, const Batch& batch);
   /// Needs the lock, shared at least.
@@ -123,6 +126,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   std::uint64_t term = 0;
   std::uint64_t batched_index = 0;    // of the newest closed batch
   std::uint64_t committed_index = 0;  // in bolt
+  Task closing;                       // lets close() return
   std::vector<Task> room_waiters;
   WalGate* gate = nullptr;
   std::function<void(std::uint64_t)> listener;

@@ -2,6 +2,7 @@
 
 #include "store/store_impl.h"
 #include "truss/common/log_text.h"
+#include "truss/common/space_claims.h"
 
 /// Compaction. The request is recorded and committed immediately. The index and then the records
 /// are compacted in slices. Records are scanned outside the write transaction, which only performs
@@ -15,6 +16,7 @@ constexpr std::size_t kSliceBytes = std::size_t{1} << 20;  // bytes read between
 constexpr std::size_t kBytesOfLookup = 512;
 // Maximum slice size, as a multiple of `compaction_batch_limit`.
 constexpr std::uint64_t kMaxSliceGrowth = 32;
+constexpr Duration kPauseOnFullDisk = std::chrono::milliseconds(50);
 
 std::string compaction_mark(std::int64_t revision) {
   return std::string(RevisionKey({revision, 0}).view());
@@ -140,11 +142,23 @@ void Store::Impl::compact_records() {
   if (!compaction_slice.finished && compaction_slice.doomed.size() < compaction_slice.limit) {
     return continue_compaction(compaction_overdue() ? Duration{} : clock.now() - start);
   }
+  commit_doomed(start);
+}
+
+/// On a full disk, a commit that does not fit is retried with half as many records.
+void Store::Impl::commit_doomed(MonoTime slice_started) {
+  const auto done = [impl = shared_from_this(), slice_started](Result<> outcome) {
+    if (outcome) return impl->doomed_removed(slice_started);
+    if (!is_out_of_space(outcome.error())) {
+      return impl->compaction_failed(std::move(outcome).error());
+    }
+    CompactionSlice& slice = impl->compaction_slice;
+    slice.fitting = std::max<std::size_t>(std::min(slice.fitting, slice.doomed.size()) / 2, 1);
+    impl->background.post_at(impl->clock.now() + kPauseOnFullDisk,
+                             [impl, slice_started] { impl->commit_doomed(slice_started); });
+  };
   backend->update([impl = shared_from_this()](bolt::Tx& tx) { return impl->remove_doomed(tx); },
-                  [impl = shared_from_this(), start](Result<> outcome) {
-                    outcome ? impl->doomed_removed(start)
-                            : impl->compaction_failed(std::move(outcome).error());
-                  });
+                  done);
 }
 
 void Store::Impl::continue_compaction(Duration after) {
@@ -188,10 +202,12 @@ Result<> Store::Impl::remove_doomed(bolt::Tx& tx) {
   if (at < 0) return {};
   const MonoTime start = clock.now();
   TRUSS_ASSIGN(auto keys, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
-  for (const schema::DecodedRevision& record : compaction_slice.doomed) {
+  const std::span<const schema::DecodedRevision> doomed(compaction_slice.doomed);
+  const std::size_t count = std::min(doomed.size(), compaction_slice.fitting);
+  for (const schema::DecodedRevision& record : doomed.first(count)) {
     TRUSS_TRY(keys.remove(RevisionKey(record.revision, record.tombstone).view()));
   }
-  if (!compaction_slice.finished) {
+  if (!compaction_slice.finished || count < doomed.size()) {
     metrics.slices.add(clock.now() - start);
     return {};
   }
@@ -201,8 +217,12 @@ Result<> Store::Impl::remove_doomed(bolt::Tx& tx) {
 
 void Store::Impl::doomed_removed(MonoTime slice_started) {
   CompactionSlice& slice = compaction_slice;
-  metrics.compacted_records.fetch_add(slice.doomed.size(), std::memory_order_relaxed);
-  slice.doomed.clear();
+  const std::size_t count = std::min(slice.doomed.size(), slice.fitting);
+  metrics.compacted_records.fetch_add(count, std::memory_order_relaxed);
+  slice.doomed.erase(slice.doomed.begin(),
+                     slice.doomed.begin() + static_cast<std::ptrdiff_t>(count));
+  if (slice.fitting == count) slice.fitting += count / 4 + 1;
+  if (!slice.doomed.empty()) return commit_doomed(slice_started);
   if (!slice.finished) return pace_compaction(clock.now() - slice_started);
   const Duration took = clock.now() - compaction_started;
   metrics.compactions.add(took);

@@ -41,7 +41,8 @@ struct CompactionSlice {
   bool finished = false;
   std::vector<schema::DecodedRevision> doomed;  ///< read, and to be deleted
   std::uint64_t limit = 0;                      ///< of `doomed` in one commit
-  std::uint64_t puts_before = 0;                ///< of the store, at the last commit
+  std::size_t fitting = SIZE_MAX;  ///< a lower limit, after a commit did not fit on the disk
+  std::uint64_t puts_before = 0;   ///< of the store, at the last commit
 };
 
 struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl> {
@@ -115,6 +116,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   void compact_records();
   void continue_compaction(Duration after);
   Result<> find_doomed(std::int64_t at);
+  void commit_doomed(MonoTime slice_started);
   Result<> remove_doomed(bolt::Tx& tx);
   void doomed_removed(MonoTime slice_started);
   void pace_compaction(Duration slice_took);

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cerrno>
+#include <cstdint>
+#include <string>
+
+#include "truss/common/file_system.h"
+
+namespace truss {
+
+/// Whether an operation failed because a volume or a quota is full.
+inline bool is_out_of_space(const Error& error) {
+  return error.sys_errno == ENOSPC || error.sys_errno == EDQUOT;
+}
+
+/// An optional ability of a FileSystem: it allocates disk blocks before a file grows. A writer thus
+/// learns of a full disk while it can still back out. Thread: any.
+class SpaceClaims {
+ public:
+  virtual ~SpaceClaims() = default;
+  /// Announces that the contents of the file will end at `end`, and allocates the blocks up to
+  /// there without changing the file's size. The first claim for a file must name the end of its
+  /// present contents. Errors: is_out_of_space().
+  virtual Result<> claim(const std::string& path, std::uint64_t end) = 0;
+};
+
+/// Calls SpaceClaims::claim() if `files` has that ability, and succeeds otherwise.
+inline Result<> claim_space(FileSystem& files, const std::string& path, std::uint64_t end) {
+  auto* const claims = dynamic_cast<SpaceClaims*>(&files);
+  return claims != nullptr ? claims->claim(path, end) : Result<>();
+}
+
+}  // namespace truss
