@@ -94,20 +94,10 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   return member;
 }
 
-Result<> Member::bind() {
-  if (memory.is_set()) keep_requests_below(memory, options.api.memory_limit, options.net);
-  const auto make = [this](std::size_t reserved_descriptors, std::size_t threads) {
-    net::ServerOptions limits = options.net;
-    limits.io_threads = threads;
-    limits.reserved_descriptors = reserved_descriptors;
-    return std::make_unique<net::Server>(limits, runtime.clock(), logger, &runtime.turns());
-  };
+Result<> Member::bind_peers() {
   peer_listeners =
       std::make_unique<net::Server>(peer_port_options(options.net, peer_options(options, tls)),
                                     peer_thread, runtime.clock(), logger);
-  client_listeners = make(descriptor_reserves().clients, client_threads(options));
-  metrics_listeners = make(descriptor_reserves().metrics, 1);
-  const bool http_apart = !options.listen_client_http_urls.empty();
   net::ListenAddress peer{.address = {},
                           .protocols = net::Protocols::kHttpOnly,
                           .tls = [this] { return tls.peers(); },
@@ -118,7 +108,21 @@ Result<> Member::bind() {
       peer_addresses.check(names, address, std::move(done));
     };
   }
-  TRUSS_TRY(listen_all(*peer_listeners, options.listen_peer_urls, peer));
+  return listen_all(*peer_listeners, options.listen_peer_urls, peer);
+}
+
+Result<> Member::bind() {
+  if (memory.is_set()) keep_requests_below(memory, options.api.memory_limit, options.net);
+  const auto make = [this](std::size_t reserved_descriptors, std::size_t threads) {
+    net::ServerOptions limits = options.net;
+    limits.io_threads = threads;
+    limits.reserved_descriptors = reserved_descriptors;
+    return std::make_unique<net::Server>(limits, runtime.clock(), logger, &runtime.turns());
+  };
+  client_listeners = make(descriptor_reserves().clients, client_threads(options));
+  metrics_listeners = make(descriptor_reserves().metrics, 1);
+  const bool http_apart = !options.listen_client_http_urls.empty();
+  TRUSS_TRY(bind_peers());
   net::ListenAddress client{.address = {},
                             .tls = [this] { return tls.clients(); },
                             .shares_port = options.socket_reuse_port};
@@ -137,9 +141,10 @@ Result<> Member::claim_resources() {
 }
 
 Result<> Member::start_server() {
-  TRUSS_ASSIGN(server, server::Server::start(options.server,
-                                             {runtime, data_files, random, logger, process, peers,
-                                              queries, *tokens, &data_files, free_bytes_in}));
+  TRUSS_ASSIGN(server,
+               server::Server::start(options.server,
+                                     {runtime, data_files, random, logger, process, peers, queries,
+                                      *tokens, &data_files, free_bytes_in, &early_peer_port}));
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

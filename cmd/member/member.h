@@ -3,6 +3,7 @@
 #include <atomic>
 #include <memory>
 
+#include "early_peer_port.h"
 #include "member_tls.h"
 #include "options.h"
 #include "profiles.h"
@@ -65,6 +66,7 @@ struct Member {
   std::unique_ptr<net::Server> peer_listeners;
   std::unique_ptr<net::Server> client_listeners;
   std::unique_ptr<net::Server> metrics_listeners;
+  EarlyPeerPort early_peer_port{peer_listeners, [this] { return bind_peers(); }};
   std::unique_ptr<auth::TokenProvider> tokens;  ///< of users who logged in
   std::unique_ptr<server::Server> server;
   std::unique_ptr<api::Api> api;
@@ -76,6 +78,7 @@ struct Member {
  private:
   Member(Options given, Logger& log);
   Result<> bind();
+  Result<> bind_peers();
   /// Does the steps that can fail without any change to the data directory or the cluster.
   Result<> claim_resources();
   Result<> start_server();

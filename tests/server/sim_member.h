@@ -108,6 +108,7 @@ class SimServer {
     if (mounted) mounted(*mount_);
     Environment env{runtime_,          *mount_,   random_, logger_,
                     member_.process(), transport, queries, *tokens_};
+    env.repair_port = dynamic_cast<cluster::RepairPort*>(&transport);
     member_.call([&] {
       auto started = Server::start(std::move(config), env);
       if (started) {

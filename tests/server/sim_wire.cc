@@ -16,6 +16,7 @@ void Wire::attach(const std::string& url, TransportSink* sink, WireTransport* tr
 
 void Wire::detach(const std::string& url) {
   endpoints_.erase(url);
+  repair_services_.erase(url);
   for (const auto& transfer : transfers_) {
     if (transfer->from == url || resolve(transfer->to) == url) end(*transfer, false);
   }
@@ -24,6 +25,21 @@ void Wire::detach(const std::string& url) {
 void Wire::serve(const std::string& url, Server* server) {
   const auto it = endpoints_.find(url);
   if (it != endpoints_.end()) it->second.server = server;
+}
+
+void Wire::serve_repairs(const std::string& url, cluster::RepairService service) {
+  repair_services_[url] = std::move(service);
+}
+
+cluster::RepairService Wire::reach_repairs(const std::string& from, const std::string& to) const {
+  if (Server* server = reach(from, to)) {
+    return [server](cluster::RepairRequest request, cluster::RepairReply reply) {
+      server->for_peers().repair(std::move(request), std::move(reply));
+    };
+  }
+  const auto it = repair_services_.find(resolve(to));
+  const bool cut = isolated_.contains(from) || isolated_.contains(to);
+  return it == repair_services_.end() || cut ? nullptr : it->second;
 }
 
 std::string Wire::resolve(const std::string& url) const {

@@ -42,6 +42,10 @@ class Wire {
   void detach(const std::string& url);
   /// The member at the address, once it runs: it answers questions.
   void serve(const std::string& url, Server* server);
+  /// The member at the address cannot start, and answers only repair requests. Null ends that.
+  void serve_repairs(const std::string& url, cluster::RepairService service);
+  /// Null if nobody at `to` answers repair requests from `from`.
+  cluster::RepairService reach_repairs(const std::string& from, const std::string& to) const;
   void fake(const std::string& url, FakePeer peer) { fakes_[url] = std::move(peer); }
   /// An address that is another's second name (what DNS would do).
   void alias(const std::string& name, const std::string& url) { aliases_[name] = url; }
@@ -121,6 +125,7 @@ class Wire {
   SeededRandom random_;
   std::map<std::string, Endpoint> endpoints_;
   std::map<std::string, FakePeer> fakes_;
+  std::map<std::string, cluster::RepairService> repair_services_;
   std::map<std::string, std::string> aliases_;
   std::set<std::pair<std::string, std::string>> blocked_;
   std::set<std::string> isolated_;
@@ -135,7 +140,7 @@ class Wire {
 
 /// The transport of the member at `self`: knows its peers by what the server tells it, and can
 /// answer others (remotes) that sent it something.
-class WireTransport final : public Transport {
+class WireTransport final : public Transport, public cluster::RepairPort {
  public:
   WireTransport(Wire& wire, std::string self) : wire_(wire), self_(std::move(self)) {}
   /// Where received databases go. Before start().
@@ -146,6 +151,12 @@ class WireTransport final : public Transport {
   Result<std::unique_ptr<snap::DbReceiver>> receive_database();
 
   cluster::LocalMember& local() { return *local_; }
+
+  Result<> open(cluster::RepairService service) override {
+    wire_.serve_repairs(self_, std::move(service));
+    return {};
+  }
+  Result<> close() override { return open(nullptr); }
 
   void answer_by(cluster::LocalMember& member) override { local_ = &member; }
   void start(TransportSink& sink) override { wire_.attach(self_, &sink, this); }

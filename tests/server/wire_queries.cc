@@ -124,6 +124,25 @@ void WireQueries::stored_records(const std::string& url, ClusterId, const Stored
   });
 }
 
+void WireQueries::repair(const std::string& url, const cluster::RepairRequest& request,
+                         Duration timeout, Callback<std::string> done) {
+  if (stopped_) return done(fail(Code::kCanceled, "stopped"));
+  auto open = std::make_shared<Open<std::string>>(Open<std::string>{std::move(done)});
+  cancels_.push_back([open] { open->settle(fail(Code::kCanceled, "stopped")); });
+  wire_.after(timeout, [open, url] { open->settle(unreachable(url)); });
+  wire_.after(kAnswerDelay, [&wire = wire_, self = self_, url, open, request] {
+    if (wire.connects && !wire.connects(self, url, false)) return;
+    if (wire.reach_fake(self, url) != nullptr) return open->settle(fail(Code::kNotFound, "404"));
+    const cluster::RepairService service = wire.reach_repairs(self, url);
+    if (!service) return open->settle(unreachable(url));
+    service(request, [&wire, open](Result<std::string> answer) {
+      if (!answer) answer.error().code = Code::kInternal;
+      wire.after(kAnswerDelay,
+                 [open, answer = std::move(answer)]() mutable { open->settle(std::move(answer)); });
+    });
+  });
+}
+
 void WireQueries::resolve(const std::string& url, Duration, Callback<std::string> done) {
   done(wire_.resolve(url));
 }

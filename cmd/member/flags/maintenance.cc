@@ -99,6 +99,10 @@ constexpr Flag kMaintenanceFlags[] = {
     {"auto-disarm", kBool, "false", kHonoured,
      "Clear this member's NOSPACE alarm automatically when its database shrinks below three "
      "quarters of --quota-backend-bytes."},
+    {"auto-repair", kBool, "true", kHonoured,
+     "Repair a corrupt database or WAL automatically, with good copies from the other members or "
+     "from this member's WAL. If false, a member with corrupt files turns its clients away or "
+     "refuses to start. See docs/reference/corruption-recovery.md."},
     {"force-new-cluster", kBool, "false", kHonoured,
      "Keep this member's data and remove all other members, creating a one-member cluster. Use it "
      "for a single start after quorum loss: if the old members still run, the two clusters "

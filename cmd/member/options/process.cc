@@ -27,6 +27,7 @@ void set_process(const Settings& settings, Options& out) {
   }
   out.server.disk_reserve_bytes = settings.integer("disk-reserve-bytes");
   out.server.auto_disarm = settings.flag("auto-disarm");
+  out.server.auto_repair = settings.flag("auto-repair");
   out.enable_pprof = settings.flag("enable-pprof");
   out.bootstrap_defrag_threshold_bytes = settings.number("bootstrap-defrag-threshold-megabytes")
                                          << 20;

@@ -39,6 +39,10 @@ truss_library(server
     src/apply/applier.cc
     src/apply/apply_snapshot.cc
     src/apply/permissions.cc
+    src/repair/known_peers.cc
+    src/repair/quarantine.cc
+    src/repair/repair_desk.cc
+    src/repair/wal_survey.cc
     src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc
     src/snapshots/received_database.cc

@@ -245,6 +245,16 @@ void Queries::stored_records(const std::string& url, ClusterId cluster,
       [](const net::HttpResponse& r) { return readable(parse_stored_records(r.body)); });
 }
 
+void Queries::repair(const std::string& url, const cluster::RepairRequest& request,
+                     Duration timeout, Callback<std::string> done) {
+  net::HttpCall call = post(url + "/members/repair/" + request.topic, request.body);
+  call.headers.emplace_back("X-Etcd-Cluster-Id", id_text(request.cluster.value()));
+  call.repeatable = true;
+  call.max_response_bytes = cluster::kMaxRepairResponseBytes;
+  impl_->ask<std::string>(std::move(call), timeout, std::move(done),
+                          [](const net::HttpResponse& r) { return Result<std::string>(r.body); });
+}
+
 void Queries::resolve(const std::string& url, Duration timeout, Callback<std::string> done) {
   const auto parts = split(url);
   if (!parts) return done(Unexpected(parts.error()));

@@ -153,6 +153,7 @@ Result<> MemberProcess::start_server(server::Config config) {
   server::Environment environment{*this, files_,     random_, host_.logger,
                                   *this, transport_, queries_};
   environment.reserve = &files_;
+  environment.repair_port = &transport_;
   TRUSS_ASSIGN(server_, server::Server::start(std::move(config), environment));
   cluster_.network.wire().serve(host_.url, server_.get());
   server_->on_removed([this] { removed_ = true; });

@@ -129,6 +129,7 @@ Node::~Node() {
   if (space_executor_) space_executor_->stop();
   serving_executor_->stop();
   env_.queries.stop();
+  repair_desk_.stop();
   for (Executor* executor :
        {snapshot_executor_.get(), upkeep_executor_.get(), raft_executor_.get(),
         apply_executor_.get(), wal_executor_.get(), maintenance_executor_.get(),
@@ -155,6 +156,7 @@ Result<> Node::open() {
   }
   TRUSS_TRY(make_loops(std::move(opened)));
   serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
+  TRUSS_TRY(repair_desk_.member_starts(member_->cluster));
   connect_peers();
   raft_->start();
   upkeep_->start();
@@ -218,12 +220,13 @@ void Node::make_requests() {
   leases_.reset(new LeaseRequests({*member_, *upkeep_executor_, *proposer_, *lessor_, *auth_}));
   members_.reset(new MemberRequests({*member_, *upkeep_executor_, *proposer_, *raft_, *store_}));
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);
-  maintenance_.reset(new MaintenanceRequests(
-      {*member_, *maintenance_executor_, *backend_executor_, waiters_, alarms_, *quota_, *auth_,
-       *backend_, *store_, *raft_, [this] { return upkeep_->diverging_keys(); }}));
+  maintenance_.reset(new MaintenanceRequests({*member_, *maintenance_executor_, *backend_executor_,
+                                              waiters_, alarms_, *quota_, *auth_, *backend_,
+                                              *store_, *raft_, repair_desk_.counts(),
+                                              [this] { return upkeep_->diverging_keys(); }}));
   slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *store_);
-  peers_.reset(new PeerRequests(
-      {*member_, *leases_, *members_, *downgrades_, *maintenance_, *slots_, *snapshots_}));
+  peers_.reset(new PeerRequests({*member_, *leases_, *members_, *downgrades_, *maintenance_,
+                                 *slots_, *snapshots_, repair_desk_}));
 }
 
 void Node::make_upkeep() {
@@ -261,6 +264,7 @@ void Node::stop() {
   upkeep_executor_->stop();
   env_.transport.stop();
   env_.queries.stop();
+  repair_desk_.stop();
   snapshot_executor_->stop();
   raft_executor_->stop();
   if (raft_) raft_->shut();

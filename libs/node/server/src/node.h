@@ -83,6 +83,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> serving_executor_;
   std::unique_ptr<Executor> space_executor_;  ///< null without `space_`
 
+  RepairDesk repair_desk_{env_};
   Waiters waiters_;
   Notification published_;
   std::unique_ptr<ThisMember> member_;

@@ -62,6 +62,9 @@ class LocalMember {
     static_cast<void>(request);
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
+  virtual void repair(RepairRequest, RepairReply done) {
+    done(fail(Code::kUnavailable, "this member does not store key-value data"));
+  }
   /// Returns whether a downgrade is enabled, after a linearizable read.
   virtual void downgrade_enabled(Done<bool> done) = 0;
 

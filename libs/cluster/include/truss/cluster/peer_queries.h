@@ -9,6 +9,7 @@
 
 #include "truss/cluster/condition.h"
 #include "truss/cluster/member.h"
+#include "truss/cluster/repair.h"
 #include "truss/cluster/slots.h"
 #include "truss/common/clock.h"
 #include "truss/common/error.h"
@@ -99,6 +100,11 @@ class PeerQueries {
   virtual void stored_records(const std::string& url, ClusterId cluster,
                               const StoredRecords& request, Duration timeout,
                               Callback<StoredRecords> done) = 0;
+  /// `POST /members/repair/<topic>`. kNotFound from etcd and from releases without repair.
+  virtual void repair(const std::string& url, const RepairRequest&, Duration,
+                      Callback<std::string> done) {
+    done(fail(Code::kUnavailable, url + " is unreachable"));
+  }
 
   /// The URL with its host as a numeric address (IPv4 before IPv6), the port as it was. A numeric
   /// host is answered unchanged. Errors: kUnavailable, kInvalidArgument for what is no URL.

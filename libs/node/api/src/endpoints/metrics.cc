@@ -257,6 +257,16 @@ void add_alarms(MetricsText& out, const Context& context) {
   }
 }
 
+void add_repairs(MetricsText& out, const server::Counters& c) {
+  constexpr std::string_view kName = "truss_storage_repairs_total";
+  constexpr std::string_view kHelp = "Number of automatic repairs of this member's corrupt files.";
+  out.counter(kName, kHelp, num(c.database_repairs), {{"file", "database"}});
+  out.counter(kName, kHelp, num(c.wal_repairs), {{"file", "wal"}});
+  out.counter("truss_storage_repair_fetched_bytes_total",
+              "Number of bytes that this member fetched from its peers for repairs.",
+              num(c.repair_fetched_bytes));
+}
+
 void add_divergence(MetricsText& out, const server::Counters& c) {
   for (const server::DivergingKeys& d : c.diverging_keys) {
     out.gauge(
@@ -473,6 +483,7 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
   add_leases(out, context.server.lessor().counters(), counters.leases_expired);
   add_alarms(out, context);
   add_divergence(out, counters);
+  add_repairs(out, counters);
   add_v2_store(out, counters.membership_writes, context.level());
   add_process(out, context.level() >= server::CompatLevel::k36);
   if (context.options.peer_metrics) {

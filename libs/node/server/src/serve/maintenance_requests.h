@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "repair/repair_desk.h"
 #include "serve/proposer.h"
 #include "truss/mvcc/store.h"
 
@@ -21,6 +22,7 @@ class MaintenanceRequests final : public Maintenance {
     mvcc::Backend& backend;
     mvcc::Store& store;
     RaftLoop& raft;
+    const RepairCounts& repairs;
     std::function<std::vector<DivergingKeys>()> diverging_keys;
   };
   explicit MaintenanceRequests(Parts parts) : p_(parts), member_(parts.member) {}

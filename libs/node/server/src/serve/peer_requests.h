@@ -1,5 +1,6 @@
 #pragma once
 
+#include "repair/repair_desk.h"
 #include "serve/downgrade_requests.h"
 #include "serve/lease_requests.h"
 #include "serve/slot_requests.h"
@@ -18,6 +19,7 @@ class PeerRequests final : public cluster::LocalMember {
     Maintenance& maintenance;
     SlotRequests& slots;
     Snapshots& snapshots;
+    RepairDesk& repairs;
   };
   explicit PeerRequests(Parts parts) : p_(parts) {}
 
@@ -38,6 +40,9 @@ class PeerRequests final : public cluster::LocalMember {
   }
   void stored_records(StoredRecords request, Done<StoredRecords> done) override {
     p_.slots.records(std::move(request), std::move(done));
+  }
+  void repair(RepairRequest request, RepairDesk::Reply done) override {
+    p_.repairs.answer(std::move(request), std::move(done));
   }
   void downgrade_enabled(Done<bool> done) override { p_.downgrades.enabled(std::move(done)); }
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(

@@ -88,7 +88,11 @@ struct Config {
   /// The leader looks this often whether all members have gone back, which ends a downgrade; 0:
   /// never, so that it has to be cancelled.
   Duration downgrade_check_time = std::chrono::seconds(5);
-  unsigned processors = 1;  ///< of the machine; so many threads share a start's reading
+  unsigned processors = 1;         ///< of the machine; so many threads share a start's reading
+  bool auto_repair = true;         ///< replace corrupt data with good copies
+  std::uint32_t max_repairs = 10;  ///< in 24 hours; after that, the disk is considered failing
+  /// How long a start waits for unreachable peers that may have a good copy of its corrupt data.
+  Duration repair_patience = std::chrono::minutes(5);
   Sabotage sabotage;
 
   /// Disk space to set aside in Environment::reserve; negative: by sizes of db and disk; 0: none.

@@ -104,6 +104,9 @@ struct Counters {
   const ApplyTimes* apply_times = nullptr;  ///< lives as long as the server
   /// On the leader, the latest result for each member whose data could be compared.
   std::vector<DivergingKeys> diverging_keys;
+  std::uint64_t database_repairs = 0;
+  std::uint64_t wal_repairs = 0;
+  std::uint64_t repair_fetched_bytes = 0;
 };
 
 /// Status and maintenance operations of one member. Thread: any.

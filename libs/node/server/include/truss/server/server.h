@@ -37,6 +37,7 @@ struct Environment {
   DiskReserve* reserve = nullptr;  ///< what `files` draw on; null: a full disk ends the member
   /// On the disk of a directory, if that is known. May be null.
   std::optional<std::uint64_t> (*free_bytes)(const std::string& dir) = nullptr;
+  cluster::RepairPort* repair_port = nullptr;  ///< null: peers are served only after the start
 };
 
 /// One node of the cluster: proposes, agrees, makes durable, applies, answers. What it can be asked

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "truss/cluster/repair.h"
+#include "truss/net/server.h"
+#include "truss/peer/repair_route.h"
+
+namespace truss::member {
+
+/// Serves repair requests on the peer listeners before the server has started. The routes of
+/// started listeners cannot change, so close() replaces the listeners with new ones.
+class EarlyPeerPort final : public cluster::RepairPort {
+ public:
+  /// `bind` creates `listeners` and binds them to the peer URLs.
+  EarlyPeerPort(std::unique_ptr<net::Server>& listeners, std::function<Result<>()> bind)
+      : listeners_(listeners), bind_(std::move(bind)) {}
+
+  Result<> open(cluster::RepairService service) override {
+    peer::install_only_repair_route(*listeners_, std::move(service));
+    listeners_->start();
+    return {};
+  }
+  Result<> close() override {
+    listeners_.reset();
+    return bind_();
+  }
+
+ private:
+  std::unique_ptr<net::Server>& listeners_;
+  const std::function<Result<>()> bind_;
+};
+
+}  // namespace truss::member

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "truss/cluster/repair.h"
+#include "truss/server/server.h"
+
+namespace truss::server {
+
+using cluster::RepairRequest;
+
+/// What this process has repaired since it started. Thread: any.
+struct RepairCounts {
+  std::atomic<std::uint64_t> database_repairs{0};
+  std::atomic<std::uint64_t> wal_repairs{0};
+  std::atomic<std::uint64_t> fetched_bytes{0};  ///< the responses of peers to repair requests
+};
+
+/// Responds to the repair requests of peers, and sends this member's requests. It exists before the
+/// data directory is opened, so that a member which cannot start still serves its intact data.
+/// Thread: any, unless stated otherwise.
+class RepairDesk {
+ public:
+  using Reply = cluster::RepairReply;
+  /// Runs on executor(), and may block on the disk.
+  using Handler = std::function<void(std::string body, Reply reply)>;
+
+  explicit RepairDesk(const Environment& environment);
+  ~RepairDesk() { stop(); }
+
+  Executor& executor() const { return *executor_; }
+  RepairCounts& counts() { return counts_; }
+
+  /// Sets or replaces the handler of a topic.
+  void handle(const std::string& topic, Handler handler);
+  void answer(RepairRequest request, Reply reply);
+
+  /// Serves requests on the peer port although the member has not started. Idempotent.
+  /// Thread: the one that starts the server.
+  Result<> open_early(ClusterId cluster);
+  /// Ends open_early(). From now on, requests arrive through the transport.
+  /// Thread: the one that starts the server.
+  Result<> member_starts(ClusterId cluster);
+  /// No handler runs after this function returns. Idempotent.
+  void stop();
+
+  /// Tries the peer's URLs in order. `done` runs on any thread and must only post.
+  /// Errors: kNotFound from etcd and from releases without repair; kUnavailable if the peer is
+  /// unreachable; kInternal with the text of the peer's error.
+  void ask(const Member& peer, RepairRequest request, Duration timeout, Reply done);
+  /// The same, blocking. Thread: the one that starts the server.
+  Result<std::string> ask(const Member& peer, RepairRequest request, Duration timeout);
+  /// Thread: the one that starts the server.
+  void sleep(Duration time);
+
+ private:
+  Result<Handler> handler_for(const RepairRequest& request);
+  Result<> close_port();
+
+  const Environment env_;
+  const std::unique_ptr<Executor> executor_;
+  RepairCounts counts_;
+  bool port_open_ = false;
+
+  std::mutex mutex_;  // guards all below
+  std::optional<ClusterId> cluster_;
+  std::map<std::string, Handler> handlers_;
+};
+
+}  // namespace truss::server

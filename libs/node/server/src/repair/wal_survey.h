@@ -1,0 +1,39 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "truss/common/file_system.h"
+#include "truss/raft/snapshot_mark.h"
+#include "truss/raft/types.h"
+#include "truss/wal/record.h"
+
+namespace truss::server {
+
+/// What a WAL says, as far as it can be read from its oldest segment on. The payloads of ordinary
+/// entries are not kept, so a large WAL needs little memory.
+struct WalSurvey {
+  std::optional<wal::Identity> identity;
+  bool intact = false;  ///< it was read to its end, or to a torn write
+  bool has_first_segment = false;
+  raft::HardState hard_state;
+  std::vector<raft::SnapshotMark> snapshots;  ///< above index 0, in log order
+  std::vector<raft::Entry> conf_changes;      ///< by index
+  /// The last entries that follow each other without a gap are [first, last].
+  raft::Index first;
+  raft::Index last;
+  std::map<raft::Index, raft::Term> terms;  ///< the first entry of each term among them
+
+  /// Returns nullopt if the entry is not in [first, last].
+  std::optional<raft::Term> term_of(raft::Index index) const;
+  /// Whether replaying the entries on an empty database yields all of the member's data. That is
+  /// not so if segments were purged, or if the database was restored or received from a leader.
+  bool is_complete() const;
+};
+
+/// Changes nothing. An unreadable WAL yields an empty survey.
+WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir);
+
+}  // namespace truss::server

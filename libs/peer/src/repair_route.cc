@@ -1,0 +1,62 @@
+#include "truss/peer/repair_route.h"
+
+#include "routes.h"
+#include "truss/peer/text.h"
+
+namespace truss::peer {
+namespace {
+
+constexpr std::string_view kRepairPrefix = "/members/repair/";
+
+net::HttpRoute repair_route() {
+  return {.path = std::string(kRepairPrefix),
+          .handler = {},
+          .max_body_bytes = cluster::kMaxRepairRequestBytes};
+}
+
+void post_repair(const cluster::RepairService& service, net::HttpRequest request,
+                 net::HttpReply reply) {
+  if (!check_method(request, reply, "POST")) return;
+  if (request.oversized) return refuse(std::move(reply), 413, "request body too large");
+  if (request.stalled) return refuse(std::move(reply), 400, "error reading body");
+  const auto cluster = parse_id(request.header("x-etcd-cluster-id"));
+  if (!cluster) return refuse(std::move(reply), 412, "cluster ID mismatch");
+  service({ClusterId(*cluster), request.path.substr(kRepairPrefix.size()), std::move(request.body)},
+          [reply](Result<std::string> body) mutable {
+            if (!body) return refuse(reply, 500, body.error().message);
+            reply.send(200, {{"Content-Type", "application/protobuf"}}, *std::move(body));
+          });
+}
+
+}  // namespace
+
+void install_repair_route(net::Server& server, const ImplPtr& transport) {
+  add_route(server, transport, repair_route(),
+            [](const ImplPtr& impl, net::HttpRequest request, net::HttpReply reply) {
+              const auto service = [&impl](cluster::RepairRequest asked,
+                                           cluster::RepairReply done) {
+                impl->run_or_post(
+                    [asked = std::move(asked), done = std::move(done)](Transport::Impl& i) mutable {
+                      if (i.context->stopped) {
+                        return done(fail(Code::kUnavailable, "the member is stopping"));
+                      }
+                      i.context->local->repair(std::move(asked), std::move(done));
+                    });
+              };
+              post_repair(service, std::move(request), std::move(reply));
+            });
+}
+
+void install_only_repair_route(net::Server& server, cluster::RepairService service) {
+  net::HttpRoute route = repair_route();
+  route.handler = [service = std::move(service)](net::HttpRequest request, net::HttpReply reply) {
+    post_repair(service, std::move(request), std::move(reply));
+  };
+  server.add_http(std::move(route));
+  server.add_http({.path = "/", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
+                     refuse(std::move(reply), 503,
+                            "the member is repairing its data directory and has not started yet");
+                   }});
+}
+
+}  // namespace truss::peer
