@@ -6,6 +6,7 @@ truss_library(raft
     src/core.cc
     src/edge.cc
     src/contest.cc
+    src/crashed_leader.cc
     src/election.cc
     src/follower.cc
     src/invariants.cc

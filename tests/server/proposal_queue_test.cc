@@ -20,7 +20,8 @@ TEST_CASE("proposals wait in order for a leader, unless their clients have stopp
   const auto node = raft::RawNode::create(config, log, random, logger).value();
 
   Waiters waiters;
-  ProposalQueue queue(waiters);
+  const SystemClock clock;
+  ProposalQueue queue(waiters, clock);
   const auto add = [&](std::uint64_t id) {
     waiters.add(id, {}, [](const Result<ApplyResponse>&) {});
     queue.add(std::vector<ProposalQueue::Proposal>{{id, SharedBytes::copy(std::to_string(id))}});

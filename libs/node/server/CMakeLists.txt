@@ -54,6 +54,7 @@ truss_library(server
     src/consensus/outdated_acks.cc
     src/consensus/proposal_queue.cc
     src/consensus/raft_disk.cc
+    src/consensus/raft_failover.cc
     src/consensus/raft_inbox.cc
     src/consensus/raft_loop.cc
     src/consensus/raft_snapshots.cc
@@ -66,6 +67,7 @@ truss_library(server
     src/members/lost_data.cc
     src/members/membership.cc
     src/members/newcomer_check.cc
+    src/members/pending_revocations.cc
     src/members/reconfiguration.cc
     src/members/this_member.cc
     src/members/version_form.cc

@@ -26,6 +26,10 @@ class Activity {
   void works(MonoTime now);
   /// A channel failed; told to the log when it is news.
   void failed(std::string_view action, std::string_view why);
+  /// Count the established streams to and from the peer.
+  void stream_opened() { ++streams_; }
+  void stream_closed() { --streams_; }
+  bool has_streams() const { return streams_ > 0; }
   /// MonoTime{} while it can't be reached.
   MonoTime since() const { return MonoTime(Duration(since_.load(std::memory_order_relaxed))); }
 
@@ -33,6 +37,7 @@ class Activity {
   const raft::NodeId peer_;
   Logger& logger_;
   std::atomic<Duration::rep> since_{0};
+  int streams_ = 0;
   const std::shared_ptr<LinkCounts> counts_ = std::make_shared<LinkCounts>();
 };
 

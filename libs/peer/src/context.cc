@@ -48,6 +48,10 @@ void Context::report_unreachable(raft::NodeId peer) {
   if (sink != nullptr) sink->report_unreachable(peer);
 }
 
+void Context::report_down(raft::NodeId peer) {
+  if (sink != nullptr) sink->report_down(peer);
+}
+
 void Context::report_snapshot(raft::NodeId peer, bool delivered) {
   if (sink != nullptr) sink->report_snapshot(peer, delivered);
 }

@@ -26,6 +26,7 @@ struct Context : std::enable_shared_from_this<Context> {
   /// Hands what peers sent to raft.
   void deliver(std::vector<raft::Message>& messages);
   void report_unreachable(raft::NodeId peer);
+  void report_down(raft::NodeId peer);
   void report_snapshot(raft::NodeId peer, bool delivered);
   void report_removed();
 

@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t kMaxReasonBytes = 1024;
 /// Two that dial each other and fail must not do it without a pause.
 constexpr auto kCallBackInterval = std::chrono::milliseconds(10);
+/// After a stream has ended, this many failed dials are repeated after kCallBackInterval.
+constexpr int kQuickDials = 3;
 
 const char* reader_kind(StreamKind kind) {
   return kind == StreamKind::kMessage ? "stream Message" : "stream MsgApp v2";
@@ -87,6 +89,7 @@ class StreamReader::Stream final : public net::HttpResponseHandler {
 
   const std::string& url() const { return url_; }
   int status() const { return status_; }
+  bool was_established() const { return established_; }
   std::string_view reason() const {
     return reason_.ends_with('\n') ? std::string_view(reason_).substr(0, reason_.size() - 1)
                                    : reason_;
@@ -94,6 +97,8 @@ class StreamReader::Stream final : public net::HttpResponseHandler {
 
  private:
   void established(StreamReader& reader) {
+    established_ = true;
+    reader.activity_->stream_opened();
     reader.activity_->works(reader.context_->now());
     reader.log_change("established");
   }
@@ -104,6 +109,7 @@ class StreamReader::Stream final : public net::HttpResponseHandler {
   std::variant<std::monostate, MessageStreamReader, MsgAppReader> codec_;
   std::vector<raft::Message> messages_;
   int status_ = 0;
+  bool established_ = false;
   std::string reason_;
   std::string failed_with_;
 };
@@ -162,6 +168,7 @@ void StreamReader::dial_later() {
 
 void StreamReader::ended(Stream& stream, const Result<void>& how) {
   if (stopped_ || stream_.get() != &stream) return;
+  look_for_crash(stream, how);
   if (stream.status() != 0 && stream.status() != 200 && how) {
     urls_->failed(stream.url());
     refused(stream.status(), stream.reason());
@@ -175,6 +182,21 @@ void StreamReader::ended(Stream& stream, const Result<void>& how) {
   }
   stream_.reset();
   if (!stopped_) dial_later();
+}
+
+/// The kernel closes the sockets of a crashed process one by one, so the first dial can fail while
+/// another stream still looks open. The first few dials therefore follow each other quickly.
+void StreamReader::look_for_crash(const Stream& stream, const Result<void>& how) {
+  if (stream.was_established()) {
+    activity_->stream_closed();
+    quick_dials_ = kQuickDials;
+    return;
+  }
+  const bool turned_away =
+      stream.status() == 0 && !how && how.error().code != Code::kDeadlineExceeded;
+  if (turned_away && !activity_->has_streams()) context_->report_down(peer_);
+  if (turned_away && quick_dials_ > 0) called_ = true;
+  if (quick_dials_ > 0) --quick_dials_;
 }
 
 void StreamReader::refused(int status, std::string_view body) {

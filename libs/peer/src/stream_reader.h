@@ -39,6 +39,7 @@ class StreamReader final : public std::enable_shared_from_this<StreamReader> {
   /// The peer answered the dial with an error.
   void refused(int status, std::string_view body);
   void ended(Stream& stream, const Result<void>& how);
+  void look_for_crash(const Stream& stream, const Result<void>& how);
   void log_change(std::string what);
 
   std::shared_ptr<Context> context_;
@@ -50,6 +51,7 @@ class StreamReader final : public std::enable_shared_from_this<StreamReader> {
   MonoTime last_dial_;
   MonoTime next_dial_;
   bool called_ = false;  ///< since the last dial
+  int quick_dials_ = 0;
   std::string last_log_;
   bool stopped_ = false;
 };

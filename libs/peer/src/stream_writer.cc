@@ -24,7 +24,7 @@ StreamWriter::StreamWriter(std::shared_ptr<Context> context, raft::NodeId peer, 
     : context_(std::move(context)), peer_(peer), kind_(kind), activity_(std::move(activity)) {}
 
 void StreamWriter::attach(net::HttpReply reply) {
-  if (attached_) reply_.end();
+  attached_ ? reply_.end() : activity_->stream_opened();
   reply_ = std::move(reply);
   attached_ = true;
   const std::uint64_t connection = ++connection_;
@@ -45,6 +45,7 @@ void StreamWriter::attach(net::HttpReply reply) {
 void StreamWriter::detach(std::uint64_t connection) {
   if (!attached_ || connection != connection_) return;
   attached_ = false;
+  activity_->stream_closed();
   reply_ = {};
   const std::size_t lost = queue_.size() + urgent_.size();
   queue_.clear();

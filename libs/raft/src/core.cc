@@ -181,6 +181,7 @@ void Core::tick() {
 }
 
 void Core::tick_election() {
+  if (leader_down_) tick_crash_poll();
   ++election_elapsed_;
   const bool due = tick_to_stand() || election_elapsed_ >= randomized_timeout_;
   if (!due || standing_bar() != NoLeaderReason::kHasLeader) return repeat_requests();
@@ -209,6 +210,7 @@ void Core::reset(Term term) {
   if (term_ != term) {
     term_ = term;
     vote_ = kNoNode;
+    leader_down_ = false;
   }
   election_elapsed_ = 0;
   stand_in_ = 0;

@@ -32,7 +32,9 @@ class Core {
 
   void tick();
   StepResult step(Message& m);
-  void hup() { campaign_if_allowed(config_.pre_vote ? Campaign::kPreVote : Campaign::kVote); }
+  void hup() {
+    campaign_if_allowed(config_.pre_vote || leader_down_ ? Campaign::kPreVote : Campaign::kVote);
+  }
   StepResult propose(std::span<Entry> entries);
   void read(ReadRequest request);
   void forget_leader();
@@ -43,6 +45,7 @@ class Core {
   /// A transfer to `id`, asked for here.
   void transfer_leader(NodeId id);
   void report_unreachable(NodeId id);
+  void report_down(NodeId peer);
   void report_snapshot(NodeId id, bool delivered);
   void applied_to(Index index, std::uint64_t encoded_bytes, std::uint64_t payload_bytes);
   void snapshot_applied(Index index);
@@ -120,6 +123,14 @@ class Core {
   void check_silence();
   NodeId heir() const;
 
+  // crashed_leader.cc
+  CrashPoll* crash_poll();
+  void tick_crash_poll();
+  void ask_in_crash_poll(NodeId voter);
+  bool outranks_in_crash_poll(const Message& request);
+  void on_crash_poll_answer(const Message& m);
+  void decide_crash_poll();
+
   // follower.cc
   StepResult on_message_as_follower(Follower& follower, Message& m);
   void on_append(Message& m);
@@ -173,7 +184,8 @@ class Core {
   RoleData role_;
   StepDownReason stepped_down_ = StepDownReason::kNever;
   bool campaigns_allowed_ = true;
-  Index must_hold_;  // zero unless our log was found to miss what we acknowledged
+  bool leader_down_ = false;  // reported in this term, and the leader has not been heard since
+  Index must_hold_;           // zero unless our log was found to miss what we acknowledged
   std::uint64_t election_elapsed_ = 0;
   std::uint64_t randomized_timeout_ = 0;
   std::uint64_t stand_in_ = 0;    // ticks until it stands again; 0: only when timed out

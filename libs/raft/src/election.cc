@@ -5,6 +5,7 @@
 namespace truss::raft {
 
 bool Core::lease_shields() const {
+  if (leader_down_) return false;
   return config_.check_quorum && leader() != kNoNode && election_elapsed_ < config_.election_tick;
 }
 
@@ -73,7 +74,9 @@ void Core::on_vote_request(const Message& m) {
   const bool free =
       vote_ == m.from || (vote_ == kNoNode && leader() == kNoNode) || (asking && m.term > term_);
   // Who lost entries that it acknowledged may not help to elect somebody who never had them.
-  const bool granted = free && !log_too_short() && log_.is_up_to_date({m.index, m.log_term});
+  const bool outranked = asking && outranks_in_crash_poll(m);
+  const bool granted =
+      free && !outranked && !log_too_short() && log_.is_up_to_date({m.index, m.log_term});
   Message& answer = emit(asking ? MessageType::kPreVoteResp : MessageType::kVoteResp, m.from);
   answer.reject = !granted;
   // The term of the question: a pre-candidate would ignore our own, lower one.
@@ -83,6 +86,7 @@ void Core::on_vote_request(const Message& m) {
     stand_in_ = 0;
     vote_ = m.from;
   }
+  if (outranked) return ask_in_crash_poll(m.from);
   if (!granted && config_.brisk_elections) note_rival(m);
 }
 

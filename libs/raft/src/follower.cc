@@ -24,7 +24,11 @@ StepResult Core::on_message_as_follower(Follower& follower, Message& m) {
       stand_in_ = 0;
       stood_soon_ = 0;
       follower.leader = m.from;
+      follower.poll.reset();
       follow(m);
+      return {};
+    case MessageType::kPreVoteResp:
+      on_crash_poll_answer(m);
       return {};
     case MessageType::kForgetLeader:
       forget_leader();
@@ -54,6 +58,7 @@ void Core::forget_leader() {
 }
 
 void Core::follow(Message& m) {
+  leader_down_ = false;
   switch (m.type) {
     case MessageType::kApp:
       return on_append(m);

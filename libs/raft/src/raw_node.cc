@@ -117,6 +117,11 @@ void RawNode::advance() {
 
 void RawNode::report_unreachable(NodeId id) { impl_->core.report_unreachable(id); }
 
+void RawNode::report_down(NodeId id) {
+  impl_->core.report_down(id);
+  impl_->checked();
+}
+
 void RawNode::report_snapshot(NodeId id, bool delivered) {
   impl_->core.report_snapshot(id, delivered);
 }

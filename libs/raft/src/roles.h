@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <variant>
 #include <vector>
 
@@ -47,8 +48,15 @@ SharedBytes read_context(std::uint64_t position);
 /// False for a context of another shape: followers echo what they got, old leaders send others.
 bool read_position(ByteView context, std::uint64_t& position);
 
+/// The pre-votes that a follower collects after its leader was reported down.
+struct CrashPoll {
+  Tally votes;
+  std::uint64_t ticks = 0;  ///< since the report
+};
+
 struct Follower {
   NodeId leader;
+  std::optional<CrashPoll> poll = std::nullopt;  ///< ends with the leader's next message
 };
 
 struct PreCandidate {

@@ -30,7 +30,7 @@ std::string cache_key(const pb::RangeRequest& request, const net::Metadata& meta
 }
 
 Upstream::Call make_call(std::string_view path, const net::CallContext& call, SharedBytes request) {
-  return {path, std::move(request), forwarded_metadata(call), call.deadline(), false};
+  return {path, std::move(request), forwarded_metadata(call), call.deadline(), false, call};
 }
 
 /// Parses a request and drops unknown fields if a namespace is set. A member's decoder accepts more

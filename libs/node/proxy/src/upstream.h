@@ -38,6 +38,8 @@ class Upstream {
     net::Metadata metadata;
     std::optional<MonoTime> deadline;
     bool repeatable = false;  ///< the call is idempotent and may be retried
+    /// The client's call. If it is cancelled, this call is cancelled too, or is never sent.
+    std::optional<net::CallContext> client = std::nullopt;
   };
   using Done = absl::AnyInvocable<void(Result<SharedBytes>)>;
   /// Makes a unary call. Errors: the member's error, or kUnavailable if no member is reachable.

@@ -26,6 +26,10 @@ Error disk_dead() {
 }
 Error no_leader() { return make(Code::kUnavailable, "no leader"); }
 Error not_leader() { return make(Code::kFailedPrecondition, "not leader"); }
+Error abandoned(const Requester& requester, MonoTime now) {
+  if (now >= requester.deadline) return {Code::kDeadlineExceeded, "context deadline exceeded"};
+  return {Code::kCanceled, "context canceled"};
+}
 Error leader_changed() { return make(Code::kUnavailable, "leader changed"); }
 Error stopped() { return make(Code::kUnavailable, "server stopped"); }
 Error timeout() { return make(Code::kUnavailable, "request timed out"); }

@@ -27,6 +27,7 @@ struct Lease {
   std::int64_t ttl = 0;            // seconds, as granted
   std::int64_t remaining_ttl = 0;  // seconds, of the last checkpoint, 0 if none
   MonoTime expiry = kNever;
+  bool revoking = false;  // take_expired() has returned it, so it can no longer be renewed
   std::set<std::string, std::less<>> keys;
   std::vector<Task> gone;  // waiting for its revoke
 
@@ -43,10 +44,11 @@ struct Lessor::Impl {
     const auto it = leases.find(id);
     return it == leases.end() ? nullptr : &it->second;
   }
-  bool expired(const Lease& lease) const { return primary && lease.expiry <= clock.now(); }
   void start(LeaseId id, Lease& lease, MonoTime from);
   void schedule_checkpoint(LeaseId id, const Lease& lease);
   void spread(Duration extend);
+  std::optional<LeaseId> next_expired(MonoTime cutoff);
+  void postpone(Lease& lease, Duration time);
   void persist(LeaseId id, const Lease& lease);
   std::vector<Task> forget(LeaseId id);
   std::vector<Task> clear();
@@ -71,6 +73,7 @@ Lessor::Lessor(mvcc::Backend& backend, Clock& clock, LessorOptions options)
 Lessor::~Lessor() = default;
 
 void Lessor::Impl::start(LeaseId id, Lease& lease, MonoTime from) {
+  lease.revoking = false;
   lease.expiry = from + std::min(seconds(lease.full()), kLatest - from);
   expiries.set_at_latest(id, lease.expiry);
 }
@@ -181,7 +184,7 @@ Result<Renewal> Lessor::renew(LeaseId id) {
   if (!impl_->primary) return Unexpected(mvcc::errors::not_primary_lessor());
   Lease* lease = impl_->find(id);
   if (!lease) return Unexpected(mvcc::errors::lease_not_found());
-  if (impl_->expired(*lease))
+  if (lease->revoking)
     return fail(Code::kAborted, "the lease has expired and is about to be revoked");
   Renewal renewal{lease->ttl, lease->remaining_ttl > 0};
   lease->remaining_ttl = 0;
@@ -195,17 +198,37 @@ std::optional<std::int64_t> Lessor::renew_simply(LeaseId id) {
   const std::unique_lock lock(impl_->mutex, std::try_to_lock);
   Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
   const MonoTime now = impl_->clock.now();
-  if (!lease || lease->remaining_ttl > 0 || lease->expiry <= now) return std::nullopt;
+  if (!lease || lease->remaining_ttl > 0 || lease->revoking) return std::nullopt;
   impl_->start(id, *lease, now);
   ++impl_->counters.renewed;
   return lease->ttl;
+}
+
+void Lessor::note_renewal(LeaseId id) {
+  const std::unique_lock lock(impl_->mutex, std::try_to_lock);
+  Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
+  if (lease && !lease->revoking) impl_->postpone(*lease, Duration::max());
+}
+
+/// Delays the expiry by up to `time`, but not beyond what a renewal would give.
+void Lessor::Impl::postpone(Lease& lease, Duration time) {
+  const MonoTime now = clock.now();
+  const MonoTime renewed = now + std::min(seconds(lease.ttl), kLatest - now);
+  if (lease.expiry < renewed) lease.expiry += std::min(time, renewed - lease.expiry);
+}
+
+void Lessor::credit(Duration time) {
+  std::lock_guard lock(impl_->mutex);
+  for (auto& [id, lease] : impl_->leases) {
+    if (!lease.revoking) impl_->postpone(lease, time);
+  }
 }
 
 void Lessor::when_gone(LeaseId id, Task task) {
   {
     std::lock_guard lock(impl_->mutex);
     Lease* lease = impl_->find(id);
-    if (lease && impl_->expired(*lease)) {
+    if (lease && lease->revoking) {
       lease->gone.push_back(std::move(task));
       return;
     }
@@ -263,6 +286,7 @@ void Lessor::demote() {
     impl_->checkpoints.clear();
     for (auto& [id, lease] : impl_->leases) {
       lease.expiry = kNever;
+      lease.revoking = false;
       std::move(lease.gone.begin(), lease.gone.end(), std::back_inserter(gone));
       lease.gone.clear();
     }
@@ -275,16 +299,31 @@ bool Lessor::is_primary() const {
   return impl_->primary;
 }
 
-std::vector<LeaseId> Lessor::take_expired(std::size_t limit) {
+bool Lessor::has_expired(MonoTime cutoff) {
+  std::lock_guard lock(impl_->mutex);
+  return impl_->next_expired(cutoff).has_value();
+}
+
+/// Renewals do not reorder the queue, so leases that turn out to have time left are moved here.
+std::optional<LeaseId> Lessor::Impl::next_expired(MonoTime cutoff) {
+  while (const auto id = expiries.due(cutoff)) {
+    const MonoTime expiry = leases.at(*id).expiry;
+    if (expiry <= cutoff) return id;
+    expiries.set(*id, expiry);
+  }
+  return std::nullopt;
+}
+
+std::vector<LeaseId> Lessor::take_expired(std::size_t limit, MonoTime cutoff) {
   std::vector<LeaseId> out;
   std::lock_guard lock(impl_->mutex);
   const MonoTime now = impl_->clock.now();
   while (out.size() < limit) {
-    const auto id = impl_->expiries.due(now);
+    const auto id = impl_->next_expired(std::min(cutoff, now));
     if (!id) break;
-    const MonoTime expiry = impl_->leases.at(*id).expiry;
-    impl_->expiries.set(*id, expiry > now ? expiry : now + impl_->options.expired_retry);
-    if (expiry <= now) out.push_back(*id);
+    impl_->leases.at(*id).revoking = true;
+    impl_->expiries.set(*id, now + impl_->options.expired_retry);
+    out.push_back(*id);
   }
   return out;
 }
@@ -312,9 +351,10 @@ Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
   LeaseInfo info;
   info.id = id;
   info.granted_ttl = lease->ttl;
-  info.expired = impl_->expired(*lease);
+  info.expired = lease->revoking;
   info.remaining_ttl = lease->expiry == kNever ? floor_seconds(Duration::max())
                                                : floor_seconds(lease->expiry - impl_->clock.now());
+  if (!lease->revoking) info.remaining_ttl = std::max<std::int64_t>(info.remaining_ttl, 0);
   if (with_keys) info.keys.assign(lease->keys.begin(), lease->keys.end());
   return info;
 }

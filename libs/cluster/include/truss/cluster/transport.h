@@ -57,6 +57,10 @@ class TransportSink {
   }
   /// Sending to the peer failed lately.
   virtual void report_unreachable(raft::NodeId peer) = 0;
+  /// The peer's process appears to have ended: all streams to and from it are closed, and a new
+  /// connection failed without a timeout. A firewall can cause the same symptoms. The report is
+  /// repeated while they last.
+  virtual void report_down(raft::NodeId peer) { static_cast<void>(peer); }
   /// A snapshot given to send_snapshot() has arrived (the peer answered 204), or not: refused,
   /// broken off, timed out, dropped. Exactly once each; raft hears of an unreachable peer by it
   /// too.

@@ -32,6 +32,7 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   out.common_name = info.common_name;
   out.require_leader = info.require_leader;
   out.from_gateway = info.from_gateway;
+  out.requester = info.requester;
   const Result<> status =
       by ? permit(context, need_of(context, needs), *by) : Result<>(Unexpected(by.error()));
   if (by) out.by = *std::move(by);

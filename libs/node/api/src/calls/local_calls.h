@@ -20,6 +20,9 @@ class LocalCalls {
   LocalCalls(const Context& context, const MethodTable& methods, CallInfo info)
       : context_(context), methods_(methods), info_(std::move(info)) {}
 
+  /// Makes the following calls take effect even if the client has left.
+  void outlive_client() { info_.requester = {}; }
+
   /// Calls `then(Result<Response>)` once.
   template <class Response, class Request, class Then>
   void call(std::string_view path, const Request& request, Then then) const {
@@ -34,7 +37,7 @@ class LocalCalls {
 
   const Context& context_;
   const MethodTable& methods_;
-  const CallInfo info_;
+  CallInfo info_;
 };
 
 }  // namespace truss::api

@@ -8,9 +8,10 @@
 
 namespace truss::api {
 
-void Login::begin(Context& context, std::string user, std::string password, Done done) {
-  const auto login =
-      std::make_shared<Login>(context, std::move(user), std::move(password), std::move(done));
+void Login::begin(Context& context, const server::Requester& requester, std::string user,
+                  std::string password, Done done) {
+  const auto login = std::make_shared<Login>(context, requester, std::move(user),
+                                             std::move(password), std::move(done));
   context.server.kv().linearizable_read_notify([login](Result<> ready) {
     if (!ready) return login->refuse(std::move(ready).error());
     login->check();
@@ -39,10 +40,11 @@ void Login::assign(std::uint64_t checked_revision) {
   request.set_name(user_);
   request.set_simple_token(*std::move(simple_token));
   context_.server.kv().propose(
-      server::Op::kAuthenticate, serialize(request).view(),
+      server::Op::kAuthenticate, serialize(request).view(), {},
       [self = shared_from_this(), checked_revision](Result<server::ApplyResponse> assigned) {
         self->answer(checked_revision, std::move(assigned));
-      });
+      },
+      requester_);
 }
 
 void Login::answer(std::uint64_t checked_revision, Result<server::ApplyResponse> assigned) {

@@ -13,10 +13,13 @@ namespace truss::api {
 /// again.
 class Login : public std::enable_shared_from_this<Login> {
  public:
-  static void begin(Context& context, std::string user, std::string password, Done done);
+  static void begin(Context& context, const server::Requester& requester, std::string user,
+                    std::string password, Done done);
 
-  Login(Context& context, std::string user, std::string password, Done done)
+  Login(Context& context, server::Requester requester, std::string user, std::string password,
+        Done done)
       : context_(context),
+        requester_(std::move(requester)),
         user_(std::move(user)),
         password_(std::move(password)),
         done_(std::move(done)) {}
@@ -28,6 +31,7 @@ class Login : public std::enable_shared_from_this<Login> {
   void refuse(Error error);
 
   Context& context_;
+  const server::Requester requester_;
   const std::string user_;
   const std::string password_;
   Done done_;

@@ -20,6 +20,7 @@
 #include "truss/common/duration_counts.h"
 #include "truss/common/error.h"
 #include "truss/net/call.h"
+#include "truss/server/requester.h"
 
 namespace truss::api {
 
@@ -35,6 +36,7 @@ struct CallInfo {
   auth::AuthInfo by = {};  ///< who it is, as far as that is known
   /// Why he may not; code kOk: he may. Only methods with RpcNeeds::service_tells see others.
   Error refusal = {Code::kOk, ""};
+  server::Requester requester = {};  ///< tells the server when the client has left
 };
 
 /// The refusal, where a method looks at the request itself first.

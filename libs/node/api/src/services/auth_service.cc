@@ -48,9 +48,9 @@ void AuthService::add(MethodTable& table, Rpc rpc, Op op) {
 
 void AuthService::register_methods(MethodTable& table) {
   table.add_unary("/etcdserverpb.Auth/Authenticate",
-                  [this](const CallInfo&, SharedBytes request, Done done) {
+                  [this](const CallInfo& info, SharedBytes request, Done done) {
                     auto r = parse<pb::AuthenticateRequest>(request.view());
-                    Login::begin(context_, std::move(*r.mutable_name()),
+                    Login::begin(context_, info.requester, std::move(*r.mutable_name()),
                                  std::move(*r.mutable_password()), std::move(done));
                   });
   add<pb::AuthEnableResponse>(table, "/etcdserverpb.Auth/AuthEnable", Op::kAuthEnable);
@@ -104,7 +104,8 @@ void AuthService::propose(Op op, const CallInfo& info, ByteView request, Fill fi
         fill_header(*response.mutable_header(), context_.header(applied->revision));
         fill(response, std::get<AuthResult>(applied->result));
         done(serialize(response));
-      });
+      },
+      info.requester);
 }
 
 // --- Validation before a request is proposed ---------------------------------------------------

@@ -78,13 +78,14 @@ void ClusterService::add(const CallInfo& info, SharedBytes request, Done done) {
         fill(*response.mutable_member(), result.changed);
         for (const auto& member : result.members) fill(*response.add_members(), member);
         done(serialize(response));
-      });
+      },
+      info.requester);
 }
 
-void ClusterService::remove(const CallInfo& /*info*/, SharedBytes request, Done done) {
+void ClusterService::remove(const CallInfo& info, SharedBytes request, Done done) {
   const auto r = parse<pb::MemberRemoveRequest>(request.view());
-  context_.server.cluster().remove(raft::NodeId{r.id()},
-                                   answer_list<pb::MemberRemoveResponse>(std::move(done)));
+  context_.server.cluster().remove(
+      raft::NodeId{r.id()}, answer_list<pb::MemberRemoveResponse>(std::move(done)), info.requester);
 }
 
 void ClusterService::update(const CallInfo& info, SharedBytes request, Done done) {
@@ -103,7 +104,8 @@ void ClusterService::update(const CallInfo& info, SharedBytes request, Done done
   // Unlike those of a new member, etcd keeps them in the order and spelling given.
   std::vector<std::string> given(r.peerurls().begin(), r.peerurls().end());
   context_.server.cluster().update(raft::NodeId{r.id()}, std::move(given),
-                                   answer_list<pb::MemberUpdateResponse>(std::move(done)));
+                                   answer_list<pb::MemberUpdateResponse>(std::move(done)),
+                                   info.requester);
 }
 
 void ClusterService::list(const CallInfo& /*info*/, SharedBytes request, Done done) {
@@ -118,10 +120,11 @@ void ClusterService::list(const CallInfo& /*info*/, SharedBytes request, Done do
       });
 }
 
-void ClusterService::promote(const CallInfo& /*info*/, SharedBytes request, Done done) {
+void ClusterService::promote(const CallInfo& info, SharedBytes request, Done done) {
   const auto r = parse<pb::MemberPromoteRequest>(request.view());
   context_.server.cluster().promote(raft::NodeId{r.id()},
-                                    answer_list<pb::MemberPromoteResponse>(std::move(done)));
+                                    answer_list<pb::MemberPromoteResponse>(std::move(done)),
+                                    info.requester);
 }
 
 }  // namespace truss::api

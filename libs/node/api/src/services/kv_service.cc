@@ -141,13 +141,14 @@ void KvService::read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& r
   done(encode_range(header, *result));
 }
 
-void KvService::propose(server::Op op, SharedBytes body, const auth::AuthInfo& by, Done done) {
+void KvService::propose(server::Op op, SharedBytes body, const CallInfo& info, Done done) {
   context_.server.kv().propose(
-      op, body.view(), by,
+      op, body.view(), info.by,
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
         done(encode_applied(context_, *applied));
-      });
+      },
+      info.requester);
 }
 
 void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
@@ -156,7 +157,7 @@ void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   if (auto status = mvcc::check_put(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
   if (auto status = check_memory(context_, "request", request.size()); failed(status, done)) return;
-  propose(server::Op::kPut, std::move(request), info.by, std::move(done));
+  propose(server::Op::kPut, std::move(request), info, std::move(done));
 }
 
 void KvService::delete_range(const CallInfo& info, SharedBytes request, Done done) {
@@ -164,7 +165,7 @@ void KvService::delete_range(const CallInfo& info, SharedBytes request, Done don
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_delete_range(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  propose(server::Op::kDeleteRange, std::move(request), info.by, std::move(done));
+  propose(server::Op::kDeleteRange, std::move(request), info, std::move(done));
 }
 
 void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
@@ -198,32 +199,34 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
                           Done done) {
   if (info.by.revision <= context_.server.auth_store().revision() &&
       permissions().check(info.by, txn)) {
-    return propose_txn(info.by, std::move(request), std::move(txn), std::move(done));
+    return propose_txn(info, std::move(request), std::move(txn), std::move(done));
   }
   // This member may not have applied the latest grant yet.
   when_readable({.serializable = false, .takes_long = false}, info, std::move(done),
-                [this, request = std::move(request), txn = std::move(txn)](const auth::AuthInfo& by,
-                                                                           Done& answer) {
+                [this, request = std::move(request), txn = std::move(txn), known = info](
+                    const auth::AuthInfo& by, Done& answer) mutable {
                   if (auto status = permissions().check(by, txn); failed(status, answer)) return;
-                  propose_txn(by, request, txn, std::move(answer));
+                  known.by = by;
+                  propose_txn(known, request, txn, std::move(answer));
                 });
 }
 
 /// A revision that is valid now may be compacted before the entry is applied. A range that
 /// specifies a revision is therefore proposed inside a nested transaction, which members of every
 /// release check.
-void KvService::propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc::TxnRequest txn,
+void KvService::propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
                             Done done) {
   if (!has_dated_range(txn))
-    return propose(server::Op::kTxn, std::move(request), by, std::move(done));
+    return propose(server::Op::kTxn, std::move(request), info, std::move(done));
   context_.server.kv().propose(
-      server::Op::kTxn, nest_dated_ranges(request.view()).view(), by,
+      server::Op::kTxn, nest_dated_ranges(request.view()).view(), info.by,
       [this, request, txn = std::move(txn),
        done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
         unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
         done(encode_applied(context_, *applied));
-      });
+      },
+      info.requester);
 }
 
 void KvService::read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done) {
@@ -241,7 +244,7 @@ void KvService::read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, 
 }
 
 void KvService::compact(const CallInfo& info, SharedBytes request, Done done) {
-  propose(server::Op::kCompaction, std::move(request), info.by, std::move(done));
+  propose(server::Op::kCompaction, std::move(request), info, std::move(done));
 }
 
 }  // namespace truss::api

@@ -33,8 +33,8 @@ class KvService {
   void read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done);
   /// `txn` is decoded from `request`.
   void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
-  void propose_txn(const auth::AuthInfo& by, SharedBytes request, mvcc::TxnRequest txn, Done done);
-  void propose(server::Op op, SharedBytes body, const auth::AuthInfo& by, Done done);
+  void propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
+  void propose(server::Op op, SharedBytes body, const CallInfo& info, Done done);
   /// Requests to this member are authorized by the rules of the latest etcd release, even while
   /// raft entries must be authorized by the rules of an older one.
   server::Permissions permissions() const {

@@ -166,7 +166,8 @@ void LeaseService::grant(const CallInfo& info, ByteView request, Done done) {
         if (!applied) return done(Unexpected(std::move(applied).error()));
         const auto& granted = std::get<server::LeaseGrantResult>(applied->result);
         done(encode_id_ttl(context_.header(applied->revision), granted.id, granted.ttl_seconds));
-      });
+      },
+      info.requester);
 }
 
 void LeaseService::revoke(const CallInfo& info, ByteView request, Done done) {
@@ -175,7 +176,8 @@ void LeaseService::revoke(const CallInfo& info, ByteView request, Done done) {
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));
         done(encode_header_only(context_.header(applied->revision)));
-      });
+      },
+      info.requester);
 }
 
 void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done done) {

@@ -51,8 +51,8 @@ void MaintenanceService::register_methods(MethodTable& table) {
                   });
   if (context_.level() >= server::CompatLevel::k35) {
     table.add_unary("/etcdserverpb.Maintenance/Downgrade",
-                    [this](const CallInfo&, SharedBytes request, Done done) {
-                      downgrade(std::move(request), std::move(done));
+                    [this](const CallInfo& info, SharedBytes request, Done done) {
+                      downgrade(info, std::move(request), std::move(done));
                     });
   }
   table.add_stream("/etcdserverpb.Maintenance/Snapshot",
@@ -106,7 +106,8 @@ void MaintenanceService::alarm(const CallInfo& info, SharedBytes request, Done d
       [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (!applied) return done(Unexpected(std::move(applied).error()));
         done(encode_alarms(context_, *applied));
-      });
+      },
+      info.requester);
 }
 
 void MaintenanceService::defragment(Done done) {
@@ -146,7 +147,7 @@ void MaintenanceService::hash_kv(SharedBytes request, Done done) {
       });
 }
 
-void MaintenanceService::downgrade(SharedBytes request, Done done) {
+void MaintenanceService::downgrade(const CallInfo& info, SharedBytes request, Done done) {
   const auto r = parse<pb::DowngradeRequest>(request.view());
   if (!pb::DowngradeRequest::DowngradeAction_IsValid(r.action())) {
     return done(fail(Code::kUnknown, "etcdserver: unknown method"));
@@ -160,7 +161,8 @@ void MaintenanceService::downgrade(SharedBytes request, Done done) {
                     context_.header(context_.server.store().current_revision()));
         response.set_version(*version);
         done(serialize(response));
-      });
+      },
+      info.requester);
 }
 
 void MaintenanceService::move_leader(SharedBytes request, Done done) {

@@ -20,7 +20,7 @@ class MaintenanceService {
   void hash(Done done);
   void hash_kv(SharedBytes request, Done done);
   void move_leader(SharedBytes request, Done done);
-  void downgrade(SharedBytes request, Done done);
+  void downgrade(const CallInfo& info, SharedBytes request, Done done);
 
   Context& context_;
   std::function<void(bool)> defragment_runs_ = [](bool) {};

@@ -23,6 +23,7 @@ void WaitingCall::on_done(const Error& /*why*/) {
   context_.watches.post([self = shared_from_this()] {
     if (std::exchange(self->over_, true)) return;
     if (self->watch_ != nullptr) self->watch_->stop();
+    self->calls_.outlive_client();
     self->withdraw();
   });
 }
@@ -35,6 +36,7 @@ void WaitingCall::answer(const google::protobuf::Message& response) {
 
 void WaitingCall::refuse(Error error) {
   if (std::exchange(over_, true)) return;
+  calls_.outlive_client();
   withdraw();
   port_->finish(std::move(error));
 }

@@ -71,7 +71,7 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
              std::int64_t from);
 
   const Context& context_;
-  const LocalCalls calls_;
+  LocalCalls calls_;
   const std::shared_ptr<StreamPort> port_;
   std::shared_ptr<KeyWatch> watch_;
   bool begun_ = false;

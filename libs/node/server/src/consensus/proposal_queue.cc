@@ -4,14 +4,26 @@
 #include <iterator>
 #include <utility>
 
+#include "truss/server/errors.h"
+
 namespace truss::server {
 
 void ProposalQueue::add(std::vector<Proposal> fresh) {
+  // A request is registered before it arrives here, so mark_stranded() may have recorded it.
+  for (const Proposal& p : fresh) stranded_.erase(p.id);
   std::move(fresh.begin(), fresh.end(), std::back_inserter(fresh_));
 }
 
+void ProposalQueue::add(raft::ConfChange change, Requester requester) {
+  stranded_.erase(change.id);
+  changes_.push_back({std::move(change), std::move(requester)});
+}
+
 void ProposalQueue::park() {
-  while (!parked_.empty() && !waiters_.waiting(parked_.front().id)) parked_.pop_front();
+  for (; !parked_.empty(); parked_.pop_front()) {
+    const Proposal& oldest = parked_.front();
+    if (waiters_.waiting(oldest.id) && !fail_if_abandoned(oldest.id, oldest.requester)) break;
+  }
   std::move(fresh_.begin(), fresh_.end(), std::back_inserter(parked_));
   fresh_.clear();
 }
@@ -22,6 +34,9 @@ void ProposalQueue::propose(raft::RawNode& node) {
     fresh_.insert(fresh_.begin(), parked_.begin(), parked_.end());
     parked_.clear();
   }
+  std::erase_if(fresh_, [&](const Proposal& p) {
+    return fail_if_abandoned(p.id, p.requester) || fail_if_deposed(p, node);
+  });
   if (fresh_.empty()) return;
   std::vector<SharedBytes> batch;
   batch.reserve(fresh_.size());
@@ -34,11 +49,46 @@ void ProposalQueue::propose(raft::RawNode& node) {
 }
 
 void ProposalQueue::propose_changes(raft::RawNode& node) {
-  for (raft::ConfChange& change : std::exchange(changes_, {})) {
-    if (!waiters_.waiting(change.id)) continue;
+  for (auto& [change, requester] : std::exchange(changes_, {})) {
+    if (!waiters_.waiting(change.id) || fail_if_abandoned(change.id, requester)) continue;
     const auto taken = node.propose_conf_change(change);
-    if (!taken && !fail_if_permanent(change.id, taken.error())) add(std::move(change));
+    if (taken || fail_if_permanent(change.id, taken.error())) continue;
+    add(std::move(change), std::move(requester));
   }
+}
+
+void ProposalQueue::mark_stranded() {
+  const std::vector<std::uint64_t> ids = waiters_.unapplied();
+  stranded_ = {ids.begin(), ids.end()};
+  for (const Proposal& p : fresh_) stranded_.erase(p.id);
+  for (const Proposal& p : parked_) stranded_.erase(p.id);
+  for (const Change& c : changes_) stranded_.erase(c.change.id);
+}
+
+std::size_t ProposalQueue::fail_stranded() {
+  const std::set<std::uint64_t> stranded = std::exchange(stranded_, {});
+  std::size_t failed = 0;
+  for (const std::uint64_t id : waiters_.unapplied()) {
+    if (!stranded.contains(id)) continue;
+    if (waiters_.answer(id, Unexpected(errors::timeout_leader_fail()))) ++failed;
+  }
+  return failed;
+}
+
+bool ProposalQueue::fail_if_abandoned(std::uint64_t id, const Requester& requester) {
+  const MonoTime now = requester.deadline == MonoTime::max() ? MonoTime{} : clock_.now();
+  if (!requester.has_left(now)) return false;
+  waiters_.answer(id, Unexpected(errors::abandoned(requester, now)));
+  return true;
+}
+
+bool ProposalQueue::fail_if_deposed(const Proposal& proposal, const raft::RawNode& node) {
+  const raft::Term term = proposal.requester.leader_term;
+  if (term == raft::Term{}) return false;
+  const raft::BasicStatus status = node.basic_status();
+  if (status.soft_state.role == raft::Role::kLeader && status.hard_state.term == term) return false;
+  waiters_.answer(proposal.id, Unexpected(errors::leader_changed()));
+  return true;
 }
 
 bool ProposalQueue::fail_if_permanent(std::uint64_t id, raft::Refusal refusal) {

@@ -29,21 +29,21 @@ RaftLoop::Hurry RaftLoop::hurry_of_proposal() const {
   return quiet_.load(std::memory_order_relaxed) ? Hurry::kYes : Hurry::kNo;
 }
 
-bool RaftLoop::propose(std::uint64_t id, SharedBytes data) {
+bool RaftLoop::propose(ProposalQueue::Proposal proposal) {
   bool taken = true;
   const auto add = [&](Inbox& in) {
-    taken = queued_bytes_ + data.size() <= kMaxQueuedBytes;
+    taken = queued_bytes_ + proposal.data.size() <= kMaxQueuedBytes;
     if (!taken) return;
-    queued_bytes_ += data.size();
-    in.proposals.push_back({id, std::move(data)});
+    queued_bytes_ += proposal.data.size();
+    in.proposals.push_back(std::move(proposal));
   };
   (void)put(add, hurry_of_proposal());
   return taken;
 }
 
-void RaftLoop::propose(raft::ConfChange change) {
-  run([this, change = std::move(change)]() mutable {
-    proposals_.add(std::move(change));
+void RaftLoop::propose(raft::ConfChange change, Requester requester) {
+  run([this, change = std::move(change), requester = std::move(requester)]() mutable {
+    proposals_.add(std::move(change), std::move(requester));
     propose_changes();
   });
 }

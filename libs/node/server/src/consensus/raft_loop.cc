@@ -8,8 +8,6 @@
 namespace truss::server {
 namespace {
 
-constexpr std::size_t kMostForwarded = 1024;
-
 bool brings_entries(const raft::Message& message) {
   return !message.entries.empty() &&
          (message.type == raft::MessageType::kApp || message.type == raft::MessageType::kProp);
@@ -113,7 +111,7 @@ void RaftLoop::tick() {
   reads_.tick(*node_, now);
   check_transfers();
   propose_entries();
-  step_forwarded();
+  tick_failover(now);
   compact_log();
   pump();
   if (explainer_.due(now)) explainer_.look(node_->status(), now);
@@ -129,7 +127,8 @@ void RaftLoop::note_tick(MonoTime now) {
   if (now - before > ThisMember::kTicksOfGap * tick_) {
     status_.awake_since.store(count, std::memory_order_relaxed);
   }
-  status_.ticked_at.store(count, std::memory_order_relaxed);
+  status_.stalls.note_tick(before, now, tick_, election_timeout_);
+  status_.ticked_at.store(count, std::memory_order_release);
 }
 
 void RaftLoop::note_lost(std::uint64_t messages) {
@@ -138,16 +137,10 @@ void RaftLoop::note_lost(std::uint64_t messages) {
                {{"messages", messages}});
 }
 
-/// Raft drops proposals during a transfer of leadership, so forwarded ones are kept until it is
-/// over.
 void RaftLoop::step(raft::Message message) {
   if (LostDataGuard::examines(message) && lost_data_.intercepts(message, position())) return;
   if (status_.appends_paused.load(std::memory_order_relaxed) && brings_entries(message)) return;
-  if (message.type == raft::MessageType::kProp && soft_.role == raft::Role::kLeader &&
-      forwarded_.size() < kMostForwarded &&
-      node_->basic_status().leader_transferee != raft::kNoNode) {
-    return forwarded_.push_back(std::move(message));
-  }
+  if (message.type == raft::MessageType::kProp && withholds_proposal(message)) return;
   const auto taken = node_->step(std::move(message));
   if (taken) return;
   logger_.debug("rejected a raft message",
@@ -179,11 +172,6 @@ void RaftLoop::propose_changes() {
   if (!proposals_.has_changes() || soft_.leader == raft::kNoNode) return;
   const auto term = storage_->term(applied_);
   if (term && term->value() == status_.term) proposals_.propose_changes(*node_);
-}
-
-void RaftLoop::step_forwarded() {
-  if (soft_.leader == raft::kNoNode) return;
-  for (raft::Message& message : std::exchange(forwarded_, {})) step(std::move(message));
 }
 
 void RaftLoop::pump() {
@@ -234,6 +222,7 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
         appends.push_back(std::move(job));
       }
     } else if (m.to == raft::kLocalApplyThread) {
+      status_.revocations.committed(m.entries, applied_);
       machine_->apply({std::move(m.entries), std::move(m.responses)});
     } else if (m.type == raft::MessageType::kSnap) {
       divert_snapshot(std::move(m));
@@ -294,8 +283,7 @@ void RaftLoop::note_soft_state(const raft::SoftState& state) {
     status_.leader_changes.fetch_add(1, std::memory_order_relaxed);
     logger_.info("elected leader",
                  {{"leader", id_text(state.leader)}, {"term", status_.term.load()}});
-    reads_.leader_changed();
-    run([this] { step_forwarded(); });  // that turn also proposes what is parked
+    note_new_leader();
   }
   if (!leads) lessor_.demote();
   check_transfers();

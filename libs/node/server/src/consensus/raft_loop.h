@@ -10,6 +10,7 @@
 
 #include "consensus/disk_watch.h"
 #include "consensus/explainer.h"
+#include "consensus/forwarded_proposals.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
 #include "consensus/proposal_queue.h"
@@ -77,11 +78,13 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void shut();
 
   /// Queues an entry's bytes. False, and nothing queued, if the mailbox is full. Thread: any.
-  bool propose(std::uint64_t id, SharedBytes data);
+  bool propose(ProposalQueue::Proposal proposal);
   /// Queues a membership change, its id in it. Thread: any.
-  void propose(raft::ConfChange change);
+  void propose(raft::ConfChange change, Requester requester);
   /// Thread: any.
   void read(ReadIndexRounds::Callback done);
+  /// Like read(), but does not wait for the apply loop. Thread: any.
+  void confirm_leader(ReadIndexRounds::Callback done);
   /// Entries up to `index` have been applied. Thread: any.
   void applied(raft::Index index, std::vector<raft::Message> responses);
   /// A conf change entry was applied; node id 0 if it was refused. In log order, before the
@@ -105,6 +108,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void receive(raft::Message message) override;
   void receive_all(std::vector<raft::Message> messages) override;
   void report_unreachable(raft::NodeId peer) override;
+  void report_down(raft::NodeId peer) override;
   void report_snapshot(raft::NodeId peer, bool delivered) override;
   void removed() override;
   void appended(std::vector<WalThread::Job> jobs) override;
@@ -148,7 +152,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   bool reaches_leader() const;
   void propose_entries();
   void propose_changes();
-  void step_forwarded();
   void pump();
   void handle(raft::Ready& ready);
   void dispatch(raft::MessageList& messages);
@@ -171,6 +174,12 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void check_disk(MonoTime now);
   void note_disk(bool dead, MonoTime now);
   void give_up_lead(MonoTime now);
+
+  // raft_failover.cc
+  void note_new_leader();
+  void tick_failover(MonoTime now);
+  bool withholds_proposal(raft::Message& message);
+  void step_forwarded();
 
   // raft_snapshots.cc
   void divert_snapshot(raft::Message message);
@@ -204,7 +213,10 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index applied_;        // as the apply thread reported
   raft::Index first_own_;      // first entry of the term that this member leads
   bool heard_leader_ = false;  // in this turn
-  std::vector<raft::Message> forwarded_;  // proposals of others, while this leader hands over
+  ForwardedProposals forwarded_{tick_ * election_ticks_};
+  raft::Term leader_term_;   // the last term in which a leader was known
+  MonoTime leader_down_at_;  // the last report that the leader is down
+  MonoTime stranded_until_;  // proposals that were sent to earlier leaders fail after this time
   std::vector<Transfer> transfers_;
   MonoTime next_tick_;
 

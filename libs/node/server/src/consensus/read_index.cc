@@ -16,10 +16,15 @@ void ReadIndexRounds::add(std::vector<Callback> callbacks, MonoTime now) {
   for (Callback& done : callbacks) queued_.push_back({now, std::move(done)});
 }
 
+void ReadIndexRounds::add_confirmation(Callback done, MonoTime now) {
+  queued_.push_back({now, std::move(done), false});
+}
+
 void ReadIndexRounds::ask(raft::RawNode& node, MonoTime now, bool may_ask) {
   if (asking_ || queued_.empty() || !may_ask) return;
   asked_ = std::exchange(queued_, {});
   asking_ = true;
+  begun_ = now;
   contexts_.clear();
   send(node, now);
 }
@@ -34,7 +39,13 @@ void ReadIndexRounds::answered(const raft::ReadState& state) {
   const bool ours = std::find(contexts_.begin(), contexts_.end(), state.context) != contexts_.end();
   if (!asking_ || !ours) return;
   asking_ = false;
-  parked_.emplace(state.index, std::exchange(asked_, {}));
+  status_.leader_confirmed_at = begun_.time_since_epoch().count();
+  Reads reads = std::exchange(asked_, {});
+  for (Read& read : reads) {
+    if (!read.waits_for_apply) read.done({});
+  }
+  std::erase_if(reads, [](const Read& read) { return !read.waits_for_apply; });
+  if (!reads.empty()) parked_.emplace(state.index, std::move(reads));
   applied(status_.applied_index());
 }
 
@@ -72,7 +83,8 @@ void ReadIndexRounds::expire(Reads& reads, MonoTime now) {
 void ReadIndexRounds::leader_changed() {
   if (!asking_) return;
   asking_ = false;
-  fail_all(std::exchange(asked_, {}), errors::leader_changed());
+  std::move(queued_.begin(), queued_.end(), std::back_inserter(asked_));
+  queued_ = std::exchange(asked_, {});
 }
 
 void ReadIndexRounds::stop() {

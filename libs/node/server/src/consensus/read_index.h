@@ -24,6 +24,8 @@ class ReadIndexRounds {
       : self_(self), next_context_(first_context), timeout_(timeout), status_(status) {}
 
   void add(std::vector<Callback> callbacks, MonoTime now);
+  /// Adds a caller that needs only the quorum's answer, and does not wait for the apply loop.
+  void add_confirmation(Callback done, MonoTime now);
   /// Starts a round if reads wait and none is under way; `may_ask` is false while this leader has
   /// not committed an entry of its term yet.
   void ask(raft::RawNode& node, MonoTime now, bool may_ask);
@@ -32,7 +34,7 @@ class ReadIndexRounds {
   void applied(raft::Index index);
   /// Asks again after 500 ms, gives up each read after the timeout.
   void tick(raft::RawNode& node, MonoTime now);
-  /// A new leader: what is being asked fails with leader_changed.
+  /// Moves the reads of the round in progress to the next round, which asks the new leader.
   void leader_changed();
   /// Fails all.
   void stop();
@@ -41,6 +43,7 @@ class ReadIndexRounds {
   struct Read {
     MonoTime since;
     Callback done;
+    bool waits_for_apply = true;
   };
   using Reads = std::vector<Read>;  ///< the oldest first
 
@@ -57,6 +60,7 @@ class ReadIndexRounds {
   Reads asked_;   // in the round under way
   bool asking_ = false;
   std::vector<SharedBytes> contexts_;  // of the round under way: any answer will do
+  MonoTime begun_;
   MonoTime sent_;
   std::multimap<raft::Index, Reads> parked_;  // by the index they wait for
 };

@@ -29,6 +29,10 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
     /// The error to give the client for a refusal; nullopt: try again.
     std::function<std::optional<Error>(const Error&)> final_here;
     std::function<std::optional<Error>(const Error&)> final_there;
+    /// The question may be asked again while an earlier attempt is unanswered. Otherwise a leader
+    /// that has fallen silent delays it for the whole request timeout.
+    bool repeatable = false;
+    Requester requester;
   };
 
   static void begin(const ThisMember& member, Executor& executor, Question question,
@@ -49,14 +53,32 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
   static constexpr Duration kPause = std::chrono::milliseconds(50);
 
   void round() {
-    if (member_.clock().now() >= deadline_) return give_up();
+    if (over_) return;
+    const MonoTime now = member_.clock().now();
+    if (now >= deadline_) return give_up();
+    if (question_.requester.has_left(now)) {
+      return finish(Unexpected(errors::abandoned(question_.requester, now)));
+    }
+    ++round_;
+    executor_.cancel(std::exchange(watchdog_, TimerId::kNone));
     had_leader_ = true;
     if (member_.status.is_leader) return question_.here(answer_to(question_.final_here, {}));
     auto urls = leader_urls();
     for (std::string& url : urls) url = tidy_url(url);
     had_leader_ = !urls.empty();
-    if (!had_leader_) return again(member_.config.election_timeout);
+    if (!had_leader_) return again();
+    if (question_.repeatable) watch(member_.status.leader, now + member_.config.election_timeout);
     ask(std::move(urls));
+  }
+
+  /// Starts another round as soon as `leader` is replaced, or at `limit`.
+  void watch(std::uint64_t leader, MonoTime limit) {
+    const MonoTime next = member_.clock().now() + member_.config.heartbeat_interval;
+    watchdog_ = executor_.post_at(next, [self = this->shared_from_this(), leader, limit] {
+      self->watchdog_ = TimerId::kNone;
+      const bool same = self->member_.status.leader == leader;
+      same && self->member_.clock().now() < limit ? self->watch(leader, limit) : self->round();
+    });
   }
 
   /// Empty while there is no leader, or it isn't in the membership (yet).
@@ -70,7 +92,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
 
   /// Asks the first of `urls`; the others if that fails.
   void ask(std::vector<std::string> urls) {
-    if (urls.empty()) return again(kPause);
+    if (urls.empty()) return again();
     const std::string url = urls.front();
     urls.erase(urls.begin());
     question_.there(url, std::max(deadline_ - member_.clock().now(), Duration(1)),
@@ -79,26 +101,34 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
 
   Callback answer_to(const std::function<std::optional<Error>(const Error&)>& verdict,
                      std::vector<std::string> others) {
-    return [self = this->shared_from_this(), &verdict,
+    return [self = this->shared_from_this(), &verdict, round = round_,
             others = std::move(others)](Result<T> answer) mutable {
       Executor& executor = self->executor_;
-      executor.post([self = std::move(self), &verdict, others = std::move(others),
+      executor.post([self = std::move(self), &verdict, round, others = std::move(others),
                      answer = std::move(answer)]() mutable {
-        if (answer) return self->done_(std::move(answer));
+        if (answer) return self->finish(std::move(answer));
+        if (self->over_ || round != self->round_) return;
         if (auto error = verdict(answer.error())) {
-          return self->done_(Unexpected(*std::move(error)));
+          return self->finish(Unexpected(*std::move(error)));
         }
         self->ask(std::move(others));
       });
     };
   }
 
-  void again(Duration pause) {
-    const MonoTime when = std::min(member_.clock().now() + pause, deadline_);
+  void again() {
+    executor_.cancel(std::exchange(watchdog_, TimerId::kNone));
+    const MonoTime when = std::min(member_.clock().now() + kPause, deadline_);
     executor_.post_at(when, [self = this->shared_from_this()] { self->round(); });
   }
 
-  void give_up() { done_(Unexpected(had_leader_ ? errors::timeout() : errors::no_leader())); }
+  void give_up() { finish(Unexpected(had_leader_ ? errors::timeout() : errors::no_leader())); }
+
+  void finish(Result<T> answer) {
+    if (std::exchange(over_, true)) return;
+    executor_.cancel(std::exchange(watchdog_, TimerId::kNone));
+    done_(std::move(answer));
+  }
 
   const ThisMember& member_;
   Executor& executor_;
@@ -106,6 +136,9 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
   OnceCallback<T> done_;
   const MonoTime deadline_;
   bool had_leader_ = true;
+  bool over_ = false;
+  int round_ = 0;
+  TimerId watchdog_ = TimerId::kNone;
 };
 
 }  // namespace truss::server

@@ -3,6 +3,8 @@
 #include <atomic>
 #include <cstdint>
 
+#include "members/pending_revocations.h"
+#include "members/stall_record.h"
 #include "truss/common/duration_counts.h"
 #include "truss/raft/types.h"
 #include "truss/server/apply_times.h"
@@ -33,6 +35,10 @@ struct LiveStatus {
   std::atomic<std::int64_t> ticked_at{0};          ///< MonoTime ticks; 0: never
   /// Since when ticks have come without a gap; MonoTime ticks.
   std::atomic<std::int64_t> awake_since{0};
+  /// The start of the last read-index round that a quorum confirmed, in MonoTime ticks; 0: never.
+  std::atomic<std::int64_t> leader_confirmed_at{0};
+  StallRecord stalls;
+  PendingRevocations revocations;
 
   std::atomic<std::uint64_t> leader_changes{0};
   std::atomic<std::uint64_t> proposals_applied{0};

@@ -1,5 +1,7 @@
 #include "requests/waiters.h"
 
+#include <algorithm>
+
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -37,6 +39,18 @@ bool Waiters::waiting(std::uint64_t id) const {
   const Shard& s = shard(id);
   std::lock_guard lock(s.mutex);
   return s.waiting.contains(id);
+}
+
+std::vector<std::uint64_t> Waiters::unapplied() const {
+  std::vector<std::uint64_t> ids;
+  for (const Shard& s : shards_) {
+    std::lock_guard lock(s.mutex);
+    for (const auto& [id, waiter] : s.waiting) {
+      if (!waiter.kept) ids.push_back(id);
+    }
+  }
+  std::sort(ids.begin(), ids.end());
+  return ids;
 }
 
 void Waiters::keep(std::uint64_t id) {

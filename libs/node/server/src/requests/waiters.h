@@ -24,6 +24,8 @@ class Waiters {
   /// Answers the request; false if nobody waits here (another member's, or expired).
   bool answer(std::uint64_t id, Result<ApplyResponse> response);
   bool waiting(std::uint64_t id) const;
+  /// Returns the IDs of the requests that have not been applied yet, in ascending order.
+  std::vector<std::uint64_t> unapplied() const;
   /// The request is applied and only takes its time: it doesn't expire any more.
   void keep(std::uint64_t id);
 

@@ -22,27 +22,29 @@ std::string shown(const std::string& cluster_version, CompatLevel level) {
 }  // namespace
 
 void DowngradeRequests::downgrade(DowngradeAction action, const std::string& version,
-                                  VersionCallback done) {
+                                  VersionCallback done, const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   const bool cancels = action == DowngradeAction::kCancel;
   const auto target = cancels ? Version{} : target_of(version);
   if (!target) return done(Unexpected(errors::downgrade_version_format()));
   // The checks below need the latest version and downgrade state.
-  proposer_.linearizable_read_notify(
-      [this, action, cancels, target = *target, done = std::move(done)](Result<> read) mutable {
-        if (!read) return done(Unexpected(std::move(read).error()));
-        const std::string present = shown(member_.membership.version(), member_.level);
-        const auto allowed = check(action, target);
-        // From 3.6 on, cancelling succeeds even if no downgrade is in progress.
-        const bool done_already = !allowed && cancels && member_.level >= CompatLevel::k36;
-        if (!allowed && !done_already) return done(Unexpected(allowed.error()));
-        if (done_already || action == DowngradeAction::kValidate) return done(present);
-        set(cancels ? std::string() : target.text(),
-            [this, done = std::move(done)](const Result<ApplyResponse>& set) mutable {
-              if (!set) return done(Unexpected(set.error()));
-              done(shown(member_.membership.version(), member_.level));
-            });
-      });
+  proposer_.linearizable_read_notify([this, action, cancels, requester, target = *target,
+                                      done = std::move(done)](Result<> read) mutable {
+    if (!read) return done(Unexpected(std::move(read).error()));
+    const std::string present = shown(member_.membership.version(), member_.level);
+    const auto allowed = check(action, target);
+    // From 3.6 on, cancelling succeeds even if no downgrade is in progress.
+    const bool done_already = !allowed && cancels && member_.level >= CompatLevel::k36;
+    if (!allowed && !done_already) return done(Unexpected(allowed.error()));
+    if (done_already || action == DowngradeAction::kValidate) return done(present);
+    set(
+        cancels ? std::string() : target.text(),
+        [this, done = std::move(done)](const Result<ApplyResponse>& set) mutable {
+          if (!set) return done(Unexpected(set.error()));
+          done(shown(member_.membership.version(), member_.level));
+        },
+        requester);
+  });
 }
 
 Result<> DowngradeRequests::check(DowngradeAction action, const Version& target) const {
@@ -58,14 +60,15 @@ Result<> DowngradeRequests::check(DowngradeAction action, const Version& target)
   return {};
 }
 
-void DowngradeRequests::set(const std::string& target, ApplyCallback done) {
+void DowngradeRequests::set(const std::string& target, ApplyCallback done,
+                            const Requester& requester) {
   std::string body;
   if (!target.empty()) {
     PbWriter out(body);
     out.field_varint(1, 1);
     out.put_bytes(2, target);
   }
-  proposer_.propose(Op::kDowngradeInfoSet, body, std::move(done));
+  proposer_.propose(Op::kDowngradeInfoSet, body, {}, std::move(done), requester);
 }
 
 void DowngradeRequests::enabled(absl::AnyInvocable<void(Result<bool>)> done) {

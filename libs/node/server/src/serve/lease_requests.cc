@@ -31,7 +31,6 @@ bool is_not_found(const Error& error) {
 /// is retried.
 std::optional<Error> final_local_error(const Error& error) {
   if (mvcc::errors::is(error, mvcc::errors::not_primary_lessor())) return std::nullopt;
-  if (error == errors::leader_changed()) return std::nullopt;
   return error;
 }
 
@@ -54,7 +53,7 @@ Result<T> for_peer(Result<T> answer) {
   if (answer) return answer;
   const Error& error = answer.error();
   if (is_not_found(error)) return fail(Code::kNotFound, "lease not found");
-  if (error == errors::timeout() || error == errors::leader_changed()) {
+  if (error == errors::timeout()) {
     return fail(Code::kDeadlineExceeded,
                 "waiting for node to catch up its applied index has timed out");
   }
@@ -64,29 +63,27 @@ Result<T> for_peer(Result<T> answer) {
 }  // namespace
 
 void LeaseRequests::grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
-                          ApplyCallback done) {
+                          ApplyCallback done, const Requester& requester) {
   while (id == 0) id = static_cast<std::int64_t>(member_.request_ids.next() & INT64_MAX);
-  p_.proposer.propose(Op::kLeaseGrant, encode_two(ttl_seconds, id), by, std::move(done));
+  p_.proposer.propose(Op::kLeaseGrant, encode_two(ttl_seconds, id), by, std::move(done), requester);
 }
 
-void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) {
-  p_.proposer.propose(Op::kLeaseRevoke, encode_two(id, 0), by, std::move(done));
+void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done,
+                           const Requester& requester) {
+  p_.proposer.propose(Op::kLeaseRevoke, encode_two(id, 0), by, std::move(done), requester);
 }
 
-void LeaseRequests::revoke_expired(lease::LeaseId id, ApplyCallback done) {
+void LeaseRequests::revoke_expired(lease::LeaseId id, raft::Term term, ApplyCallback done) {
   auth::AuthInfo root;
   if (p_.auth_store.enabled()) root = {std::string(auth::kRoot), p_.auth_store.revision()};
-  revoke(static_cast<std::int64_t>(id), root, std::move(done));
+  revoke(static_cast<std::int64_t>(id), root, std::move(done), {.leader_term = term});
 }
 
 // --- Renewal ---------------------------------------------------------------------------------
 
 void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
-  // Fast path: almost every renewal needs neither another member nor another thread.
-  if (member_.status.is_leader && is_certainly_leader()) {
-    if (const auto ttl = p_.lessor.renew_simply(lease::LeaseId{id})) return done(*ttl);
-  }
+  if (const auto ttl = renew_at_once(id)) return done(*ttl);
   auto respond = [done = std::move(done)](Result<std::int64_t> ttl) mutable {
     if (!ttl && is_not_found(ttl.error())) ttl = 0;
     done(std::move(ttl));
@@ -99,33 +96,55 @@ void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
   };
   question.final_here = final_local_error;
   question.final_there = final_remote_error;
+  question.repeatable = true;
   Ask::begin(member_, p_.executor, std::move(question), std::move(respond));
 }
 
 void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
+  if (const auto ttl = renew_at_once(id)) return done(*ttl);
   renew_here(id, [done = std::move(done)](Result<std::int64_t> ttl) mutable {
     done(for_peer(std::move(ttl)));
   });
 }
 
-/// Whether a renewal may be confirmed without asking a quorum. A partitioned leader steps down
-/// within two election timeouts, and its successor restarts every lease with one extra timeout, so
-/// the confirmed TTL holds. This fails only if the process was suspended or has unapplied entries.
-/// Source: the idea of EtcdServer.ensureLeadership, which however trusts the first tick after a
-/// pause.
-bool LeaseRequests::is_certainly_leader() const {
-  return member_.awake() && member_.status.applied >= member_.status.committed;
+/// No successor was elected before the confirming round began, and a successor restarts every lease
+/// with one extra election timeout. A TTL that is confirmed within that time therefore holds,
+/// however quickly this leader is replaced.
+bool LeaseRequests::is_confirmed_leader() const {
+  const LiveStatus& status = member_.status;
+  if (!status.is_leader) return false;
+  if (status.alone) return true;
+  const MonoTime confirmed{Duration(status.leader_confirmed_at.load())};
+  return member_.clock().now() - confirmed < member_.config.election_timeout;
 }
 
-/// The leader may have been replaced without knowing it, so it asks a quorum when in doubt.
+bool LeaseRequests::is_being_revoked(std::int64_t id) const {
+  return member_.status.revocations.contains(id, member_.status.applied_index());
+}
+
+/// Renews the lease if that needs neither another member nor another thread. Otherwise the renewal
+/// only keeps the lease from expiring while it waits for its confirmation.
+std::optional<std::int64_t> LeaseRequests::renew_at_once(std::int64_t id) {
+  if (!member_.status.is_leader) return std::nullopt;
+  if (is_confirmed_leader() && !is_being_revoked(id)) {
+    if (const auto ttl = p_.lessor.renew_simply(lease::LeaseId{id})) return ttl;
+  }
+  p_.lessor.note_renewal(lease::LeaseId{id});
+  return std::nullopt;
+}
+
+/// The renewal waits for the apply loop only if unapplied entries could change the answer.
 void LeaseRequests::renew_here(std::int64_t id, TtlCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
-  if (is_certainly_leader()) return finish_renewal(id, std::move(done));
-  p_.proposer.linearizable_read_notify([this, id, done = std::move(done)](Result<> read) mutable {
-    if (!read) return done(Unexpected(std::move(read).error()));
+  auto finish = [this, id, done = std::move(done)](Result<> ready) mutable {
+    if (!ready) return done(Unexpected(std::move(ready).error()));
     finish_renewal(id, std::move(done));
-  });
+  };
+  if (is_being_revoked(id) || !p_.lessor.is_primary() || !p_.lessor.contains(lease::LeaseId{id})) {
+    return p_.proposer.linearizable_read_notify(std::move(finish));
+  }
+  is_confirmed_leader() ? finish({}) : p_.proposer.confirm_leader(std::move(finish));
 }
 
 void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
@@ -164,6 +183,7 @@ void LeaseRequests::time_to_live(std::int64_t id, bool keys, LeaseCallback done)
   };
   question.final_here = final_local_error;
   question.final_there = final_remote_error;
+  question.repeatable = true;
   Ask::begin(member_, p_.executor, std::move(question), std::move(done));
 }
 

@@ -22,8 +22,9 @@ class LeaseRequests final : public Leases {
   explicit LeaseRequests(Parts parts) : p_(parts), member_(parts.member) {}
 
   void grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
-             ApplyCallback done) override;
-  void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) override;
+             ApplyCallback done, const Requester& requester = {}) override;
+  void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done,
+              const Requester& requester = {}) override;
   void renew(std::int64_t id, TtlCallback done) override;
   void time_to_live(std::int64_t id, bool keys, LeaseCallback done) override;
   /// Serve a request that a peer forwarded to this member as the leader. It is never forwarded
@@ -31,14 +32,19 @@ class LeaseRequests final : public Leases {
   void renew_for_peer(std::int64_t id, TtlCallback done);
   void time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done);
 
-  /// Revokes an expired lease, acting as root if authentication is enabled.
-  void revoke_expired(lease::LeaseId id, ApplyCallback done);
+  /// Revokes an expired lease, acting as root if authentication is enabled. The revocation is
+  /// dropped unless this member still leads in `term`.
+  void revoke_expired(lease::LeaseId id, raft::Term term, ApplyCallback done);
+  /// Whether a quorum has confirmed this leader within the last election timeout.
+  bool is_confirmed_leader() const;
+  /// Whether a revocation of the lease is committed but not yet applied on this member.
+  bool is_being_revoked(std::int64_t id) const;
 
  private:
   /// Renews a lease as the leader. Errors include mvcc's lease_not_found and not_primary_lessor.
   void renew_here(std::int64_t id, TtlCallback done);
   void finish_renewal(std::int64_t id, TtlCallback done);
-  bool is_certainly_leader() const;
+  std::optional<std::int64_t> renew_at_once(std::int64_t id);
   /// Looks up a lease as the leader. Errors: lease_not_found, not_primary_lessor, and those of a
   /// linearizable read.
   void look_up(std::int64_t id, bool keys, LeaseCallback done);

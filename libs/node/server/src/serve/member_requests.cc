@@ -40,7 +40,8 @@ Reconfiguration MemberRequests::reconfiguration() const {
           member_.clock().now(), member_.level, member_.logger()};
 }
 
-void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) {
+void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
+                         const Requester& requester) {
   if (peer_urls.empty()) return done(Unexpected(errors::member_bad_urls()));
   if (member_.config.strict_reconfig_check) {
     if (auto allowed = reconfiguration().may_add(learner); !allowed) {
@@ -48,17 +49,18 @@ void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, Apply
     }
   }
   if (learner || !member_.config.strict_reconfig_check) {
-    return propose_add(std::move(peer_urls), learner, std::move(done));
+    return propose_add(std::move(peer_urls), learner, std::move(done), requester);
   }
-  newcomers_.check(peer_urls, [this, peer_urls, done = std::move(done)](Result<> fit) mutable {
-    if (fit) fit = reconfiguration().may_add(false);  // a member may have been added meanwhile
-    if (!fit) return done(Unexpected(std::move(fit).error()));
-    propose_add(std::move(peer_urls), false, std::move(done));
-  });
+  newcomers_.check(
+      peer_urls, [this, peer_urls, requester, done = std::move(done)](Result<> fit) mutable {
+        if (fit) fit = reconfiguration().may_add(false);  // a member may have been added meanwhile
+        if (!fit) return done(Unexpected(std::move(fit).error()));
+        propose_add(std::move(peer_urls), false, std::move(done), requester);
+      });
 }
 
 void MemberRequests::propose_add(std::vector<std::string> peer_urls, bool learner,
-                                 ApplyCallback done) {
+                                 ApplyCallback done, const Requester& requester) {
   const auto now =
       std::chrono::duration_cast<std::chrono::seconds>(member_.clock().wall().time_since_epoch());
   Member member{.id = compute_member_id(peer_urls, "", now.count())};
@@ -68,37 +70,39 @@ void MemberRequests::propose_add(std::vector<std::string> peer_urls, bool learne
   const auto type =
       learner ? raft::ConfChangeType::kAddLearnerNode : raft::ConfChangeType::kAddNode;
   p_.proposer.propose({0, type, member.id, SharedBytes::copy(cluster::member_json(member))},
-                      std::move(done));
+                      std::move(done), requester);
 }
 
 /// An unknown ID is not rejected here, because an entry that this member has not applied yet may
 /// have added it.
-void MemberRequests::remove(raft::NodeId id, ApplyCallback done) {
+void MemberRequests::remove(raft::NodeId id, ApplyCallback done, const Requester& requester) {
   if (member_.config.strict_reconfig_check) {
     if (auto allowed = reconfiguration().may_remove(id); !allowed) {
       return done(Unexpected(std::move(allowed).error()));
     }
   }
-  p_.proposer.propose({0, raft::ConfChangeType::kRemoveNode, id, {}}, std::move(done));
+  p_.proposer.propose({0, raft::ConfChangeType::kRemoveNode, id, {}}, std::move(done), requester);
 }
 
-void MemberRequests::update(raft::NodeId id, std::vector<std::string> peer_urls,
-                            ApplyCallback done) {
+void MemberRequests::update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done,
+                            const Requester& requester) {
   if (peer_urls.empty()) return done(Unexpected(errors::member_bad_urls()));
   Member member{.id = id, .peer_urls = std::move(peer_urls)};
   p_.proposer.propose(
       {0, raft::ConfChangeType::kUpdateNode, id, SharedBytes::copy(cluster::member_json(member))},
-      std::move(done));
+      std::move(done), requester);
 }
 
 // --- Promotion -------------------------------------------------------------------------------
 
 /// Forwards the request to the leader, because only the leader knows the learner's progress.
-void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
+void MemberRequests::promote(raft::NodeId id, ApplyCallback done, const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   using Ask = LeaderRequest<ApplyResponse>;
   Ask::Question question;
-  question.here = [this, id](Ask::Callback answer) { promote_here(id, std::move(answer)); };
+  question.here = [this, id, requester](Ask::Callback answer) {
+    promote_here(id, std::move(answer), requester);
+  };
   question.there = [this, id](const std::string& url, Duration timeout, Ask::Callback answer) {
     member_.env.queries.promote(
         url, id, timeout,
@@ -115,13 +119,15 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done) {
     return error;
   };
   question.final_there = promote_verdict;
+  question.requester = requester;
   Ask::begin(member_, p_.executor, std::move(question), std::move(done));
 }
 
 /// Does a linearizable read first if entries are unapplied, because one of them may add the
 /// learner.
-void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done) {
-  auto promote = [this, id, done = OnceCallback<ApplyResponse>(std::move(done))]() mutable {
+void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done, const Requester& requester) {
+  auto promote = [this, id, requester,
+                  done = OnceCallback<ApplyResponse>(std::move(done))]() mutable {
     if (auto ready = check_learner(id); !ready) {
       return done(Unexpected(std::move(ready).error()));
     }
@@ -130,7 +136,8 @@ void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done) {
         [this, done = std::move(done)](Result<ApplyResponse> answer) mutable {
           if (answer) member_.status.promotions.fetch_add(1, std::memory_order_relaxed);
           done(std::move(answer));
-        });
+        },
+        requester);
   };
   if (member_.status.applied >= member_.status.committed) return p_.raft.run(std::move(promote));
   p_.proposer.linearizable_read_notify(

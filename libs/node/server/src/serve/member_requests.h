@@ -21,10 +21,12 @@ class MemberRequests final : public Cluster {
   };
   explicit MemberRequests(Parts parts) : p_(parts), member_(parts.member) {}
 
-  void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) override;
-  void remove(raft::NodeId id, ApplyCallback done) override;
-  void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done) override;
-  void promote(raft::NodeId id, ApplyCallback done) override;
+  void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
+           const Requester& requester = {}) override;
+  void remove(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) override;
+  void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done,
+              const Requester& requester = {}) override;
+  void promote(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) override;
   void move_leader(raft::NodeId target, DoneCallback done) override;
 
   /// Called on shutdown. If this member is the leader, transfers leadership to the voter that has
@@ -33,8 +35,9 @@ class MemberRequests final : public Cluster {
 
  private:
   Reconfiguration reconfiguration() const;
-  void propose_add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done);
-  void promote_here(raft::NodeId id, ApplyCallback done);
+  void propose_add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
+                   const Requester& requester);
+  void promote_here(raft::NodeId id, ApplyCallback done, const Requester& requester);
   Result<> check_learner(raft::NodeId id);
 
   const Parts p_;

@@ -22,7 +22,8 @@ bool takes_space(Op op, ByteView body, CompatLevel level) {
 
 }  // namespace
 
-void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) {
+void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                       const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (member_.status.disk_full && takes_space(op, body, kDefaultLevel)) {
     return done(Unexpected(errors::no_space()));
@@ -34,27 +35,29 @@ void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCall
   const std::uint64_t id = member_.request_ids.next();
   SharedBytes data = encode_internal_request(op, body, id, by);
   if (p_.alarms.active(AlarmType::kNoSpace) && takes_space(op, body, member_.level)) {
-    return submit_unless_alarmed(id, std::move(data), std::move(done));
+    return submit_unless_alarmed(id, std::move(data), std::move(done), requester);
   }
-  submit(id, std::move(data), std::move(done));
+  submit(id, std::move(data), std::move(done), true, requester);
 }
 
 /// Rejects a write before it is logged, because writes that fail only when applied would still fill
 /// every member's log. The read shows whether the alarm was just cleared through another member. As
 /// in etcd, other errors take precedence.
-void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done) {
-  linearizable_read_notify(
-      [this, id, data = std::move(data), done = std::move(done)](const Result<>& current) mutable {
-        if (!current) return done(Unexpected(current.error()));
-        if (p_.alarms.active(AlarmType::kNoSpace) && !p_.alarms.active(AlarmType::kCorrupt) &&
-            data.size() <= member_.config.max_request_bytes) {
-          return done(Unexpected(errors::no_space()));
-        }
-        submit(id, std::move(data), std::move(done));
-      });
+void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done,
+                                     const Requester& requester) {
+  linearizable_read_notify([this, id, requester, data = std::move(data),
+                            done = std::move(done)](const Result<>& current) mutable {
+    if (!current) return done(Unexpected(current.error()));
+    if (p_.alarms.active(AlarmType::kNoSpace) && !p_.alarms.active(AlarmType::kCorrupt) &&
+        data.size() <= member_.config.max_request_bytes) {
+      return done(Unexpected(errors::no_space()));
+    }
+    submit(id, std::move(data), std::move(done), true, requester);
+  });
 }
 
-void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited) {
+void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited,
+                      const Requester& requester) {
   if (member_.status.committed > member_.status.applied + kMaxApplyLag) {
     return done(Unexpected(errors::too_many_requests()));
   }
@@ -62,16 +65,16 @@ void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, 
     return done(Unexpected(errors::request_too_large()));
   }
   if (!p_.waiters.add(id, member_.clock().now(), std::move(done))) return;
-  if (!p_.raft.propose(id, std::move(data))) {
+  if (!p_.raft.propose({id, std::move(data), requester})) {
     p_.waiters.answer(id, Unexpected(errors::too_many_requests()));
   }
 }
 
-void Proposer::propose(raft::ConfChange change, ApplyCallback&& done) {
+void Proposer::propose(raft::ConfChange change, ApplyCallback&& done, const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   change.id = member_.request_ids.next();
   if (!p_.waiters.add(change.id, member_.clock().now(), std::move(done))) return;
-  p_.raft.propose(std::move(change));
+  p_.raft.propose(std::move(change), requester);
 }
 
 /// A put costs at most 256 bytes more than its encoding, which is at least two bytes long. The cost

@@ -24,13 +24,19 @@ class Proposer final : public Kv {
   explicit Proposer(Parts parts) : p_(parts), member_(parts.member) {}
 
   using Kv::propose;
-  void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) override;
+  void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+               const Requester& requester = {}) override;
   /// Proposes a membership change.
-  void propose(raft::ConfChange change, ApplyCallback&& done);
+  void propose(raft::ConfChange change, ApplyCallback&& done, const Requester& requester = {});
   /// Proposes an encoded entry that already contains the request ID `id`. If `limited` is true, an
   /// entry larger than the maximum request size is rejected.
-  void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true);
+  void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true,
+              const Requester& requester = {});
   void linearizable_read_notify(DoneCallback done) override;
+
+  /// Calls `done` when a quorum has confirmed the leader, without waiting for the apply loop.
+  /// Errors: timeout, stopped.
+  void confirm_leader(DoneCallback done) { p_.raft.confirm_leader(std::move(done)); }
 
   /// Raises NOSPACE for this member, then runs `done`.
   void raise_no_space(Task done);
@@ -41,7 +47,8 @@ class Proposer final : public Kv {
 
  private:
   bool has_space(Op op, ByteView body) const;
-  void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done);
+  void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done,
+                             const Requester& requester);
   bool stayed_connected(raft::NodeId leader, MonoTime since) const;
 
   const Parts p_;

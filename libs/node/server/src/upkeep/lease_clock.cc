@@ -19,29 +19,54 @@ ApplyCallback LeaseClock::then(void (LeaseClock::*step)()) {
   };
 }
 
-/// A leader that was suspended may have been replaced, and its leases may have been renewed
-/// elsewhere. When in doubt, it asks a quorum before it revokes any lease.
+/// Credits new stalls to the leases, and returns the time up to which leases may expire. Returns
+/// nullopt during a stall, whose length is not known yet.
+std::optional<MonoTime> LeaseClock::account_for_stalls() {
+  const Config& config = p_.member.config;
+  const MonoTime now = p_.member.clock().now();
+  const MonoTime ticked{Duration(p_.member.status.ticked_at.load())};
+  if (now - ticked > config.heartbeat_interval + config.election_timeout) return std::nullopt;
+  const StallRecord::Summary stalls = p_.member.status.stalls.summary();
+  const Duration owed = stalls.credited - std::exchange(credited_, stalls.credited);
+  if (owed > Duration{} && p_.member.status.is_leader) p_.lessor.credit(owed);
+  // After a stall, clients and peers get an election timeout to reconnect and to renew.
+  return now - stalls.last_ended < config.election_timeout ? stalls.last_began : now;
+}
+
 void LeaseClock::expire() {
-  if (!p_.member.status.is_leader) return;
-  if (p_.member.awake()) return revoke_batch();
-  p_.proposer.linearizable_read_notify([this](const Result<>& read) {
-    if (read) p_.executor.post([this] { revoke_batch(); });
+  const raft::Term term(p_.member.status.term.load());
+  const auto cutoff = account_for_stalls();
+  if (!cutoff || !p_.member.status.is_leader || !p_.lessor.has_expired(*cutoff)) return;
+  const Sweep sweep{term, *cutoff};
+  if (p_.member.awake()) return confirm_and_revoke(sweep);
+  // Renewals that arrived during a short pause may still be waiting in the sockets.
+  p_.executor.post_at(p_.member.clock().now() + p_.member.config.heartbeat_interval / 4,
+                      [this, sweep] { confirm_and_revoke(sweep); });
+}
+
+void LeaseClock::confirm_and_revoke(Sweep sweep) {
+  if (p_.leases.is_confirmed_leader()) return revoke_batch(sweep);
+  p_.proposer.confirm_leader([this, sweep](const Result<>& confirmed) {
+    if (confirmed) p_.executor.post([this, sweep] { revoke_batch(sweep); });
   });
 }
 
-void LeaseClock::revoke_batch() {
-  if (!p_.member.status.is_leader) return;
-  const auto expired = p_.lessor.take_expired();
-  p_.member.status.leases_expired.fetch_add(expired.size(), std::memory_order_relaxed);
+void LeaseClock::revoke_batch(Sweep sweep) {
+  if (!p_.member.status.is_leader || p_.member.status.term != sweep.term.value()) return;
+  const auto expired = p_.lessor.take_expired(lease::kExpiredPerTick, sweep.cutoff);
   for (std::size_t i = 0; i < expired.size(); ++i) {
+    // A second revocation could hit a new lease that has the same ID.
+    if (p_.leases.is_being_revoked(static_cast<std::int64_t>(expired[i]))) continue;
+    p_.member.status.leases_expired.fetch_add(1, std::memory_order_relaxed);
     const bool fills_batch = i + 1 == lease::kExpiredPerTick;
-    p_.leases.revoke_expired(expired[i], fills_batch
-                                             ? then(&LeaseClock::expire)
-                                             : ApplyCallback([](const Result<ApplyResponse>&) {}));
+    p_.leases.revoke_expired(expired[i], sweep.term,
+                             fills_batch ? then(&LeaseClock::expire)
+                                         : ApplyCallback([](const Result<ApplyResponse>&) {}));
   }
 }
 
 void LeaseClock::checkpoint_batch() {
+  const raft::Term term(p_.member.status.term.load());
   if (!p_.member.status.is_leader || !p_.member.awake()) return;
   const auto due = p_.lessor.due_checkpoints();
   if (due.empty()) return;
@@ -53,9 +78,10 @@ void LeaseClock::checkpoint_batch() {
     PbWriter(body).put_bytes(1, item);
   }
   const bool full = due.size() == lease::kCheckpointBatch;
-  p_.proposer.propose(Op::kLeaseCheckpoint, body,
+  p_.proposer.propose(Op::kLeaseCheckpoint, body, {},
                       full ? then(&LeaseClock::checkpoint_batch)
-                           : ApplyCallback([](const Result<ApplyResponse>&) {}));
+                           : ApplyCallback([](const Result<ApplyResponse>&) {}),
+                      {.leader_term = term});
 }
 
 }  // namespace truss::server

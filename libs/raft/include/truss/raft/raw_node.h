@@ -83,6 +83,11 @@ class RawNode {
 
   /// The owner could not deliver to `id`: replicate falls back to probing.
   void report_unreachable(NodeId id);
+  /// The process of `id` appears to have ended. If that is this follower's leader, the follower
+  /// asks the other voters, and an election begins as soon as a quorum has lost the leader too. A
+  /// false report to a minority changes neither the term nor the leader. Ignored in lease read
+  /// mode, which relies on the election timeout.
+  void report_down(NodeId id);
   /// The snapshot to `id` was delivered, or not.
   void report_snapshot(NodeId id, bool delivered);
   /// Asks for leadership to go to `id` (forwarded to the leader by a follower).

@@ -56,6 +56,14 @@ std::optional<MonoTime> CallContext::deadline() const { return state_->deadline;
 
 bool CallContext::cancelled() const { return state_->cancelled.load(std::memory_order_relaxed); }
 
+std::shared_ptr<const std::atomic<bool>> CallContext::cancelled_flag() const {
+  return {state_, &state_->cancelled};
+}
+
+void CallContext::on_cancel(absl::AnyInvocable<void()> cancel) const {
+  state_->on_cancel = std::move(cancel);
+}
+
 UnaryReply& UnaryReply::operator=(UnaryReply&& other) noexcept {
   if (this != &other) {
     UnaryReply dropped;

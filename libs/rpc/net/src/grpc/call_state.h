@@ -117,6 +117,7 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::shared_ptr<CallState> self;
   const Method* method = nullptr;
   std::shared_ptr<StreamHandler> handler;
+  absl::AnyInvocable<void()> on_cancel;
   GrpcDeframer deframer;
   std::string held;               ///< bytes received while paused
   std::size_t charged_bytes = 0;  ///< what its waiting messages weigh on the connection's account

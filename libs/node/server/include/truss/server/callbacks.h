@@ -3,6 +3,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include "truss/common/error.h"
+#include "truss/server/requester.h"
 #include "truss/server/response.h"
 
 namespace truss::server {

@@ -20,13 +20,15 @@ class Cluster {
 
   /// Adds, removes or updates a member. The response's `members` is the member list right after the
   /// change was applied.
-  virtual void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done) = 0;
-  virtual void remove(raft::NodeId id, ApplyCallback done) = 0;
-  virtual void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done) = 0;
+  virtual void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
+                   const Requester& requester = {}) = 0;
+  virtual void remove(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) = 0;
+  virtual void update(raft::NodeId id, std::vector<std::string> peer_urls, ApplyCallback done,
+                      const Requester& requester = {}) = 0;
   /// Promotes a learner to a voter. A follower forwards the request to the leader. This function
   /// also serves `POST /members/promote/<id>` from peers, where member_not_found maps to status
   /// 404, member_not_learner and learner_not_ready to 412, and any other error to 500.
-  virtual void promote(raft::NodeId id, ApplyCallback done) = 0;
+  virtual void promote(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) = 0;
   virtual void move_leader(raft::NodeId target, DoneCallback done) = 0;
 };
 
@@ -44,8 +46,8 @@ class Downgrades {
   /// Errors: downgrade_version_format, downgrade_no_version, downgrade_target,
   /// downgrade_in_process, no_downgrade (up to level 3.5), and the errors of a linearizable read
   /// and of a proposal.
-  virtual void downgrade(DowngradeAction action, const std::string& version,
-                         VersionCallback done) = 0;
+  virtual void downgrade(DowngradeAction action, const std::string& version, VersionCallback done,
+                         const Requester& requester = {}) = 0;
 };
 
 }  // namespace truss::server

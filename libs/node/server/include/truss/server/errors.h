@@ -1,24 +1,27 @@
 #pragma once
 
 #include "truss/common/error.h"
+#include "truss/server/requester.h"
 
 /// The errors a client of etcd may see, with the exact texts that clients match on and the codes
 /// that go on the wire. Source: api/v3rpc/rpctypes/error.go.
 namespace truss::server::errors {
 
-Error compacted();                  ///< OutOfRange
-Error future_revision();            ///< OutOfRange
-Error no_space();                   ///< ResourceExhausted
-Error corrupt();                    ///< DataLoss
-Error too_many_requests();          ///< Unknown on the wire, as etcd's own mapping has it
-Error request_too_large();          ///< InvalidArgument
-Error key_not_found();              ///< InvalidArgument
-Error lease_not_found();            ///< NotFound
-Error lease_exists();               ///< FailedPrecondition
-Error lease_ttl_too_large();        ///< OutOfRange
-Error no_leader();                  ///< Unavailable
-Error disk_dead();                  ///< Unavailable; ours, etcd has none
-Error not_leader();                 ///< FailedPrecondition
+Error compacted();            ///< OutOfRange
+Error future_revision();      ///< OutOfRange
+Error no_space();             ///< ResourceExhausted
+Error corrupt();              ///< DataLoss
+Error too_many_requests();    ///< Unknown on the wire, as etcd's own mapping has it
+Error request_too_large();    ///< InvalidArgument
+Error key_not_found();        ///< InvalidArgument
+Error lease_not_found();      ///< NotFound
+Error lease_exists();         ///< FailedPrecondition
+Error lease_ttl_too_large();  ///< OutOfRange
+Error no_leader();            ///< Unavailable
+Error disk_dead();            ///< Unavailable; ours, etcd has none
+Error not_leader();           ///< FailedPrecondition
+/// The error for a request that was dropped because `requester` has left.
+Error abandoned(const Requester& requester, MonoTime now);
 Error leader_changed();             ///< Unavailable
 Error stopped();                    ///< Unavailable
 Error timeout();                    ///< Unavailable

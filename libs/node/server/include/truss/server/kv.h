@@ -16,9 +16,11 @@ class Kv {
   /// operation's canonical encoding and is copied. A compaction with `physical` set completes when
   /// its deletions are committed.
   /// `by` identifies the caller; every member checks its permissions when applying the operation.
+  /// The operation is dropped if `requester` leaves before raft has accepted it.
   /// Errors: too_many_requests, request_too_large, no_space, timeouts (after
   /// Config::request_timeout), stopped, and any error from applying the operation.
-  virtual void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done) = 0;
+  virtual void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                       const Requester& requester = {}) = 0;
   /// Proposes an operation without a user. While authentication is enabled, an operation that needs
   /// a permission is rejected.
   void propose(Op op, ByteView body, ApplyCallback&& done) {
@@ -28,7 +30,7 @@ class Kv {
   /// Calls `done` when this member has applied every write acknowledged before the call, and a
   /// quorum has confirmed the leader. A read of the store is then linearizable. Concurrent calls
   /// share one round.
-  /// Errors: leader_changed, timeout, stopped.
+  /// Errors: timeout, stopped.
   virtual void linearizable_read_notify(DoneCallback done) = 0;
 };
 

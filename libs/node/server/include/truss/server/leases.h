@@ -20,8 +20,9 @@ class Leases {
 
   /// Proposes a lease grant, like Kv::propose(). If `id` is 0, the server chooses the ID.
   virtual void grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
-                     ApplyCallback done) = 0;
-  virtual void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done) = 0;
+                     ApplyCallback done, const Requester& requester = {}) = 0;
+  virtual void revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done,
+                      const Requester& requester = {}) = 0;
   /// Overloads of grant() and revoke() without a user; see Kv::propose().
   void grant(std::int64_t id, std::int64_t ttl_seconds, ApplyCallback done) {
     grant(id, ttl_seconds, {}, std::move(done));

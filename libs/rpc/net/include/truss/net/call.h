@@ -1,5 +1,8 @@
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -50,6 +53,11 @@ class CallContext {
   /// True once nobody waits for the answer any more: the client cancelled, the deadline passed or
   /// the connection is gone. Work that has not started may be skipped.
   bool cancelled() const;
+  /// Returns the flag behind cancelled(), without an allocation. It keeps the call's state alive.
+  std::shared_ptr<const std::atomic<bool>> cancelled_flag() const;
+  /// Calls `cancel` if the call ends before its handler has answered. A later function replaces an
+  /// earlier one. Thread: the connection's net thread, and only while cancelled() is false.
+  void on_cancel(absl::AnyInvocable<void()> cancel) const;
 
  private:
   std::shared_ptr<CallState> state_;

@@ -41,8 +41,8 @@ struct LeaseInfo {
   LeaseId id = kNoLease;
   std::int64_t granted_ttl = 0;    ///< seconds
   std::int64_t remaining_ttl = 0;  ///< whole seconds, rounded down; huge on a member not primary
-  bool expired = false;
-  std::vector<std::string> keys;  ///< sorted
+  bool expired = false;            ///< its revocation has begun
+  std::vector<std::string> keys;   ///< sorted
 };
 
 struct Renewal {
@@ -85,12 +85,17 @@ class Lessor final : public mvcc::LeaseLinks {
   Result<std::int64_t> grant(LeaseId id, std::int64_t ttl);
   /// Deletes the lease and its keys, sorted, in one revision of `store`. Errors: lease_not_found.
   Result<> revoke(LeaseId id, mvcc::Store& store);
-  /// Starts the lease's time anew. Errors: lease_not_found; not_primary_lessor; kAborted if it has
-  /// expired but isn't revoked yet: wait with when_gone, then answer as for lease_not_found.
+  /// Starts the lease's time anew. Errors: lease_not_found; not_primary_lessor; kAborted if
+  /// take_expired() has returned it: wait with when_gone, then answer as for lease_not_found.
   Result<Renewal> renew(LeaseId id);
   /// renew() where that is all: the TTL, seconds; nullopt, and nothing done, where renew() would
   /// fail, wait for another thread or ask for more.
   std::optional<std::int64_t> renew_simply(LeaseId id);
+  /// Restarts the lease's time for a renewal that has arrived but cannot be confirmed yet. Does
+  /// nothing if that would block or if renew() would fail.
+  void note_renewal(LeaseId id);
+  /// Gives every lease back `time` in which it could not be renewed, up to its full TTL from now.
+  void credit(Duration time);
   /// Runs `task` on the thread that revokes the lease or demotes the lessor; at once if neither is
   /// to come. `task` must only post.
   void when_gone(LeaseId id, Task task);
@@ -103,9 +108,13 @@ class Lessor final : public mvcc::LeaseLinks {
   void demote();
   bool is_primary() const;
 
-  /// Leases whose time is up, at most `limit`; each comes again after expired_retry if still there.
-  /// Empty unless primary.
-  std::vector<LeaseId> take_expired(std::size_t limit = kExpiredPerTick);
+  /// Whether take_expired() would return a lease for `cutoff`, which must not be in the future.
+  bool has_expired(MonoTime cutoff);
+  /// Returns at most `limit` leases whose time is up and was up at `cutoff`. From then on they
+  /// cannot be renewed, and each is returned again after expired_retry if it still exists. Empty
+  /// unless primary.
+  std::vector<LeaseId> take_expired(std::size_t limit = kExpiredPerTick,
+                                    MonoTime cutoff = MonoTime::max());
   /// Checkpoints that are due, at most `limit`. Empty unless primary and enabled.
   std::vector<Checkpoint> due_checkpoints(std::size_t limit = kCheckpointBatch);
 

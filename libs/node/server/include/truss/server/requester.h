@@ -1,0 +1,26 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+
+#include "truss/common/clock.h"
+#include "truss/raft/types.h"
+
+namespace truss::server {
+
+/// Tells whether the origin of a request still wants it to be proposed. The default value always
+/// does. A copy allocates nothing. Thread: any.
+struct Requester {
+  /// Becomes true when the client cancels the call or its connection closes. May be null.
+  std::shared_ptr<const std::atomic<bool>> gone = nullptr;
+  MonoTime deadline = MonoTime::max();
+  /// If not zero, the request is a decision of this member as the leader of that term. It is never
+  /// forwarded to another leader or proposed in another term.
+  raft::Term leader_term{};
+
+  bool has_left(MonoTime now) const {
+    return now >= deadline || (gone != nullptr && gone->load(std::memory_order_relaxed));
+  }
+};
+
+}  // namespace truss::server

@@ -1,0 +1,63 @@
+#include "consensus/raft_loop.h"
+#include "requests/once_callback.h"
+
+/// Handles the loss of a leader, and the requests that were on their way to it.
+namespace truss::server {
+
+void RaftLoop::report_down(raft::NodeId peer) {
+  if (status_.leader != peer.value()) return;
+  run([this, peer] {
+    if (soft_.leader == peer) leader_down_at_ = clock_.now();
+    node_->report_down(peer);
+  });
+}
+
+void RaftLoop::confirm_leader(ReadIndexRounds::Callback done) {
+  run([this, done = OnceCallback<void>(std::move(done))]() mutable {
+    reads_.add_confirmation(std::move(done), clock_.now());
+  });
+}
+
+/// A previous leader that is still running gets an election timeout to pass on the proposals that
+/// it holds.
+void RaftLoop::note_new_leader() {
+  const MonoTime now = clock_.now();
+  const raft::Term term = node_->basic_status().hard_state.term;
+  if (term != leader_term_) {
+    proposals_.mark_stranded();
+    stranded_until_ = now - leader_down_at_ < election_timeout_ ? now : now + election_timeout_;
+    leader_term_ = term;
+  }
+  if (soft_.leader == self_) forwarded_.elected(now);
+  reads_.leader_changed();
+  run([this] { step_forwarded(); });  // That turn also proposes the parked proposals.
+}
+
+/// Once an entry of the new term is applied, no further entry of an earlier leader can follow.
+void RaftLoop::tick_failover(MonoTime now) {
+  forwarded_.tick(now, soft_.role == raft::Role::kLeader);
+  step_forwarded();
+  if (!proposals_.has_stranded() || now < stranded_until_) return;
+  const auto applied_term = storage_->term(applied_);
+  if (!applied_term || *applied_term < leader_term_) return;
+  status_.proposals_failed.fetch_add(proposals_.fail_stranded(), std::memory_order_relaxed);
+}
+
+/// Holds or drops a proposal from another member, or returns false if raft should get it now. The
+/// role comes from raft, because an earlier message of this turn may have changed it.
+bool RaftLoop::withholds_proposal(raft::Message& message) {
+  const raft::BasicStatus status = node_->basic_status();
+  const bool leads = status.soft_state.role == raft::Role::kLeader;
+  if (!leads && !forwarded_.may_relay(clock_.now())) return true;
+  const bool in_transfer =
+      leads ? status.leader_transferee != raft::kNoNode : status.soft_state.leader == raft::kNoNode;
+  if (!in_transfer || !forwarded_.has_room()) return false;
+  forwarded_.hold(std::move(message));
+  return true;
+}
+
+void RaftLoop::step_forwarded() {
+  for (raft::Message& message : forwarded_.take()) step(std::move(message));
+}
+
+}  // namespace truss::server
