@@ -2,14 +2,22 @@ truss_library(wal
   SOURCES
     src/frame_buffer.cc
     src/hole.cc
+    src/inspect/frame.cc
+    src/inspect/scan.cc
+    src/inspect/segment_scan.cc
+    src/inspect/sense.cc
     src/log_reader.cc
     src/maintenance.cc
     src/preallocator.cc
     src/purge.cc
     src/record.cc
     src/replay.cc
+    src/rewrite.cc
+    src/salvage.cc
     src/segment.cc
     src/segment_files.cc
+    src/sync_record.cc
+    src/sync_recorder.cc
     src/wal.cc
     src/wal_create.cc
     src/wal_open.cc

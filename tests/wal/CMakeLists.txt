@@ -8,6 +8,7 @@ truss_test(wal BUSY
     record_test.cc
     reference_log.cc
     repair_test.cc
+    salvage_test.cc
     wal_test.cc
   LINK wal common_testing truss_test_support)
 

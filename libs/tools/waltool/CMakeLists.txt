@@ -13,7 +13,6 @@ truss_library(waltool
     src/entry_runs.cc
     src/evidence.cc
     src/fields.cc
-    src/frame.cc
     src/histories.cc
     src/judge.cc
     src/key_history.cc
@@ -27,9 +26,6 @@ truss_library(waltool
     src/replay.cc
     src/request.cc
     src/revisions.cc
-    src/scan.cc
-    src/segment_scan.cc
-    src/sense.cc
     src/snap_facts.cc
     src/start.cc
     src/survey.cc

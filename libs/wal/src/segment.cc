@@ -71,6 +71,13 @@ Result<std::vector<SegmentName>> select_segments(const std::string& dir,
   return all;
 }
 
+std::size_t count_superseded(const std::vector<SegmentName>& names) {
+  for (std::size_t i = names.size(); i-- > 0;) {
+    if (names[i].first_index == raft::Index()) return i;
+  }
+  return 0;
+}
+
 bool has_wal(FileSystem& fs, const std::string& dir) {
   const auto files = fs.list(dir);
   return files && std::any_of(files->begin(), files->end(), [](const std::string& name) {

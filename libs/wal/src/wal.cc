@@ -77,6 +77,7 @@ void Wal::Impl::flush() {
 void Wal::Impl::mark_durable() {
   durable_index = last_index;
   durable_commit = state.commit;
+  recorder.synced({tail().name.sequence, offset}, state);
 }
 
 void Wal::Impl::begin_segment(File& file) {
@@ -123,6 +124,7 @@ bool Wal::Impl::cut() {
   direct.reset();
   filled_to = stray_bytes = 0;
   claim_tail();
+  mark_durable();
   next.prepare();
   return true;
 }
@@ -142,6 +144,7 @@ void Wal::append(const raft::HardState& state, std::span<const raft::Entry> entr
     w.last_index = entry.index;
     if (w.frames.bytes() >= kFlushBytes) w.flush();
   }
+  w.recorder.appended(state, entries);
   if (!state.empty()) {
     w.state = state;
     w.state_pending = true;
@@ -174,7 +177,17 @@ void Wal::save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_sta
   if (conf_state != nullptr) record.conf_state = *conf_state;
   w.frames.add(RecordType::kSnapshot, encode_snapshot_record(record));
   w.last_index = std::max(w.last_index, mark.index);
+  w.recorder.snapshot_saved(mark);
   sync();
+}
+
+void Wal::record_syncs() {
+  Impl& w = *impl_;
+  TRUSS_CHECK(!w.readable && !w.dirty(), "record_syncs requires a WAL that is synced");
+  const auto identity = decode_identity(w.metadata);
+  if (!identity || !w.options.sync) return;
+  w.recorder.start(w.fs, w.dir, *identity, w.options.allocator);
+  w.mark_durable();
 }
 
 void Wal::release_to(raft::Index index) {
@@ -191,6 +204,7 @@ void Wal::close() {
   if (!impl_->readable) sync();
   impl_->next.discard();
   impl_->direct.reset();
+  impl_->recorder.stop();
   impl_->held.clear();
   impl_->closed = true;
 }

@@ -6,6 +6,7 @@
 #include "frame_buffer.h"
 #include "preallocator.h"
 #include "segment_files.h"
+#include "sync_recorder.h"
 #include "truss/common/space_claims.h"
 #include "truss/wal/wal.h"
 
@@ -33,6 +34,7 @@ struct Wal::Impl {
   std::uint64_t stray_bytes = 0;  ///< non-zero bytes after `offset` to be cleared before writing
   Preallocator next;
   SpaceClaims* const claims = dynamic_cast<SpaceClaims*>(&fs);  ///< null: a full disk is fatal
+  SyncRecorder recorder;
 
   raft::Index last_index;
   raft::Index durable_index;

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "replay.h"
 #include "truss/common/check.h"
 #include "truss/wal/maintenance.h"
@@ -51,6 +53,10 @@ Result<ReadResult> Wal::read_all() {
   w.frames = FrameBuffer(reader.crc(), begun);
   w.offset = reader.end().offset;
   w.last_index = replay.last_index();
+  w.recorder.reset(w.from);
+  // Entries of an earlier term than the snapshot's were replaced by it.
+  const auto replaced = [&](const raft::Entry& entry) { return entry.term < w.from.term; };
+  w.recorder.appended({}, {result.entries.begin(), std::ranges::find_if(result.entries, replaced)});
   w.mark_durable();
   w.claim_tail();
   w.readable = false;

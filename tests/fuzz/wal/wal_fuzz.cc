@@ -3,6 +3,7 @@
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/common/testing/sim_runtime.h"
 #include "truss/wal/maintenance.h"
+#include "truss/wal/salvage.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/wal.h"
 
@@ -23,6 +24,8 @@ class Target {
   void run(ByteView bytes) {
     put(bytes);
     compare_with_reference(bytes);
+    static_cast<void>(decode_sync_record(bytes));
+    TRUSS_CHECK(salvage(fs_, "/w", {}).has_value());
     const auto before = read_log(fs_, "/w", {});
     auto opened = open_and_read(fs_, process_, "/w", {}, {});
     TRUSS_CHECK(opened.has_value() == before.has_value());

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "frame.h"
 #include "truss/raft/codec.h"
+#include "truss/wal/frame.h"
 #include "truss/waltool/scan.h"
 
 namespace truss::waltool {
@@ -110,7 +110,7 @@ Result<bool> Follower::read_on(const wal::SegmentName& name, bool finished, cons
   if (!file && finished && file.error().code == Code::kNotFound) return true;  // purged meanwhile
   if (!file) return Unexpected(file.error());
   TRUSS_ASSIGN(const std::uint64_t size, (*file)->size());
-  FileWindow window(**file, size, kWindowBytes);
+  wal::FileWindow window(**file, size, kWindowBytes);
   for (;;) {
     TRUSS_ASSIGN(const FrameOrNot at, read_frame(window, offset_));
     if (!at.frame || !follows(at.frame->record)) break;  // half written, or the end so far

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 
-#include "frame.h"
 #include "truss/common/field_reader.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
+#include "truss/wal/frame.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::waltool {
 namespace {
@@ -95,6 +96,28 @@ class Folder {
   void finish() {
     accept_pending_state(
         Index(out_.entries.last().value() + (hole_ ? hole_->bytes / kMinEntryBytes : 0)));
+  }
+
+  /// Adds what the sync record proves: the state and the entries that were on disk.
+  void add(const wal::SyncRecord& record) {
+    const SegmentFacts& tail = out_.segments.back();
+    const wal::Position end{tail.name.sequence, tail.used_bytes};
+    if (end > record.end || out_.state.term > record.state.term) return;
+    if (out_.identity && out_.identity != record.identity) return;
+    if (end < record.end && out_.entries.last() <= record.log.last_index) {
+      const std::size_t segment = out_.segments.size() - 1;
+      if (out_.faults.empty() || out_.faults.back().segment != segment ||
+          out_.faults.back().resumed) {
+        out_.faults.push_back({FaultKind::kCutShort, segment, end.offset, end.offset,
+                               "the WAL ends before the position of its last sync"});
+      }
+      out_.ends_before_sync = true;
+    }
+    if (out_.faults.empty()) return;
+    const raft::HardState readable = out_.last_state;
+    take_state(record.state);
+    out_.last_state = readable;
+    prove_synced(record.log.last_index);
   }
 
  private:
@@ -263,10 +286,12 @@ Result<> read_log(FileSystem& fs, const std::string& dir,
                   const std::vector<wal::SegmentName>& names,
                   const std::function<void(std::uint64_t)>& progress, Evidence& out) {
   Folder folder(out, names);
+  const auto record = wal::read_sync_record(fs, dir);
   const ScanSink sink{[&](const ScannedRecord& r) { folder.add(r); },
                       [&](const Fault& f) { folder.add(f); }, progress};
   TRUSS_ASSIGN(out.segments, scan(fs, dir, names, sink));
   folder.finish();
+  if (record) folder.add(*record);
   return {};
 }
 
@@ -322,7 +347,7 @@ bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
     return false;
   const auto file = fs.open(e.segments.back().path, {});
   if (!file) return false;
-  FileWindow window(**file, (*file)->size().value_or(0), kWindowBytes);
+  wal::FileWindow window(**file, (*file)->size().value_or(0), kWindowBytes);
   const auto now = read_frame(window, fault->begin);
   if (!now || !now->frame) return false;
   bool stays = false;
@@ -367,6 +392,8 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
     TRUSS_TRY(read_snap_folder(fs, dir, beside));
     TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
     auto out = with_log(fs, dir, names, progress, beside);
+    // The sync record may describe a segment that a running member has just begun.
+    if (out && out->ends_before_sync && segments_of(fs, dir.wal).value_or(names) != names) continue;
     const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
                               : segments_of(fs, dir.wal).value_or(names) != names;
     if (!moved_on) return out;

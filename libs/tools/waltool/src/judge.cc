@@ -201,14 +201,16 @@ class Judge {
                          " are committed, according to the " + out_.committed_by);
     if (e_.synced_through > out_.committed)
       out_.why.push_back("entries up to " + number(e_.synced_through) +
-                         " must have been synced to disk, because the WAL contains a later write "
-                         "after the corrupt region");
+                         " must have been synced to disk, according to the sync record or to a "
+                         "later write after the corrupt region");
     for (const IndexRange& range : out_.covered)
       out_.why.push_back(text(range) +
                          ": these changes are missing from the WAL but present in the database, "
                          "which has applied entries up to " +
                          number(applied_));
     for (const IndexRange& range : out_.lost) out_.why.push_back(text(range) + ": lost");
+    if (out_.verdict == Verdict::kLost && has_state() && e_.db->members.size() > 1)
+      out_.why.emplace_back("a Truss member fetches lost entries from its peers when it starts");
   }
 
   void plan() {
@@ -239,7 +241,8 @@ class Judge {
   }
 
   bool plan_trim() {
-    if (e_.faults.size() != 1) return false;
+    // Only a new WAL can keep the term and the vote of the sync record.
+    if (e_.faults.size() != 1 || e_.ends_before_sync) return false;
     const Fault& fault = e_.faults.front();
     if (fault.segment + 1 != e_.segments.size() || fault.resumed) return false;
     out_.repair.kind = RepairKind::kTrim;

@@ -4,12 +4,12 @@
 #include <span>
 
 #include "changes.h"
-#include "frame.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 #include "truss/tool/unlocked_files.h"
+#include "truss/wal/frame.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/scan.h"
 

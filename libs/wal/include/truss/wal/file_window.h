@@ -1,8 +1,10 @@
 #pragma once
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "truss/common/bytes.h"
 #include "truss/common/error.h"
@@ -20,6 +22,9 @@ class FileWindow {
       : file_(file), size_(size), window_bytes_(window_bytes) {}
 
   std::uint64_t file_bytes() const { return size_; }
+  /// From now on, a block that the disk cannot read appears as zeros. Its offset is added to
+  /// `blocks`, which stays sorted.
+  void skip_unreadable(std::vector<std::uint64_t>& blocks) { unreadable_ = &blocks; }
 
   /// `count` bytes at `offset`, fewer at the end of the file; lives until the next call.
   /// *Errors:* I/O.
@@ -48,7 +53,31 @@ class FileWindow {
     start_ = offset;
     filled_ = 0;
     if (wanted == 0) return {};
-    TRUSS_ASSIGN(filled_, file_.pread({buffer_.get(), wanted}, offset));
+    const auto read = file_.pread({buffer_.get(), wanted}, offset);
+    if (!read) return is_skipped(read.error()) ? load_blocks(wanted) : Unexpected(read.error());
+    filled_ = *read;
+    return {};
+  }
+
+  bool is_skipped(const Error& error) const {
+    return unreadable_ != nullptr && (error.sys_errno == EIO || error.sys_errno == EBADMSG);
+  }
+
+  Result<> load_blocks(std::uint64_t wanted) {
+    while (filled_ < wanted) {
+      const std::uint64_t at = start_ + filled_;
+      const std::uint64_t block = at - at % kDirectAlign;
+      const std::span piece(buffer_.get() + filled_,
+                            std::min(wanted - filled_, block + kDirectAlign - at));
+      std::ranges::fill(piece, '\0');
+      filled_ += piece.size();
+      const auto known = std::ranges::lower_bound(*unreadable_, block);
+      if (known != unreadable_->end() && *known == block) continue;
+      const auto read = file_.pread(piece, at);
+      if (read) continue;
+      if (!is_skipped(read.error())) return Unexpected(read.error());
+      unreadable_->insert(known, block);
+    }
     return {};
   }
 
@@ -59,6 +88,7 @@ class FileWindow {
   std::uint64_t capacity_ = 0;
   std::uint64_t start_ = 0;
   std::uint64_t filled_ = 0;
+  std::vector<std::uint64_t>* unreadable_ = nullptr;
 };
 
 }  // namespace truss::wal

@@ -37,6 +37,10 @@ Result<std::vector<SegmentName>> list_segments(FileSystem& fs, const std::string
 Result<std::vector<SegmentName>> select_segments(const std::string& dir,
                                                  std::vector<SegmentName> all, raft::Index from);
 
+/// A segment with the first index 0 begins a WAL. Returns how many of the sorted `names` precede
+/// the last such segment, which happens only if rewrite() was interrupted.
+std::size_t count_superseded(const std::vector<SegmentName>& names);
+
 /// True if `dir` holds a name ending in ".wal", well-formed or not: etcd's test for "has a log".
 bool has_wal(FileSystem& fs, const std::string& dir);
 

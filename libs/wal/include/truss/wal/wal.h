@@ -110,6 +110,10 @@ class Wal {
   /// \param conf_state  membership at the mark; null at level 3.4
   void save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_state);
 
+  /// From now on, describes each sync in the sync record (see sync_record.h). Requires that
+  /// nothing is dirty(). Does nothing without Options::sync.
+  void record_syncs();
+
   /// Unlocks the segments that hold nothing above `index`, so that purge() may take them. The one
   /// that holds `index` stays.
   void release_to(raft::Index index);

@@ -78,6 +78,7 @@ struct Evidence {
   std::vector<raft::SnapshotMark> marks;  ///< SNAPSHOT records
   /// Last entry that a fault took of which it is proved that it had been synced; 0: none.
   raft::Index synced_through{};
+  bool ends_before_sync = false;  ///< the sync record shows that the end of the WAL is lost
   std::vector<ConfChangeAt> conf_changes;  ///< readable, in the log
   /// The last entry in the form of the v2 API, as releases up to 3.5 write them for versions and
   /// members' addresses; 0: none.

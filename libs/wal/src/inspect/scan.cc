@@ -1,22 +1,23 @@
-#include "truss/waltool/scan.h"
+#include "truss/wal/scan.h"
 
 #include <algorithm>
 #include <array>
 
 #include "segment_scan.h"
 
-namespace truss::waltool {
+namespace truss::wal::inspect {
 
 std::string fault_name(FaultKind kind) {
   constexpr std::array kNames = {"torn-tail",    "zero-fill",       "bit-flip",
                                  "garbage",      "bad-length",      "bad-type",
                                  "cut-short",    "missing-segment", "reordered-segment",
-                                 "broken-chain", "missing-entries"};
+                                 "broken-chain", "missing-entries", "unreadable"};
   return kNames.at(static_cast<std::size_t>(kind));
 }
 
 Result<std::vector<wal::SegmentName>> segments_of(FileSystem& fs, const std::string& dir) {
   TRUSS_ASSIGN(auto names, wal::list_segments(fs, dir));
+  names.erase(names.begin(), names.begin() + static_cast<std::ptrdiff_t>(count_superseded(names)));
   const auto same = [](const auto& a, const auto& b) { return a.sequence == b.sequence; };
   names.erase(std::unique(names.begin(), names.end(), same), names.end());
   return names;
@@ -26,6 +27,14 @@ namespace {
 
 Fault at_head(FaultKind kind, std::size_t segment, std::string detail) {
   Fault fault{.kind = kind, .segment = segment, .detail = std::move(detail), .resumed = true};
+  return fault;
+}
+
+Fault unreadable_fault(std::size_t segment, const std::vector<std::uint64_t>& blocks) {
+  Fault fault = at_head(FaultKind::kUnreadable, segment, "the disk reports a read error");
+  fault.begin = blocks.front();
+  fault.end = blocks.back() + kDirectAlign;
+  fault.no_entries = true;  // The zeros in their place are a fault of their own.
   return fault;
 }
 
@@ -78,6 +87,7 @@ Result<std::vector<SegmentFacts>> scan(FileSystem& fs, const std::string& dir,
     TRUSS_TRY(segment.read_head());
     if (i > 0) check_joint(i, out.back(), facts, ended_early, sense, sink);
     TRUSS_TRY(segment.read_rest());
+    if (!facts.unreadable_blocks.empty()) sink.fault(unreadable_fault(i, facts.unreadable_blocks));
     ended_early = segment.ended_in_zeros();
     done += facts.file_bytes;
     out.push_back(std::move(facts));
@@ -85,4 +95,4 @@ Result<std::vector<SegmentFacts>> scan(FileSystem& fs, const std::string& dir,
   return out;
 }
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

@@ -3,11 +3,11 @@
 #include <optional>
 #include <string>
 
-#include "frame.h"
 #include "sense.h"
-#include "truss/waltool/scan.h"
+#include "truss/wal/frame.h"
+#include "truss/wal/scan.h"
 
-namespace truss::waltool {
+namespace truss::wal::inspect {
 
 /// Reads one segment, past any damage. See scan().
 class SegmentScan {
@@ -63,4 +63,4 @@ class SegmentScan {
   bool ended_in_zeros_ = false;
 };
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

@@ -6,7 +6,7 @@
 #include "truss/common/coding.h"
 #include "truss/common/zeros.h"
 
-namespace truss::waltool {
+namespace truss::wal::inspect {
 namespace {
 
 constexpr std::uint64_t kAlignment = 8;
@@ -61,7 +61,9 @@ SegmentScan::SegmentScan(File& file, std::size_t number, bool last, Sense& sense
       sense_(sense),
       sink_(sink),
       facts_(facts),
-      done_before_(done_before) {}
+      done_before_(done_before) {
+  window_.skip_unreadable(facts.unreadable_blocks);
+}
 
 Result<> SegmentScan::read_head() {
   TRUSS_ASSIGN(const FrameOrNot first, read_frame(window_, 0));
@@ -344,4 +346,4 @@ Result<FaultKind> SegmentScan::kind_of(const FrameOrNot& at, const Fault& fault)
   return at.end != 0 ? FaultKind::kBitFlip : FaultKind::kGarbage;
 }
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

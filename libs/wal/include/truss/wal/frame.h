@@ -6,9 +6,7 @@
 #include "truss/wal/file_window.h"
 #include "truss/wal/record.h"
 
-namespace truss::waltool {
-
-using wal::FileWindow;
+namespace truss::wal::inspect {
 
 /// What is read of a segment at once.
 /// Small enough to stay in a processor's own cache.
@@ -48,4 +46,4 @@ struct EntryView {
 };
 std::optional<EntryView> peek_entry(ByteView bytes);
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

@@ -2,16 +2,17 @@
 
 #include <algorithm>
 
-#include "frame.h"
-#include "number.h"
 #include "truss/raft/codec.h"
+#include "truss/wal/frame.h"
 
-namespace truss::waltool {
+namespace truss::wal::inspect {
 namespace {
 
 // Terms count elections; ids, which a hard state has in the place of an entry's term, are random
 // numbers of 64 bits.
 constexpr raft::Term kMaxSaneTerm{std::uint64_t{1} << 48};
+
+std::string number(auto strong) { return std::to_string(strong.value()); }
 
 }  // namespace
 
@@ -94,4 +95,4 @@ std::string Sense::take_snapshot(ByteView data) {
   return {};
 }
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

@@ -1,10 +1,10 @@
-#include "frame.h"
+#include "truss/wal/frame.h"
 
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/plain_fields.h"
 
-namespace truss::waltool {
+namespace truss::wal::inspect {
 
 Result<FrameOrNot> read_frame(FileWindow& window, std::uint64_t offset) {
   TRUSS_ASSIGN(ByteView head, window.at(offset, wal::kFrameHeaderBytes));
@@ -71,4 +71,4 @@ std::optional<EntryView> peek_entry(ByteView bytes) {
   return out;
 }
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

@@ -6,7 +6,7 @@
 #include "truss/raft/types.h"
 #include "truss/wal/record.h"
 
-namespace truss::waltool {
+namespace truss::wal::inspect {
 
 /// Judges records by what they mean: a record's type is not covered by its CRC, so a flipped type
 /// shows only as a contradiction. Follows the log record by record.
@@ -34,4 +34,4 @@ class Sense {
   raft::HardState state_;
 };
 
-}  // namespace truss::waltool
+}  // namespace truss::wal::inspect

@@ -1,0 +1,241 @@
+#include "truss/wal/salvage.h"
+
+#include <algorithm>
+
+#include "truss/raft/codec.h"
+#include "truss/wal/maintenance.h"
+#include "truss/wal/scan.h"
+
+namespace truss::wal {
+namespace {
+
+using inspect::FaultKind;
+
+raft::SnapshotMark mark_of(const raft::Entry& entry) { return {entry.index, entry.term}; }
+
+/// Consecutive entries with no lost record between them.
+struct EntryRun {
+  std::vector<raft::Entry> entries;
+  raft::Index commit;  ///< according to the hard states before the next lost record
+};
+
+/// Folds the records and faults of a scan into a Salvage.
+class Salvager {
+ public:
+  Salvager(std::string dir, std::vector<SegmentName> names, raft::Index from,
+           std::optional<SyncRecord> record)
+      : dir_(std::move(dir)), names_(std::move(names)), from_(from) {
+    out_.record = std::move(record);
+  }
+
+  void add(const inspect::ScannedRecord& scanned) {
+    if (scanned.trust != inspect::Trust::kGood) return;
+    const ByteView data = scanned.record.data;
+    if (scanned.record.type == RecordType::kMetadata) {
+      if (const auto identity = decode_identity(data)) out_.identity = *identity;
+      if (out_.record && out_.identity != out_.record->identity) out_.record.reset();
+    } else if (scanned.record.type == RecordType::kEntry) {
+      if (auto entry = raft::decode_entry(data)) add_entry(*std::move(entry));
+    } else if (scanned.record.type == RecordType::kState) {
+      if (const auto state = raft::decode_hard_state(data)) add_state(*state);
+    } else if (scanned.record.type == RecordType::kSnapshot) {
+      if (const auto snapshot = decode_snapshot_record(data)) add_snapshot(snapshot->mark);
+    }
+  }
+
+  void add(const inspect::Fault& fault) {
+    const SegmentName& name = names_[fault.segment];
+    const bool tearable = may_be_torn(fault);
+    out_.torn = out_.torn || tearable;
+    if (!tearable) {
+      note_corruption(join_path(dir_, name.file_name()) + ": " + fault.detail + " at offset " +
+                      std::to_string(fault.begin));
+    }
+    if (out_.corrupt_segments.empty() || out_.corrupt_segments.back() != name) {
+      out_.corrupt_segments.push_back(name);
+    }
+    if (fault.kind == FaultKind::kUnreadable || (tearable && !fault.resumed)) return;
+    // A segment that is all zeros does not show how far it was filled.
+    const bool blank = fault.kind == FaultKind::kZeroFill && fault.begin == 0 && !fault.resumed;
+    fault_end_ = {name.sequence, blank ? 0 : fault.end};
+    state_in_doubt_ = true;
+    if (!fault.no_entries) entries_in_doubt_ = run_ended_ = true;
+  }
+
+  void note_corruption(std::string what) {
+    if (out_.corruption.empty()) out_.corruption = std::move(what);
+  }
+
+  Salvage finish(const std::vector<inspect::SegmentFacts>& segments) {
+    Position end;
+    for (const inspect::SegmentFacts& segment : segments) {
+      if (segment.records > 0) end = {segment.name.sequence, segment.used_bytes};
+    }
+    find_last();
+    if (out_.record && end < out_.record->end && outdates(*out_.record)) out_.record.reset();
+    const bool covered = out_.record && fault_end_ <= out_.record->end;
+    const bool cut_short = out_.record && end < out_.record->end;
+    out_.end_known = covered || (!entries_in_doubt_ && !state_in_doubt_);
+    if (!cut_short && !segments.empty() && is_end_unreadable(segments.back())) {
+      out_.end_known = false;
+    }
+    if (out_.record) use_record(cut_short, cut_short || (covered && entries_in_doubt_));
+    keep_proven_entries(out_.record && end <= out_.record->end);
+    if (out_.last.term > out_.state.term) {
+      out_.state = {out_.last.term, raft::kNoNode, out_.state.commit};
+    }
+    return std::move(out_);
+  }
+
+ private:
+  bool may_be_torn(const inspect::Fault& fault) const {
+    const Position begin{names_[fault.segment].sequence, fault.begin};
+    if (fault.segment + 1 != names_.size() || fault.begin == 0) return false;
+    if (out_.record && begin < out_.record->end) return false;
+    return fault.kind == FaultKind::kTornTail || fault.kind == FaultKind::kZeroFill ||
+           fault.kind == FaultKind::kCutShort;
+  }
+
+  static bool is_end_unreadable(const inspect::SegmentFacts& tail) {
+    return !tail.unreadable_blocks.empty() &&
+           tail.unreadable_blocks.back() + kDirectAlign > tail.used_bytes;
+  }
+
+  void add_entry(raft::Entry entry) {
+    if (entry.index <= from_) runs_.clear();
+    while (!runs_.empty() && runs_.back().entries.back().index >= entry.index) {
+      runs_.back().entries.pop_back();
+      if (!runs_.back().entries.empty()) continue;
+      runs_.pop_back();
+      run_ended_ = true;
+    }
+    if (run_ended_ || runs_.empty() || runs_.back().entries.back().index + 1 != entry.index) {
+      runs_.emplace_back();
+    }
+    runs_.back().entries.push_back(std::move(entry));
+    runs_.back().commit = out_.state.commit;
+    run_ended_ = entries_in_doubt_ = false;
+  }
+
+  void add_state(const raft::HardState& state) {
+    merge_state(state);
+    if (!run_ended_ && !runs_.empty()) runs_.back().commit = out_.state.commit;
+    state_in_doubt_ = false;
+  }
+
+  void merge_state(const raft::HardState& state) {
+    raft::HardState& own = out_.state;
+    if (state.term > own.term || (state.term == own.term && own.vote == raft::kNoNode)) {
+      own = {state.term, state.vote, own.commit};
+    }
+    own.commit = std::max(own.commit, state.commit);
+  }
+
+  /// A snapshot beyond the commit index came from a leader, and replaces the entries before it.
+  void add_snapshot(raft::SnapshotMark mark) {
+    out_.snapshots.push_back(mark);
+    if (mark.index > out_.state.commit) run_ended_ = true;
+  }
+
+  void find_last() {
+    if (!runs_.empty()) out_.last = mark_of(runs_.back().entries.back());
+    for (const raft::SnapshotMark& mark : out_.snapshots) {
+      if (mark.index <= out_.state.commit && is_behind(out_.last, mark)) out_.last = mark;
+    }
+  }
+
+  /// Whether a program that does not know the record has truncated the WAL and continued it.
+  bool outdates(const SyncRecord& record) const {
+    const raft::SnapshotMark synced = record.log.last();
+    const raft::Term term = out_.last.term;
+    return out_.state.term > record.state.term ||
+           (is_behind(synced, out_.last) && (term == synced.term || term == record.state.term));
+  }
+
+  void use_record(bool cut_short, bool knows_last) {
+    const SyncRecord& record = *out_.record;
+    out_.identity = record.identity;
+    merge_state(record.state);
+    if (knows_last) out_.last = record.log.last();
+    if (!cut_short) return;
+    note_corruption(dir_ + ": the WAL ends before offset " + std::to_string(record.end.offset) +
+                    " of segment " + std::to_string(record.end.sequence) +
+                    ", up to which it had been synced");
+    if (!names_.empty()) out_.corrupt_segments.push_back(names_.back());
+  }
+
+  /// An entry was still part of the log if it was committed, or if the log had a later entry of the
+  /// same term. The same then holds for all entries before it in its run.
+  void keep_proven_entries(bool record_is_current) {
+    raft::SnapshotMark next = out_.last;
+    for (auto run = runs_.rbegin(); run != runs_.rend(); ++run) {
+      const auto proven = [&](const raft::Entry& entry) {
+        if (entry.index > next.index) return false;
+        if (entry.index <= run->commit || entry.term == next.term) return true;
+        return out_.record && (record_is_current || entry.index <= out_.record->state.commit) &&
+               out_.record->log.term_at(entry.index) == entry.term;
+      };
+      while (!run->entries.empty() && !proven(run->entries.back())) run->entries.pop_back();
+      if (!run->entries.empty()) next = mark_of(run->entries.front());
+    }
+    for (EntryRun& run : runs_) std::ranges::move(run.entries, std::back_inserter(out_.entries));
+  }
+
+  const std::string dir_;
+  const std::vector<SegmentName> names_;
+  const raft::Index from_;
+  Salvage out_;
+  std::vector<EntryRun> runs_;  ///< none of them is empty
+  bool run_ended_ = false;
+  bool entries_in_doubt_ = false;  ///< no entry has followed the last lost record
+  bool state_in_doubt_ = false;    ///< no hard state has followed it
+  Position fault_end_;
+};
+
+}  // namespace
+
+std::optional<raft::Term> Salvage::term_at(raft::Index index) const {
+  if (record && index <= record->state.commit) {
+    if (const auto term = record->log.term_at(index)) return term;
+  }
+  for (const raft::SnapshotMark& mark : snapshots) {
+    if (mark.index == index) return mark.term;
+  }
+  if (index > last.index) return std::nullopt;
+  const auto next = std::ranges::lower_bound(entries, index, {}, &raft::Entry::index);
+  const raft::SnapshotMark after = next == entries.end() ? last : mark_of(*next);
+  const bool between = next != entries.begin() && std::prev(next)->term == after.term;
+  return after.index == index || between ? std::optional(after.term) : std::nullopt;
+}
+
+Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from) {
+  std::optional<SyncRecord> record = read_sync_record(fs, dir);
+  auto names = inspect::segments_of(fs, dir);
+  if (!names && names.error().code == Code::kNotFound && record) names.emplace();
+  if (!names) return Unexpected(names.error());
+  Salvager salvager(dir, *names, from, std::move(record));
+  const inspect::ScanSink sink{[&](const inspect::ScannedRecord& r) { salvager.add(r); },
+                               [&](const inspect::Fault& fault) { salvager.add(fault); },
+                               {}};
+  TRUSS_ASSIGN(const auto segments, inspect::scan(fs, dir, *names, sink));
+  Salvage out = salvager.finish(segments);
+  if (!out.corruption.empty() || !out.torn) return out;
+  TRUSS_ASSIGN(const auto hole, find_hole(fs, dir));
+  if (hole && hole->synced) {
+    out.corruption =
+        hole->path + ": synced records are unreadable at offset " + std::to_string(hole->begin);
+  }
+  return out;
+}
+
+bool may_lack(const ReadResult& log, const SyncRecord& record) {
+  const ByteView path = log.report.tail_path;
+  const auto tail = parse_segment_name(path.substr(path.rfind('/') + 1));
+  const Position end{tail ? tail->sequence : 0, log.report.tail_offset};
+  if (end != record.end) return end < record.end;
+  // The CRC does not cover the type of a record, so the last one can be read as something else.
+  return log.hard_state.term != record.state.term || log.hard_state.vote != record.state.vote ||
+         (!log.entries.empty() && mark_of(log.entries.back()) != record.log.last());
+}
+
+}  // namespace truss::wal

@@ -1,0 +1,50 @@
+#include "sync_recorder.h"
+
+namespace truss::wal {
+
+void SyncRecorder::start(FileSystem& fs, const std::string& dir, const Identity& identity,
+                         Executor* background) {
+  fs_ = &fs;
+  path_ = join_path(dir, kSyncRecordName);
+  background_ = background;
+  record_.identity = identity;
+}
+
+void SyncRecorder::stop() {
+  fs_ = nullptr;
+  file_.reset();
+}
+
+void SyncRecorder::reset(raft::SnapshotMark mark) {
+  record_.log = {};
+  record_.log.append(mark);
+  received_.reset();
+}
+
+void SyncRecorder::appended(const raft::HardState& state, std::span<const raft::Entry> entries) {
+  if (received_ && state.commit >= received_->index) reset(*received_);
+  for (const raft::Entry& entry : entries) record_.log.append({entry.index, entry.term});
+}
+
+void SyncRecorder::snapshot_saved(raft::SnapshotMark mark) {
+  const auto term = record_.log.term_at(mark.index);
+  if (term ? *term != mark.term : mark.index > record_.log.last_index) received_ = mark;
+}
+
+void SyncRecorder::synced(Position end, const raft::HardState& state) {
+  if (fs_ == nullptr) return;
+  // A vote and a new segment are rare, so their record does not wait for the kernel's writeback.
+  const bool urgent = bytes_.empty() || end.sequence != record_.end.sequence ||
+                      state.term != record_.state.term || state.vote != record_.state.vote;
+  record_.end = end;
+  record_.state = state;
+  encode_sync_record(record_, bytes_);
+  if (!file_ && urgent) {
+    auto opened = fs_->open(path_, {.write = true, .create = true});
+    if (opened) file_ = *std::move(opened);
+  }
+  if (!file_ || !file_->pwrite(bytes_, 0) || !urgent || background_ == nullptr) return;
+  background_->post([file = file_] { (void)file->sync_data(); });
+}
+
+}  // namespace truss::wal

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "truss/common/executor.h"
+#include "truss/wal/sync_record.h"
+
+namespace truss::wal {
+
+/// Follows what the WAL's writer appends, and maintains the sync record. Errors are ignored,
+/// because an outdated record is still true. Lives on: WAL thread.
+class SyncRecorder {
+ public:
+  /// Starts writing the record. `background` syncs it, and may be null.
+  void start(FileSystem& fs, const std::string& dir, const Identity& identity,
+             Executor* background);
+  void stop();
+
+  /// The log restarts after `mark`.
+  void reset(raft::SnapshotMark mark);
+  void appended(const raft::HardState& state, std::span<const raft::Entry> entries);
+  void snapshot_saved(raft::SnapshotMark mark);
+  /// Everything that was appended is on disk, and ends at `end`.
+  void synced(Position end, const raft::HardState& state);
+
+ private:
+  FileSystem* fs_ = nullptr;  ///< null unless started
+  std::string path_;
+  Executor* background_ = nullptr;
+  std::shared_ptr<File> file_;
+  SyncRecord record_;
+  /// A leader's snapshot, which replaces the log once a hard state commits it.
+  std::optional<raft::SnapshotMark> received_;
+  std::string bytes_;
+};
+
+}  // namespace truss::wal

@@ -1,0 +1,195 @@
+#include "truss/wal/salvage.h"
+
+#include <cerrno>
+#include <map>
+
+#include "test_log.h"
+
+using namespace truss;
+using namespace truss::wal;
+
+namespace {
+
+constexpr Identity kOwner{raft::NodeId(7), 9};
+
+/// Three segments with three terms. Each new leader replaces two entries of its predecessor.
+struct RecordedLog : TestLog {
+  RecordedLog() {
+    options.segment_bytes = 4 << 10;
+    create(encode_identity(kOwner));
+    wal->record_syncs();
+    for (std::uint64_t term = 2, index = 1; term <= 4; ++term, index -= 2) {
+      for (int i = 0; i < 14; ++i, ++index) {
+        const raft::Entry next = entry(term, index, std::string(150, static_cast<char>('a' + i)));
+        state = hard_state(term, term + 10, std::max(state.commit.value() + 3, index) - 3);
+        save({next}, state);
+        truth.erase(truth.lower_bound(next.index), truth.end());
+        truth[next.index] = next;
+      }
+    }
+    wal->close();
+    segments = list_segments(fs, dir).value();
+    REQUIRE(segments.size() == 3);
+  }
+
+  raft::SnapshotMark last() const { return {truth.rbegin()->first, truth.rbegin()->second.term}; }
+
+  void check_entries(const Salvage& found) const {
+    for (const raft::Entry& one : found.entries) REQUIRE(truth.at(one.index) == one);
+  }
+
+  /// The remains must tell exactly what the log was.
+  Salvage check_exact(FileSystem& disk) const {
+    Salvage found = salvage(disk, dir, {}).value();
+    REQUIRE(found.end_known);
+    REQUIRE(found.last == last());
+    REQUIRE(found.state == state);
+    REQUIRE(found.identity == kOwner);
+    check_entries(found);
+    return found;
+  }
+
+  /// Calls `check` with a copy of the disk for every `step` bytes that `damage` has changed.
+  template <class Damage, class Check>
+  void sweep(std::size_t step, Damage damage, Check check) {
+    for (const SegmentName& name : segments) {
+      const std::string bytes = bytes_of(name.file_name());
+      for (std::size_t at = 0; at < bytes.find_last_not_of('\0'); at += step) {
+        CAPTURE(name.file_name());
+        CAPTURE(at);
+        const auto disk = fs.clone();
+        damage(*disk->open(path(name.file_name()), {.write = true}).value(), bytes, at);
+        check(*disk);
+      }
+    }
+  }
+
+  std::map<raft::Index, raft::Entry> truth;
+  raft::HardState state;
+  std::vector<SegmentName> segments;
+};
+
+void flip_one_bit(File& file, const std::string& bytes, std::size_t at) {
+  REQUIRE(file.pwrite(std::string(1, static_cast<char>(bytes[at] ^ (1 << at % 3))), at));
+}
+
+void zero_one_sector(File& file, const std::string& bytes, std::size_t at) {
+  REQUIRE(file.pwrite(std::string(std::min<std::size_t>(512, bytes.size() - at), '\0'), at));
+}
+
+}  // namespace
+
+TEST_CASE_FIXTURE(RecordedLog, "the sync record describes the last sync") {
+  const auto record = read_sync_record(fs, dir).value();
+  CHECK(record.state == state);
+  CHECK(record.log.last() == last());
+  for (const auto& [index, one] : truth) CHECK(record.log.term_at(index) == one.term);
+  CHECK_FALSE(may_lack(read_log(fs, dir, {}).value(), record));
+  const Salvage found = check_exact(fs);
+  CHECK(found.corruption.empty());
+  CHECK(found.entries.size() == truth.size());
+  overwrite(kSyncRecordName, "\x01", 47);
+  CHECK_FALSE(read_sync_record(fs, dir));
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the end known") {
+  const auto exact = [&](FileSystem& disk) {
+    const Salvage found = check_exact(disk);
+    if (found.entries.size() < truth.size()) REQUIRE_FALSE(found.corruption.empty());
+  };
+  SUBCASE("a flipped bit") { sweep(13, flip_one_bit, exact); }
+  SUBCASE("a zeroed sector") { sweep(512, zero_one_sector, exact); }
+  SUBCASE("a truncated segment") {
+    sweep(
+        104, [](File& file, const auto&, std::size_t at) { REQUIRE(file.truncate(at)); }, exact);
+  }
+  SUBCASE("missing segments") {
+    for (const std::size_t i : {2, 0, 1}) {
+      REQUIRE(fs.remove(path(segments[i].file_name())));
+      exact(fs);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "without the sync record, no replaced entry is salvaged") {
+  REQUIRE(fs.remove(path(kSyncRecordName)));
+  sweep(512, zero_one_sector, [&](FileSystem& disk) {
+    const Salvage found = salvage(disk, dir, {}).value();
+    if (found.last.term == last().term) check_entries(found);
+  });
+}
+
+TEST_CASE_FIXTURE(RecordedLog,
+                  "a corrupt last record without a sync record leaves the end unknown") {
+  REQUIRE(fs.remove(path(kSyncRecordName)));
+  const std::string tail = segments.back().file_name();
+  overwrite(tail, "\x7f", bytes_of(tail).find_last_not_of('\0'));
+  const Salvage found = salvage(fs, dir, {}).value();
+  CHECK_FALSE(found.corruption.empty());
+  CHECK_FALSE(found.end_known);
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "entries around an unreadable block are salvaged") {
+  fs.inject([&](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    const bool hit = op.kind == testing::OpKind::kRead && op.offset < kDirectAlign &&
+                     op.path.ends_with(segments[1].file_name());
+    return hit ? std::optional(testing::SimFault::error(EIO)) : std::nullopt;
+  });
+  const Salvage found = check_exact(fs);
+  CHECK(found.corrupt_segments.front() == segments[1]);
+  CHECK(found.entries.front().index == raft::Index(1));
+  CHECK(found.entries.back().index == last().index);
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "a power failure or another writer raises no alarm") {
+  reopen();
+  SUBCASE("this writer records its syncs") { wal->record_syncs(); }
+  SUBCASE("this writer does not know the record") {}
+  SeededRandom random(3);
+  fs.observe([&](const testing::SimOp&) {
+    for (int i = 0; i < 4; ++i) {
+      const auto disk = fs.crashed(random);
+      const auto record = read_sync_record(*disk, dir);
+      const auto log = read_log(*disk, dir, {}).value();
+      if (record) CHECK_FALSE(may_lack(log, *record));
+    }
+  });
+  for (std::uint64_t i = 1; i <= 6; ++i) {
+    save({entry(5, last().index.value() + i, std::string(1500, 'x'))}, hard_state(5, 1, 35));
+  }
+  fs.observe({});
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "a failing write of the sync record does not stop the writer") {
+  reopen();
+  fs.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    if (!op.path.ends_with(kSyncRecordName)) return std::nullopt;
+    return testing::SimFault::error(ENOSPC);
+  });
+  wal->record_syncs();
+  save({entry(5, last().index.value() + 1)}, hard_state(5, 1, 35));
+  CHECK(wal->durable_index() == last().index + 1);
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "a crash during a rewrite leaves the old WAL or the new one") {
+  const std::vector<raft::Entry> entries{truth.at(raft::Index(31)), truth.at(raft::Index(32))};
+  const Rewrite contents{kOwner, {mark(30, 4), {}}, entries, hard_state(4, 14, 31)};
+  SeededRandom random(5);
+  int rewritten = 0;
+  const auto check = [&](const testing::SimOp&) {
+    const auto disk = fs.crashed(random);
+    REQUIRE(finish_rewrite(*disk, dir));
+    const bool is_new = list_segments(*disk, dir)->size() == 1;
+    rewritten += is_new;
+    const ReadResult log = read_log(*disk, dir, mark(30, 4)).value();
+    CHECK(log.hard_state == (is_new ? contents.state : state));
+    CHECK(log.entries.size() == (is_new ? 2 : last().index.value() - 30));
+    CHECK(log.report.findings.empty());
+  };
+  fs.observe(check);
+  REQUIRE(rewrite(fs, dir, contents, std::span(segments).first(1)));
+  fs.observe({});
+  CHECK(rewritten > 2);
+  CHECK(exists(fs, path(std::string(kFirstSegment) + ".corrupt")));
+  CHECK(reopen(mark(30, 4)).entries == entries);
+}
