@@ -128,7 +128,7 @@ int main(int argc, char** argv) {
   const auto log = member::log_options(settings);
   if (!log) return leave(of_settings(member::refusal(log.error())));
   member::block_stop_signals();  // before the first thread, which may be the log's
-  const auto logger = open_log(*log);
+  const auto logger = open_queued_log(*log);
   if (!logger) return leave(member::refusal(logger.error()));
   log_crashes(*log);
   const auto discovery = member::discovery_options(settings);

@@ -14,13 +14,21 @@ namespace {
 
 constexpr Duration kPatience = std::chrono::milliseconds(300);
 
+/// A unix socket that the member does not advertise is no client's alternative to another member.
+/// It stays open for the operator while the member turns clients away.
+bool is_private_socket(const std::string& url, const std::vector<std::string>& advertised) {
+  return url.starts_with("unix") && std::ranges::find(advertised, url) == advertised.end();
+}
+
 /// `how`: all but the address. TLS is for https URLs alone.
 Result<> listen_all(net::Server& net, const std::vector<std::string>& urls,
-                    const net::ListenAddress& how) {
+                    const net::ListenAddress& how,
+                    const std::vector<std::string>& advertised = {}) {
   for (const std::string& url : urls) {
     net::ListenAddress where = how;
     TRUSS_ASSIGN(where.address, listen_address(url));
     if (!wants_tls(url)) where.tls = nullptr;
+    where.keeps_clients = is_private_socket(url, advertised);
     TRUSS_TRY(net.listen(where));
   }
   return {};
@@ -127,9 +135,10 @@ Result<> Member::bind() {
                             .tls = [this] { return tls.clients(); },
                             .shares_port = options.socket_reuse_port};
   if (http_apart) client.protocols = net::Protocols::kGrpcOnly;
-  TRUSS_TRY(listen_all(*client_listeners, options.listen_client_urls, client));
+  const std::vector<std::string>& advertised = options.server.advertise_client_urls;
+  TRUSS_TRY(listen_all(*client_listeners, options.listen_client_urls, client, advertised));
   client.protocols = net::Protocols::kHttpOnly;
-  TRUSS_TRY(listen_all(*client_listeners, options.listen_client_http_urls, client));
+  TRUSS_TRY(listen_all(*client_listeners, options.listen_client_http_urls, client, advertised));
   return listen_all(*metrics_listeners, options.listen_metrics_urls, client);
 }
 
@@ -162,6 +171,7 @@ Result<> Member::start_server() {
   peers.install(*peer_listeners);
   api->guard_peer_port(*peer_listeners);
   api->install(*client_listeners);
+  api->follow_serving_state(*client_listeners);
   api->install_metrics(*metrics_listeners);
   install_ui();
   if (options.enable_pprof) {

@@ -17,6 +17,7 @@ truss_library(common
     src/journal_sink.cc
     src/log.cc
     src/log_file_sink.cc
+    src/log_queue.cc
     src/log_rotation.cc
     src/log_text.cc
     src/memory_ceiling.cc

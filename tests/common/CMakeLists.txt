@@ -16,9 +16,10 @@ truss_test(common
   LINK common common_testing)
 
 truss_test(common_executor
-  SOURCES dispatch_test.cc executor_test.cc
+  SOURCES dispatch_test.cc executor_test.cc log_queue_test.cc
   LINK common
   LABELS threads)
+target_include_directories(tests-common_executor PRIVATE ${PROJECT_SOURCE_DIR}/libs/common/src)
 
 truss_test(common_testing
   SOURCES

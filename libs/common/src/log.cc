@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstring>
 
+#include "log_queue.h"
 #include "log_sinks.h"
 #include "truss/common/check.h"
 #include "truss/common/log_outputs.h"
@@ -131,8 +132,16 @@ class LineLogger final : public Logger {
 
   void write(LogLevel level, std::string_view message, std::span<const LogField> fields,
              LogCaller by) override {
-    const std::string line = format_ == LogFormat::kJson ? json_line(level, message, fields, by)
-                                                         : console_line(level, message, fields, by);
+    write_line(level, format(level, message, fields, by));
+  }
+
+  std::string format(LogLevel level, std::string_view message, std::span<const LogField> fields,
+                     LogCaller by) const {
+    return format_ == LogFormat::kJson ? json_line(level, message, fields, by)
+                                       : console_line(level, message, fields, by);
+  }
+
+  void write_line(LogLevel level, const std::string& line) {
     log_.log(to_spdlog(level), spdlog::string_view_t(line.data(), line.size()));
   }
 
@@ -141,6 +150,40 @@ class LineLogger final : public Logger {
   LogFormat format_;
   spdlog::logger log_;
 };
+
+/// Formats each line on the calling thread, so that it has the time of the event.
+class QueuedLogger final : public Logger {
+ public:
+  explicit QueuedLogger(const std::shared_ptr<LineLogger>& lines)
+      : lines_(lines), queue_(output_to(lines), {}) {}
+
+  bool enabled(LogLevel level) const override { return lines_->enabled(level); }
+
+  void write(LogLevel level, std::string_view message, std::span<const LogField> fields,
+             LogCaller by) override {
+    queue_.push(level, lines_->format(level, message, fields, by));
+  }
+
+ private:
+  static LogQueue::Output output_to(const std::shared_ptr<LineLogger>& lines) {
+    return {
+        [lines](LogLevel level, const std::string& line) { lines->write_line(level, line); },
+        [lines](std::uint64_t count) {
+          lines->warn("dropped log lines because the log output was stalled", {{"lines", count}});
+        }};
+  }
+
+  std::shared_ptr<LineLogger> lines_;
+  LogQueue queue_;
+};
+
+Result<std::unique_ptr<LineLogger>> open_line_logger(const LogOptions& options) {
+  std::vector<spdlog::sink_ptr> sinks;
+  for (const std::string& output : options.outputs) {
+    TRUSS_ASSIGN(sinks.emplace_back(), open_sink(output, options));
+  }
+  return std::make_unique<LineLogger>(options.level, options.format, std::move(sinks));
+}
 
 }  // namespace
 
@@ -155,11 +198,13 @@ Unexpected fail_as_go(const std::string& what, int sys_errno) {
 }
 
 Result<std::unique_ptr<Logger>> open_log(const LogOptions& options) {
-  std::vector<spdlog::sink_ptr> sinks;
-  for (const std::string& output : options.outputs) {
-    TRUSS_ASSIGN(sinks.emplace_back(), open_sink(output, options));
-  }
-  return std::make_unique<LineLogger>(options.level, options.format, std::move(sinks));
+  TRUSS_ASSIGN(std::unique_ptr<Logger> logger, open_line_logger(options));
+  return logger;
+}
+
+Result<std::unique_ptr<Logger>> open_queued_log(const LogOptions& options) {
+  TRUSS_ASSIGN(std::shared_ptr<LineLogger> lines, open_line_logger(options));
+  return std::make_unique<QueuedLogger>(lines);
 }
 
 std::unique_ptr<Logger> make_json_logger(LogLevel level, const std::vector<std::string>& outputs) {

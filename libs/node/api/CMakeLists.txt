@@ -4,6 +4,7 @@ truss_library(api
     src/services/auth_service.cc
     src/services/campaign_call.cc
     src/services/cluster_service.cc
+    src/calls/dismissal.cc
     src/calls/dispatcher.cc
     src/services/election_service.cc
     src/gateway/gateway.cc
@@ -34,6 +35,7 @@ truss_library(api
     src/endpoints/peer_metrics_text.cc
     src/calls/permit.cc
     src/endpoints/probes.cc
+    src/endpoints/serving_metrics.cc
     src/endpoints/process_metrics.cc
     src/endpoints/process_stats.cc
     src/services/range_stream.cc

@@ -1,6 +1,7 @@
 #include "truss/api/api.h"
 
 #include "calls/api_errors.h"
+#include "calls/dismissal.h"
 #include "endpoints/http_endpoints.h"
 #include "gateway/gateway.h"
 #include "services/services.h"
@@ -82,6 +83,16 @@ void Api::install(net::Server& net) {
   impl_->install_grpc(net);
   if (impl_->services.options.enable_grpc_gateway) impl_->gateway.install(net);
   impl_->http.install(net);
+}
+
+void Api::follow_serving_state(net::Server& net) {
+  Services& services = impl_->services;
+  services.context.server.on_serving_changed([&services, &net](server::ServingState state) {
+    const bool away = state == server::ServingState::kNotServing;
+    services.health.set_dismissing(away);
+    net.set_dismissal(away ? std::make_shared<net::Dismissal>(make_dismissal(services.context))
+                           : nullptr);
+  });
 }
 
 void Api::install_metrics(net::Server& net) { impl_->http.install_metrics(net); }

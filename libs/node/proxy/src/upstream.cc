@@ -4,6 +4,9 @@
 #include <cerrno>
 #include <utility>
 
+#include "truss/api/not_serving.h"
+#include "truss/proto/health.pb.h"
+
 namespace truss::proxy {
 namespace {
 
@@ -28,7 +31,15 @@ bool is_member_specific(const Error& error) {
 
 /// Whether the member has certainly not executed the request.
 bool never_began(const Error& error) {
-  return net::never_sent(error) || error.message == "etcdserver: rpc not supported for learner";
+  return net::never_sent(error) || error.message.starts_with(api::kNotServing) ||
+         error.message == "etcdserver: rpc not supported for learner";
+}
+
+/// Whether the response to a probe asks clients to use another member.
+bool says_not_serving(const SharedBytes& answer) {
+  grpc::health::v1::HealthCheckResponse response;
+  return response.ParseFromString(std::string(answer.view())) &&
+         response.status() == grpc::health::v1::HealthCheckResponse::NOT_SERVING;
 }
 
 }  // namespace
@@ -175,7 +186,8 @@ void Upstream::connect() {
   probe(link_);
 }
 
-/// Checks that the member is reachable. Any response from the member counts, even an error.
+/// Checks that the member is reachable. Any response counts, even an error, but a member that is
+/// not serving is used only if no other member is left to try.
 void Upstream::probe(const Link& link) {
   probing_ = true;
   link->unary(kProbePath, SharedBytes(),
@@ -188,6 +200,11 @@ void Upstream::probe(const Link& link) {
 
 void Upstream::probed(const Link&, const Result<SharedBytes>& answer) {
   probing_ = false;
+  if (answer && says_not_serving(*answer) && ++failed_probes_ < endpoints_.size()) {
+    at_ = (at_ + 1) % endpoints_.size();
+    retire_link();
+    return connect();
+  }
   const bool heard = answer || (!is_transport_error(answer.error()) &&
                                 answer.error().code != Code::kDeadlineExceeded);
   if (!heard) {

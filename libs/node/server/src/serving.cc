@@ -48,6 +48,9 @@ std::string describe(const ActiveFault& fault) {
 }
 
 std::string describe(const ServingStatus& status) {
+  if (status.faults.empty() && status.state == ServingState::kNotServing) {
+    return "catching up after a fault";
+  }
   std::string text;
   for (const ActiveFault& fault : status.faults) {
     text += (text.empty() ? "" : "; ") + describe(fault);

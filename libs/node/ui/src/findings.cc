@@ -218,6 +218,24 @@ void add_space(const Overview& now, std::vector<Finding>& out) {
        std::move(commands)});
 }
 
+void add_serving_state(const Overview& now, std::vector<Finding>& out) {
+  if (now.faults.empty()) return;
+  if (now.turns_clients_away) {
+    out.push_back({kStopped,
+                   "This member is turning clients away",
+                   "The cause: " + now.faults + ". The other members are serving the clients.",
+                   "Fix the cause. The member accepts clients again when it has caught up.",
+                   {}});
+    return;
+  }
+  out.push_back({kDanger,
+                 "This member has a local fault",
+                 "The cause: " + now.faults + ". The member is still serving its clients.",
+                 "Fix the cause. Until then, the member leaves leadership to a healthier member "
+                 "if there is one.",
+                 {}});
+}
+
 void add_disk_space(const Overview& now, std::vector<Finding>& out) {
   const Space& s = now.space;
   if (!s.disk_low) return;
@@ -248,6 +266,7 @@ std::vector<Finding> findings(const Overview& now) {
   std::vector<Finding> out;
   add_no_leader(now, out);
   add_disk_space(now, out);
+  add_serving_state(now, out);
   add_alarms(now, out);
   add_lost_members(now, out);
   add_leader_changes(now, out);

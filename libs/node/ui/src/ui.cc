@@ -248,6 +248,8 @@ Overview Ui::Impl::overview() const {
                .release = status.version,
                .time = time_of_day(runtime.clock().wall())};
   out.term = status.term.value();
+  out.faults = server::describe(status.serving);
+  out.turns_clients_away = status.serving.state == server::ServingState::kNotServing;
   if (status.leader == raft::kNoNode) out.no_leader_reason = why_no_leader(raft_now);
   const History past = history.with(sample());
   out.members = members(raft_now, past);

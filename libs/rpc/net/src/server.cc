@@ -75,6 +75,8 @@ struct Worker {
       : own(std::make_unique<IoThread>(name, clock, turns)), thread(*own) {}
   explicit Worker(IoThread& shared) : thread(shared) {}
   absl::flat_hash_set<std::shared_ptr<Connection>> connections;  ///< net thread only
+  absl::flat_hash_set<Connection*> dismissible;                  ///< net thread only
+  std::shared_ptr<const Dismissal> dismissal;                    ///< net thread only
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
 };
@@ -103,6 +105,8 @@ struct Server::Impl {
   ConnectionHooks::Choice choose(Worker& worker, Protocols protocols, RemoteEnd remote,
                                  Sniffed spoken, SessionOwner& owner);
   void forget(Worker& worker, const std::shared_ptr<Connection>& connection);
+  /// The caller holds `dismissal_mutex`.
+  void spread_dismissal();
   void stop_listening();
   void close_connections();
   /// Runs `body` on a worker's thread and waits for it.
@@ -121,6 +125,10 @@ struct Server::Impl {
   std::size_t next_worker = 0;  ///< first worker's thread
   bool started = false;
   bool stopped = false;
+
+  std::mutex dismissal_mutex;  // guards the next two
+  std::shared_ptr<const Dismissal> dismissal;
+  bool workers_run = false;
 
   std::atomic<std::size_t> connection_count{0};
   std::mutex idle_mutex;
@@ -196,6 +204,10 @@ void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
   hooks.closed = [this, &worker, weak = std::weak_ptr(connection)] { forget(worker, weak.lock()); };
   connection->set_hooks(std::move(hooks));
   worker.connections.insert(connection);
+  if (!port->keeps_clients) {
+    worker.dismissible.insert(connection.get());
+    connection->set_dismissal(worker.dismissal);
+  }
   connection->start(nullptr);
 }
 
@@ -216,10 +228,20 @@ ConnectionHooks::Choice Server::Impl::choose(Worker& worker, Protocols protocols
 }
 
 void Server::Impl::forget(Worker& worker, const std::shared_ptr<Connection>& connection) {
+  worker.dismissible.erase(connection.get());
   worker.connections.erase(connection);
   if (connection_count.fetch_sub(1) != 1) return;
   const std::lock_guard lock(idle_mutex);
   idle.notify_all();
+}
+
+void Server::Impl::spread_dismissal() {
+  for (const auto& worker : workers) {
+    worker->thread.post([&one = *worker, current = dismissal] {
+      one.dismissal = current;
+      for (Connection* connection : one.dismissible) connection->set_dismissal(current);
+    });
+  }
 }
 
 void Server::Impl::stop_listening() {
@@ -304,6 +326,11 @@ void Server::start() {
     impl.workers.push_back(
         std::make_unique<Worker>("net-" + std::to_string(i), impl.clock, impl.turns));
   }
+  {
+    const std::lock_guard lock(impl.dismissal_mutex);
+    impl.workers_run = true;
+    if (impl.dismissal != nullptr) impl.spread_dismissal();
+  }
   impl.rejections =
       std::make_shared<RejectionLog>(impl.workers.front()->thread.impl(), impl.logger);
   Impl::run_on(*impl.workers.front(), [&impl] {
@@ -316,6 +343,12 @@ void Server::start() {
       port.listener->start();
     }
   });
+}
+
+void Server::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
+  const std::lock_guard lock(impl_->dismissal_mutex);
+  impl_->dismissal = std::move(dismissal);
+  if (impl_->workers_run) impl_->spread_dismissal();
 }
 
 void Server::shutdown(Duration patience) {
@@ -338,6 +371,10 @@ void Server::shutdown(Duration patience) {
 void Server::stop() {
   Impl& impl = *impl_;
   if (std::exchange(impl.stopped, true)) return;
+  {
+    const std::lock_guard lock(impl.dismissal_mutex);
+    impl.workers_run = false;
+  }
   impl.stop_listening();
   if (!impl.started) return;
   // Twice: a socket accepted before the listener closed may still have been on its way.

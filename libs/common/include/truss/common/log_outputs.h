@@ -43,4 +43,8 @@ struct LogOptions {
 /// /log/x: permission denied`.
 Result<std::unique_ptr<Logger>> open_log(const LogOptions& options);
 
+/// Like open_log(), but the lines are written by a thread of the logger. If an output stalls, one
+/// call waits for up to 100 ms, and later lines are queued or dropped until the output recovers.
+Result<std::unique_ptr<Logger>> open_queued_log(const LogOptions& options);
+
 }  // namespace truss

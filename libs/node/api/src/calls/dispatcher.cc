@@ -249,6 +249,8 @@ void Dispatcher::note_answer(const Method& method, const std::optional<net::Call
                          answer ? Code::kOk : answer.error().code,
                          answer ? std::string_view() : std::string_view(answer.error().message));
   }
+  // The log already names a local fault as the cause, so single slow calls would only bury it.
+  if (context_.server.serving_state() != server::ServingState::kServing) return;
   const bool slow_range = took > context_.options.slow_range && method.name == "Range" &&
                           slow_ranges_.takes(start + took);
   const bool slow_call = took > context_.options.slow_call && slow_calls_.takes(start + took);

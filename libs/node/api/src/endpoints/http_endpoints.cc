@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "calls/dismissal.h"
 #include "codec/http_text.h"
 #include "codec/json_text.h"
 #include "endpoints/browser_rules.h"
@@ -71,6 +72,17 @@ bool refuse_origin(const net::HttpRequest& request, net::HttpReply& reply) {
   return true;
 }
 
+/// A probe that excludes NOSPACE does not want to hear of a full disk under another name.
+bool fails_health_check(const server::ServingStatus& status,
+                        const std::vector<std::string>& excluded) {
+  if (status.state != server::ServingState::kNotServing) return false;
+  if (std::ranges::find(excluded, "NOSPACE") == excluded.end()) return true;
+  return std::ranges::any_of(status.faults, [](const server::ActiveFault& fault) {
+    return fault.fault != server::Fault::kDiskFull &&
+           fault.condition == server::Condition::kFailing;
+  });
+}
+
 }  // namespace
 
 /// Any host is accepted over TLS: after DNS rebinding, the browser would reject the certificate.
@@ -136,6 +148,10 @@ bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& repl
     extra.emplace_back("Access-Control-Allow-Headers", "accept, content-type, authorization");
     extra.emplace_back("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
     extra.emplace_back("Access-Control-Allow-Origin", origin);
+  }
+  if (request.dismissed) {
+    dismiss_request(context_, reply);
+    return true;
   }
   if (request.method != "OPTIONS") return false;
   reply.send(200, {}, "");
@@ -219,6 +235,10 @@ void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply
   }
   const bool serializable = request.query_value("serializable") == "true";
   if (serializable) return answer_health(reply, "");
+  if (const auto serving = context_.server.maintenance().status().serving;
+      fails_health_check(serving, excluded)) {
+    return answer_health(reply, "NOT SERVING: " + server::describe(serving));
+  }
   if (context_.server.maintenance().status().leader == raft::kNoNode) {
     return answer_health(reply, "RAFT NO LEADER");
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "endpoints/peer_metrics_text.h"
+#include "endpoints/serving_metrics.h"
 #include "truss/api/metrics_text.h"
 #include "truss/api/process_metrics.h"
 #include "truss/mvcc/store.h"
@@ -483,6 +484,7 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
   add_leases(out, context.server.lessor().counters(), counters.leases_expired);
   add_alarms(out, context);
   add_divergence(out, counters);
+  add_serving(out, status);
   add_repairs(out, counters);
   add_v2_store(out, counters.membership_writes, context.level());
   add_process(out, context.level() >= server::CompatLevel::k36);

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "calls/dismissal.h"
 #include "codec/http_text.h"
 #include "truss/mvcc/store.h"
 
@@ -51,15 +52,28 @@ class Probe : public std::enable_shared_from_this<Probe> {
   }
 
   void run() {
+    if (type_ == "readyz" && !checks_.empty() && fails_as_not_serving()) return answer();
     if (checks_.empty()) return http_error(reply_, 404, "404 page not found");
     next();
   }
 
  private:
+  // The other checks are skipped then, because they could wait for the member's disk. etcd has no
+  // such check, so it is listed only when it fails.
+  bool fails_as_not_serving() {
+    if (!whole_ || std::ranges::find(excluded_, "serving") != excluded_.end()) return false;
+    const server::ServingStatus status = context_.server.maintenance().status().serving;
+    if (status.state != server::ServingState::kNotServing) return false;
+    checks_ = {"serving"};
+    record(not_serving_text(status));
+    return true;
+  }
+
   // `/readyz/NAME` runs that check alone.
   void select(const std::string& path) {
     const auto slash = path.find('/', 1);
     if (slash == std::string::npos) return;
+    whole_ = false;
     const std::string name = path.substr(slash + 1);
     std::erase_if(checks_, [&](const auto& check) { return check != name; });
   }
@@ -111,6 +125,7 @@ class Probe : public std::enable_shared_from_this<Probe> {
   std::vector<std::string> checks_;
   std::size_t at_ = 0;
   std::string lines_;
+  bool whole_ = true;  // no single check was selected
   bool failed_ = false;
 };
 

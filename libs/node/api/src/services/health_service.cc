@@ -1,5 +1,7 @@
 #include "services/health_service.h"
 
+#include <utility>
+
 #include "codec/proto_bytes.h"
 #include "truss/proto/health.pb.h"
 
@@ -46,19 +48,28 @@ void HealthService::add(const std::shared_ptr<Watch>& watch) {
   const std::lock_guard lock(mutex_);
   std::erase_if(watches_, [](const auto& weak) { return weak.expired(); });
   watches_.push_back(watch);
-  watch->tell(serving_);
+  watch->tell(serving_ && !dismissing_);
 }
 
 bool HealthService::serving() {
   const std::lock_guard lock(mutex_);
-  return serving_;
+  return serving_ && !dismissing_;
 }
 
 void HealthService::set_serving(bool serving) {
   const std::lock_guard lock(mutex_);
   serving_ = serving;
+  tell_watchers();
+}
+
+void HealthService::set_dismissing(bool dismissing) {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(dismissing_, dismissing) != dismissing) tell_watchers();
+}
+
+void HealthService::tell_watchers() {
   for (const auto& weak : watches_) {
-    if (const auto watch = weak.lock()) watch->tell(serving);
+    if (const auto watch = weak.lock()) watch->tell(serving_ && !dismissing_);
   }
 }
 

@@ -14,14 +14,19 @@ class HealthService {
   void register_methods(MethodTable& table);
   /// Sets the serving status and notifies all watchers.
   void set_serving(bool serving);
+  /// While the member turns clients away, the status is NOT_SERVING regardless of set_serving().
+  void set_dismissing(bool dismissing);
 
  private:
   class Watch;
   void add(const std::shared_ptr<Watch>& watch);
   bool serving();
+  /// The caller holds `mutex_`.
+  void tell_watchers();
 
   std::mutex mutex_;  ///< guards the fields below
   bool serving_ = true;
+  bool dismissing_ = false;
   std::vector<std::weak_ptr<Watch>> watches_;
 };
 

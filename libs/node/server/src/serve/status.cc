@@ -58,6 +58,9 @@ Status MaintenanceRequests::status() const {
     s.disk_space = DiskSpace::kFull;
     s.errors.emplace_back("etcdserver: the disk is full");
   }
+  if (s.serving.state == ServingState::kNotServing) {
+    s.errors.push_back("etcdserver: not serving clients: " + describe(s.serving));
+  }
   for (const AlarmMember& alarm : p_.alarms.list()) {
     std::string& text = s.errors.emplace_back(alarm_text(alarm));
     if (p_.member.level >= CompatLevel::k37 && text.ends_with(' ')) text.pop_back();

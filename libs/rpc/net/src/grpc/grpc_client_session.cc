@@ -205,6 +205,8 @@ void GrpcClientSession::on_closed(Http2Stream& stream, Http2Code code) {
   if (!call.status) {
     call.status = Error{code_of_reset(code), "stream terminated by RST_STREAM with error code " +
                                                  std::to_string(static_cast<unsigned>(code))};
+    // The server has not processed a refused stream, so never_sent() holds for it.
+    if (code == Http2Code::kRefusedStream) call.status->sys_errno = ECONNREFUSED;
   }
   end(call, *call.status);
 }

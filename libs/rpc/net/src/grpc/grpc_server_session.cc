@@ -39,10 +39,15 @@ Result<void> GrpcServerSession::receive(ByteView bytes) {
 }
 
 void GrpcServerSession::pull(std::string& out, std::size_t limit_bytes) {
+  if (silent_until_ || given_up_) return;
+  has_spoken_ = true;
   http2_.pull(out, limit_bytes);
 }
 
 Http2Stream* GrpcServerSession::on_request() {
+  if (given_up_) return nullptr;
+  silent_until_.reset();
+  has_spoken_ = true;
   auto call = std::make_shared<CallState>(
       mailbox_, remote_, *this, options_.max_receive_message_bytes, options_.stream_high_water);
   call->self = call;
@@ -114,6 +119,8 @@ std::optional<MonoTime> GrpcServerSession::next_time() const {
   std::optional<MonoTime> next = handshake_deadline_;
   const auto consider = [&](MonoTime when) { next = next ? std::min(*next, when) : when; };
   if (!deadlines_.empty()) consider(deadlines_.begin()->first.first);
+  if (silent_until_ && !given_up_) consider(*silent_until_);
+  if (grace_ends_) consider(*grace_ends_);
   if (ping_sent_) {
     consider(*ping_sent_ + options_.keepalive_timeout);
   } else if (options_.keepalive_interval > Duration::zero()) {
@@ -129,6 +136,7 @@ void GrpcServerSession::on_time(MonoTime now) {
   }
   expire_deadlines(now);
   check_keepalive(now);
+  check_dismissal(now);
 }
 
 void GrpcServerSession::expire_deadlines(MonoTime now) {

@@ -43,10 +43,11 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Result<void> receive(ByteView bytes) override;
   void pull(std::string& out, std::size_t limit_bytes) override;
   Duration write_timeout() const override { return options_.write_timeout; }
-  bool finished() const override { return http2_.finished(); }
+  bool finished() const override { return given_up_ || http2_.finished(); }
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
   void begin_shutdown() override;
+  void set_dismissal(std::shared_ptr<const Dismissal> dismissal) override;
   void lost(const Error& why) override;
 
   /// Carries out a command of a call's handler.
@@ -110,6 +111,13 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Error no_reply_room() const;
   Error too_large(std::size_t message_bytes) const;
 
+  bool is_dismissed(std::string_view path) const {
+    return dismissal_ != nullptr && dismissal_->covers(path);
+  }
+  void check_dismissal(MonoTime now);
+  void interrupt_calls(bool grace_is_over);
+  void dismiss_call(CallState& call);
+
   using DeadlineKey = std::pair<MonoTime, std::int32_t>;
 
   const ServiceTable& table_;
@@ -128,6 +136,12 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::optional<MonoTime> handshake_deadline_;
   std::optional<MonoTime> ping_sent_;
   bool draining_ = false;
+
+  std::shared_ptr<const Dismissal> dismissal_;
+  std::optional<MonoTime> silent_until_;  ///< nothing is sent until a request comes, by this time
+  std::optional<MonoTime> grace_ends_;
+  bool has_spoken_ = false;  ///< the server's SETTINGS have been sent, or are due
+  bool given_up_ = false;    ///< no request came by `silent_until_`
 };
 
 }  // namespace truss::net

@@ -146,6 +146,7 @@ void Http1ServerSession::on_message_end() {
 
 void Http1ServerSession::dispatch() {
   dispatched_ = true;
+  request_.dismissed = dismissal_ != nullptr && dismissal_->covers(request_.path);
   net::dispatch(table_, target_, std::move(request_), HttpReply(current_), current_->extra_headers);
 }
 
@@ -291,14 +292,23 @@ std::optional<MonoTime> Http1ServerSession::silence_deadline() const {
   return last_heard_ + options_.http_read_timeout;
 }
 
-std::optional<MonoTime> Http1ServerSession::next_time() const {
+std::optional<MonoTime> Http1ServerSession::input_deadline() const {
   const std::optional<MonoTime> silence = silence_deadline();
   if (!silence || !read_deadline_) return silence ? silence : read_deadline_;
   return std::min(*silence, *read_deadline_);
 }
 
+std::optional<MonoTime> Http1ServerSession::next_time() const {
+  const std::optional<MonoTime> input = input_deadline();
+  return grace_ends_ ? std::min(*grace_ends_, input.value_or(*grace_ends_)) : input;
+}
+
 void Http1ServerSession::on_time(MonoTime now) {
-  const std::optional<MonoTime> next = next_time();
+  if (grace_ends_ && now >= *grace_ends_) {
+    grace_ends_.reset();
+    interrupt(true);
+  }
+  const std::optional<MonoTime> next = input_deadline();
   if (!next || now < *next) return;
   read_deadline_.reset();
   if (let_answer_stall()) return;
@@ -327,6 +337,20 @@ void Http1ServerSession::begin_shutdown() {
   shutting_down_ = true;
   keep_alive_ = false;
   if (current_ == nullptr && !parser_.mid_message()) closing_ = true;
+}
+
+void Http1ServerSession::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
+  dismissal_ = std::move(dismissal);
+  grace_ends_.reset();
+  if (dismissal_ == nullptr || current_ == nullptr) return;
+  grace_ends_ = clock_.now() + dismissal_->grace;
+  interrupt(false);
+}
+
+void Http1ServerSession::interrupt(bool grace_is_over) {
+  if (current_ == nullptr || !target_.is_interrupted_by(*dismissal_, grace_is_over)) return;
+  lost({Code::kUnavailable, dismissal_->interruption});
+  closing_ = true;
 }
 
 void Http1ServerSession::lost(const Error& /*why*/) {

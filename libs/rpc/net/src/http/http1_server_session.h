@@ -36,6 +36,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
   void begin_shutdown() override;
+  void set_dismissal(std::shared_ptr<const Dismissal> dismissal) override;
   void lost(const Error& why) override;
 
  private:
@@ -67,9 +68,11 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
     return current_ != nullptr && streams && current_->body_paused.load();
   }
   std::optional<MonoTime> silence_deadline() const;
+  std::optional<MonoTime> input_deadline() const;
   void start_line(HttpState& state, const CommandExtra& answer);
   void complete_answer();
   void next_request();
+  void interrupt(bool grace_is_over);
 
   const ServiceTable& table_;
   const ServerOptions& options_;
@@ -90,6 +93,8 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::size_t in_flight_ = 0;  ///< bytes that pull() gave and the kernel has not taken
   std::size_t counted_ = 0;    ///< bytes of both that current_->queued counts
   std::optional<MonoTime> read_deadline_;
+  std::shared_ptr<const Dismissal> dismissal_;
+  std::optional<MonoTime> grace_ends_;
   MonoTime last_heard_;  ///< or when the wait for the next bytes began
   bool dispatched_ = false;
   bool request_done_ = false;

@@ -50,6 +50,7 @@ class Http2Exchange final : public HttpCarrier {
   /// Called when `bytes` of the response have moved to the connection's output.
   void sent(std::size_t bytes);
   void trailers_due();
+  const HttpTarget& target() const { return target_; }
 
  private:
   bool owes_answer(const HttpState& /*state*/) const override { return !answered_; }

@@ -166,6 +166,7 @@ void Connection::choose() {
   own_deadline_.reset();
   session_ = std::move(choice.session);
   if (session_ == nullptr) return close({Code::kCanceled, "unknown protocol"});
+  if (dismissal_ != nullptr) session_->set_dismissal(dismissal_);
   std::string start;
   start.swap(start_);
   take(start);
@@ -309,6 +310,14 @@ void Connection::finish_politely() {
 void Connection::begin_shutdown() {
   if (session_ == nullptr) return close({Code::kUnavailable, "server stopping"});
   session_->begin_shutdown();
+  session_changed();
+}
+
+void Connection::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
+  if (dismissal == dismissal_) return;
+  dismissal_ = std::move(dismissal);
+  if (session_ == nullptr || lingering_) return;
+  session_->set_dismissal(dismissal_);
   session_changed();
 }
 

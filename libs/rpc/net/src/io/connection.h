@@ -55,6 +55,8 @@ class Connection final : public Flushable,
   /// Starts reading. `session` null: hooks.choose picks it.
   void start(std::unique_ptr<Session> session);
   void begin_shutdown();
+  /// Passes `dismissal` to the session, now or when the session has been chosen.
+  void set_dismissal(std::shared_ptr<const Dismissal> dismissal);
   /// Closes at once; every call ends with `why`.
   void close(const Error& why);
 
@@ -90,6 +92,7 @@ class Connection final : public Flushable,
   std::unique_ptr<ByteStream> stream_;
   ConnectionHooks hooks_;
   std::unique_ptr<Session> session_;
+  std::shared_ptr<const Dismissal> dismissal_;
   std::string start_;    ///< bytes before the protocol is known
   std::string pending_;  ///< output that the socket did not take yet, from pending_from_ on
   std::size_t pending_from_ = 0;

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "truss/common/bytes.h"
 #include "truss/common/clock.h"
 #include "truss/common/error.h"
+#include "truss/net/dismissal.h"
 
 namespace truss::net {
 
@@ -49,6 +51,8 @@ class Session {
   virtual void on_time(MonoTime now) = 0;
   /// Starts a graceful end: finished() turns true when the running calls are done.
   virtual void begin_shutdown() = 0;
+  /// Sends the client to another server, or stops doing so if the argument is null.
+  virtual void set_dismissal(std::shared_ptr<const Dismissal> /*dismissal*/) {}
   /// The connection is gone: ends every call with `why`. Idempotent; nothing else may be
   /// called after it.
   virtual void lost(const Error& why) = 0;

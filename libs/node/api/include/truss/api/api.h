@@ -81,6 +81,9 @@ class Api {
 
   /// Adds every method, route and the HTTP filter to `net`, serving clients.
   void install(net::Server& net);
+  /// Makes `net` and the gRPC health service follow the member's serving state. Call it at most
+  /// once, and stop the server::Server before `net` or this object is destroyed.
+  void follow_serving_state(net::Server& net);
   /// Adds only /metrics and /health: what `--listen-metrics-urls` serves.
   void install_metrics(net::Server& net);
   /// Adds only an HTTP filter, which keeps web pages away from the port of the peers.

@@ -82,6 +82,8 @@ struct Overview {
 
   std::uint64_t term = 0;
   std::string no_leader_reason{};  ///< one sentence; empty if there is a leader
+  std::string faults{};  ///< the local faults of this member, with figures; empty if it has none
+  bool turns_clients_away = false;
   std::vector<Member> members{};
   std::vector<Alarm> alarms{};
 

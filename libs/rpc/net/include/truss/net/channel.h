@@ -75,7 +75,8 @@ class ClientStream {
   std::shared_ptr<ClientCall> call_;
 };
 
-/// Whether a call failed before there was a connection, so that another server may be asked.
+/// Whether a call failed before the server began to process it, so that another server may be
+/// asked.
 inline bool never_sent(const Error& error) {
   return error.sys_errno == ECONNREFUSED || error.sys_errno == EDESTADDRREQ;
 }

@@ -142,6 +142,11 @@ class Http2Session {
   void goaway(Http2Code code, std::string_view debug);
 
   std::size_t stream_count() const { return stream_count_; }
+  /// Shows every live stream to `visit`, which must not destroy it.
+  template <class Visit>
+  void for_each_stream(Visit&& visit) {
+    for (Http2Stream* stream = first_; stream != nullptr; stream = stream->next_) visit(*stream);
+  }
   /// Forgets every live stream and shows it to `visit`, which may destroy it. Nothing may be asked
   /// of the session afterwards.
   template <class Visit>

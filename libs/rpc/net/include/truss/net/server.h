@@ -12,6 +12,7 @@
 #include "truss/common/error.h"
 #include "truss/common/log.h"
 #include "truss/net/call.h"
+#include "truss/net/dismissal.h"
 #include "truss/net/http.h"
 #include "truss/net/io_thread.h"
 #include "truss/net/tls.h"
@@ -45,6 +46,7 @@ struct ListenAddress {
   bool plain_too = false;  ///< with `tls`: serve clients that don't speak TLS as well
   /// Let other processes that say so as well listen there, too; the kernel shares the clients out.
   bool shares_port = false;
+  bool keeps_clients = false;  ///< Server::set_dismissal() does not affect this address
 };
 
 /// Limits and times of a server; the defaults are etcd's.
@@ -146,6 +148,10 @@ class Server {
 
   /// Starts the net threads and accepts.
   void start();
+
+  /// Sends clients to other servers from now on, or accepts them again if `dismissal` is null.
+  /// Thread: any, also before start() and after stop(). It does not wait for the net threads.
+  void set_dismissal(std::shared_ptr<const Dismissal> dismissal);
 
   /// Graceful end: stops accepting, sends GOAWAY, lets calls finish for at most `patience`, then
   /// stop(). Streams that stay open are ended with UNAVAILABLE after `patience`.

@@ -1,0 +1,46 @@
+#include "calls/dismissal.h"
+
+#include <algorithm>
+#include <array>
+
+#include "gateway/gateway_json.h"
+#include "truss/api/not_serving.h"
+
+namespace truss::api {
+
+bool is_dismissed_path(std::string_view path) {
+  // The prefix `/v3` covers the gateway and the gRPC packages v3lockpb and v3electionpb.
+  static constexpr std::array<std::string_view, 2> kApi = {"/etcdserverpb.", "/v3"};
+  static constexpr std::array<std::string_view, 3> kMaintenance = {
+      "/etcdserverpb.Maintenance/", "/v3/maintenance/", "/v3beta/maintenance/"};
+  const auto begins_path = [path](std::string_view prefix) { return path.starts_with(prefix); };
+  return std::ranges::any_of(kApi, begins_path) && std::ranges::none_of(kMaintenance, begins_path);
+}
+
+std::string not_serving_text(const server::ServingStatus& status) {
+  return std::string(kNotServing) + ": " + server::describe(status);
+}
+
+/// The messages name only the kind of fault, because the client has not been authenticated.
+net::Dismissal make_dismissal(const Context& context) {
+  const server::ServingStatus status = context.server.maintenance().status().serving;
+  const std::string cause =
+      status.faults.empty() ? "catching up" : describe(server::ActiveFault{status.faults[0].fault});
+  return {.covers = is_dismissed_path,
+          .refusal = std::string(kNotServing) + ": " + cause + "; use another member",
+          .interruption = "this member has stopped serving clients: " + cause +
+                          "; the request may or may not have been applied",
+          .grace = context.server.config().election_timeout / 2};
+}
+
+/// Some gateway clients, such as Patroni, try another member only after a connection error, and
+/// others also after a status of 503. The response therefore has that status and the reason, and is
+/// then cut off before its end.
+void dismiss_request(const Context& context, net::HttpReply& reply) {
+  const Error error{Code::kUnavailable, make_dismissal(context).refusal};
+  reply.begin(503, {{"Content-Type", "application/json"}, {"Connection", "close"}});
+  reply.write(error_body(error, context.level()) + "\n");
+  reply.abort();
+}
+
+}  // namespace truss::api

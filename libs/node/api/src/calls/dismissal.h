@@ -1,0 +1,25 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "calls/context.h"
+#include "truss/net/dismissal.h"
+#include "truss/net/http.h"
+
+/// What clients are told while the member is in ServingState::kNotServing.
+namespace truss::api {
+
+/// Whether a member that is not serving turns away requests for this gRPC method or HTTP path. It
+/// still serves maintenance calls, health checks, metrics and the status page.
+bool is_dismissed_path(std::string_view path);
+
+/// One line that says that the member is not serving, and why.
+std::string not_serving_text(const server::ServingStatus& status);
+
+net::Dismissal make_dismissal(const Context& context);
+
+/// Responds to a gateway request that is turned away.
+void dismiss_request(const Context& context, net::HttpReply& reply);
+
+}  // namespace truss::api

@@ -1,0 +1,63 @@
+#include <utility>
+
+#include "grpc/grpc_server_session.h"
+
+/// Sends the client of a connection to another server; see Dismissal.
+namespace truss::net {
+namespace {
+
+/// An HTTP/2 client sends its first request right after its preface, without waiting for a round
+/// trip. A gRPC client that tries addresses in order loses this much time on a dismissing server.
+constexpr Duration kFirstRequestWait = std::chrono::milliseconds(150);
+
+}  // namespace
+
+void GrpcServerSession::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
+  dismissal_ = std::move(dismissal);
+  grace_ends_.reset();
+  if (dismissal_ == nullptr) return silent_until_.reset();
+  if (!has_spoken_) {
+    silent_until_ = clock_.now() + kFirstRequestWait;
+    return;
+  }
+  begin_shutdown();
+  grace_ends_ = clock_.now() + dismissal_->grace;
+  interrupt_calls(false);
+}
+
+void GrpcServerSession::check_dismissal(MonoTime now) {
+  if (silent_until_ && now >= *silent_until_) given_up_ = true;
+  if (!grace_ends_ || now < *grace_ends_) return;
+  grace_ends_.reset();
+  interrupt_calls(true);
+}
+
+/// Before the grace period is over, only streams are ended, because they would never finish.
+void GrpcServerSession::interrupt_calls(bool grace_is_over) {
+  http2_.for_each_stream([&](Http2Stream& stream) {
+    CallState& call = call_of(stream);
+    if (call.web != nullptr) {
+      if (call.web->target().is_interrupted_by(*dismissal_, grace_is_over)) {
+        http2_.reset(call, Http2Code::kCancel);
+      }
+      return;
+    }
+    if (call.method == nullptr || call.answered || !dismissal_->covers(call.path())) return;
+    if (!grace_is_over && !call.method->stream) return;
+    call.cancelled.store(true, std::memory_order_relaxed);
+    fail_call(call, {Code::kUnavailable, dismissal_->interruption});
+  });
+}
+
+/// A client that has been told to go away retries a refused stream on another connection. A client
+/// that did not wait for the server's SETTINGS would come straight back, so it gets the reason.
+void GrpcServerSession::dismiss_call(CallState& call) {
+  if (grace_ends_) {
+    call.answered = true;
+    return http2_.reset(call, Http2Code::kRefusedStream);
+  }
+  refuse(call, {Code::kUnavailable, dismissal_->refusal});
+  begin_shutdown();
+}
+
+}  // namespace truss::net

@@ -1,0 +1,75 @@
+"""Stock clients that know all endpoints leave a member whose disk is full or hung, and their requests succeed again."""
+import time
+
+import pytest
+
+from e2e.cluster.load import Load, build_go_load, java_load_command
+from harness import TRUSS, run, wait_for
+from harness.faults import FaultyDisk, SmallDisk
+
+pytestmark = pytest.mark.long
+PHASE_SECONDS = 3
+
+
+# The first two tests fetch what the isolated tests need, because those have no network.
+@pytest.mark.parametrize("release", ["3.7", "3.5"])
+def test_the_go_program_builds(release):
+    assert build_go_load(release).exists()
+
+
+def test_jetcd_can_be_fetched():
+    assert java_load_command()[-1].exists()
+
+
+class SickCluster:
+    """Three members, of which the first can be given a fault. It is a follower."""
+
+    def __init__(self, lab, fault, **options):
+        self.cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False, **options)
+        self.sick = self.cluster[0]
+        disk = SmallDisk(lab, self.sick.data, 300) if fault == "full" else FaultyDisk(lab, self.sick.data)
+        self.spoil, self.heal = (disk.fill, disk.free) if fault == "full" else (disk.hang_syncs, disk.heal)
+        self.cluster.start().make_leader(self.cluster[1])
+
+    def wait_for_state(self, state):
+        wait_for(lambda: self.sick.metrics()[f'truss_serving_state{{state="{state}"}}'], f"the state {state}")
+
+    def check(self, load):
+        """Checks that nothing fails from the moment when the member turns clients away until after it has returned."""
+        self.spoil()
+        self.wait_for_state("not_serving")
+        load.begin("away")
+        time.sleep(PHASE_SECONDS)
+        load.begin("returning")
+        self.heal()
+        self.wait_for_state("serving")
+        time.sleep(PHASE_SECONDS)
+        for name, phase in load.finish().items():
+            assert phase["requests"] > 0 and phase["failed"] == 0, (name, phase)
+            assert phase["watches_stuck"] == 0 and not phase.get("watch_faults"), (name, phase)
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize("release, fault", [("3.7", "full"), ("3.7", "hung"), ("3.5", "hung")])
+def test_the_go_client_moves(lab, release, fault):
+    rig = SickCluster(lab, fault)
+    rig.check(Load(lab, build_go_load(release), "--endpoints", rig.cluster.endpoints, "--rate=100"))
+
+
+@pytest.mark.isolated
+def test_the_go_client_moves_over_tls_while_http2_scrapes_work(lab):
+    rig = SickCluster(lab, "full", tls=lab.mutual_tls)
+    files = rig.sick.client_tls.flags
+    rig.check(Load(lab, build_go_load("3.7"), "--endpoints", rig.cluster.endpoints, "--rate=100", *files))
+    rig.spoil()
+    rig.wait_for_state("not_serving")
+    options = [word for flag in files for word in str(flag).split("=", 1)]
+    scrape = run("curl", "--silent", "--http2", "--write-out", "HTTP/%{http_version}", *options, rig.sick.client_url + "/metrics")
+    assert 'truss_serving_state{state="not_serving"} 1' in scrape.out and scrape.out.endswith("HTTP/2")
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize("policy, fault", [("pick_first", "hung"), ("round_robin", "full")])
+def test_jetcd_moves(lab, policy, fault):
+    rig = SickCluster(lab, fault)
+    rig.check(Load(lab, *java_load_command(), rig.cluster.endpoints, policy))

@@ -1,0 +1,203 @@
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "sim_member.h"
+#include "upkeep/serving_monitor.h"
+#include "wire_queries.h"
+
+/// The serving state of one member, given its reported faults and the responses of its peers.
+namespace truss::server::testing {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Completes linearizable reads only while the member is said to be up to date.
+class LaggingKv final : public Kv {
+ public:
+  void propose(Op, ByteView, const auth::AuthInfo&, ApplyCallback&&, const Requester&) override {}
+  void linearizable_read_notify(DoneCallback done) override {
+    done(up_to_date ? Result<>() : fail(Code::kUnavailable, "timed out"));
+  }
+
+  bool up_to_date = true;
+};
+
+/// Member 1 of a cluster whose other members are healthy unless a test says otherwise.
+struct ServingRig {
+  explicit ServingRig(std::uint64_t size = 3, std::uint64_t learner = 0) {
+    std::vector<Member> members;
+    for (std::uint64_t id = 1; id <= size; ++id) {
+      members.push_back({raft::NodeId(id), {url(id)}, id == learner});
+      set_peer(id, Condition::kHealthy);
+    }
+    member.membership.show(members);
+    monitor.on_change([this](ServingState state) { states.push_back(state); });
+    world.run_for(1s);
+  }
+  ~ServingRig() { executor->stop(); }
+  ServingRig(const ServingRig&) = delete;
+  ServingRig& operator=(const ServingRig&) = delete;
+
+  static std::string url(std::uint64_t id) { return "http://m" + std::to_string(id) + ":1"; }
+  void set_peer(std::uint64_t id, Condition condition, Duration delay = {}, bool full = false) {
+    wire.fake(url(id), {{}, {"3.6.0", "3.6.0", {}, full, condition, delay}});
+  }
+  void hang() { health.report(Fault::kSlowWal, Condition::kFailing, {.delay = 1s}); }
+  ServingState state_after(Duration time) {
+    world.run_for(time);
+    return health.state();
+  }
+  std::ptrdiff_t dismissals() const {
+    return std::ranges::count(states, ServingState::kNotServing);
+  }
+  std::ptrdiff_t lines_with(std::string_view text) const {
+    return std::ranges::count_if(logger.lines(), [text](const std::string& line) {
+      return line.find(text) != std::string::npos;
+    });
+  }
+
+  SimRuntime world{1};
+  SimFileSystem disk;
+  SeededRandom random{1};
+  MemoryLogger logger;
+  NullTransport transport;
+  Wire wire{world};
+  WireQueries queries{wire, url(1)};
+  ThisMember member{Config(),
+                    {world, disk, random, logger, world.process(), transport, queries},
+                    raft::NodeId(1),
+                    ClusterId(7),
+                    CompatLevel::k36};
+  Health& health = member.health;
+  LaggingKv kv;
+  std::unique_ptr<Executor> executor = world.make_executor("serving");
+  ServingMonitor monitor{member, *executor, kv};
+  std::vector<ServingState> states;
+};
+
+TEST_CASE("serving: a member without a fault asks its peers nothing") {
+  ServingRig rig;
+  rig.health.report(Fault::kSlowWal, Condition::kHealthy, {.delay = 5ms});
+  CHECK(rig.state_after(1min) == ServingState::kServing);
+  CHECK(rig.wire.questions == 0);
+}
+
+TEST_CASE("serving: a failing member turns clients away, and returns only when it has caught up") {
+  ServingRig rig;
+  rig.kv.up_to_date = false;
+  rig.hang();
+  CHECK(rig.state_after(400ms) == ServingState::kNotServing);
+  rig.health.clear(Fault::kSlowWal);
+  CHECK(rig.state_after(1min) == ServingState::kNotServing);
+  CHECK(rig.health.condition() == Condition::kFailing);
+  rig.kv.up_to_date = true;
+  CHECK(rig.state_after(1s) == ServingState::kServing);
+  const std::uint64_t questions = rig.wire.questions;
+  rig.world.run_for(1min);
+  CHECK(rig.wire.questions == questions);
+  CHECK(rig.health.peers().empty());
+}
+
+TEST_CASE("serving: a degraded member keeps its clients and knows the healthier voters") {
+  ServingRig rig(4, 4);
+  rig.set_peer(3, Condition::kDegraded, 500ms);
+  rig.health.report(Fault::kSlowWal, Condition::kDegraded, {.delay = 500ms});
+  CHECK(rig.state_after(10ms) == ServingState::kDegraded);
+  CHECK(rig.health.healthier_voters() == std::vector{raft::NodeId(2)});
+  CHECK(rig.state_after(1min) == ServingState::kDegraded);
+}
+
+TEST_CASE("serving: a failing member keeps its clients unless a majority is clearly better off") {
+  std::uint64_t size = 3;
+  std::uint64_t learner = 0;
+  std::function<void(ServingRig&)> spoil = [](ServingRig&) {};
+  SUBCASE("it is the only member") { size = 1; }
+  SUBCASE("it is one of two") { size = 2; }
+  SUBCASE("one of the others is a learner") { learner = 3; }
+  SUBCASE("a peer is failing") {
+    spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kFailing); };
+  }
+  SUBCASE("a peer is nearly as slow") {
+    spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, 400ms); };
+  }
+  SUBCASE("a peer of an earlier release has a full disk") {
+    spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, {}, true); };
+  }
+  SUBCASE("a peer is unreachable") {
+    spoil = [](ServingRig& rig) { rig.wire.isolate(ServingRig::url(2)); };
+  }
+  ServingRig rig(size, learner);
+  spoil(rig);
+  rig.hang();
+  CHECK(rig.state_after(1min) == ServingState::kDegraded);
+  CHECK(rig.dismissals() == 0);
+}
+
+TEST_CASE("serving: a fault that reaches the peers a moment later turns nobody away") {
+  ServingRig rig;
+  rig.hang();
+  rig.world.run_for(150ms);
+  rig.set_peer(2, Condition::kFailing, 1s);
+  rig.world.run_for(1min);
+  CHECK(rig.dismissals() == 0);
+}
+
+TEST_CASE("serving: a silent peer does not delay the decision of a cluster of five") {
+  ServingRig rig(5);
+  rig.wire.connects = [](const std::string&, const std::string& to, bool) {
+    return to != ServingRig::url(2);
+  };
+  rig.hang();
+  CHECK(rig.state_after(400ms) == ServingState::kNotServing);
+}
+
+TEST_CASE("serving: a failing member takes clients back while the healthy majority is gone") {
+  ServingRig rig;
+  rig.hang();
+  REQUIRE(rig.state_after(1s) == ServingState::kNotServing);
+  rig.wire.isolate(ServingRig::url(2));
+  CHECK(rig.state_after(1s) == ServingState::kNotServing);
+  CHECK(rig.state_after(3s) == ServingState::kDegraded);
+  rig.wire.heal();
+  CHECK(rig.state_after(1s) == ServingState::kNotServing);
+}
+
+TEST_CASE("serving: an intermittent fault does not make the member flap") {
+  ServingRig rig;
+  for (int round = 0; round < 30; ++round) {
+    rig.hang();
+    rig.world.run_for(1s);
+    rig.health.clear(Fault::kSlowWal);
+    rig.world.run_for(9s);
+  }
+  CHECK(rig.dismissals() == 3);  // The third hold, of 12 s, bridges the quiet periods.
+  CHECK(rig.state_after(1min) == ServingState::kServing);
+}
+
+TEST_CASE("serving: the log names a fault once when it begins and once when it ends") {
+  ServingRig rig;
+  for (int i = 0; i < 100; ++i) {
+    rig.health.report(Fault::kSlowLink, Condition::kDegraded, {700ms, raft::NodeId(0xab)});
+    rig.world.run_for(100ms);
+    rig.health.clear(Fault::kSlowLink);
+  }
+  CHECK(rig.logger.lines().size() == 1);
+  CHECK(rig.state_after(4s) == ServingState::kServing);
+  CHECK(rig.logger.lines().size() == 2);
+  CHECK(rig.lines_with("slow link to member ab (delay of 700ms)") == 2);
+}
+
+TEST_CASE("serving: a full member learns whether a majority has space") {
+  ServingRig rig;
+  rig.health.report(Fault::kDiskFull, Condition::kFailing);
+  CHECK_FALSE(rig.health.majority_has_space().has_value());
+  rig.world.run_for(10ms);
+  CHECK(rig.health.majority_has_space() == std::optional(true));
+  rig.set_peer(3, Condition::kFailing, {}, true);
+  rig.world.run_for(1s);
+  CHECK(rig.health.majority_has_space() == std::optional(false));
+}
+
+}  // namespace
+}  // namespace truss::server::testing
