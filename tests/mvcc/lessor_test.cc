@@ -149,7 +149,22 @@ TEST_CASE("a renewal is simple unless the lease is gone, expired, checkpointed o
   CHECK(f.lessor->renew(LeaseId{1})->clear_checkpoint);
   CHECK(f.lessor->renew_simply(LeaseId{1}) == 10);
   f.world.run_for(seconds(10));
+  CHECK(f.lessor->renew_simply(LeaseId{1}) == 10);  // late, but before its revocation
+  f.world.run_for(seconds(10));
+  REQUIRE(f.lessor->take_expired() == Ids{LeaseId{1}});
   CHECK(!f.lessor->renew_simply(LeaseId{1}));
+}
+
+TEST_CASE("credited time extends a lease, but not beyond its TTL") {
+  Leasing f;
+  f.lessor->promote(seconds(0));
+  REQUIRE(f.lessor->grant(LeaseId{1}, 10));
+  f.world.run_for(seconds(34));
+  REQUIRE(f.lessor->grant(LeaseId{2}, 10));
+  CHECK(f.remaining(1) == 0);
+  f.lessor->credit(seconds(30));
+  CHECK(f.remaining(1) == 6);
+  CHECK(f.remaining(2) == 10);
 }
 
 TEST_CASE("a tick hands out at most its limit, soonest first") {
@@ -166,6 +181,7 @@ TEST_CASE("a renewal of an expired lease waits for its revoke") {
   f.lessor->promote(seconds(0));
   REQUIRE(f.lessor->grant(LeaseId{5}, 2));
   f.world.run_for(seconds(3));
+  REQUIRE(f.lessor->take_expired() == Ids{LeaseId{5}});
   CHECK(f.lessor->renew(LeaseId{5}).error().code == Code::kAborted);
   bool gone = false;
   f.lessor->when_gone(LeaseId{5}, [&] { gone = true; });
@@ -175,6 +191,7 @@ TEST_CASE("a renewal of an expired lease waits for its revoke") {
   CHECK(errors::is(f.lessor->renew(LeaseId{5}).error(), errors::lease_not_found()));
   REQUIRE(f.lessor->grant(LeaseId{6}, 2));
   f.world.run_for(seconds(3));
+  REQUIRE(f.lessor->take_expired() == Ids{LeaseId{6}});
   gone = false;
   f.lessor->when_gone(LeaseId{6}, [&] { gone = true; });
   f.lessor->demote();

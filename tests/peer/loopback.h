@@ -40,6 +40,7 @@ class RecordingSink final : public TransportSink {
     messages_.push_back(std::move(message));
   }
   void report_unreachable(raft::NodeId) override { ++unreachable; }
+  void report_down(raft::NodeId) override { ++down; }
   void report_snapshot(raft::NodeId, bool delivered) override {
     ++(delivered ? delivered_snapshots : failed_snapshots);
   }
@@ -52,6 +53,7 @@ class RecordingSink final : public TransportSink {
   std::size_t size() const { return messages().size(); }
 
   std::atomic<int> unreachable{0};
+  std::atomic<int> down{0};
   std::atomic<int> delivered_snapshots{0};
   std::atomic<int> failed_snapshots{0};
   std::atomic<int> removals{0};

@@ -39,6 +39,33 @@ raft::Message append(std::uint64_t index, std::size_t entries, std::size_t bytes
 
 }  // namespace
 
+TEST_CASE("a peer is reported down when its streams have closed and its port refuses dials") {
+  Station a(1);
+  std::optional<Station> b(std::in_place, 2);
+  a.knows(2, b->url);
+  b->knows(1, a.url);
+  a.start();
+  b->start();
+  REQUIRE(eventually([&] { return streams_up(a, 2) && streams_up(*b, 2); }));
+  const int before = a.sink.down;
+  b.reset();
+  CHECK(eventually([&] { return a.sink.down > before; }));
+}
+
+TEST_CASE("a peer whose port refuses dials is not reported down while it has a stream") {
+  Station a(1);
+  Station b(2);
+  a.knows(2, "unix:///nonexistent/peer.sock");
+  b.knows(1, a.url);
+  a.start();
+  b.start();
+  REQUIRE(eventually([&] { return streams_up(a, 2); }));
+  const int before = a.sink.down;
+  const std::uint64_t dials = a.transport.counters().stream_dials;
+  REQUIRE(eventually([&] { return a.transport.counters().stream_dials >= dials + 6; }));
+  CHECK(a.sink.down == before);
+}
+
 TEST_CASE("messages of every kind arrive, in order on each stream") {
   Pair pair;
   std::vector<raft::Message> appends;

@@ -8,6 +8,7 @@ truss_test(raft
   SOURCES
     confchange_test.cc
     contest_test.cc
+    crashed_leader_test.cc
     edge_test.cc
     election_test.cc
     leading_test.cc

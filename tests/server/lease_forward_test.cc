@@ -111,11 +111,12 @@ TEST_CASE("a peer's renewal is served by the leader alone, with the words of the
   CHECK(follower.error() == Error{Code::kInvalidArgument, "not a primary lessor", 0});
 }
 
-TEST_CASE("a leader whose ticks run asks nobody before it renews a lease") {
+TEST_CASE("a leader that a quorum has just confirmed asks nobody before it renews a lease") {
   PeerCluster cluster;
   const std::string leader = cluster.leader();
   grant(cluster, leader, 7, 10);
   cluster.world.run_for(std::chrono::seconds(5));
+  REQUIRE(renew(cluster, leader, 7));
   cluster.wire.isolate(PeerCluster::url(leader));
   Result<std::int64_t> ttl = 0;
   cluster[leader]->leases().renew(7, [&](Result<std::int64_t> answer) { ttl = std::move(answer); });

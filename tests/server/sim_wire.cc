@@ -125,6 +125,14 @@ void Wire::break_off(const std::string& from, raft::NodeId to) {
   if (const Endpoint* sender = find(from)) sender->sink->report_unreachable(to);
 }
 
+void Wire::report_down(const std::string& from, const std::string& to) {
+  const Endpoint* dialer = find(from);
+  if (dialer == nullptr) return;
+  for (const auto& [id, url] : dialer->transport->peers()) {
+    if (resolve(url) == to) dialer->sink->report_down(id);
+  }
+}
+
 // --- Snapshots -------------------------------------------------------------------------------
 
 void Wire::stream(const std::string& from, const std::string& to, raft::Message message,

@@ -67,6 +67,10 @@ class Wire {
   void lose_proposals() { lose_proposals_ = true; }
   /// The connection from there to that member breaks, and is there again: something may be lost.
   void break_off(const std::string& from, raft::NodeId to);
+  /// Tells the member at `from` that the connections to `to` are closed and new ones are refused.
+  void report_down(const std::string& from, const std::string& to);
+  /// Whether a process has the address, even if it is cut off or paused.
+  bool is_listening(const std::string& url) const { return endpoints_.contains(resolve(url)); }
   /// Between two pieces of 4 KiB of a database.
   void pace(Duration piece) { piece_ = piece; }
 

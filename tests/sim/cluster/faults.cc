@@ -232,6 +232,10 @@ Faults::Undo Faults::pause_everywhere() {
   std::vector<Undo> undos;
   for (Host* host : cluster_.active_hosts()) undos.push_back(raise(host->cpu.stuck));
   undos.push_back([this, from = cluster_.scheduler.now()] {
+    const server::Config& config = cluster_.configuration.member;
+    // A leader treats a shorter pause as latency; see docs/decisions/0026-failover-and-leases.md.
+    if (cluster_.scheduler.now() - from <= config.election_timeout + config.heartbeat_interval)
+      return;
     auto& pauses = cluster_.history.cluster_pauses;
     const MonoTime start = pauses.empty() ? from : std::max(from, pauses.back().second);
     pauses.emplace_back(start, cluster_.scheduler.now());

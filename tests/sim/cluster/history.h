@@ -54,7 +54,8 @@ struct History {
   std::map<std::int64_t, Revision> revisions;
   std::deque<WatchLog> watches;
   std::map<std::int64_t, LeaseLog> leases;
-  /// The periods in which all members were paused. They do not count toward a lease's TTL.
+  /// The periods of more than an election timeout and a heartbeat interval in which all members
+  /// were paused. They do not count toward a lease's TTL.
   std::vector<std::pair<MonoTime, MonoTime>> cluster_pauses;
   std::int64_t acknowledged = 1;  ///< the highest revision in a linearizable response
   std::int64_t compaction_sent = 0;

@@ -1,0 +1,135 @@
+#include <doctest/doctest.h>
+
+#include "peer_cluster.h"
+#include "truss/server/errors.h"
+
+/// What happens to requests when their leader or their client goes away. All times are simulated.
+namespace truss::server::testing {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct FailoverCluster : PeerCluster {
+  using Answer = std::shared_ptr<std::optional<Result<ApplyResponse>>>;
+
+  FailoverCluster() : first(leader()) {
+    settle();
+    for (const char* name : {"a", "b", "c"}) {
+      if (name != first) others.emplace_back(name);
+    }
+  }
+  void crash_leader() {
+    kill(first);
+    for (const std::string& name : others) wire.report_down(url(name), url(first));
+  }
+  Answer put_later(const std::string& at, const std::string& key, const Requester& requester = {}) {
+    auto answer = std::make_shared<Answer::element_type>();
+    (*this)[at]->kv().propose(
+        Op::kPut, SimServer::put_body(key, "v"), {},
+        [answer](Result<ApplyResponse> result) { *answer = std::move(result); }, requester);
+    return answer;
+  }
+
+  const std::string first;
+  std::vector<std::string> others;
+};
+
+}  // namespace
+
+TEST_CASE("requests on their way to a crashed leader end within three heartbeats") {
+  FailoverCluster cluster;
+  const std::string at = cluster.others.front();
+  const raft::Term term = cluster[at]->term();
+  const std::int64_t revision = cluster[at]->store().current_revision();
+  cluster[cluster.first].pause(true);
+  const auto lost = cluster.put_later(at, "lost");
+  bool read = false;
+  cluster[at]->kv().linearizable_read_notify([&](const Result<>& r) { read = r.has_value(); });
+  cluster.world.run_for(10ms);
+  cluster.crash_leader();
+  const auto parked = cluster.put_later(at, "parked");
+  cluster.world.run_for(300ms);
+  CHECK(read);
+  CHECK(parked->value().has_value());
+  CHECK(lost->value().error() == errors::timeout_leader_fail());
+  CHECK(cluster[at]->term() == term + 1);
+  CHECK(cluster[at]->store().current_revision() == revision + 1);
+}
+
+TEST_CASE("a write that the crashed leader had replicated succeeds, and is applied once") {
+  FailoverCluster cluster;
+  const std::string at = cluster.others.front();
+  const std::int64_t revision = cluster[at]->store().current_revision();
+  cluster.wire.route = [&](const std::string&, const std::string& to, const raft::Message& m) {
+    const bool ack = to == PeerCluster::url(cluster.first) && m.type == raft::MessageType::kAppResp;
+    return ack ? std::nullopt : std::optional<Duration>(1ms);
+  };
+  const auto answer = cluster.put_later(at, "k");
+  cluster.world.run_for(20ms);
+  REQUIRE(!answer->has_value());
+  cluster.crash_leader();
+  cluster.world.run_for(10s);
+  CHECK(answer->value().has_value());
+  CHECK(cluster[at]->store().current_revision() == revision + 1);
+}
+
+TEST_CASE("a parked request is not proposed after its client has left") {
+  FailoverCluster cluster;
+  const std::string at = cluster.others.front();
+  cluster.kill(cluster.first);
+  const auto gone = std::make_shared<std::atomic<bool>>(false);
+  const Requester leaving{gone};
+  const auto patient = cluster.put_later(at, "patient");
+  const auto canceled = cluster.put_later(at, "canceled", leaving);
+  const auto late =
+      cluster.put_later(at, "late", {.deadline = cluster.world.clock().now() + 200ms});
+  std::vector<Code> codes;
+  const auto note = [&](const Result<ApplyResponse>& r) {
+    codes.push_back(r ? Code::kOk : r.error().code);
+  };
+  cluster[at]->leases().grant(7, 60, {}, note, leaving);
+  cluster[at]->cluster().update(cluster.id(at), {"http://elsewhere:1"}, note, leaving);
+  cluster.world.run_for(100ms);
+  *gone = true;
+  cluster.world.run_for(5s);
+  CHECK(patient->value().has_value());
+  CHECK(canceled->value().error().code == Code::kCanceled);
+  CHECK(late->value().error().code == Code::kDeadlineExceeded);
+  CHECK(codes == std::vector{Code::kCanceled, Code::kCanceled});
+  CHECK(!cluster[at].get("canceled"));
+  CHECK(!cluster[at].get("late"));
+  CHECK(!cluster[at]->lessor().contains(lease::LeaseId{7}));
+}
+
+TEST_CASE("a former leader does not pass on a proposal that reaches it long after its term") {
+  FailoverCluster cluster;
+  const std::string at = cluster.others.front();
+  cluster.wire.route = [&](const std::string& from, const std::string&, const raft::Message& m) {
+    const bool slow = from == PeerCluster::url(at) && m.type == raft::MessageType::kProp;
+    return std::optional<Duration>(slow ? 10s : 1ms);
+  };
+  const auto old = cluster.put_later(at, "old");
+  cluster.world.run_for(10ms);
+  cluster[cluster.first].pause(true);
+  cluster.world.run_for(5s);
+  REQUIRE(old->has_value());
+  cluster[cluster.first].pause(false);
+  cluster.world.run_for(10s);
+  CHECK(!cluster[at].get("old"));
+}
+
+TEST_CASE("forwarded writes survive a leadership transfer") {
+  FailoverCluster cluster;
+  cluster[cluster.first]->cluster().move_leader(cluster.id(cluster.others.back()),
+                                                [](const Result<>&) {});
+  std::vector<FailoverCluster::Answer> answers;
+  for (int i = 0; i < 100; ++i) {
+    answers.push_back(cluster.put_later(cluster.others.front(), std::to_string(i)));
+    cluster.world.run_for(100us);
+  }
+  cluster.world.run_for(2s);
+  REQUIRE(cluster.leader() == cluster.others.back());
+  for (const auto& answer : answers) CHECK(answer->value().has_value());
+}
+
+}  // namespace truss::server::testing

@@ -1,0 +1,143 @@
+#include <doctest/doctest.h>
+
+#include "peer_cluster.h"
+
+/// A lease does not expire because the leader could not process its renewals, and a lease that
+/// nobody renews still expires. All times are simulated.
+namespace truss::server::testing {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::int64_t kRenewedLease = 1;
+constexpr std::int64_t kIdleLease = 2;
+
+/// A cluster with two leases of 5 s that have just been granted.
+struct LeasedCluster : PeerCluster {
+  explicit LeasedCluster(std::size_t size = 3)
+      : PeerCluster(size), first(leader()), other(size > 1 ? follower() : first) {
+    settle();
+    for (const std::int64_t id : {kRenewedLease, kIdleLease}) {
+      REQUIRE(await<ApplyResponse>(
+          [&](auto done) { (*this)[first]->leases().grant(id, 5, std::move(done)); }));
+    }
+    world.run_for(10ms);
+  }
+  bool has(std::int64_t id) { return (*this)[other]->lessor().contains(lease::LeaseId{id}); }
+  std::int64_t renew(const std::string& at) {
+    const auto ask = [&](auto done) {
+      (*this)[at]->leases().renew(kRenewedLease, std::move(done));
+    };
+    return await<std::int64_t>(ask).value_or(-1);
+  }
+  void pause_all(Duration time) {
+    const auto members = (*this)[first]->members();
+    for (const Member& member : *members) (*this)[member.name].pause(true);
+    world.run_for(time);
+    for (const Member& member : *members) (*this)[member.name].pause(false);
+  }
+
+  const std::string first;
+  const std::string other;
+};
+
+}  // namespace
+
+TEST_CASE("a pause of the whole cluster does not count toward a TTL") {
+  for (const std::size_t size : {1, 3}) {
+    LeasedCluster cluster(size);
+    for (int pause = 0; pause < 2; ++pause) {
+      cluster.pause_all(30s);
+      cluster.world.run_for(2s);
+      CHECK(cluster.has(kIdleLease));
+      CHECK(cluster.renew(cluster.other) == 5);
+    }
+    cluster.world.run_for(2s);
+    CHECK(!cluster.has(kIdleLease));
+    CHECK(cluster.has(kRenewedLease));
+  }
+}
+
+TEST_CASE("leases expire on a leader that is permanently starved, unless they are renewed") {
+  for (const auto& [stopped, rounds] : {std::pair{450ms, 12}, {900ms, 7}, {2000ms, 7}}) {
+    CAPTURE(stopped.count());
+    LeasedCluster cluster(1);
+    for (int round = 0; round < rounds; ++round) {
+      cluster.pause_all(stopped);
+      cluster.world.run_for(stopped / 9);
+      REQUIRE(cluster.renew(cluster.first) == 5);
+    }
+    CHECK(!cluster.has(kIdleLease));
+  }
+}
+
+TEST_CASE("a leader whose apply loop hangs renews and expires leases") {
+  LeasedCluster cluster;
+  cluster[cluster.first].apply_thread().hang(true);
+  REQUIRE(*cluster[cluster.other].put("unapplied", "v"));
+  for (int second = 0; second < 12; ++second) {
+    REQUIRE(cluster.renew(second % 2 == 0 ? cluster.other : cluster.first) == 5);
+    cluster.world.run_for(1s);
+  }
+  CHECK(cluster.has(kRenewedLease));
+  CHECK(!cluster.has(kIdleLease));
+}
+
+TEST_CASE("a leader does not renew a lease whose revocation it has yet to apply") {
+  LeasedCluster cluster;
+  REQUIRE(cluster.renew(cluster.first) == 5);
+  cluster[cluster.first].apply_thread().hang(true);
+  REQUIRE(cluster.await<ApplyResponse>(
+      [&](auto done) { cluster[cluster.other]->leases().revoke(kRenewedLease, std::move(done)); }));
+  cluster.wire.after(300ms, [&] { cluster[cluster.first].apply_thread().hang(false); });
+  CHECK(cluster.renew(cluster.first) == 0);
+}
+
+TEST_CASE("a renewal that was forwarded to a silent leader goes to its successor") {
+  LeasedCluster cluster;
+  const std::string silent = PeerCluster::url(cluster.first);
+  cluster.wire.connects = [&](const std::string&, const std::string& to, bool) {
+    return to != silent;
+  };
+  cluster[cluster.first].pause(true);
+  const MonoTime asked = cluster.world.clock().now();
+  CHECK(cluster.renew(cluster.other) == 5);
+  CHECK(cluster.world.clock().now() - asked < 3s);
+}
+
+TEST_CASE("a leader that is replaced at once promises no TTL that its successor does not keep") {
+  LeasedCluster cluster;
+  REQUIRE(cluster.renew(cluster.first) == 5);
+  cluster.wire.isolate(PeerCluster::url(cluster.first));
+  for (const char* name : {"a", "b", "c"}) {
+    cluster.wire.report_down(PeerCluster::url(name), PeerCluster::url(cluster.first));
+  }
+  const MonoTime replaced = cluster.world.clock().now();
+  MonoTime last_promise;
+  for (int i = 0; i < 200; ++i) {
+    cluster[cluster.first]->for_peers().renew_lease(
+        kRenewedLease, [&, sent = cluster.world.clock().now()](const Result<std::int64_t>& ttl) {
+          if (ttl) last_promise = sent;
+        });
+    cluster.world.run_for(10ms);
+  }
+  CHECK(last_promise >= replaced);
+  CHECK(last_promise <= replaced + 1s);
+  cluster.kill(cluster.first);
+}
+
+TEST_CASE("a revocation that waits during a leadership transfer does not reach the next leader") {
+  LeasedCluster cluster;
+  cluster.world.run_for(4900ms);
+  cluster.wire.route = [](const std::string&, const std::string&, const raft::Message& m) {
+    return std::optional<Duration>(m.type == raft::MessageType::kTimeoutNow ? 800ms : 1ms);
+  };
+  REQUIRE(cluster.await<void>([&](auto done) {
+    cluster[cluster.first]->cluster().move_leader(cluster.id(cluster.other), std::move(done));
+  }));
+  REQUIRE(cluster[cluster.first]->maintenance().counters().leases_expired == 2);
+  cluster.world.run_for(1s);
+  CHECK(cluster.renew(cluster.other) == 5);
+}
+
+}  // namespace truss::server::testing
