@@ -99,17 +99,22 @@ void Upstream::send(std::shared_ptr<Call> call, int attempts, Done done) {
   when_ready(call->request.size(), [this, call, attempts,
                                     done = std::move(done)](Result<Link> link) mutable {
     if (!link) return done(Unexpected(link.error()));
+    if (call->client && call->client->cancelled())
+      return done(fail(Code::kCanceled, "context canceled"));
     net::CallOptions options{call->metadata, std::nullopt};
     if (call->deadline) options.timeout = *call->deadline - clock_.now();
     if (options.timeout && *options.timeout <= Duration::zero()) {
       return done(fail(Code::kDeadlineExceeded, "context deadline exceeded"));
     }
-    (*link)->unary(
+    net::ClientStream sent = (*link)->unary(
         call->path, call->request,
         [this, call, attempts, done = std::move(done)](Result<SharedBytes> answer) mutable {
           answered(call, attempts, std::move(answer), std::move(done));
         },
         options);
+    if (call->client && !call->client->cancelled()) {
+      call->client->on_cancel([sent = std::move(sent)]() mutable { sent.cancel(); });
+    }
   });
 }
 

@@ -151,6 +151,7 @@ std::string_view bare_token(std::string_view field, server::CompatLevel level) {
 CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
   CallInfo info;
   info.call = call;
+  info.requester = {call.cancelled_flag(), call.deadline().value_or(MonoTime::max())};
   const std::string_view field = call.has_metadata("token") ? "token" : "authorization";
   if (call.has_metadata(field)) info.token = bare_token(call.metadata(field), level);
   info.client_api_version = call.metadata("client-api-version");

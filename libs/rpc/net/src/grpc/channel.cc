@@ -150,14 +150,18 @@ Channel::~Channel() {
   run_and_wait(impl_->thread, [this] { impl_->close(); });
 }
 
-void Channel::unary(std::string_view path, SharedBytes request, Done done,
-                    const CallOptions& options) {
+ClientStream Channel::unary(std::string_view path, SharedBytes request, Done done,
+                            const CallOptions& options) {
   auto call = impl_->make_call(path, options);
   call->out().push(std::move(request));
   call->queued.store(call->out().size_bytes());
   call->done = std::move(done);
-  if (impl_->thread.is_current()) return impl_->start(call, true);
-  impl_->thread.post([impl = impl_, call = std::move(call)] { impl->start(call, true); });
+  if (impl_->thread.is_current()) {
+    impl_->start(call, true);
+  } else {
+    impl_->thread.post([impl = impl_, call] { impl->start(call, true); });
+  }
+  return ClientStream(std::move(call));
 }
 
 ClientStream Channel::open(std::string_view path, std::shared_ptr<ClientStreamHandler> handler,

@@ -93,6 +93,7 @@ void GrpcServerSession::forget(CallState& call, const Error& why) {
   drop_deadline(call);
   call.out().clear();
   weigh(call);
+  if (auto cancel = std::exchange(call.on_cancel, nullptr); cancel && !call.finished) cancel();
   if (const auto handler = std::move(call.handler)) handler->on_done(why);
 }
 

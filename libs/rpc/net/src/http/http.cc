@@ -86,6 +86,10 @@ void HttpReply::holds(std::size_t bytes) { state_->held_by_handler.store(bytes);
 
 bool HttpReply::closed() const { return state_->closed.load(); }
 
+std::shared_ptr<const std::atomic<bool>> HttpReply::closed_flag() const {
+  return {state_, &state_->closed};
+}
+
 void HttpReply::on_disconnect(std::function<void()> gone) {
   state_->push(CommandKind::kOnGone, {}, extra_of(std::move(gone)));
 }

@@ -99,8 +99,9 @@ class Channel {
   /// kDeadlineExceeded. Called once, on the net thread.
   using Done = absl::AnyInvocable<void(Result<SharedBytes>)>;
   /// `path`: `/etcdserverpb.KV/Put`; must stay valid until `done` (literals do).
-  void unary(std::string_view path, SharedBytes request, Done done,
-             const CallOptions& options = {});
+  /// The result serves only to cancel the call.
+  ClientStream unary(std::string_view path, SharedBytes request, Done done,
+                     const CallOptions& options = {});
   ClientStream open(std::string_view path, std::shared_ptr<ClientStreamHandler> handler,
                     const CallOptions& options = {});
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -71,6 +72,8 @@ class HttpReply {
   std::size_t queued_bytes() const;
   /// True once the client has gone or the answer is complete.
   bool closed() const;
+  /// Returns the flag behind closed(), without an allocation. It keeps the exchange's state alive.
+  std::shared_ptr<const std::atomic<bool>> closed_flag() const;
 
   /// Calls `gone` on the net thread once, if the client leaves before the answer is complete (at
   /// once if it already has).
