@@ -42,13 +42,11 @@ truss_library(net
     src/http/http2_session.cc
     src/io/io_thread.cc
     src/io/listener.cc
-    src/io/lookup.cc
     src/grpc/message_series.cc
     src/grpc/ping_policy.cc
     src/io/protocol_sniffer.cc
     src/http/redirect.cc
     src/io/rejection_log.cc
-    src/io/resolver.cc
     src/tls/self_signed.cc
     src/server.cc
     src/http/service_table.cc
@@ -62,6 +60,12 @@ truss_library(net
     src/http/url.cc
     src/http/websocket.cc
     src/http/chunk_lines.cc
+    src/dns/address_order.cc
+    src/dns/dns_exchange.cc
+    src/dns/dns_question.cc
+    src/dns/lookup.cc
+    src/dns/name_settings.cc
+    src/dns/resolver.cc
   PUBLIC common
   PRIVATE truss_asio truss_http_parser PkgConfig::cares PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL truss_wslay
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector)

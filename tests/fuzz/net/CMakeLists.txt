@@ -15,6 +15,10 @@ truss_fuzz(net_http1_client
   SOURCES http1_client_fuzz.cc
   LINK net truss_asio ${packages}
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/http1_client)
-foreach(target IN ITEMS net_http2 net_http1 net_http1_client)
+truss_fuzz(net_name_settings
+  SOURCES name_settings_fuzz.cc
+  LINK net
+  CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/name_settings)
+foreach(target IN ITEMS net_name_settings net_http2 net_http1 net_http1_client)
   target_include_directories(fuzz-${target} PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 endforeach()

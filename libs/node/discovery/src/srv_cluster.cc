@@ -34,7 +34,12 @@ Result<std::string> resolve(const std::string& host_port) {
 std::vector<net::NameRecords> resolve_targets(const std::vector<SrvRecord>& records) {
   std::vector<std::string> targets;
   targets.reserve(records.size());
-  for (const SrvRecord& record : records) targets.push_back(record.target);
+  for (const SrvRecord& record : records) {
+    // A target is fully qualified, so the search domains must not be tried.
+    const std::string& host = record.target;
+    const bool qualified = host.find('.') != std::string::npos && !net::is_numeric_host(host);
+    targets.push_back(qualified ? host + "." : host);
+  }
   return net::Resolver().await(net::LookupKind::kAddresses, targets);
 }
 

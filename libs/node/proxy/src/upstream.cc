@@ -106,7 +106,7 @@ void Upstream::send(std::shared_ptr<Call> call, int attempts, Done done) {
     if (options.timeout && *options.timeout <= Duration::zero()) {
       return done(fail(Code::kDeadlineExceeded, "context deadline exceeded"));
     }
-    net::ClientStream sent = (*link)->unary(
+    net::ClientStream sent = (*link)->cancellable_unary(
         call->path, call->request,
         [this, call, attempts, done = std::move(done)](Result<SharedBytes> answer) mutable {
           answered(call, attempts, std::move(answer), std::move(done));

@@ -150,8 +150,8 @@ Channel::~Channel() {
   run_and_wait(impl_->thread, [this] { impl_->close(); });
 }
 
-ClientStream Channel::unary(std::string_view path, SharedBytes request, Done done,
-                            const CallOptions& options) {
+ClientStream Channel::cancellable_unary(std::string_view path, SharedBytes request, Done done,
+                                        const CallOptions& options) {
   auto call = impl_->make_call(path, options);
   call->out().push(std::move(request));
   call->queued.store(call->out().size_bytes());

@@ -89,6 +89,7 @@ CertificateNames names_of(const X509& certificate) {
 }
 
 bool certificate_name_matches(std::string_view pattern, std::string_view host) {
+  if (pattern.size() > 1 && pattern.ends_with('.')) return same_letters(pattern, host);
   if (host.ends_with('.')) host.remove_suffix(1);
   if (host.empty()) return false;
   const std::size_t label = std::min(pattern.find('.'), pattern.size());

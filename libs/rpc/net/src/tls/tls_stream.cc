@@ -97,6 +97,7 @@ TlsStream::TlsStream(std::shared_ptr<const TlsContext> context, std::unique_ptr<
   SSL* const ssl = ssl_.get();
   SSL_set_verify(ssl, context_->impl().skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
   if (std::string name = host_; !is_address(name)) {
+    if (name.ends_with('.')) name.pop_back();  // RFC 6066 forbids the trailing dot.
     SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name.data());
   }
   const std::string offer = static_cast<char>(protocol.size()) + protocol;

@@ -99,9 +99,13 @@ class Channel {
   /// kDeadlineExceeded. Called once, on the net thread.
   using Done = absl::AnyInvocable<void(Result<SharedBytes>)>;
   /// `path`: `/etcdserverpb.KV/Put`; must stay valid until `done` (literals do).
-  /// The result serves only to cancel the call.
-  ClientStream unary(std::string_view path, SharedBytes request, Done done,
-                     const CallOptions& options = {});
+  void unary(std::string_view path, SharedBytes request, Done done,
+             const CallOptions& options = {}) {
+    (void)cancellable_unary(path, std::move(request), std::move(done), options);
+  }
+  /// Like unary(). The result serves only to cancel the call.
+  ClientStream cancellable_unary(std::string_view path, SharedBytes request, Done done,
+                                 const CallOptions& options = {});
   ClientStream open(std::string_view path, std::shared_ptr<ClientStreamHandler> handler,
                     const CallOptions& options = {});
 

@@ -34,10 +34,10 @@ using NameRecords = Result<std::vector<NameRecord>>;
 /// The default lookup timeout.
 inline constexpr Duration kLookupLimit = std::chrono::seconds(30);
 
-/// Resolves names using /etc/hosts and the name servers in /etc/resolv.conf. Both files are reread
-/// for each lookup. Lookups run concurrently on one thread, which starts on first use, so a slow
-/// name delays only its own callers. Concurrent identical queries share one lookup. Results are not
-/// cached.
+/// Resolves names as etcd does, using /etc/hosts, /etc/resolv.conf and /etc/nsswitch.conf. The
+/// files are reread for each lookup. Lookups run concurrently on one thread, which starts on first
+/// use, so a slow name delays only its own callers. Concurrent identical queries share one lookup.
+/// Results are not cached.
 ///
 /// Thread: any.
 class Resolver {

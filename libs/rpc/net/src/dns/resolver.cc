@@ -12,7 +12,7 @@
 #include <optional>
 #include <utility>
 
-#include "io/lookup.h"
+#include "dns/lookup.h"
 #include "truss/common/executor.h"
 
 namespace truss::net {
@@ -61,11 +61,13 @@ class Resolver::Impl {
   void run();
   bool take_queries();
   bool advance(const Query& query, Open& open);
+  NameSettings current_settings();
   void sleep();
 
   const std::string name_servers_;
   SystemClock clock_;           ///< c-ares always uses the system clock
   std::map<Query, Open> open_;  ///< accessed only by the resolver's thread
+  std::size_t rotations_ = 0;   ///< likewise
 
   std::mutex mutex_;  ///< guards the members below
   std::vector<Asked> asked_;
@@ -127,10 +129,9 @@ bool Resolver::Impl::take_queries() {
 /// Returns true when the lookup has finished and all its callers have been notified.
 bool Resolver::Impl::advance(const Query& query, Open& open) {
   if (open.lookup == nullptr) {
-    open.lookup = std::make_unique<Lookup>(query.first, query.second, name_servers_);
-  } else {
-    open.lookup->advance();
+    open.lookup = std::make_unique<Lookup>(query.first, query.second, current_settings());
   }
+  open.lookup->advance(clock_.now());
   if (const auto& answer = open.lookup->answer()) {
     for (auto& [deadline, done] : open.callers) done(*answer);
     return true;
@@ -142,12 +143,26 @@ bool Resolver::Impl::advance(const Query& query, Open& open) {
   return false;
 }
 
+NameSettings Resolver::Impl::current_settings() {
+  NameSettings settings = read_name_settings();
+  std::vector<std::string>& servers = settings.dns.servers;
+  if (!name_servers_.empty()) servers.clear();
+  for (std::size_t at = 0; at < name_servers_.size(); at += servers.back().size() + 1) {
+    servers.push_back(name_servers_.substr(at, name_servers_.find(',', at) - at));
+  }
+  if (settings.dns.rotate) {
+    const auto first = static_cast<std::ptrdiff_t>(rotations_++ % servers.size());
+    std::rotate(servers.begin(), servers.begin() + first, servers.end());
+  }
+  return settings;
+}
+
 void Resolver::Impl::sleep() {
   std::vector<pollfd> sockets = {{wake_, POLLIN, 0}};
   Duration time = std::chrono::hours(1);
   for (const auto& [query, open] : open_) {
-    for (const pollfd& one : open.lookup->sockets()) sockets.push_back(one);
-    time = std::min(time, open.lookup->time_until_retry());
+    open.lookup->add_sockets(sockets);
+    time = std::min(time, open.lookup->time_until_due(clock_.now()));
     if (!open.callers.empty()) time = std::min(time, open.callers.begin()->first - clock_.now());
   }
   const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::max(time, Duration::zero()));

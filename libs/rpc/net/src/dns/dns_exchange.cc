@@ -1,0 +1,171 @@
+#include "dns/dns_exchange.h"
+
+#include <arpa/inet.h>
+#include <netdb.h>
+
+#include <array>
+
+namespace truss::net {
+namespace {
+
+constexpr int kClassInternet = 1;
+constexpr int kDnsHeaderBytes = 12;
+constexpr int kMaxDatagramBytes = 1232;
+
+/// Converts a c-ares status to an error, using Go's text where there is one.
+Error name_server_error(int status) {
+  switch (status) {
+    case ARES_SUCCESS:
+    case ARES_ENODATA:
+    case ARES_ENOTFOUND:
+    case ARES_EBADNAME:
+      return {Code::kNotFound, "no such host"};
+    case ARES_ETIMEOUT:
+      return {Code::kDeadlineExceeded, "i/o timeout"};
+    case ARES_ESERVFAIL:
+    case ARES_EREFUSED:
+    case ARES_ENOTIMP:
+    case ARES_EFORMERR:
+      return {Code::kUnavailable, "server misbehaving"};
+    case ARES_EBADSTR:
+      return {Code::kInvalidArgument, "the name server must be given as an IP address"};
+    default:
+      return {Code::kUnavailable, ::ares_strerror(status)};
+  }
+}
+
+/// Whether an empty response comes from a server that is neither authoritative nor recursive.
+bool is_lame_referral(const unsigned char* response, int size) {
+  if (response == nullptr || size < kDnsHeaderBytes) return false;
+  const bool authoritative = (response[2] & 0x04) != 0;
+  const bool recursive = (response[3] & 0x80) != 0;
+  const bool has_additional = response[10] != 0 || response[11] != 0;
+  return !authoritative && !recursive && !has_additional;
+}
+
+int parse_address_records(int family, const unsigned char* response, int size,
+                          std::vector<NameRecord>& out) {
+  hostent* host = nullptr;
+  const int status = family == AF_INET
+                         ? ::ares_parse_a_reply(response, size, &host, nullptr, nullptr)
+                         : ::ares_parse_aaaa_reply(response, size, &host, nullptr, nullptr);
+  if (status != ARES_SUCCESS || host == nullptr) return status;
+  for (char** address = host->h_addr_list; address != nullptr && *address != nullptr; ++address) {
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    if (host->h_addrtype == family && ::inet_ntop(family, *address, text.data(), text.size())) {
+      out.push_back({text.data()});
+    }
+  }
+  ::ares_free_hostent(host);
+  return status;
+}
+
+int parse_pointer_records(const unsigned char* response, int size, std::vector<NameRecord>& out) {
+  const in_addr unused{};
+  hostent* host = nullptr;
+  const int status = ::ares_parse_ptr_reply(response, size, &unused, sizeof unused, AF_INET, &host);
+  if (status != ARES_SUCCESS) return status;
+  // The aliases are all the names in the response.
+  for (char** name = host->h_aliases; name != nullptr && *name != nullptr; ++name) {
+    out.push_back({std::string(unrooted(*name))});
+  }
+  ::ares_free_hostent(host);
+  return status;
+}
+
+int parse_service_records(const unsigned char* response, int size, std::vector<NameRecord>& out) {
+  ares_srv_reply* first = nullptr;
+  const int status = ::ares_parse_srv_reply(response, size, &first);
+  for (const ares_srv_reply* one = first; one != nullptr; one = one->next) {
+    out.push_back({std::string(unrooted(one->host)), one->port, one->priority, one->weight});
+  }
+  ::ares_free_data(first);
+  return status;
+}
+
+int parse_dns_records(RecordType type, const unsigned char* response, int size,
+                      std::vector<NameRecord>& out) {
+  if (type == RecordType::kSrv) return parse_service_records(response, size, out);
+  if (type == RecordType::kPtr) return parse_pointer_records(response, size, out);
+  return parse_address_records(type == RecordType::kA ? AF_INET : AF_INET6, response, size, out);
+}
+
+}  // namespace
+
+DnsExchange::DnsExchange(const DnsSettings& settings, const std::string& server,
+                         const std::string& name, RecordType type)
+    : type_(type) {
+  if (const int status = open(settings, server); status != ARES_SUCCESS) {
+    finish(status, nullptr, 0);
+    return;
+  }
+  const auto answered = [](void* self, int status, int /*timeouts*/, unsigned char* response,
+                           int size) {
+    static_cast<DnsExchange*>(self)->finish(status, response, size);
+  };
+  ::ares_query(channel_, name.c_str(), kClassInternet, static_cast<int>(type), answered, this);
+}
+
+DnsExchange::~DnsExchange() {
+  if (channel_ != nullptr) ::ares_destroy(channel_);
+}
+
+/// c-ares must not read /etc/resolv.conf itself, because it interprets the file differently.
+int DnsExchange::open(const DnsSettings& settings, const std::string& server) {
+  std::string no_file = "/dev/null";
+  ares_options options{};
+  options.flags = ARES_FLAG_EDNS | ARES_FLAG_NOCHECKRESP | (settings.use_tcp ? ARES_FLAG_USEVC : 0);
+  options.timeout = static_cast<int>(settings.timeout / std::chrono::milliseconds(1));
+  options.tries = 1;
+  options.ednspsz = kMaxDatagramBytes;
+  options.resolvconf_path = no_file.data();
+  const int status = ::ares_init_options(&channel_, &options,
+                                         ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
+                                             ARES_OPT_EDNSPSZ | ARES_OPT_RESOLVCONF);
+  return status == ARES_SUCCESS ? ::ares_set_servers_ports_csv(channel_, server.c_str()) : status;
+}
+
+void DnsExchange::finish(int status, const unsigned char* response, int size) {
+  std::vector<NameRecord> records;
+  if (status == ARES_ENODATA && is_lame_referral(response, size)) status = ARES_ESERVFAIL;
+  if (status == ARES_SUCCESS) status = parse_dns_records(type_, response, size, records);
+  if (records.empty()) {
+    answer_.emplace(Unexpected(name_server_error(status)));
+  } else {
+    answer_.emplace(std::move(records));
+  }
+}
+
+void DnsExchange::add_sockets(std::vector<pollfd>& out) const {
+  if (answer_) return;
+  std::array<ares_socket_t, ARES_GETSOCK_MAXNUM> fds{};
+  // The low bits mark the sockets to read, and the high bits mark the sockets to write.
+  const auto bits =
+      static_cast<unsigned>(::ares_getsock(channel_, fds.data(), ARES_GETSOCK_MAXNUM));
+  for (std::size_t i = 0; i < fds.size(); ++i) {
+    pollfd one{fds[i], 0, 0};
+    if ((bits >> i & 1U) != 0) one.events |= POLLIN;
+    if ((bits >> (i + fds.size()) & 1U) != 0) one.events |= POLLOUT;
+    if (one.events != 0) out.push_back(one);
+  }
+}
+
+Duration DnsExchange::time_left() const {
+  timeval left{};
+  if (answer_ || ::ares_timeout(channel_, nullptr, &left) == nullptr) return kLookupLimit;
+  return std::chrono::seconds(left.tv_sec) + std::chrono::microseconds(left.tv_usec);
+}
+
+void DnsExchange::advance() {
+  if (answer_) return;
+  std::vector<pollfd> all;
+  add_sockets(all);
+  (void)::poll(all.data(), all.size(), 0);
+  for (const pollfd& one : all) {
+    ::ares_process_fd(channel_, (one.revents & ~POLLOUT) != 0 ? one.fd : ARES_SOCKET_BAD,
+                      (one.revents & POLLOUT) != 0 ? one.fd : ARES_SOCKET_BAD);
+  }
+  if (all.empty()) ::ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+}
+
+}  // namespace truss::net

@@ -1,0 +1,53 @@
+#include "dns/dns_question.h"
+
+#include <algorithm>
+
+namespace truss::net {
+namespace {
+
+constexpr Duration kNameServerHeadStart = std::chrono::seconds(1);
+
+bool is_conclusive(const DnsExchange& exchange) {
+  const auto& answer = exchange.answer();
+  return answer && (*answer || answer->error().code == Code::kNotFound);
+}
+
+bool has_ended(const DnsExchange& exchange) { return exchange.answer().has_value(); }
+
+}  // namespace
+
+bool DnsQuestion::has_attempts_left() const {
+  return exchanges_.size() <
+         settings_.servers.size() * static_cast<std::size_t>(settings_.attempts);
+}
+
+void DnsQuestion::add_sockets(std::vector<pollfd>& out) const {
+  for (const DnsExchange& exchange : exchanges_) exchange.add_sockets(out);
+}
+
+Duration DnsQuestion::time_until_due(MonoTime now) const {
+  if (exchanges_.empty()) return kLookupLimit;
+  Duration time = has_attempts_left() ? next_attempt_ - now : kLookupLimit;
+  for (const DnsExchange& exchange : exchanges_) time = std::min(time, exchange.time_left());
+  return time;
+}
+
+void DnsQuestion::advance(MonoTime now) {
+  if (answer_) return;
+  for (DnsExchange& exchange : exchanges_) exchange.advance();
+  const auto conclusive = [this] { return std::ranges::find_if(exchanges_, is_conclusive); };
+  while (has_attempts_left() && conclusive() == exchanges_.end() &&
+         (exchanges_.empty() || has_ended(exchanges_.back()) || now >= next_attempt_)) {
+    const std::string& server = settings_.servers[exchanges_.size() % settings_.servers.size()];
+    exchanges_.emplace_back(settings_, server, name_, type_);
+    next_attempt_ = now + kNameServerHeadStart;
+  }
+  if (conclusive() != exchanges_.end()) {
+    answer_ = conclusive()->answer();
+  } else if (std::ranges::all_of(exchanges_, has_ended)) {
+    answer_ = exchanges_.back().answer();
+  }
+  if (answer_) exchanges_.clear();
+}
+
+}  // namespace truss::net
