@@ -84,6 +84,8 @@ int archive_status(const Session& session, const std::string& address, Duration 
   const auto opened = options.open(session, address, console);
   if (!opened) return report(console, opened.error());
   const archive::Catalog& catalog = opened->catalog;
+  for (const archive::Head& end : catalog.withdrawals())
+    opened->warn(archive::withdrawal_text(end));
   // Cold storage is a problem only if the latest state needs the object.
   std::vector<archive::Problem> found = catalog.problems;
   const std::size_t cold = std::erase_if(found, [&](const archive::Problem& problem) {

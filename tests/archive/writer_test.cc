@@ -172,6 +172,80 @@ TEST_CASE("a restored cluster in another place is a copy if the original has new
   CHECK(verdict(2, false).empty());
 }
 
+TEST_CASE("a cluster in another place is a copy if the original outlived its archiver") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.close_segment();
+  const Catalog catalog = small.open().catalog;
+  Head end = *catalog.last_segment;
+  const auto db = small.database();
+  Candidate candidate{.db = *db, .revision = 2, .diverged = true, .site = "elsewhere"};
+  SUBCASE("restored from the archive") {
+    candidate.marker = {end.timeline_uid, end.steady_time, 2};
+  }
+  SUBCASE("restored from a snapshot, or rebuilt") {}
+  CHECK(check_lineage(catalog, end, candidate) == "");
+  end.writer_state = WriterState::kReleased;
+  CHECK(has(check_lineage(catalog, end, candidate).value(), "still running"));
+  candidate.site = end.site;
+  CHECK(check_lineage(catalog, end, candidate) == "");
+}
+
+TEST_CASE("a shared key name identifies a cluster only in its old place") {
+  SmallArchive small, other;
+  for (const char* name : {"a", "b", "c"}) small.put(name, "1");
+  small.close_segment();
+  for (const char* name : {"a", "b", "c", "a", "b", "c"}) other.put(name, "2");
+  Catalog catalog = small.open().catalog;
+  Head& end = *catalog.last_segment;
+  // Only the sampled keys remain as evidence, as after a compaction.
+  Fingerprint keys{decode_fingerprint(end.fingerprint).value().oldest_keys};
+  end.fingerprint = encode_fingerprint(keys);
+  const auto db = other.database();
+  Candidate candidate{.db = *db, .revision = 7};
+  CHECK(check_lineage(catalog, end, candidate) == "");
+  candidate.site = "elsewhere";
+  CHECK(has(check_lineage(catalog, end, candidate).value(), "none of"));
+}
+
+TEST_CASE("withdrawn revisions cannot be restored, and the backup before them is kept") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.put("a", "2");
+  small.close_segment();
+  small.take_base();
+  small.put("a", "3");
+  small.close_segment();
+  REQUIRE(TestWriter(small, "first").appender.withdraw(2));
+  for (const Point& point : {Point{}, Point{.revision = 4}, Point{.time = second(42)}})
+    CHECK(fails(small.keys_at(point), Code::kDataLoss, "has withdrawn the revisions after 2"));
+  SystemProcess process;
+  testing::MemoryLogger log;
+  CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has withdrawn"));
+  const Head end = small.writer.last();
+  small.begin_timeline();
+  succeed(small.writer.head(), end, false);
+  small.take_base();
+  small.close_segment();
+  REQUIRE(small.prune_before(1000));
+  CHECK(small.keys_at({.revision = 2}) == "a=1 ");
+  CHECK(small.keys_at() == "a=3 ");
+  CHECK(has(small.warnings, "has withdrawn"));
+}
+
+TEST_CASE("the bases of a crash loop do not use up the minimum number of bases") {
+  SmallArchive small;
+  for (int i = 0; i < 6; ++i) {
+    small.put("a", std::to_string(i));
+    small.close_segment();
+    small.writer.head().surplus = i >= 2;
+    small.take_base();
+  }
+  small.close_segment();
+  CHECK(small.prune_before(1000, 2).value() == 2);
+  CHECK(small.keys_at({.revision = 2}) == "a=0 ");
+}
+
 TEST_CASE("an automatic timeline keeps the earlier history recognizable and restorable") {
   SmallArchive small, snapshot;
   for (SmallArchive* each : {&small, &snapshot}) each->put("a", "1");

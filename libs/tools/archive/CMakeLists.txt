@@ -33,11 +33,13 @@ truss_library(archive
     src/times.cc
     src/write/anchor.cc
     src/write/appender.cc
+    src/write/archive_end.cc
     src/write/archiver.cc
     src/write/base.cc
     src/write/base_fetch.cc
     src/write/base_uploader.cc
     src/write/change_decoder.cc
+    src/write/connection.cc
     src/write/continuity.cc
     src/write/feed.cc
     src/write/follower.cc
@@ -45,12 +47,16 @@ truss_library(archive
     src/write/lease_follower.cc
     src/write/lineage.cc
     src/write/monitor.cc
+    src/write/proof.cc
     src/write/pruner.cc
+    src/write/rejections.cc
     src/write/retention.cc
     src/write/segment_writer.cc
+    src/write/sentinel.cc
     src/write/snapshot.cc
     src/write/source.cc
     src/write/standby.cc
+    src/write/succession.cc
   PUBLIC common schema snaptool
   PRIVATE bolt client cluster snap tool absl::btree absl::flat_hash_map absl::flat_hash_set absl::strings absl::time
     PkgConfig::nettle PkgConfig::zstd PkgConfig::sodium PkgConfig::pugixml)

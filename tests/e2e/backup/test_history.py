@@ -1,10 +1,12 @@
 """An archive holds one cluster, has one writer, and never joins two histories."""
 import shutil
+import time
 
 import pytest
 
 from e2e.backup.archive import Archive, against_etcd, compact, leases, new_member, records, transact, twin_of
-from harness import BIN, b64, is_listening, wait_for
+from e2e.backup.relay import SentinelDropper
+from harness import BIN, b64, etcd, is_listening, wait_for
 
 
 def start_proxy(lab, member, *flags):
@@ -228,6 +230,96 @@ def test_a_restore_behind_a_proxy_is_noticed(lab, member, archive):
         assert archive.records() == records(member)
     archive.finish(archiver)
     archive.drill(member)
+
+
+def repeat_history_behind_a_proxy(member, archive, address, *flags, suspension=0):
+    """Restores the cluster while its archiver is suspended, and repeats all writes but one. Returns the archiver and the last old revision."""
+    member.put("kept", "1")
+    snapshot = archive.save(member)
+    archiver = archive.follow(address, *flags)
+
+    def write(flag, heartbeats):
+        member.put("flag", flag)
+        return [member.put("heartbeat", "alive") for _ in range(heartbeats)][-1]
+    archiver.pause()  # The writes arrive together, so only the last few are read back.
+    last = write("old", 30)
+    archiver.resume()
+    archive.reaches(last)
+    archiver.pause()
+    archive.replace(member, snapshot)
+    write("new", 60)
+    wait_for(lambda: archive.snapctl("save", archive.lab.unique_path("probe", ".db"), "--endpoints", address, code=None).code == 0, "the proxy to reconnect")
+    time.sleep(suspension)
+    archiver.resume()
+    return archiver, last
+
+
+@against_etcd()
+def test_repeated_writes_do_not_hide_a_restore_behind_a_proxy(lab, member, archive):
+    archiver, last = repeat_history_behind_a_proxy(member, archive, start_proxy(lab, member))
+    status = archive.finish(archiver)
+    assert archive.records() == records(member)
+    assert [span["lastRevision"] for span in status["spans"]] == [last, member.revision()]
+    archive.drill(member)
+
+
+@pytest.mark.parametrize("kind", [etcd("3.4")], ids=str)  # Truss's proxy ends the call even if its request never arrives.
+@pytest.mark.parametrize(("encrypted", "hash_every", "suspension"), [(False, "2s", 0), (True, "1h", 1.1)], ids=["interval", "pause"])
+def test_revisions_are_withdrawn_if_a_proxy_hides_every_sign_of_a_restore(lab, member, archive, encrypted, hash_every, suspension):
+    encrypt, decrypt = archive.keygen() if encrypted else ((), ())
+    relay = SentinelDropper(start_proxy(lab, member))
+    lab.defer(relay.close)
+    archiver, _ = repeat_history_behind_a_proxy(member, archive, relay.address, "--hash-every", hash_every, *encrypt, suspension=suspension)
+    archiver.wait_for_log("has withdrawn")
+    for flags in ("--timeline=1",), ("--timeline=1", f"--rev={member.revision()}"):
+        result, found = archive.extract(*flags, *decrypt, code=None)
+        assert result.code > 1 and not found, result
+    assert "has withdrawn" in archive.extract("--timeline=1", *decrypt, code=None)[0].err
+    assert list(archive.records("--timeline=1", "--rev=2", *decrypt)) == [b64("kept")]
+    if encrypted:  # The restored cluster needs --new-timeline.
+        assert "has withdrawn" in archive.drill(member, *decrypt, code=1)["error"]
+    else:
+        archive.wait_status(lambda status: len(status["spans"]) == 2, "a new timeline", archiver)
+        result, found = archive.extract()
+        assert found == records(member) and "has withdrawn" in result.err
+
+
+@pytest.mark.parametrize("kind", [etcd("3.4")], ids=str)
+def test_without_a_sentinel_an_unobserved_period_needs_a_proof(lab, member, archive):
+    member.put("a", "1")
+    member.enable_auth()  # The proxy does not pass on the token for the sentinel.
+    archiver = archive.follow(start_proxy(lab, member), "--user=root:secret")
+    archiver.wait_for_log("refuses Election/Observe")
+    archiver.pause()
+    member.put("a", "2")
+    time.sleep(1.1)
+    archiver.resume()
+    archiver.wait_for_log("did not observe the cluster")
+    archive.finish(archiver)
+    assert (len(archive.reasons()), archive.records()) == (1, records(member))
+
+
+def test_restarts_with_encryption_do_not_push_out_older_bases(member, archive):
+    encrypt, decrypt = archive.keygen()
+    for number in range(4):
+        member.put("a", str(number))
+        archive.follow(member, "--keep=1ms", "--keep-bases=2", *encrypt).kill()
+    assert len(archive.reasons()) == 4
+    assert archive.records("--rev=2", "--timeline=1", *decrypt)[b64("a")][0] == b64("0")
+
+
+@against_etcd(everyday=False)
+def test_stalls_and_compactions_do_not_end_a_timeline(lab, member, archive):
+    member.put("a", "1")
+    archiver = archive.follow(start_proxy(lab, member), "--hash-every=100ms")
+    for number in range(3):
+        compact(member, archive.reaches(member.put("a", str(number)))["revision"])
+        archiver.pause()
+        member.put("b", str(number))
+        archiver.resume()
+        archive.caught_up()
+    archive.finish(archiver)
+    assert (archiver.log.count("following"), archive.records()) == (1, records(member))
 
 
 @against_etcd(everyday=False)

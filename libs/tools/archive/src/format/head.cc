@@ -63,6 +63,8 @@ void for_each_head_field(SomeHead& head, Visit visit) {
   visit(34, head.first_timeline);
   visit(35, head.unconfirmed);
   visit(36, head.held);
+  visit(37, head.withdrawn_after);
+  visit(38, head.surplus);
 }
 
 bool is_plausible(const Head& head) {
@@ -104,6 +106,12 @@ std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::str
                     name.ends_with(".base") ? ObjectKind::kBase : ObjectKind::kSegment};
   if (id.number == 0 || id.name() != timeline_directory(timeline) + "/" + name) return std::nullopt;
   return id;
+}
+
+std::string withdrawal_text(const Head& end) {
+  return "the archiver has withdrawn the revisions after " + std::to_string(end.withdrawn_after) +
+         " in timeline " + std::to_string(end.id.timeline) +
+         ", because they may mix the histories from before and after a restore of the cluster";
 }
 
 std::string encode_head(const Head& head) {

@@ -157,14 +157,26 @@ std::vector<Span> Catalog::held_spans() const {
   std::vector<Span> out;
   if (!last_segment || !last_segment->unconfirmed) return out;
   const auto hold = [&](std::uint64_t timeline) {
-    const auto last = std::find_if(spans.rbegin(), spans.rend(), [&](const Span& span) {
-      return span.base.id.timeline <= timeline;
-    });
+    auto last = std::find_if(spans.rbegin(), spans.rend(),
+                             [&](const Span& span) { return span.base.id.timeline <= timeline; });
+    // The backup that is kept must lead to the last revision that was not withdrawn.
+    while (last != spans.rend() && last->end.withdrawn_after != 0 &&
+           last->base.revision > last->end.withdrawn_after && last + 1 != spans.rend() &&
+           last[1].end.id == last->end.id)
+      ++last;
     if (last != spans.rend() && (out.empty() || out.back().base.id != last->base.id))
       out.push_back(*last);
   };
   for (FieldReader in(last_segment->held); in.next();) hold(in.uint64());
   hold(last_segment->id.timeline - 1);
+  return out;
+}
+
+std::vector<Head> Catalog::withdrawals() const {
+  std::vector<Head> out;
+  for (const Span& span : longest_spans()) {
+    if (span.end.withdrawn_after != 0) out.push_back(span.end);
+  }
   return out;
 }
 

@@ -56,6 +56,7 @@ std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& op
 
 Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink) {
   for (const Problem& problem : archive.catalog.problems) archive.warn(problem.what);
+  for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
   for (const Span& span : spans_to_read(archive.catalog, options)) {
     HistoryFilter filter(options, span.base.id.timeline, sink);
     // A base after `since` may hold changes that were made during a gap.

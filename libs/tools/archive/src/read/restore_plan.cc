@@ -1,5 +1,7 @@
 #include "read/restore_plan.h"
 
+#include <algorithm>
+
 #include "read/segment_cache.h"
 
 namespace truss::archive {
@@ -74,6 +76,18 @@ void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   }
 }
 
+/// A base is a copy of one database, so it stays valid even if its revision was withdrawn.
+Result<> check_not_withdrawn(const RestorePlan& plan) {
+  for (const Head& end : plan.archive.catalog.withdrawals()) {
+    const std::int64_t last_valid = std::max(end.withdrawn_after, plan.span.base.revision);
+    if (end.id.timeline != plan.moment.timeline || plan.moment.revision <= last_valid) continue;
+    return fail(Code::kDataLoss, withdrawal_text(end) +
+                                     "; the nearest earlier restorable state is revision " +
+                                     std::to_string(last_valid));
+  }
+  return {};
+}
+
 }  // namespace
 
 void warn_of_catalog(const Archive& archive, const Location& location, const Point& point) {
@@ -83,6 +97,7 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
       archive.warn(problem.what + "; continuing, because this operation does not need that data");
   }
   if (point.timeline != 0) return;
+  for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
   warn_of_unconfirmed(archive, location.spans.front().base.id.timeline);
   if (point.time || point.revision != 0) return;
   if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
@@ -105,6 +120,7 @@ Result<> with_restore_plan(const Archive& archive, const Span& span, const Point
   SegmentCache segments(archive.host, *archive.store, span, SegmentCache::Reading::kRepeatedly);
   RestorePlan plan{archive, span, segments};
   TRUSS_TRY(PlanBuilder(plan, compact_at).run(point));
+  TRUSS_TRY(check_not_withdrawn(plan));
   return use(plan);
 }
 

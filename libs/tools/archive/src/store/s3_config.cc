@@ -5,6 +5,7 @@
 #include "format/crypto.h"
 #include "store/s3_bucket.h"
 #include "truss/common/base64.h"
+#include "truss/common/url.h"
 
 namespace truss::archive {
 namespace {
@@ -78,8 +79,10 @@ Result<S3Config> S3Config::read(const Host& host, std::string bucket) {
 }
 
 std::string S3Config::url(const std::string& in_region) const {
-  std::string server = endpoint.empty() ? "https://s3." + amazon_domain(in_region) : endpoint;
-  return virtual_host ? server.insert(server.find("://") + 3, bucket + ".") : server + "/" + bucket;
+  const std::string server = endpoint.empty() ? "https://s3." + amazon_domain(in_region) : endpoint;
+  if (!virtual_host) return server + "/" + bucket;
+  const UrlParts parts = split_url(server);
+  return std::string(parts.scheme) + "://" + bucket + "." + std::string(parts.rest);
 }
 
 }  // namespace truss::archive

@@ -7,13 +7,14 @@
 #include <map>
 
 #include "format/crypto.h"
+#include "truss/common/url.h"
 
 namespace truss::archive {
 
 std::vector<std::string> signed_headers(const HttpRequest& request,
                                         const AwsCredentials& credentials,
                                         const std::string& region, Time now) {
-  const std::string rest = request.url.substr(request.url.find("://") + 3);
+  const std::string rest(split_url(request.url).rest);
   const std::size_t path_at = std::min(rest.find('/'), rest.size());
   const std::size_t query_at = std::min(rest.find('?', path_at), rest.size());
   const std::string time = absl::FormatTime(

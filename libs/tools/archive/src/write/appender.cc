@@ -83,6 +83,15 @@ Result<> Appender::append_marker(std::uint64_t number, WriterState state,
   return append({head, encoder.digest(), tip_->witnesses, tip_->anchor}, bytes);
 }
 
+Result<> Appender::withdraw(std::int64_t revision) {
+  tip_->head.withdrawn_after = revision;
+  const std::string reason = withdrawal_text(tip_->head);
+  context_.warn(reason);
+  TRUSS_TRY(append_marker(tip_->head.id.number + 1, WriterState::kReleased, reason));
+  context_.monitor.on_segment(tip_->head, std::nullopt);
+  return {};
+}
+
 Result<> Appender::confirm_writer() {
   if (!is_writer_) return {};
   const auto unchanged = check_tip();

@@ -44,6 +44,8 @@ class Appender {
   Result<> append(Tip next, ByteView bytes, const std::function<void()>& on_retry = {});
   /// Appends a segment without records. \param number  the segment's number in tip()'s timeline
   Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
+  /// Records that the revisions after `revision` in tip()'s timeline must not be restored.
+  Result<> withdraw(std::int64_t revision);
   /// Gives up the writer role if the archive no longer ends with tip(). *Errors:* the store's.
   Result<> confirm_writer();
 

@@ -1,20 +1,22 @@
 #include "write/base_fetch.h"
 
+#include "write/schedule.h"
+
 namespace truss::archive {
 namespace {
 
-constexpr auto kHashTimeout = std::chrono::minutes(10);
 constexpr int kPeriodsBetweenHashes = 12;
 
 }  // namespace
 
-void BaseFetch::adopt(std::unique_ptr<Snapshot> snapshot, std::string reason) {
+void BaseFetch::adopt(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus) {
   prepare_head(writer_.head(), writer_.head().id.number, std::move(reason));
+  head_.surplus = surplus;
   accept(std::move(snapshot));
 }
 
 void BaseFetch::on_stored() {
-  if (download_ || hash_call_) return;
+  if (download_ || hash_call_ || (audit_ && !snapshot_)) return;
   const Head& end = writer_.last();
   if (snapshot_) {
     if (end.id.number >= head_.id.number &&
@@ -25,8 +27,13 @@ void BaseFetch::on_stored() {
     auto download = SnapshotDownload::begin(context_, source_);
     if (!download) return state_.bases.failed(download.error());
     download_ = *std::move(download);
-  } else if (context_.now() >= state_.next_hash || anchor_is_stale()) {
-    request_hash();
+  } else if (context_.now() >= state_.next_hash) {
+    request_hash(true);
+  } else if (anchor_is_stale()) {
+    request_hash(false);
+  } else if (context_.now() >= state_.next_audit ||
+             (unobserved_ && context_.now() >= state_.next_early_audit)) {
+    request_hash(true);
   }
 }
 
@@ -39,6 +46,7 @@ Result<bool> BaseFetch::step() {
     if (has_alternative || continued.error().code == Code::kInvalidArgument)
       return Unexpected(continued.error());
   }
+  if (audit_) TRUSS_TRY(continue_audit());
   if (!hash_call_) return false;
   const auto received = take_hash();
   if (received && !*received) return false;
@@ -47,6 +55,8 @@ Result<bool> BaseFetch::step() {
                   received.error().message);
   state_.next_hash = context_.now() + context_.options.hash_every / (received ? 1 : 10);
   hash_call_.reset();
+  if (audit_wanted_ || hashes_ == 1) state_.next_audit = state_.next_hash;
+  if (received && audit_wanted_) begin_audit();
   return snapshot_ != nullptr;
 }
 
@@ -81,7 +91,7 @@ void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
   head_.time = state_.clock.at(snapshot_->taken);
   head_.steady_time = context_.steady_now();
   head_.epoch = writer_.head().epoch;
-  request_hash();
+  request_hash(true);
 }
 
 /// A hash can be compared only until the next compaction, and a long chain is slow to check.
@@ -97,7 +107,28 @@ bool BaseFetch::anchor_is_stale() {
          !source_.has(std::max<std::int64_t>(compacted, 1)).value_or(true);
 }
 
-void BaseFetch::request_hash() {
+void BaseFetch::begin_audit() {
+  if (!writer_.anchor()) return;
+  auto proof =
+      Proof::begin(context_.host.clock, source_, *writer_.anchor(), writer_.head().revision);
+  if (proof) audit_ = *std::move(proof);
+}
+
+/// An audit that cannot be completed changes nothing, because the sentinel is the primary evidence.
+Result<> BaseFetch::continue_audit() {
+  const auto complete = audit_->step();
+  if (complete && !*complete) return {};
+  const auto audit = std::move(audit_);
+  if (!audit->refuted()) return {};
+  TRUSS_TRY(state_.appender.withdraw(audit->anchor().after));
+  return Unexpected(complete.error());
+}
+
+void BaseFetch::request_hash(bool with_audit) {
+  // The first hash of a connection closely follows the proof that the connection began with.
+  audit_wanted_ = (++hashes_ > 1 && with_audit) || unobserved_;
+  if (std::exchange(unobserved_, false))
+    state_.next_early_audit = context_.now() + context_.options.hash_every / 10;
   writer_.expect_hash();
   hash_call_ = std::make_unique<Inbox>(context_.host.clock, source_.member(),
                                        "/etcdserverpb.Maintenance/HashKV", "");

@@ -5,7 +5,7 @@
 
 #include "write/base_uploader.h"
 #include "write/epoch_clock.h"
-#include "write/feed.h"
+#include "write/proof.h"
 #include "write/segment_writer.h"
 
 namespace truss::archive {
@@ -23,13 +23,17 @@ struct ArchiverState {
   BaseUploader bases;
   EpochClock clock;
   MonoTime next_hash;
-  std::string access;  ///< A digest of the users and roles that were seen last.
+  MonoTime next_audit;
+  MonoTime next_early_audit;  ///< Limits the audits that unobserved periods cause.
+  std::string access;         ///< A digest of the users and roles that were seen last.
 };
 
 /// Fetches snapshots and hashes from the member, in small steps between revisions.
 ///
 /// Invariant: a base is uploaded only after stored segments have reached its revision and their
 /// continuity has been checked. So a base is always a state of its timeline.
+/// When a new hash replaces the anchor, an *audit* proves the old anchor. This links the two, and
+/// detects a restore behind a proxy that has hidden it from the Sentinel.
 /// All arguments are borrowed. *Thread:* the archiver's.
 class BaseFetch {
  public:
@@ -38,11 +42,14 @@ class BaseFetch {
       : context_(context), state_(state), source_(source), feed_(feed), writer_(writer) {}
 
   /// Uses a snapshot that was already downloaded as the first base of a new timeline.
-  void adopt(std::unique_ptr<Snapshot> snapshot, std::string reason);
+  void adopt(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus);
   /// Call this when the writer has nothing left to store. Uploads a base or requests what is due.
   void on_stored();
+  /// Asks for an early audit, because the archiver did not observe the cluster for a while.
+  void on_unobserved() { unobserved_ = true; }
   /// Processes responses. Returns: true if a base now waits only for the next segment.
-  /// *Errors:* those that show that this endpoint cannot provide bases.
+  /// *Errors:* those that show that this endpoint cannot provide bases; kDataLoss if an audit
+  /// has failed, after the revisions in doubt have been withdrawn.
   Result<bool> step();
   /// Returns the download in progress, or null.
   SnapshotDownload* download() { return download_.get(); }
@@ -54,7 +61,9 @@ class BaseFetch {
   Result<> continue_download();
   void accept(std::unique_ptr<Snapshot> snapshot);
   bool anchor_is_stale();
-  void request_hash();
+  void request_hash(bool with_audit);
+  void begin_audit();
+  Result<> continue_audit();
   Result<bool> take_hash();
 
   Context& context_;
@@ -65,6 +74,10 @@ class BaseFetch {
   std::unique_ptr<SnapshotDownload> download_;
   std::unique_ptr<Inbox> hash_call_;
   MonoTime hash_requested_;
+  std::uint64_t hashes_ = 0;  ///< The number of hashes requested.
+  bool unobserved_ = false;
+  bool audit_wanted_ = false;  ///< An audit follows the response to hash_call_.
+  std::unique_ptr<Proof> audit_;
   std::unique_ptr<Snapshot> snapshot_;
   Head head_;
   std::int64_t hashed_revision_ = 0;

@@ -1,6 +1,6 @@
 #include "write/base_uploader.h"
 
-#include "truss/tool/report.h"
+#include "truss/common/log_text.h"
 #include "write/base.h"
 #include "write/lineage.h"
 
@@ -61,7 +61,7 @@ std::string BaseUploader::reason_for_base(const Head& end) {
     return "the previous base was " + age_text(age) + " old";
   const std::uint64_t changed = end.changed_bytes - newest_->changed_bytes;
   if (changed > most_changed_bytes(*newest_))
-    return tool::human_bytes(changed) + " were written since the previous base";
+    return binary_size_text(changed) + " were written since the previous base";
   if (ticks_ % kTicksPerRequestCheck == 0 && is_requested()) return "an operator requested it";
   if (ticks_ % kTicksPerListingCheck == 0) begin_listing_check(end.id);
   return "";
@@ -151,7 +151,7 @@ Result<> BaseUploader::store_with_retries(Head& head) {
       set_newest(head);
       context_.monitor.count(&Monitor::Counters::bases);
       context_.log("stored " + head.id.name() + " at revision " + std::to_string(head.revision) +
-                   (size ? ", " + tool::human_bytes(*size) : ""));
+                   (size ? ", " + binary_size_text(*size) : ""));
       return {};
     }
     if (size.error().code == Code::kCorruption || canceled()) return Unexpected(size.error());

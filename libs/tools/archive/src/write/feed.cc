@@ -29,28 +29,6 @@ Result<ByteView> usable_witnesses(Source& source, const Head& end, ByteView all)
                                      std::to_string(end.revision) + ", the last one archived");
 }
 
-constexpr const char* kCompactedSinceHash = "the cluster was compacted after the last hash";
-
-Unexpected unproven(const std::string& reason) {
-  return fail(Code::kOutOfRange, "continuity cannot be proven, because " + reason);
-}
-
-Unexpected differs_up_to(std::int64_t revision) {
-  return fail(Code::kDataLoss, "the cluster was restored or replaced: its history up to revision " +
-                                   std::to_string(revision) + " is not the one archived");
-}
-
-Result<> compare_hash(Source& source, const ClusterHash& archived) {
-  if (archived.revision == 1) return {};
-  const auto found = source.member().hash_kv(archived.revision);
-  if (!found && found.error().code == Code::kUnavailable) return Unexpected(found.error());
-  if (!found) return unproven("HashKV failed: " + found.error().message);
-  if (std::max<std::int64_t>(found->compact_revision, 0) != archived.compact_revision)
-    return unproven(kCompactedSinceHash);
-  if (found->hash != archived.hash) return differs_up_to(archived.revision);
-  return {};
-}
-
 }  // namespace
 
 Feed::Feed(const Clock& clock, Source& source, std::int64_t first_revision)
@@ -98,30 +76,6 @@ Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source, c
   return feed;
 }
 
-Result<std::unique_ptr<Feed>> Feed::prove(const Clock& clock, Source& source, const Tip& tip) {
-  const std::int64_t end = tip.head.revision;
-  if (end == 1) return begin(clock, source, 2);
-  if (!tip.anchor) {
-    return unproven(tip.head.key_id.empty()
-                        ? "the archive's end has no hash"
-                        : "the hashes in an encrypted archive need the private key");
-  }
-  const Anchor& archived = *tip.anchor;
-  if (end - archived.after > kMaxAnchorRevisions) return unproven("the last hash is too old");
-  TRUSS_ASSIGN(const bool retained, source.has(archived.after));
-  if (!retained) return unproven(kCompactedSinceHash);
-  TRUSS_ASSIGN(auto feed, begin(clock, source, archived.after + 1));
-  Anchor found;
-  for (std::int64_t revision = archived.after; revision < end; ++revision) {
-    TRUSS_ASSIGN(const Change change, feed->await_next());
-    found.extend(revision_digest(change.records, Detail::kContent));
-  }
-  if (found.chain != archived.chain) return differs_up_to(end);
-  TRUSS_TRY(compare_hash(source, archived.hash));
-  TRUSS_TRY(feed->check_unbroken());
-  return feed;
-}
-
 Result<Change> Feed::await_next() {
   for (;; wait(kShortWait)) {
     TRUSS_ASSIGN(auto change, next());
@@ -133,7 +87,8 @@ Result<Change> Feed::await_next() {
 Result<> Feed::decode_waiting() {
   while (ready_.empty()) {
     TRUSS_ASSIGN(const auto message, inbox_.take());
-    if (!message) return inbox_.finished() ? check_unbroken() : Result<>();
+    if (!message) return inbox_.finished() ? check_unbroken() : source_.sentinel().check();
+    TRUSS_TRY(source_.sentinel().check(message->arrived));
     last_heard_ = clock_.now();
     TRUSS_TRY(decoder_.take(message->bytes.view(), message->arrived, ready_));
   }
@@ -163,7 +118,7 @@ Result<> Feed::check_deletions_kept(const Change& change) {
 
 Result<> Feed::check_unbroken() const {
   const auto status = inbox_.status();
-  if (!status) return {};
+  if (!status) return source_.sentinel().check();
   return fail(Code::kUnavailable, "the archiver's watch on the cluster has ended" +
                                       (status->message.empty() ? "" : ": " + status->message));
 }

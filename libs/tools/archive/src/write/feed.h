@@ -20,12 +20,10 @@ class Feed {
   /// Receives each archived revision that resume() has fetched again and found unchanged.
   using OverlapSink = std::function<void(const Change&)>;
 
-  /// Checks that the cluster has the history that ends with `tip`, and watches from there.
+  /// Checks that the cluster has the last revisions of `tip`, and watches from there. These can be
+  /// equal by chance, so a timeline continues only after a Proof.
   static Result<std::unique_ptr<Feed>> resume(const Clock& clock, Source& source, const Tip& tip,
                                               const Key& key, const OverlapSink& sink);
-  /// Proves that the cluster's whole state at the revision of `tip` is the archived one, and
-  /// watches from there. resume() compares only the last revisions, which can be equal by chance.
-  static Result<std::unique_ptr<Feed>> prove(const Clock& clock, Source& source, const Tip& tip);
   /// Watches from `first_revision`.
   static Result<std::unique_ptr<Feed>> begin(const Clock& clock, Source& source,
                                              std::int64_t first_revision);
@@ -33,8 +31,8 @@ class Feed {
   /// Returns the next revision, or nullopt if no complete revision has arrived.
   Result<std::optional<Change>> next();
   void wait(Duration timeout) { inbox_.wait(timeout); }
-  /// Fails if the watch has ended. The client reconnects automatically, possibly to a cluster that
-  /// has been restored, so a response is valid only if this check succeeds after it.
+  /// Fails if the watch or the sentinel has ended. The client reconnects automatically, possibly to
+  /// a restored cluster, so a response is valid only if this check succeeds after it.
   Result<> check_unbroken() const;
   /// Fails if nothing has arrived for a minute, although a revision has been expected since `due`.
   Result<> check_moving(MonoTime due) const;

@@ -15,6 +15,8 @@ constexpr Duration kTimeoutAtStop = std::chrono::seconds(5);
 /// A response that takes longer than this no longer shows when a revision was written.
 constexpr Duration kPromptResponse = std::chrono::milliseconds(250);
 
+constexpr Duration kLongestUnobserved = std::chrono::seconds(1);
+
 /// Leaves a tenth of --every for storing the segment.
 Duration tick_interval(const ArchiverOptions& options) { return options.every / 10 * 9; }
 
@@ -30,7 +32,8 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       probe_interval_(std::min<Duration>(tick_interval(context.options), std::chrono::seconds(1))),
       leases_(context.host.clock, source, writer_),
       fetch_(context, state, source, feed_, writer_),
-      last_request_(context.now()) {
+      last_request_(context.now()),
+      last_probe_(last_request_) {
   Head& head = writer_.head();
   head.writer = context.options.name;
   head.site = context.site();
@@ -47,10 +50,10 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
 }
 
 Result<> Follower::begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete,
-                              std::string reason) {
+                              std::string reason, bool surplus) {
   barriers_.push_back({snapshot->revision(), complete, snapshot->taken});
   TRUSS_TRY(poll_settings());
-  fetch_.adopt(std::move(snapshot), std::move(reason));
+  fetch_.adopt(std::move(snapshot), std::move(reason), surplus);
   return {};
 }
 
@@ -58,7 +61,8 @@ Result<> Follower::run() {
   TRUSS_TRY(poll_settings());
   auto followed = follow();
   if (followed || store_failed_ || followed.error().code == Code::kDataLoss ||
-      !stream_.key_space_checked)
+      !stream_.key_space_checked || source_.sentinel().refused() ||
+      followed.error().code == Code::kAlreadyExists)
     return followed;
   // If the cluster has just died, these revisions matter most. They cannot be read back, so only
   // those that arrived before the failure are stored.
@@ -112,7 +116,8 @@ Result<> Follower::tick(bool last) {
 Result<> Follower::probe(bool with_raft_state, Duration timeout) {
   const MonoTime asked = last_request_ = context_.now();
   TRUSS_ASSIGN(const Position now, with_raft_state ? source_.position() : source_.revision());
-  TRUSS_TRY(feed_.check_unbroken());
+  TRUSS_TRY(check_observed());
+  last_probe_ = asked;
   Head& head = writer_.head();
   // The raft index is not compared here, because a proxy may ask a different member each time.
   TRUSS_TRY(check_not_behind(
@@ -129,6 +134,20 @@ Result<> Follower::probe(bool with_raft_state, Duration timeout) {
     TRUSS_TRY(take_changes(until));
   }
   return barriers_.empty() ? Result<>() : feed_.check_moving(barriers_.front().answered);
+}
+
+/// Fails if the cluster may have been replaced since the watch began. Without a sentinel, that is
+/// possible in any period without a probe, and only the proof at the next connection rules it out.
+Result<> Follower::check_observed() {
+  TRUSS_TRY(feed_.check_unbroken());
+  const bool observed = context_.now() - last_probe_ <= probe_interval_ + kLongestUnobserved;
+  if (!observed) fetch_.on_unobserved();
+  if (!source_.sentinel().refused()) return {};
+  context_.warn(source_.member().endpoint() +
+                " refuses Election/Observe calls, so a fast restore behind it may be noticed late; "
+                "set --endpoints to the members' own addresses");
+  if (observed) return {};
+  return fail(Code::kUnavailable, "the archiver did not observe the cluster for a while");
 }
 
 void Follower::pass_barriers() {
@@ -258,7 +277,7 @@ Result<> Follower::verify_and_store() {
     stream_.key_space_checked = true;
   }
   TRUSS_TRY(stream_.continuity.run(source_));
-  TRUSS_TRY(feed_.check_unbroken());
+  TRUSS_TRY(check_observed());
   return store_segment();
 }
 

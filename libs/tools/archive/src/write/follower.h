@@ -26,8 +26,9 @@ class Follower {
   Follower(Context& context, ArchiverState& state, Source& source, Stream& stream);
 
   /// Prepares a new timeline. \param complete  the snapshot has every write acknowledged before
-  /// this time
-  Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason);
+  /// this time \param surplus  see Head::surplus
+  Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason,
+                      bool surplus);
   /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before it
   /// returns, unless they may belong to another history.
   /// *Errors:* those of Feed, Source and Appender.
@@ -45,6 +46,7 @@ class Follower {
   Result<> follow();
   Result<> tick(bool last);
   Result<> probe(bool with_raft_state, Duration timeout);
+  Result<> check_observed();
   void pass_barriers();
   /// \param cutoff  revisions that arrived later are dropped, and so is the rest of the watch
   Result<> take_changes(MonoTime until, MonoTime cutoff = MonoTime::max());
@@ -69,6 +71,7 @@ class Follower {
   std::optional<MonoTime>
       complete_at_;  ///< `asked` of the last barrier that the watch has reached.
   MonoTime last_request_;
+  MonoTime last_probe_;  ///< When the last successful probe was sent.
   MonoTime last_stored_;
   Time last_stamp_;
   std::uint64_t ticks_ = 0;

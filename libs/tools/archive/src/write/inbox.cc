@@ -24,6 +24,7 @@ struct Inbox::Queue final : net::ClientStreamHandler {
   void on_done(const Error& end, const net::Metadata&) override {
     const std::lock_guard lock(mutex);
     status = end;
+    ended_at = clock.now();
     changed.notify_one();
   }
 
@@ -35,6 +36,7 @@ struct Inbox::Queue final : net::ClientStreamHandler {
   std::size_t bytes = 0;
   bool paused = false;
   std::optional<Error> status;
+  std::optional<MonoTime> ended_at;
 };
 
 Inbox::Inbox(const Clock& clock, client::Client& member, std::string_view path, ByteView request,
@@ -75,6 +77,11 @@ void Inbox::wait(Duration timeout) {
 std::optional<Error> Inbox::status() const {
   const std::lock_guard lock(queue_->mutex);
   return queue_->status;
+}
+
+std::optional<MonoTime> Inbox::ended_at() const {
+  const std::lock_guard lock(queue_->mutex);
+  return queue_->ended_at;
 }
 
 bool Inbox::finished() const {

@@ -31,6 +31,8 @@ class Inbox {
   void wait(Duration timeout);
   /// Returns the call's status once it has ended, even if messages are still queued.
   std::optional<Error> status() const;
+  /// Returns when the call ended, on the same scale as Message::arrived.
+  std::optional<MonoTime> ended_at() const;
   /// Returns whether the call has succeeded and all messages have been taken.
   bool finished() const;
 

@@ -55,9 +55,10 @@ struct Ancestor {
       comparisons.push_back({&head, *std::move(decoded)});
   }
   bool contradicted() const { return std::ranges::any_of(comparisons, &Comparison::contradicted); }
-  bool shares_anything() const {
-    return witnesses > 0 || std::ranges::any_of(comparisons, [](const Comparison& comparison) {
-             return comparison.matches > 0 || comparison.shares_key;
+  /// \param by_name  a key with the same name and creation revision is enough
+  bool shares_anything(bool by_name) const {
+    return witnesses > 0 || std::ranges::any_of(comparisons, [&](const Comparison& comparison) {
+             return comparison.matches > 0 || (by_name && comparison.shares_key);
            });
   }
 };
@@ -96,6 +97,13 @@ bool is_witness(const Head& end, const Key& key, schema::KeyValueView kv) {
 /// Returns whether the candidate has taken the place of the archived cluster.
 bool is_in_place(const Head& end, const Candidate& candidate) {
   return candidate.at_known_endpoints || candidate.site == end.site;
+}
+
+/// Returns whether the archived cluster was healthy when its archiver stopped. It is then probably
+/// still running, so a cluster in another place is a copy unless the operator says otherwise.
+bool may_have_a_rival(const Head& end, const Candidate& candidate) {
+  return !is_in_place(end, candidate) && end.writer_state == WriterState::kReleased &&
+         end.alert.empty();
 }
 
 /// A cluster that was restored elsewhere is a copy if the original accepted writes afterwards.
@@ -176,9 +184,12 @@ Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
       candidate.marker && std::ranges::any_of(ancestors, [&](const Ancestor& one) {
         return one.end->timeline_uid == candidate.marker->timeline_uid;
       });
-  if (restored && is_successor(end, *candidate.marker, candidate)) return "";
   // An archive that holds only an empty cluster has nothing to protect.
   if (end.revision == 1 && catalog.timelines.size() == 1) return "";
+  if (candidate.diverged && candidate.revision > 1 && may_have_a_rival(end, candidate))
+    return "it is at other endpoints, and the archived cluster was still running when its archiver "
+           "stopped";
+  if (restored && is_successor(end, *candidate.marker, candidate)) return "";
   if (candidate.may_be_rebuilt && candidate.revision > 1)
     return "it was empty, and has not been restored from this archive since";
   TRUSS_TRY(for_each_put(candidate.db, [&](const schema::KeyValueView& kv) {
@@ -189,7 +200,7 @@ Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
   }));
   const Ancestor& last = ancestors.back();
   if (!candidate.diverged && !differs_in_origin(last, candidate) && !last.contradicted() &&
-      (candidate.reproduces_end || last.shares_anything()))
+      (candidate.reproduces_end || last.shares_anything(is_in_place(end, candidate))))
     return "";
   for (const Ancestor& ancestor : ancestors) {
     // A cluster with another ID, in another place, is more likely a copy than the successor.

@@ -19,8 +19,12 @@ const Head* oldest_needed(const Catalog& catalog, const PruneOptions& options) {
                                                        : catalog.spans.back().end.steady_time);
   const std::uint64_t minimum = std::max<std::uint64_t>(options.retention.keep_bases, 1);
   const Head* oldest = nullptr;
-  for (std::size_t at = 0; minimum <= catalog.spans.size() - at; ++at) {
-    const Head& base = catalog.spans[at].base;
+  auto remaining = static_cast<std::uint64_t>(
+      std::ranges::count_if(catalog.spans, [](const Span& span) { return !span.base.surplus; }));
+  for (const Span& span : catalog.spans) {
+    if (remaining < minimum) break;
+    const Head& base = span.base;
+    if (!base.surplus) --remaining;
     const bool old_by_wall = base.time <= options.now - keep;
     // The steady time of a base from release 0.3 is its wall time, so both clocks must agree on it.
     const bool old_by_steady =

@@ -14,6 +14,9 @@ inline Duration writer_interval(const Head& head) {
   return std::chrono::milliseconds(std::min(head.interval_ms, kYearMs));
 }
 
+/// HashKV reads the whole database, so --command-timeout does not apply to it.
+inline constexpr Duration kHashTimeout = std::chrono::minutes(10);
+
 /// A writer stores a segment after this long, even if nothing has changed.
 inline Duration heartbeat_interval(Duration every) { return 3 * every; }
 /// A standby takes over when the cluster has been ahead of the archive for this long.

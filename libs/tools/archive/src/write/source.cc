@@ -82,6 +82,7 @@ Result<ClusterHash> hash_in(ByteView response) {
 }
 
 Result<Position> Source::position() {
+  if (!sentinel_) TRUSS_TRY(open_sentinel());
   TRUSS_ASSIGN(const client::RangeResult read, member_->range(kProbeKey, {}));
   TRUSS_ASSIGN(const client::Status status, member_->status());
   if (std::sscanf(status.version.c_str(), "%4d.%4d.%4d", &release_[0], &release_[1],
@@ -90,6 +91,15 @@ Result<Position> Source::position() {
   return Position{read.header.cluster_id, read.header.revision, read.header.raft_term,
                   status.raft_applied_index,
                   std::max(status.raft_index, status.raft_applied_index)};
+}
+
+Result<> Source::open_sentinel() {
+  TRUSS_TRY(revision());  // This waits for the connection, which a stream does not.
+  sentinel_.emplace(clock_, *member_);
+  // A refusal takes about as long as one linearizable read, however slow the cluster is.
+  for (int read = 0; read < 2; ++read) TRUSS_TRY(revision());
+  sentinel_->await_refusal();
+  return {};
 }
 
 Result<Position> Source::revision() {

@@ -5,12 +5,14 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "format/fingerprint.h"
 #include "format/records.h"
 #include "truss/client/client.h"
+#include "write/sentinel.h"
 
 namespace truss::archive {
 
@@ -42,8 +44,10 @@ class Source {
       : clock_(clock), member_(std::move(member)), timeout_(timeout) {}
   client::Client& member() { return *member_; }
 
-  /// Call this first, because it also finds out the member's release.
+  /// Call this first, because it also finds out the member's release and opens the sentinel.
   Result<Position> position();
+  /// Requires a successful position().
+  const Sentinel& sentinel() const { return *sentinel_; }
   /// Like position(), but with one request, and without the raft indexes.
   Result<Position> revision();
   /// Returns whether keys can still be read at `revision` >= 1.
@@ -71,12 +75,14 @@ class Source {
 
  private:
   using Release = std::array<int, 3>;
+  Result<> open_sentinel();
   Result<> describe_each(std::string_view list_path, std::string_view get_path, std::string& out);
 
   const Clock& clock_;
   const std::unique_ptr<client::Client> member_;
   const Duration timeout_;
   Release release_{};
+  std::optional<Sentinel> sentinel_;
 };
 
 /// Checks that a cluster has not gone back since the segment `end`. A restore with the same names

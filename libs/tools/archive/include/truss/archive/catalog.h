@@ -64,6 +64,8 @@ struct Catalog {
   std::vector<Span> longest_spans() const;
   /// Returns the last span of each timeline that an unconfirmed timeline has superseded.
   std::vector<Span> held_spans() const;
+  /// Returns the last segment of each timeline that has withdrawn revisions.
+  std::vector<Head> withdrawals() const;
   /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
   std::string alert() const;
 };

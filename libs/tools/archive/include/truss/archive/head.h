@@ -87,13 +87,20 @@ struct Head {
   /// last backup of the previous timeline.
   bool unconfirmed = false;
   std::string held{};  ///< More timelines whose last backup stays, as a repeated varint field 1.
+  /// If not 0, the timeline has ended, and its revisions after this one may mix two histories.
+  std::int64_t withdrawn_after = 0;
 
   // Bases only.
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
   std::uint64_t db_bytes = 0;         ///< The size of the member's database file.
   std::string reason{};               ///< Why the base was taken.
   std::string origin{};  ///< The timeline UID in the database's RestoreMarker, if it has one.
+  /// The base was taken early because a timeline began, so it does not count for --keep-bases.
+  bool surplus = false;
 };
+
+/// Returns a line that says which revisions the segment `end` withdraws.
+std::string withdrawal_text(const Head& end);
 
 std::string encode_head(const Head& head);
 /// *Errors:* kCorruption.

@@ -1,0 +1,76 @@
+#include "write/archive_end.h"
+
+#include <algorithm>
+
+#include "format/object.h"
+
+namespace truss::archive {
+
+Result<> ArchiveEnd::read() {
+  const std::optional<Tip> before = appender_.tip();
+  TRUSS_ASSIGN(catalog, read_catalog(context_.store));
+  // A directory that holds only unfinished files is left from a timeline that never began.
+  while (!catalog.timelines.empty() && catalog.timelines.back().segments.empty() &&
+         catalog.timelines.back().bases.empty())
+    catalog.timelines.pop_back();
+  for (const Problem& problem : catalog.problems) {
+    if (!problem.in_cold_storage()) context_.warn(problem.what);
+  }
+  defect.clear();
+  appender_.reset(std::nullopt);
+  const auto& last = catalog.last_segment;
+  if (before && (!last || last->id < before->head.id)) standby_.forget();
+  if (before && !last && catalog.timelines.empty())
+    defect = "the destination was emptied: " + before->head.id.name() + " is missing";
+  TRUSS_TRY(check_encryption(last                    ? *last
+                             : catalog.spans.empty() ? Head{}
+                                                     : catalog.spans.back().base));
+  if (catalog.timelines.empty()) return {};
+  TRUSS_TRY(find_defect());
+  if (!last) return {};
+  const auto digest = check_object(context_.store, last->id);
+  if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
+  if (!digest) defect = digest.error().message;
+  const bool same = before && digest && before->digest == *digest;
+  appender_.reset(Tip{*last, digest.value_or(""), same ? before->witnesses : "",
+                      same ? before->anchor : decode_anchor(last->anchor)});
+  return {};
+}
+
+/// A forgotten flag must not put secrets into the store unencrypted.
+Result<> ArchiveEnd::check_encryption(const Head& head) const {
+  if (head.key_id.empty() || !context_.options.key.id().empty()) return {};
+  return fail(Code::kFailedPrecondition, context_.store.address() +
+                                             " is encrypted; pass its public key with "
+                                             "--encrypt-to FILE, or use another destination");
+}
+
+/// Sets defect if the archive itself rules out continuing its last timeline.
+Result<> ArchiveEnd::find_defect() {
+  const Timeline& timeline = catalog.timelines.back();
+  const auto& last = catalog.last_segment;
+  if (last && last->key_id != context_.options.key.id()) defect = "the encryption key has changed";
+  if (last && last->writer_state == WriterState::kClosed)
+    defect = "the previous timeline was closed";
+  if (timeline.segments.empty()) defect = timeline_directory(timeline.number) + " has no segment";
+  const ObjectId end{timeline.number,
+                     timeline.segments.empty() ? 0 : timeline.segments.back().last};
+  for (const Problem& problem : catalog.problems) {
+    if (problem.id < end) continue;
+    if (problem.code != Code::kCorruption && !problem.in_cold_storage())
+      return fail(problem.code, problem.what);
+    defect = problem.what;
+  }
+  return {};
+}
+
+std::uint64_t ArchiveEnd::next_timeline() const {
+  const std::uint64_t listed = catalog.timelines.empty() ? 0 : catalog.timelines.back().number;
+  return std::max(listed, appender_.tip() ? appender_.tip()->head.id.timeline : 0) + 1;
+}
+
+std::string ArchiveEnd::timeline_uid() const {
+  return appender_.tip() ? appender_.tip()->head.timeline_uid : "";
+}
+
+}  // namespace truss::archive

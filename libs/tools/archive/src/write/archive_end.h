@@ -1,0 +1,36 @@
+#pragma once
+
+#include <string>
+
+#include "write/appender.h"
+#include "write/standby.h"
+
+namespace truss::archive {
+
+/// Finds out where the archive ends, and whether its last timeline can be continued.
+/// All arguments are borrowed. *Thread:* the archiver's.
+class ArchiveEnd {
+ public:
+  ArchiveEnd(Context& context, Appender& appender, Standby& standby)
+      : context_(context), appender_(appender), standby_(standby) {}
+
+  /// Reads the archive, and sets `catalog`, `defect` and the appender's tip.
+  /// *Errors:* the store's; kFailedPrecondition if the archive is encrypted and there is no key.
+  Result<> read();
+  std::uint64_t next_timeline() const;
+  /// Returns the UID of the last timeline, or "" if the archive is empty.
+  std::string timeline_uid() const;
+
+  Catalog catalog;
+  std::string defect;  ///< Why no cluster can continue the last timeline. Empty if one can.
+
+ private:
+  Result<> check_encryption(const Head& head) const;
+  Result<> find_defect();
+
+  Context& context_;
+  Appender& appender_;
+  Standby& standby_;
+};
+
+}  // namespace truss::archive

@@ -1,0 +1,80 @@
+#include "write/connection.h"
+
+#include <utility>
+
+#include "write/proof.h"
+#include "write/schedule.h"
+
+namespace truss::archive {
+
+Result<Connection> Connector::connect(const std::string& address) {
+  snaptool::Endpoint endpoint = context_.options.from;
+  endpoint.address = address;
+  TRUSS_ASSIGN(auto member, snaptool::connect(context_.host.files, context_.host.clock, endpoint));
+  Connection out{
+      address,
+      std::make_unique<Source>(context_.host.clock, std::move(member), endpoint.command_timeout),
+      {}};
+  const auto position = out.source->position();
+  if (!position) return fail(address, position.error());
+  out.position = *position;
+  out.obstacle = end_.defect.empty() ? "the archive was empty" : end_.defect;
+  if (!appender_.tip()) return out;
+  const auto resumed = resume(out);
+  if (resumed && end_.defect.empty()) return out;
+  out.stream.reset();
+  if (resumed) return out;
+  out.diverged = resumed.error().code == Code::kDataLoss;
+  out.reproduces_end &= !out.diverged;
+  if (!out.diverged && resumed.error().code != Code::kOutOfRange)
+    return fail(address, resumed.error());
+  if (out.diverged || end_.defect.empty()) out.obstacle = resumed.error().message;
+  return out;
+}
+
+Result<> Connector::resume(Connection& connection) {
+  const Tip& tip = *appender_.tip();
+  TRUSS_TRY(check_not_behind(tip.head, connection.position));
+  if (tip.head.withdrawn_after != 0) return fail(Code::kDataLoss, withdrawal_text(tip.head));
+  if (repeated_break_) return Unexpected(*std::exchange(repeated_break_, std::nullopt));
+  auto stream =
+      std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, tip.head, tip.digest)});
+  TRUSS_ASSIGN(stream->feed, Feed::resume(context_.host.clock, *connection.source, tip,
+                                          context_.options.key, [&](const Change& change) {
+                                            stream->writer.add_witness(change.records);
+                                            stream->continuity.add(change);
+                                            stream->key_space_checked = true;
+                                          }));
+  if (!tip.head.key_id.empty())
+    stream->writer.note(Tag::kOverlap, ByteView(stream->writer.witnesses()));
+  connection.reproduces_end = true;
+  // The proof makes the member read its whole database, so a standby waits until it takes over.
+  if (end_.defect.empty() && (appender_.is_writer() || standby_.is_vacant(tip.head)))
+    TRUSS_TRY(prove(connection, *stream));
+  connection.stream = std::move(stream);
+  return {};
+}
+
+Result<> Connector::prove(Connection& connection, Stream& stream) {
+  const Tip& tip = *appender_.tip();
+  FailedProof& failed = failed_proofs_[connection.address];
+  if (failed.timeline_uid == end_.timeline_uid() && context_.now() < failed.until)
+    return Unexpected(failed.error);
+  stream.feed.reset();
+  auto feed = Proof::run(context_, *connection.source, tip);
+  if (!feed && feed.error().code == Code::kDataLoss)
+    failed = {end_.timeline_uid(), feed.error(),
+              context_.now() + silence_timeout(context_.options.every)};
+  TRUSS_ASSIGN(stream.feed, std::move(feed));
+  if (tip.anchor) stream.writer.set_anchor(*tip.anchor);
+  return {};
+}
+
+void Connector::note_break(const Error& error) {
+  if (error.code != Code::kDataLoss && error.code != Code::kOutOfRange) return;
+  // The next round normally finds the break by itself. If the same break recurs although the
+  // archive's end checks out, the watch cannot get past it.
+  if (std::exchange(last_break_, error.message) == error.message) repeated_break_ = error;
+}
+
+}  // namespace truss::archive

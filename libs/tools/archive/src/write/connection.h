@@ -1,0 +1,55 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "write/archive_end.h"
+#include "write/follower.h"
+
+namespace truss::archive {
+
+/// An endpoint that responds, and how its cluster relates to the archive's end.
+struct Connection {
+  std::string address;
+  std::unique_ptr<Source> source;
+  Position position;
+  std::unique_ptr<Stream> stream{};  ///< Not null if the cluster continues the archive's end.
+  std::string obstacle{};            ///< Otherwise, why the timeline cannot be continued.
+  bool diverged = false;             ///< See Candidate::diverged.
+  bool reproduces_end = false;       ///< See Candidate::reproduces_end.
+};
+
+/// Connects to endpoints, and compares their clusters with the archive's end.
+/// All arguments are borrowed. *Thread:* the archiver's.
+class Connector {
+ public:
+  Connector(Context& context, const ArchiveEnd& end, const Appender& appender, Standby& standby)
+      : context_(context), end_(end), appender_(appender), standby_(standby) {}
+
+  /// *Errors:* those of an endpoint that cannot be reached or cannot serve the archiver.
+  Result<Connection> connect(const std::string& address);
+  /// Records the error that ended a watch.
+  void note_break(const Error& error);
+
+ private:
+  /// A proof loads the member, so its error is repeated for a while instead.
+  struct FailedProof {
+    std::string timeline_uid;
+    Error error;
+    MonoTime until;
+  };
+
+  Result<> resume(Connection& connection);
+  Result<> prove(Connection& connection, Stream& stream);
+
+  Context& context_;
+  const ArchiveEnd& end_;
+  const Appender& appender_;
+  Standby& standby_;
+  std::map<std::string, FailedProof> failed_proofs_;  ///< By endpoint.
+  std::string last_break_;
+  std::optional<Error> repeated_break_;
+};
+
+}  // namespace truss::archive

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <memory>
+
+#include "write/feed.h"
+
+namespace truss::archive {
+
+/// Proves that the cluster's whole state at a revision is the archived one. It fetches the
+/// revisions since an anchor again, and then makes the member repeat the anchor's HashKV, which
+/// reads the whole database. `clock` and `source` are borrowed.
+/// *Errors:* kDataLoss if the histories differ; kOutOfRange if they cannot be compared, usually
+/// because of a compaction; the member's errors. *Thread:* one.
+class Proof {
+ public:
+  /// \param archived  covers the archive up to the revision `end`
+  static Result<std::unique_ptr<Proof>> begin(const Clock& clock, Source& source,
+                                              const Anchor& archived, std::int64_t end);
+  /// Proves that the cluster continues `tip`. Returns: a watch that begins after `tip`.
+  /// *Errors:* also kCanceled at a stop.
+  static Result<std::unique_ptr<Feed>> run(Context& context, Source& source, const Tip& tip);
+
+  /// Processes the responses that have arrived. Returns: whether the proof is complete.
+  Result<bool> step();
+  /// Returns whether step() has failed because the cluster contradicts the anchor.
+  bool refuted() const { return refuted_; }
+  const Anchor& anchor() const { return archived_; }
+
+ private:
+  Proof(const Clock& clock, Source& source, Anchor archived, std::int64_t end)
+      : clock_(clock),
+        source_(source),
+        archived_(std::move(archived)),
+        end_(end),
+        reached_(archived_.after) {}
+  Result<bool> read_chain();
+  Result<> request_hash();
+  Result<bool> compare_hash();
+  Unexpected refute(std::int64_t revision);
+
+  const Clock& clock_;
+  Source& source_;
+  const Anchor archived_;
+  const std::int64_t end_;
+  std::int64_t reached_;
+  Anchor found_;
+  std::unique_ptr<Feed> feed_;
+  std::unique_ptr<Inbox> hash_call_;
+  MonoTime hash_requested_;
+  bool refuted_ = false;
+};
+
+}  // namespace truss::archive

@@ -1,0 +1,38 @@
+#include "write/sentinel.h"
+
+#include "format/crypto.h"
+#include "truss/common/field_reader.h"
+
+namespace truss::archive {
+namespace {
+
+constexpr Duration kRefusalWait = std::chrono::milliseconds(20);
+
+std::string observe_request() {
+  std::string request;
+  PbWriter(request).put_bytes(1, "truss-archiver-sentinel-" + to_hex(random_bytes(8)));
+  return request;
+}
+
+}  // namespace
+
+Sentinel::Sentinel(const Clock& clock, client::Client& member)
+    : call_(clock, member, "/v3electionpb.Election/Observe", observe_request()) {}
+
+// Any status can be a refusal. For example, etcd's proxy does not pass on the user's token for this
+// call, so the member ends it with OK, which the proxy reports as an unknown error.
+void Sentinel::await_refusal() {
+  call_.wait(kRefusalWait);
+  const auto status = call_.status();
+  refused_ = status && status->code != Code::kUnavailable;
+}
+
+Result<> Sentinel::check(MonoTime arrived) const {
+  const auto ended = call_.ended_at();
+  if (!ended || arrived < *ended || refused()) return {};
+  const std::string reason = call_.status()->message;
+  return fail(Code::kUnavailable, "the connection to the member was interrupted" +
+                                      (reason.empty() ? "" : ": " + reason));
+}
+
+}  // namespace truss::archive

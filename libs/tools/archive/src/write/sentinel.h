@@ -1,0 +1,32 @@
+#pragma once
+
+#include "write/inbox.h"
+
+namespace truss::archive {
+
+/// A call that stays open for as long as the member process that received it is reachable.
+///
+/// A gRPC proxy resumes a watch on whatever cluster it reaches next, and the client library
+/// reconnects by itself. Neither resumes an Election/Observe call, so this call ends at every
+/// restore. While it is open, all responses come from one history, however long the archiver was
+/// suspended. The call observes an election that nobody uses, so it writes and receives nothing.
+/// `clock` and `member` are borrowed. *Thread:* one.
+class Sentinel {
+ public:
+  Sentinel(const Clock& clock, client::Client& member);
+
+  /// Gives the endpoint a moment to refuse the call. Call it once, after some round trips and
+  /// before comparing the cluster with the archive. Any later end of the call is an interruption.
+  void await_refusal();
+  /// Returns whether the endpoint refuses the call, so that check() proves nothing.
+  bool refused() const { return refused_; }
+  /// Checks that a response that arrived at `arrived` is from the history in which the call began.
+  /// *Errors:* kUnavailable.
+  Result<> check(MonoTime arrived = MonoTime::max()) const;
+
+ private:
+  Inbox call_;
+  bool refused_ = false;
+};
+
+}  // namespace truss::archive

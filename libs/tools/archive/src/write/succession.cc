@@ -1,0 +1,92 @@
+#include "write/succession.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "format/crypto.h"
+#include "write/lineage.h"
+
+namespace truss::archive {
+
+Unexpected Succession::not_this_cluster(const Connection& connection,
+                                        const std::string& reason) const {
+  return fail(Code::kFailedPrecondition,
+              "the cluster at " + connection.address + " does not belong to the archive " +
+                  context_.store.address() + ": " + reason + " (" + connection.obstacle +
+                  "); check --endpoints and --to, or pass --new-timeline " +
+                  std::to_string(end_.next_timeline()) +
+                  " to store this cluster's backups in that archive anyway");
+}
+
+Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
+  if (appender_.is_writer()) {
+    TRUSS_ASSIGN(end_.catalog, read_catalog(context_.store));
+  }
+  if (end_.catalog.timelines.empty() || context_.options.new_timeline == end_.next_timeline())
+    return {};
+  std::string reason = "no segment can be read, so the archived cluster is unknown";
+  if (appender_.tip()) {
+    // A snapshot restore restarts the raft log, but keeps the revision.
+    const bool may_be_rebuilt =
+        seen_empty && connection.diverged &&
+        std::cmp_greater_equal(connection.position.committed_index, connection.position.revision);
+    TRUSS_ASSIGN(reason, check_lineage(end_.catalog, appender_.tip()->head,
+                                       {snapshot.db(), connection.position.cluster_id,
+                                        snapshot.revision(), snapshot.marker(), connection.diverged,
+                                        at_known_endpoints, context_.options.key, context_.site(),
+                                        connection.reproduces_end, may_be_rebuilt}));
+  }
+  if (reason.empty()) return {};
+  return not_this_cluster(connection, reason);
+}
+
+Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot) {
+  Source& source = *connection.source;
+  TRUSS_ASSIGN(const Position now, source.position());
+  TRUSS_TRY(check_not_behind(
+      {.cluster_id = connection.position.cluster_id, .revision = snapshot.revision()}, now));
+  TRUSS_ASSIGN(const bool retained, source.has(snapshot.revision()));
+  const bool usable = retained && snapshot.revision() >= connection.position.revision;
+  std::int64_t start = usable ? snapshot.revision() : now.revision;
+  // Starting one revision earlier provides a witness before the next change arrives.
+  TRUSS_ASSIGN(const bool with_witness, start > 1 ? source.has(start - 1) : Result<bool>(false));
+  start -= with_witness ? 1 : 0;
+  Head head{.id = {end_.next_timeline(), 0},
+            .timeline_uid = random_bytes(8),
+            .cluster_id = now.cluster_id,
+            .revision = start,
+            .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}})};
+  if (appender_.tip() && context_.options.new_timeline != head.id.timeline)
+    succeed(head, appender_.tip()->head, connection.reproduces_end);
+  connection.stream =
+      std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, head, "")});
+  TRUSS_ASSIGN(connection.stream->feed, Feed::begin(context_.host.clock, source, start + 1));
+  // Checking again shows that the watch was opened on the history of the snapshot.
+  TRUSS_ASSIGN(connection.stream->key_space_checked, snapshot.check_key_space(source));
+  TRUSS_TRY(connection.stream->feed->check_unbroken());
+  return usable;
+}
+
+Result<> Succession::close_timeline(const std::string& reason) {
+  if (!appender_.tip()) return {};
+  const Head end = appender_.tip()->head;
+  context_.warn("timeline " + std::to_string(end.id.timeline) + " ends: " + reason);
+  if (end.writer_state == WriterState::kClosed) return {};
+  std::uint64_t last = end.id.number;
+  for (const Timeline& timeline : end_.catalog.timelines) {
+    if (timeline.number != end.id.timeline || appender_.is_writer()) continue;
+    last =
+        std::max(last, timeline.segments.back().last);  // Unreadable segments may follow the tip.
+  }
+  return appender_.append_marker(last + 1, WriterState::kClosed, "");
+}
+
+bool Succession::base_is_surplus() const {
+  if (context_.options.new_timeline == end_.next_timeline()) return false;
+  const auto period = std::chrono::ceil<Time::duration>(context_.options.base_every);
+  return std::ranges::any_of(end_.catalog.spans, [&](const Span& span) {
+    return !span.base.surplus && context_.steady_now() - span.base.steady_time < period;
+  });
+}
+
+}  // namespace truss::archive

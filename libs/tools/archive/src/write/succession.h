@@ -1,0 +1,38 @@
+#pragma once
+
+#include <string>
+
+#include "write/connection.h"
+
+namespace truss::archive {
+
+/// The steps by which a new timeline succeeds the archive's last one.
+/// All arguments are borrowed. *Thread:* the archiver's.
+class Succession {
+ public:
+  Succession(Context& context, ArchiveEnd& end, Appender& appender)
+      : context_(context), end_(end), appender_(appender) {}
+
+  /// Fails unless the cluster may begin a new timeline in this archive.
+  Result<> admit(const Connection& connection, Snapshot& snapshot);
+  /// Returns the error for a cluster that needs --new-timeline.
+  Unexpected not_this_cluster(const Connection& connection, const std::string& reason) const;
+  /// Opens the watch of a new timeline. Returns: whether the watch continues `snapshot`. It cannot
+  /// if the cluster was compacted during the download, and a later snapshot then becomes the base.
+  Result<bool> open_stream(Connection& connection, Snapshot& snapshot);
+  /// Takes the last timeline's next name, so that no other archiver can continue that timeline.
+  Result<> close_timeline(const std::string& reason);
+  /// Returns Head::surplus for the new timeline's first base. Call it after admit(). One base per
+  /// --base-every counts, so repeated restarts neither use up --keep-bases nor stop retention.
+  bool base_is_surplus() const;
+
+  bool at_known_endpoints = false;  ///< See Candidate::at_known_endpoints.
+  bool seen_empty = false;  ///< An endpoint has been empty since the cluster was last followed.
+
+ private:
+  Context& context_;
+  ArchiveEnd& end_;
+  Appender& appender_;
+};
+
+}  // namespace truss::archive
