@@ -8,6 +8,7 @@
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/growth.h"
 #include "truss/bolttool/svg.h"
+#include "truss/common/log_text.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 
@@ -98,7 +99,7 @@ void draw_legend(Svg& svg, const std::vector<Kind>& kinds, const Image& image, d
     if (counts[k] == 0) continue;
     svg.rectangle(x, top, 12, 12, kStyles[k].color);
     const std::string words =
-        std::string(kStyles[k].name) + " " + tool::human_bytes(counts[k] * image.page_size());
+        std::string(kStyles[k].name) + " " + binary_size_text(counts[k] * image.page_size());
     svg.text(x + 17, top + 11, words);
     x += 32 + 7.0 * static_cast<double>(words.size());
   }

@@ -6,6 +6,7 @@
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/typed_names.h"
+#include "truss/common/log_text.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 #include "truss/tool/next.h"
@@ -272,7 +273,7 @@ std::string text_of(const Rows& rows, const Image& image, bool revisions, tool::
     return text + "\n";
   }
   return table.render(format) + "file of " + std::to_string(image.file_bytes()) + " bytes, " +
-         tool::human_bytes(image.file_bytes()) + "\n";
+         binary_size_text(image.file_bytes()) + "\n";
 }
 
 Result<std::string> top_of(Session& session, const Image& image, TopWanted wanted,

@@ -172,7 +172,7 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
   record.add("verdict", "sound", found.faults == 0 ? "sound" : bad_verdict)
       .add("faults", "faults", found.faults)
       .add("sha256", "hashChecked", found.hashed ? "verified" : "not checked, wrong or missing")
-      .add("image", "imageBytes", tool::human_bytes(found.image_bytes))
+      .add("image", "imageBytes", binary_size_text(found.image_bytes))
       .add("records", "records", found.records)
       .add("tombstones", "tombstones", found.tombstones)
       .add("live keys", "liveKeys", found.live_keys)

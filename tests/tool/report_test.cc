@@ -61,13 +61,6 @@ TEST_CASE("report: nested JSON has its commas right") {
   CHECK(out == R"({"a":[1,{},[],null],"b":"x\n"})");
 }
 
-TEST_CASE("report: sizes for people") {
-  CHECK(human_bytes(0) == "0 B");
-  CHECK(human_bytes(1023) == "1023 B");
-  CHECK(human_bytes(1536) == "1.5 KiB");
-  CHECK(human_bytes(~std::uint64_t{0}) == "16.0 EiB");
-}
-
 TEST_CASE("progress: nothing before 500 ms, then ten lines a second, wiped at the end") {
   std::ostringstream out;
   std::ostringstream err;

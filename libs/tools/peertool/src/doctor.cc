@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "one_line.h"
+#include "truss/common/log_text.h"
 #include "truss/common/url.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -117,7 +118,7 @@ Check judge_disk(const DiskFindings& disk) {
             kDiskAdvice);
   out.value += ", p50 " + time_text(us(disk.syncs.quantile(0.5))) + ", longest " +
                time_text(us(static_cast<double>(disk.syncs.greatest()))) + ", on " +
-               disk.file_system + ", " + tool::human_bytes(disk.free_bytes) + " free";
+               disk.file_system + ", " + binary_size_text(disk.free_bytes) + " free";
   return out;
 }
 

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "truss/common/log_text.h"
 #include "truss/peertool/report.h"
 #include "truss/tool/report.h"
 #include "words.h"
@@ -115,7 +116,7 @@ std::string heartbeat_text(const Report& report) {
   std::string out = "verdict: " + h.verdict + ": " + h.explanation + "\n\n";
   out += text("snapshots: %llu of %s each, %.0f MB/s; heartbeats every %.3g ms\n",
               static_cast<unsigned long long>(h.transfers),
-              tool::human_bytes(h.snapshot_bytes).c_str(), h.snapshot_mb_per_second, h.interval_ms);
+              binary_size_text(h.snapshot_bytes).c_str(), h.snapshot_mb_per_second, h.interval_ms);
   out += text(
       "gaps during snapshots: %llu, p50 %.3g ms, p99 %.3g ms, p99.9 %.3g ms, longest %.3g ms\n",
       static_cast<unsigned long long>(h.gaps), h.gap_p50_ms, h.gap_p99_ms, h.gap_p999_ms,

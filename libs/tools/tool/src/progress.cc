@@ -5,6 +5,7 @@
 #include <ostream>
 #include <streambuf>
 
+#include "truss/common/log_text.h"
 #include "truss/tool/report.h"
 
 namespace truss::tool {
@@ -82,12 +83,12 @@ void Progress::draw(const std::string& line) {
 
 std::string Progress::line(std::uint64_t done_bytes) const {
   const double rate = static_cast<double>(done_bytes) / seconds();
-  std::string out = what_ + ": " + human_bytes(done_bytes);
+  std::string out = what_ + ": " + binary_size_text(done_bytes);
   if (total_bytes_ > 0) {
-    out += " of " + human_bytes(total_bytes_) + ", " +
+    out += " of " + binary_size_text(total_bytes_) + ", " +
            std::to_string(std::min<std::uint64_t>(done_bytes * 100 / total_bytes_, 100)) + " %";
   }
-  out += ", " + human_bytes(static_cast<std::uint64_t>(rate)) + "/s";
+  out += ", " + binary_size_text(static_cast<std::uint64_t>(rate)) + "/s";
   if (total_bytes_ > done_bytes && rate > 0) {
     out += time_left(static_cast<double>(total_bytes_ - done_bytes) / rate);
   }

@@ -4,7 +4,6 @@
 #include <cstdio>
 
 #include "truss/common/check.h"
-#include "truss/common/log_text.h"
 
 namespace truss::tool {
 namespace {
@@ -183,7 +182,5 @@ std::string Record::render(Format format) const {
   json.end_object();
   return out + "\n";
 }
-
-std::string human_bytes(std::uint64_t bytes) { return binary_size_text(bytes); }
 
 }  // namespace truss::tool

@@ -75,7 +75,4 @@ class Record {
   std::vector<Field> fields_;
 };
 
-/// `1.5 GiB`; below 1024 `17 B`.
-std::string human_bytes(std::uint64_t bytes);
-
 }  // namespace truss::tool
