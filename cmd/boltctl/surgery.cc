@@ -91,6 +91,7 @@ Result<> update_meta(const Image& image, const SurgeryArguments& w, File& file) 
   if (w.slot > 1) return fail(Code::kInvalidArgument, "--meta must be 0 or 1");
   const MetaPage& page = image.metas()[w.slot];
   bolt::Meta meta = page.meta ? *page.meta : image.meta();
+  if (w.root.value_or(meta.root) != meta.root || w.freelist) meta.root_checksum.reset();
   meta.root = w.root.value_or(meta.root);
   meta.freelist = w.no_freelist ? bolt::kNoFreelist : w.freelist.value_or(meta.freelist);
   meta.high_water = w.high_water.value_or(meta.high_water);

@@ -24,6 +24,12 @@ truss_library(bolt
     src/parallel_walk.cc
     src/builder.cc
     src/check.cc
+    src/page_source.cc
+    src/checksum_scan.cc
+    src/verify.cc
+    src/image_verifier.cc
+    src/immutable_lookup.cc
+    src/adoption.cc
     src/create.cc
     src/open.cc
     src/sound_root.cc

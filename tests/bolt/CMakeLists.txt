@@ -7,6 +7,7 @@ endfunction()
 bolt_test(bolt
   SOURCES
     bucket_test.cc
+    checksum_test.cc
     corrupt_test.cc
     cursor_test.cc
     defragmentation_test.cc

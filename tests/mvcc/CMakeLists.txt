@@ -3,6 +3,7 @@ truss_test(mvcc
     artefact_test.cc
     backend_test.cc
     compaction_test.cc
+    corruption_test.cc
     counted_index_test.cc
     hash_kv_test.cc
     install_test.cc

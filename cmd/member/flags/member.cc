@@ -80,6 +80,9 @@ constexpr Flag kMemberFlags[] = {
     {"auto-defrag", kBool, "true", kHonoured,
      "Shrink the database file automatically, in the background, when at least a fifth of it is "
      "free."},
+    {"scrub-bytes-per-second", kUint, "2097152", kHonoured,
+     "Maximum rate, in bytes per second, at which the member reads its database from the disk in "
+     "the background to verify the checksums. 0 disables this check; reads are still verified."},
     {"map-populate", kBool, "true", kHonoured,
      "Read the whole database file into the page cache when it is memory-mapped (MAP_POPULATE)."},
     {"max-txn-ops", kUint, "128", kHonoured, "Maximum number of operations in one transaction."},

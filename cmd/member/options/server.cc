@@ -160,6 +160,7 @@ void set_storage(const Settings& s, server::Config& config) {
   config.backend_batch_interval = Duration(s.duration("backend-batch-interval"));
   config.backend_batch_limit = s.number32("backend-batch-limit");
   config.backend_freelist_map = s.text("backend-bbolt-freelist-type") != "array";
+  config.scrub_bytes_per_second = s.number("scrub-bytes-per-second");
   config.map_populate = s.flag("map-populate");
   if (!s.flag("auto-defrag")) config.auto_defrag_bytes = 0;
   config.unsafe_no_fsync = s.flag("unsafe-no-fsync");

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "bucket_impl.h"
+#include "page_checksum.h"
 #include "truss/common/check.h"
 #include "tx_impl.h"
 
@@ -55,6 +56,8 @@ Result<> Bucket::Impl::read_value(ByteView value) {
     return Unexpected(tx.view.corrupt(
         value.data(), "bucket " + truss::quoted(name) + " has a corrupt inline page"));
   }
+  if (tx.view.checksums)
+    root_checksum = root == 0 ? checksum_of(inline_page) : root_checksum_of(value);
   if (nesting <= kMaxNesting) return {};
   return Unexpected(
       tx.view.corrupt(value.data(), "buckets nested deeper than " + std::to_string(kMaxNesting)));

@@ -37,6 +37,8 @@ struct Bucket::Impl {
   // A page comes into memory with the elements it has, each at its index.
   Result<Node*> root_in_memory();
   Result<Node*> child_in_memory(Node& branch, std::uint32_t i);
+  /// Takes the verified `page` into memory. `id` is 0 for an inline page.
+  Result<Node*> in_memory(const PageRef& page, std::uint64_t id, PageChecksum checksum);
   Error element_error(const TreeRef& at, std::uint32_t i) const;
   Error too_deep() const;
   Error too_many_leaves() const;
@@ -72,7 +74,8 @@ struct Bucket::Impl {
   ByteView name;
   std::uint32_t nesting;
 
-  std::uint64_t root = 0;  ///< page; 0 = inline
+  std::uint64_t root = 0;      ///< page; 0 = inline
+  PageChecksum root_checksum;  ///< of the root page, or of the inline page when it was opened
   std::uint64_t sequence = 0;
   PageRef inline_page;
   Node* root_node = nullptr;

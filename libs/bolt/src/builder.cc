@@ -5,8 +5,10 @@
 #include <map>
 #include <vector>
 
+#include "page_checksum.h"
 #include "page_stream.h"
 #include "truss/bolt/meta_pages.h"
+#include "truss/common/crc32c.h"
 
 // One level of a tree is a list of items that don't make a page yet. A page is written as soon as
 // it is known to be full; its first key and id go to the level above.
@@ -27,13 +29,14 @@ Result<char*> PageStream::raw(std::uint64_t pages, std::uint64_t& id) {
   return buffer_.data() + buffer_.size() - pages * page_size_;
 }
 
-Result<std::uint64_t> PageStream::write(std::span<const Item> items, std::uint64_t bytes,
-                                        bool leaf) {
-  const std::uint64_t pages = (bytes + page_size_ - 1) / page_size_;
+Result<Item> PageStream::write(std::span<const Item> items, std::uint64_t bytes, bool leaf) {
+  const std::uint64_t pages =
+      (bytes + (checksums_ ? kTrailerBytes : 0) + page_size_ - 1) / page_size_;
   std::uint64_t id = 0;
   TRUSS_ASSIGN(char* out, raw(pages, id));
   encode_page(items, leaf, id, static_cast<std::uint32_t>(pages - 1), out, pages * page_size_);
-  return id;
+  const std::uint32_t checksum = checksums_ ? add_checksums(items, out, pages * page_size_, 1) : 0;
+  return Item::page(items.empty() ? ByteView() : items[0].key(), id, checksum);
 }
 
 namespace {
@@ -52,7 +55,7 @@ struct Level {
       std::copy(value.begin(), value.end(), std::copy(key.begin(), key.end(), out));
     }));
     const ByteView both = copies.back().view();
-    if (!leaf) return Item::page(both, item.page());
+    if (!leaf) return Item::page(both, item.page(), item.checksum());
     return Item::pair(both.substr(0, key.size()), both.substr(key.size()), item.is_bucket());
   }
 };
@@ -75,9 +78,12 @@ struct Builder::Impl {
       : file(f),
         path(std::move(p)),
         options(o),
-        threshold(static_cast<std::uint64_t>(std::clamp(o.fill, 0.1, 1.0) *
-                                             std::min(o.page_size, kMaxWrittenPageSize))),
-        stream(f, o.page_size) {
+        room(o.page_size - (o.page_checksums ? kTrailerBytes : 0)),
+        per_item(o.page_checksums ? kChecksumBytes : 0),
+        threshold(
+            std::min(room, static_cast<std::uint64_t>(std::clamp(o.fill, 0.1, 1.0) *
+                                                      std::min(o.page_size, kMaxWrittenPageSize)))),
+        stream(f, o.page_size, o.page_checksums) {
     open.emplace_back();
     open.back().sequence = o.sequence;
   }
@@ -105,7 +111,7 @@ struct Builder::Impl {
 
   Result<> add(OpenBucket& bucket, std::size_t at, const Item& item) {
     Level& level = bucket.levels[at];
-    const std::uint64_t size = at == 0 ? item.leaf_bytes() : item.branch_bytes();
+    const std::uint64_t size = per_item + (at == 0 ? item.leaf_bytes() : item.branch_bytes());
     if (level.cut == 0 && level.items.size() >= kMinKeysPerPage && level.bytes + size > threshold) {
       level.cut = level.items.size();
       level.cut_bytes = level.bytes;
@@ -119,15 +125,14 @@ struct Builder::Impl {
   /// Writes the first `count` items of a level as a page.
   Result<> emit(OpenBucket& bucket, std::size_t at, std::size_t count, std::uint64_t bytes) {
     Level& level = bucket.levels[at];
-    const ByteView key = count > 0 ? level.items[0].key() : ByteView{};
-    TRUSS_ASSIGN(const std::uint64_t id,
+    TRUSS_ASSIGN(const Item link,
                  stream.write(std::span(level.items).first(count), bytes, at == 0));
     level.items.erase(level.items.begin(),
                       level.items.begin() + static_cast<std::ptrdiff_t>(count));
     level.bytes = level.bytes - bytes + kHeaderBytes;
     level.cut = 0;
     if (bucket.levels.size() == at + 1) bucket.levels.emplace_back();
-    TRUSS_TRY(add(bucket, at + 1, Item::page(key, id)));
+    TRUSS_TRY(add(bucket, at + 1, link));
     auto& copies = bucket.levels[at].copies;
     if (options.copy)
       copies.erase(copies.begin(), copies.begin() + static_cast<std::ptrdiff_t>(count));
@@ -135,19 +140,19 @@ struct Builder::Impl {
   }
 
   /// Moves the cut so that the last page of a level doesn't get a single child.
-  static void leave_two(Level& level, bool leaf) {
+  void leave_two(Level& level, bool leaf) const {
     if (leaf || level.items.size() - level.cut >= kMinKeysPerPage || level.cut < 3) return;
     --level.cut;
-    level.cut_bytes -= level.items[level.cut].branch_bytes();
+    level.cut_bytes -= per_item + level.items[level.cut].branch_bytes();
   }
 
-  /// Writes all that is left of a tree. Gives its root.
-  Result<std::uint64_t> close(OpenBucket& bucket) {
+  /// Writes all that is left of a tree. Gives the link to its root.
+  Result<Item> close(OpenBucket& bucket) {
     for (std::size_t at = 0;; ++at) {
       Level& level = bucket.levels[at];
       const bool top = at + 1 == bucket.levels.size();
-      if (top && at > 0 && level.items.size() == 1) return level.items[0].page();
-      if (level.cut != 0 && level.bytes > options.page_size) {
+      if (top && at > 0 && level.items.size() == 1) return level.items[0];
+      if (level.cut != 0 && level.bytes > room) {
         leave_two(level, at == 0);
         TRUSS_TRY(emit(bucket, at, level.cut, level.cut_bytes));
       }
@@ -160,26 +165,31 @@ struct Builder::Impl {
 
   Result<std::string> value_of(OpenBucket& bucket) {
     const Level& leaf = bucket.levels[0];
+    const std::uint64_t bytes = leaf.bytes - per_item * leaf.items.size();
     const bool inlined =
-        bucket.levels.size() == 1 && !bucket.has_buckets && leaf.bytes <= options.page_size / 4;
-    std::string value(kBucketHeaderBytes + (inlined ? leaf.bytes : 0), '\0');
+        bucket.levels.size() == 1 && !bucket.has_buckets && bytes <= options.page_size / 4;
+    std::string value(kBucketHeaderBytes + (inlined ? bytes : per_item), '\0');
     store_le(value.data() + 8, bucket.sequence);
     if (inlined) {
-      encode_page(leaf.items, true, 0, 0, value.data() + kBucketHeaderBytes, leaf.bytes);
+      encode_page(leaf.items, true, 0, 0, value.data() + kBucketHeaderBytes, bytes);
     } else {
-      TRUSS_ASSIGN(const std::uint64_t root, close(bucket));
-      store_le(value.data(), root);
+      TRUSS_ASSIGN(const Item root, close(bucket));
+      store_le(value.data(), root.page());
+      if (options.page_checksums) store_le(value.data() + kBucketHeaderBytes, root.checksum());
     }
     return value;
   }
 
-  Result<Meta> write_metas(std::uint64_t root, std::uint64_t freelist) {
+  Result<Meta> write_metas(const Item& root, std::uint64_t freelist,
+                           std::uint32_t freelist_checksum) {
     Meta meta{.page_size = options.page_size,
-              .root = root,
+              .root = root.page(),
               .sequence = open.back().sequence,
               .freelist = freelist,
               .high_water = stream.next_id(),
-              .txid = 1};
+              .txid = 1,
+              .freelist_checksum = freelist_checksum};
+    if (options.page_checksums) meta.root_checksum = root.checksum();
     std::string metas(std::size_t{2} * options.page_size, '\0');
     encode_meta(meta, 1, metas.data() + options.page_size);
     meta.txid = 2;
@@ -191,6 +201,8 @@ struct Builder::Impl {
   File& file;
   const std::string path;
   const Options options;
+  const std::uint64_t room;      ///< bytes of a page before its trailer
+  const std::uint64_t per_item;  ///< bytes of each element in the checksum table
   const std::uint64_t threshold;
   PageStream stream;
   std::deque<OpenBucket> open;  ///< from the top level down; items point into them, so none moves
@@ -252,15 +264,17 @@ Result<Meta> Builder::finish() {
     TRUSS_TRY(impl_->check_key(name));
     TRUSS_TRY(impl_->add(impl_->open.back(), 0, Item::pair(name, value, true)));
   }
-  TRUSS_ASSIGN(const std::uint64_t root, impl_->close(impl_->open.back()));
+  TRUSS_ASSIGN(const Item root, impl_->close(impl_->open.back()));
   std::uint64_t freelist = kNoFreelist;
+  std::uint32_t freelist_checksum = 0;
   if (impl_->options.store_freelist) {
     TRUSS_ASSIGN(char* page, impl_->stream.raw(1, freelist));
     store_le(page, freelist);
     store_le(page + 8, kFreelistFlag);
+    freelist_checksum = crc32c(ByteView(page, impl_->options.page_size));
   }
   TRUSS_TRY(impl_->stream.flush());
-  TRUSS_ASSIGN(Meta meta, impl_->write_metas(root, freelist));
+  TRUSS_ASSIGN(Meta meta, impl_->write_metas(root, freelist, freelist_checksum));
   TRUSS_TRY(impl_->file.sync());
   return meta;
 }

@@ -21,7 +21,7 @@ class Audit {
 
   void stored_freelist(PageSet& seen) {
     PageSet free(view_.page_limit);
-    auto stored = read_freelist(view_, meta_.freelist);
+    auto stored = read_freelist(view_, meta_);
     if (!stored) return fault(stored.error().message);
     if (!seen.insert(stored->pages)) {
       pages(stored->pages, " holds the freelist and is referenced by the tree too");
@@ -89,7 +89,7 @@ std::uint64_t check_state(const View& view, const Meta& meta, unsigned threads,
   if (threads <= 1) {
     seen = PageSet(view.page_limit);
     PageWalk walk(view, seen, true, false, [&](const Error& e) { audit.fault(e.message); });
-    walk.tree(meta.root);
+    walk.tree(meta);
   }
   if (meta.freelist != kNoFreelist) audit.stored_freelist(seen);
   if (live_free && audit.faults() == 0) audit.partition(seen, live_free);

@@ -1,10 +1,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "adoption.h"
 #include "database.h"
 #include "page_checksum.h"
 #include "truss/bolt/freelist_page.h"
 #include "truss/common/check.h"
+#include "truss/common/crc32c.h"
 #include "truss/common/space_claims.h"
 
 // Order of a commit: build all page images in memory; data pages -> sync -> one meta page -> sync;
@@ -68,15 +70,18 @@ Result<> Tx::Impl::commit() {
 /// Makes the page images and the meta of the next state. A txid of 0 means nothing changed.
 Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
   if (broken) return Unexpected(*broken);
+  if (writes_checksums() && !view.checksums) TRUSS_TRY(adopt(root));
   TRUSS_TRY(root.prepare());
   timer.phase(&CommitTimes::rebalance);
   if (!root.changed() && !force) return Meta{};
   TRUSS_ASSIGN(const bool moves_pages, writer->defragmentation.advance(*this, moves));
   if (moves_pages) TRUSS_TRY(root.prepare());
   TRUSS_TRY(root.spill());
+  TRUSS_TRY(verify_copied());
   if (moves > 0) writer->freelist.trim();
   Meta next = meta;
   next.root = root.root;
+  next.root_checksum = root.root_checksum;
   next.sequence = root.sequence;
   TRUSS_TRY(store_freelist(next));
   next.high_water = writer->freelist.high_water();
@@ -84,10 +89,19 @@ Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
   return next;
 }
 
+/// The nodes point into the mapping, which can change between the first verification of a page and
+/// the copy. Verifying again afterwards keeps such bytes from getting a valid checksum.
+Result<> Tx::Impl::verify_copied() const {
+  for (const auto& [id, checksum] : copied_) {
+    if (PageRef page; !view.load(id, checksum, page)) return Unexpected(corrupt_page(id));
+  }
+  return {};
+}
+
 Result<> Tx::Impl::store_freelist(Meta& next) {
   Freelist& list = writer->freelist;
   if (meta.freelist != kNoFreelist) {
-    TRUSS_ASSIGN(const StoredFreelist old, read_freelist(view, meta.freelist));
+    TRUSS_ASSIGN(const StoredFreelist old, read_freelist(view, meta));
     TRUSS_TRY(free(old.pages));
   }
   next.freelist = kNoFreelist;
@@ -98,6 +112,7 @@ Result<> Tx::Impl::store_freelist(Meta& next) {
   char* page = new_page(next.freelist, pages);
   std::fill_n(page, pages * view.page_size, '\0');
   encode_freelist(list.all_runs(), {next.freelist, pages}, page);
+  next.freelist_checksum = crc32c(ByteView(page, pages * view.page_size));
   return {};
 }
 
@@ -230,7 +245,7 @@ void Database::write_meta(const Meta& next) {
   std::string page(page_size_, '\0');
   const int slot = static_cast<int>(next.txid % 2);
   encode_meta(next, slot, page.data());
-  if (options_.page_checksums) add_checksum_mark(page.data());
+  if (next.root_checksum) add_checksum_mark(page.data());
   auto written = file_->pwrite(page, static_cast<std::uint64_t>(slot) * page_size_);
   if (!written) die("write a meta page", written.error());
 }

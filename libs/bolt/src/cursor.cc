@@ -39,7 +39,7 @@ Result<> Cursor::Impl::push_child() {
   const Frame& above = top();
   Frame below{{}, 0};
   if (!above.at.child(view, above.index, below.at)) {
-    return Unexpected(lost(view.explain(above.at.child_page(above.index))));
+    return Unexpected(lost(bucket.tx.corrupt_page(above.at.child_page(above.index))));
   }
   frames_.push_back(below);
   return {};

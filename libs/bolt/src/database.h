@@ -32,6 +32,7 @@ class Database final : public DB {
   Result<Tx> begin_read() override;
   Result<Tx> begin_write() override;
   Result<> rewrite_freelist() override;
+  Result<> rewrite_meta_pages() override;
   const std::string& path() const override { return path_; }
   std::uint32_t page_size() const override { return page_size_; }
   Stats stats() const override;

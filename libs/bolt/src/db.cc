@@ -29,6 +29,7 @@ View Database::view_of(State state) const {
   view.map = std::move(state.map);
   view.path = &path_;
   view.low_memory = options_.low_memory;
+  view.checksums = state.meta.root_checksum.has_value();
   return view;
 }
 
@@ -103,6 +104,17 @@ Result<> Database::rewrite_freelist() {
   Tx::Impl tx(*this, state_.meta, state_.slot, view_of(state_), writer_.get());
   tx.force = (state_.meta.freelist == kNoFreelist) != options_.no_freelist_sync;
   return tx.commit();
+}
+
+Result<> Database::rewrite_meta_pages() {
+  for (int slot = 0; slot < 2; ++slot) {
+    TRUSS_TRY(take_turn());
+    prepare_writer();
+    Tx::Impl tx(*this, state_.meta, state_.slot, view_of(state_), writer_.get());
+    tx.force = true;
+    TRUSS_TRY(tx.commit());
+  }
+  return {};
 }
 
 Result<bool> Database::defragment(std::uint64_t pages, bool from_start) {

@@ -19,7 +19,7 @@ Result<> Bucket::Impl::drop_tree(const TreeRef& at, Run pages, int depth) {
   if (at.leaf()) return drop_children(at);
   for (std::uint32_t i = 0; i < at.count(); ++i) {
     TreeRef below;
-    if (!at.child(tx.view, i, below)) return Unexpected(tx.view.explain(at.child_page(i)));
+    if (!at.child(tx.view, i, below)) return Unexpected(tx.corrupt_page(at.child_page(i)));
     Run below_pages;
     if (!below.node) below_pages = {at.child_page(i), std::uint64_t{below.page.overflow()} + 1};
     TRUSS_TRY(drop_tree(below, below_pages, depth + 1));

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "truss/common/crc32c.h"
+
 namespace truss::bolt {
 
 std::uint64_t freelist_bytes(std::uint64_t count) {
@@ -43,6 +45,14 @@ Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id) {
   }
   std::sort(list.ids.begin(), list.ids.end());
   return list;
+}
+
+Result<StoredFreelist> read_freelist(const View& view, const Meta& meta) {
+  TRUSS_ASSIGN(StoredFreelist list, read_freelist(view, meta.freelist));
+  const ByteView bytes(view.base + meta.freelist * view.page_size,
+                       list.pages.count * view.page_size);
+  if (!meta.root_checksum || crc32c(bytes) == meta.freelist_checksum) return list;
+  return Unexpected(view.corrupt_page(meta.freelist, "checksum mismatch in the freelist"));
 }
 
 void encode_freelist(const std::vector<Run>& runs, Run pages, char* page) {

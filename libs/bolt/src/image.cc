@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "database.h"
+#include "truss/bolt/image_verifier.h"
 
 // The image of a read transaction: what `etcdctl snapshot save` puts before its hash.
 namespace truss::bolt {
@@ -10,7 +11,7 @@ constexpr std::uint64_t kPiece = 64 * 1024;
 
 }  // namespace
 
-Result<> Tx::Impl::write_to(const std::function<Result<>(ByteView)>& sink) {
+Result<std::string> Tx::Impl::image_head() const {
   if (writable() || done) {
     return fail(Code::kFailedPrecondition,
                 "bolt " + *view.path + ": only an open read transaction can be copied");
@@ -27,10 +28,19 @@ Result<> Tx::Impl::write_to(const std::function<Result<>(ByteView)>& sink) {
     image.txid = meta.txid - static_cast<std::uint64_t>(page);
     encode_meta(image, page, metas.data() + static_cast<std::size_t>(page) * view.page_size);
   }
-  TRUSS_TRY(sink(metas));
-  const std::uint64_t end = meta.high_water * view.page_size;
+  return metas;
+}
+
+Result<> Tx::write_to(const std::function<Result<>(ByteView piece)>& sink) {
+  TRUSS_ASSIGN(const std::string head, image_head());
+  TRUSS_TRY(sink(head));
+  const View& view = impl_->view;
+  ImageVerifier verifier(*this);
+  const std::uint64_t end = size_bytes();
   for (std::uint64_t at = 2 * view.page_size; at < end; at += kPiece) {
-    TRUSS_TRY(sink(ByteView(view.base + at, std::min(kPiece, end - at))));
+    const ByteView piece(view.base + at, std::min(kPiece, end - at));
+    TRUSS_TRY(verifier.check(at, piece));
+    TRUSS_TRY(sink(piece));
   }
   return {};
 }

@@ -10,13 +10,24 @@
 namespace truss::bolt {
 namespace {
 
+/// A page and what its parent says about it.
+struct PageLink {
+  std::uint64_t id = 0;
+  PageChecksum checksum;
+
+  PageLink child(const PageRef& page, std::uint32_t i) const {
+    return {page.child(i), checksum ? PageChecksum(page.checksum(i)) : std::nullopt};
+  }
+};
+
 /// A sound walk meets no page twice, so more than there are pages means a loop.
 class LeafWalk {
  public:
   LeafWalk(const Bucket::Impl& bucket, LeafReader& reader)
       : bucket_(bucket), view_(bucket.tx.view), reader_(reader) {}
 
-  Result<> child(std::uint64_t id, int depth) {
+  Result<> child(const PageLink& link, int depth) {
+    const std::uint64_t id = link.id;
     if (++pages_ > view_.page_limit) return Unexpected(bucket_.too_many_leaves());
     if (depth == kMaxDepth) return Unexpected(bucket_.too_deep());
     if (!whole_ && id >= kFirstDataPage && id < view_.page_limit) {
@@ -24,13 +35,19 @@ class LeafWalk {
       if (known) return {};
     }
     PageRef page;
-    if (!view_.load(id, page)) return Unexpected(view_.explain(id));
+    if (!view_.load(id, link.checksum, page)) return Unexpected(bucket_.tx.corrupt_page(id));
     if (page.leaf) return leaf(page);
     for (std::uint32_t i = 0; i < page.count; ++i) {
       if (whole_) look_ahead(page, i);
-      TRUSS_TRY(child(page.child(i), depth + 1));
+      TRUSS_TRY(child(link.child(page, i), depth + 1));
     }
     return {};
+  }
+
+  Result<> inline_leaf() {
+    TreeRef top;
+    if (!bucket_.top(top)) return Unexpected(bucket_.top_error());
+    return leaf(top.page);
   }
 
   Result<> leaf(const PageRef& page) {
@@ -43,26 +60,21 @@ class LeafWalk {
   }
 
   /// All of these pages, which lie at the same depth, known or not.
-  Result<> all(std::span<const std::uint64_t> pages, int depth) {
+  Result<> all(std::span<const PageLink> pages, int depth) {
     whole_ = true;
-    for (const std::uint64_t id : pages) TRUSS_TRY(child(id, depth));
+    for (const PageLink& link : pages) TRUSS_TRY(child(link, depth));
     reader_.finish();
     return {};
   }
 
  private:
-  /// Has the head of the page after next come into the cache, and the pairs of the next.
+  /// Prefetches the page after child `i`, all of which its verification will read.
   void look_ahead(const PageRef& branch, std::uint32_t i) const {
-    constexpr std::size_t kHead = 56;  // of a pair: its key, and what a reader decodes first
-    if (i + 2 < branch.count) view_.prefetch(branch.child(i + 2));
-    PageRef next;
-    if (i + 1 >= branch.count || !view_.load(branch.child(i + 1), next) || !next.leaf) return;
-    for (std::uint32_t k = 0; k < next.count; ++k) {
-      ByteView key;
-      if (!next.key(k, key)) return;
-      __builtin_prefetch(key.data());
-      __builtin_prefetch(key.data() + kHead);
-    }
+    constexpr std::uint64_t kCacheLine = 64;
+    if (i + 1 >= branch.count || branch.child(i + 1) >= view_.page_limit) return;
+    const char* next = view_.base + branch.child(i + 1) * view_.page_size;
+    for (std::uint64_t at = 0; at < view_.page_size; at += kCacheLine)
+      __builtin_prefetch(next + at);
   }
 
   const Bucket::Impl& bucket_;
@@ -74,24 +86,25 @@ class LeafWalk {
 
 /// The pages of one level of a tree, in order.
 struct LeafParts {
-  std::vector<std::uint64_t> pages;
+  std::vector<PageLink> pages;
   int depth = 0;
 };
 
 /// The first level of at least `wanted` pages, or the last that has no leaf in it.
 Result<LeafParts> cut_leaves(const Bucket::Impl& bucket, std::size_t wanted) {
   const View& view = bucket.tx.view;
-  LeafParts level{{bucket.root}, 0};
+  LeafParts level{{PageLink{bucket.root, bucket.root_checksum}}, 0};
   while (level.pages.size() < wanted) {
-    std::vector<std::uint64_t> below;
-    for (const std::uint64_t id : level.pages) {
+    std::vector<PageLink> below;
+    for (const PageLink& link : level.pages) {
       PageRef page;
-      if (!view.load(id, page)) return Unexpected(view.explain(id));
+      if (!view.load(link.id, link.checksum, page))
+        return Unexpected(bucket.tx.corrupt_page(link.id));
       if (page.leaf) return level;
       if (below.size() + page.count > view.page_limit) {
         return Unexpected(bucket.too_many_leaves());
       }
-      for (std::uint32_t i = 0; i < page.count; ++i) below.push_back(page.child(i));
+      for (std::uint32_t i = 0; i < page.count; ++i) below.push_back(link.child(page, i));
     }
     if (++level.depth == kMaxDepth) return Unexpected(bucket.too_deep());
     level.pages = std::move(below);
@@ -109,15 +122,15 @@ Error not_reading(const Bucket::Impl& bucket) {
 Result<> Bucket::read_leaves(LeafReader& reader) const {
   if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
   LeafWalk walk(*impl_, reader);
-  if (impl_->root == 0) return walk.leaf(impl_->inline_page);
-  return walk.child(impl_->root, 0);
+  if (impl_->root == 0) return walk.inline_leaf();
+  return walk.child({impl_->root, impl_->root_checksum}, 0);
 }
 
 Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
   constexpr std::size_t kPagesEach = 64;
   if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
   if (impl_->root == 0) {
-    TRUSS_TRY(LeafWalk(*impl_, *readers[0]).leaf(impl_->inline_page));
+    TRUSS_TRY(LeafWalk(*impl_, *readers[0]).inline_leaf());
     readers[0]->finish();
     return {};
   }

@@ -2,6 +2,7 @@
 
 #include "truss/bolt/meta_pages.h"
 #include "truss/common/coding.h"
+#include "truss/common/crc32c.h"
 
 namespace truss::bolt {
 namespace {
@@ -31,6 +32,38 @@ Result<> check_fields(const Meta& m) {
     return bad("root page " + std::to_string(m.root) + " is outside the valid page range [2, " +
                std::to_string(m.high_water) + ")");
   }
+  return {};
+}
+
+// Format of the extension: u32 magic, u32 root checksum, u32 freelist checksum, the u64 checksum of
+// the meta record that it belongs to, and a u32 CRC-32C of the 16 bytes after the magic number.
+constexpr std::uint64_t kExtensionOffset = kMetaBytes + 8;
+constexpr std::uint32_t kExtensionMagic = 0x6c6b726d;  // "mrkl"
+
+std::uint32_t extension_crc(const char* extension) {
+  return crc32c(ByteView(extension + 4, 16), kExtensionMagic);
+}
+
+void encode_extension(const Meta& meta, std::uint64_t record_checksum, char* extension) {
+  store_le(extension, kExtensionMagic);
+  store_le(extension + 4, *meta.root_checksum);
+  store_le(extension + 8, meta.freelist_checksum);
+  store_le(extension + 12, record_checksum);
+  store_le(extension + 20, extension_crc(extension));
+}
+
+/// Either the magic number or the CRC proves that there is an extension, so a corrupt extension
+/// does not look like an absent one.
+Result<> decode_extension(ByteView page, std::uint64_t record_checksum, Meta& meta) {
+  if (page.size() < kExtendedMetaBytes) return {};
+  const char* extension = page.data() + kExtensionOffset;
+  const bool has_magic = load_le<std::uint32_t>(extension) == kExtensionMagic;
+  const bool has_crc = load_le<std::uint32_t>(extension + 20) == extension_crc(extension);
+  if (has_magic != has_crc) return bad("checksum mismatch after the meta record");
+  // A tool that edits the record in place leaves behind the extension of another record.
+  if (!has_magic || load_le<std::uint64_t>(extension + 12) != record_checksum) return {};
+  meta.root_checksum = load_le<std::uint32_t>(extension + 4);
+  meta.freelist_checksum = load_le<std::uint32_t>(extension + 8);
   return {};
 }
 
@@ -78,6 +111,7 @@ Result<Meta> decode_tree_meta(ByteView page) {
   m.high_water = load_le<std::uint64_t>(p + 40);
   m.txid = load_le<std::uint64_t>(p + 48);
   TRUSS_TRY(check_fields(m));
+  TRUSS_TRY(decode_extension(page, computed, m));
   return m;
 }
 
@@ -101,7 +135,9 @@ void encode_meta(const Meta& meta, int slot, char* page) {
   store_le(p + 32, meta.freelist);
   store_le(p + 40, meta.high_water);
   store_le(p + 48, meta.txid);
-  store_le(p + 56, fnv1a(ByteView(p, kChecksummedBytes)));
+  const std::uint64_t record_checksum = fnv1a(ByteView(p, kChecksummedBytes));
+  store_le(p + 56, record_checksum);
+  if (meta.root_checksum) encode_extension(meta, record_checksum, page + kExtensionOffset);
 }
 
 Result<MetaChoice> choose_meta(ByteView head, const std::string& path) {

@@ -21,12 +21,12 @@ bool freelist_out_of_range(const Meta& meta) {
 }
 
 Result<std::string> read_head(File& file) {
-  TRUSS_ASSIGN(std::string head, read_range(file, 0, kDefaultPageSize + kMetaBytes));
+  TRUSS_ASSIGN(std::string head, read_range(file, 0, kDefaultPageSize + kExtendedMetaBytes));
   const auto choice = choose_meta(head, "");
   if (choice && choice->meta.page_size <= kDefaultPageSize) return head;
   TRUSS_ASSIGN(const std::uint64_t size, file.size());
   const std::uint64_t second = choice ? choice->meta.page_size : kMaxReadPageSize;
-  return read_range(file, 0, std::min(size, second + kMetaBytes));
+  return read_range(file, 0, std::min(size, second + kExtendedMetaBytes));
 }
 
 bool has_no_locks(const Error& error) {

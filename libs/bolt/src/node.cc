@@ -120,12 +120,12 @@ Node* read_node(Arena& arena, const PageRef& page, Run pages, std::uint32_t& bad
   for (std::uint32_t i = 0; i < page.count; ++i) {
     KeyValue kv;
     if ((page.leaf ? !page.pair(i, kv) : !page.key(i, kv.key)) ||
-        kv.value.size() > kMaxValueBytes) {
+        std::max(kv.key.size(), kv.value.size()) > kMaxValueBytes) {
       bad = i;
       return nullptr;
     }
-    node->items[i] =
-        page.leaf ? Item::pair(kv.key, kv.value, kv.is_bucket) : Item::page(kv.key, page.child(i));
+    node->items[i] = page.leaf ? Item::pair(kv.key, kv.value, kv.is_bucket)
+                               : Item::page(kv.key, page.child(i), page.checksum(i));
   }
   node->count = page.count;
   return node;

@@ -20,8 +20,9 @@ class Item {
     item.flag_ = is_bucket;
     return item;
   }
-  static Item page(ByteView key, std::uint64_t id) {
+  static Item page(ByteView key, std::uint64_t id, std::uint32_t checksum) {
     Item item(key);
+    item.value_size_ = checksum;
     item.page_ = id;
     return item;
   }
@@ -45,6 +46,7 @@ class Item {
   bool has_node() const { return flag_; }
   Node* node() const { return node_; }
   std::uint64_t page() const { return page_; }
+  std::uint32_t checksum() const { return value_size_; }
 
   std::uint64_t leaf_bytes() const { return kElementBytes + key_size_ + value_size_; }
   std::uint64_t branch_bytes() const { return kElementBytes + key_size_; }
@@ -59,9 +61,9 @@ class Item {
     Node* node_;
     std::uint64_t page_;
   };
-  std::uint32_t key_size_;
-  std::uint32_t value_size_ : 31 = 0;
+  std::uint32_t key_size_ : 31;
   std::uint32_t flag_ : 1 = 0;
+  std::uint32_t value_size_ = 0;  ///< in a branch, the checksum of the child page
 };
 static_assert(sizeof(Item) == 24);
 

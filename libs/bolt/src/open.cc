@@ -131,6 +131,8 @@ void Database::load_gap(Run run, const std::vector<Run>& held) {
 
 Result<> Database::load_freelist(const View& view) {
   Freelist& list = writer_->freelist;
+  // The tree says which pages are free, so a freelist with a wrong checksum loses nothing.
+  if (view.checksums && !read_freelist(view, state_.meta)) state_.meta.freelist = kNoFreelist;
   if (state_.meta.freelist == kNoFreelist) {
     const auto load_gaps = [&](const PageSet& used) {
       const std::vector<Run> held = pages_of_older(used);

@@ -1,5 +1,7 @@
 #include "truss/bolt/page.h"
 
+#include "page_checksum.h"
+
 namespace truss::bolt {
 namespace {
 
@@ -23,22 +25,35 @@ Error View::explain(std::uint64_t id) const {
                                         " is referenced but is outside the valid page range [2, " +
                                         number(page_limit) + ")"};
   }
-  const char* p = base + id * page_size;
+  return explain(id, base + id * page_size);
+}
+
+Error View::corrupt_page(std::uint64_t id, const std::string& what) const {
+  return Error{Code::kCorruption, "bolt " + *path + ": page " + number(id) + " at offset " +
+                                      number(id * page_size) + ": " + what};
+}
+
+Error View::explain(std::uint64_t id, const char* p) const {
   const auto own_id = load_le<std::uint64_t>(p);
   const auto flags = load_le<std::uint16_t>(p + 8);
   const auto count = load_le<std::uint16_t>(p + 10);
   const auto overflow = load_le<std::uint32_t>(p + 12);
-  if (own_id != id) return corrupt(p, "the page header has the wrong page ID " + number(own_id));
+  if (own_id != id)
+    return corrupt_page(id, "the page header has the wrong page ID " + number(own_id));
   if (overflow >= page_limit - id) {
-    return corrupt(p, "its " + number(overflow) +
-                          " overflow pages extend past the end of the data at page " +
-                          number(page_limit));
+    return corrupt_page(id, "its " + number(overflow) +
+                                " overflow pages extend past the end of the data at page " +
+                                number(page_limit));
   }
   if (flags != kLeafFlag && flags != kBranchFlag) {
-    return corrupt(p, "flags " + number(flags) + " are neither leaf (2) nor branch (1)");
+    return corrupt_page(id, "flags " + number(flags) + " are neither leaf (2) nor branch (1)");
   }
-  return corrupt(p, "its " + number(count) +
-                        " elements do not fit in the page, or the page is an empty branch page");
+  if (PageRef page; page.read_header(p, (std::uint64_t{overflow} + 1) * page_size)) {
+    return corrupt_page(id, describe_mismatch(page));
+  }
+  return corrupt_page(id,
+                      "its " + number(count) +
+                          " elements do not fit in the page, or the page is an empty branch page");
 }
 
 Error View::explain_element(const PageRef& page, std::uint32_t i) const {

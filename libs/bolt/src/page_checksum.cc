@@ -10,8 +10,14 @@ namespace {
 constexpr std::uint64_t kMarkBytes = 8;
 constexpr std::uint32_t kChecksumMagic = 0x6b636574;  // "teck"
 
-std::uint32_t checksum(const char* page, std::uint64_t used, const char* trailer) {
-  return crc32c(ByteView(trailer, 12), crc32c(ByteView(page, used)));
+std::uint32_t trailer_crc(const char* trailer, std::uint32_t data_crc) {
+  return crc32c(ByteView(trailer, 12), data_crc);
+}
+
+/// The value of a record directly follows its key.
+std::uint32_t record_crc(const KeyValue& pair) {
+  return crc32c(ByteView(pair.key.data(), pair.key.size() + pair.value.size()),
+                static_cast<std::uint32_t>(pair.key.size()));
 }
 
 /// Returns the offset at which the page's data ends, or an offset past the end of the page if its
@@ -26,22 +32,68 @@ std::uint64_t used_bytes(const PageRef& page) {
   return static_cast<std::uint64_t>(end.data() + end.size() - page.data);
 }
 
+const char* trailer_of(const PageRef& page) { return page.data + page.bytes - kTrailerBytes; }
+
 }  // namespace
 
-void add_checksum(char* page, std::uint64_t size, std::uint64_t used, std::uint64_t txid) {
-  char* trailer = page + size - kChecksumBytes;
+bool PageRef::has_trailer() const {
+  return load_le<std::uint32_t>(trailer_of(*this) + 8) == kChecksumMagic &&
+         used_bytes(*this) + kTrailerBytes <= bytes;
+}
+
+std::uint32_t add_checksums(std::span<const Item> items, char* page, std::uint64_t size,
+                            std::uint64_t txid) {
+  PageRef written;
+  written.read_header(page, size);
+  char* entry = page + size - checksum_bytes(items.size());
+  for (std::uint32_t i = 0; i < written.count; ++i, entry += kChecksumBytes) {
+    KeyValue pair;
+    store_le(entry, written.leaf && written.pair(i, pair) ? record_crc(pair) : items[i].checksum());
+  }
+  const std::uint64_t used = used_bytes(written);
+  const std::uint32_t data_crc = crc32c(ByteView(page, used));
+  char* trailer = entry;
   store_le(trailer, txid);
   store_le(trailer + 8, kChecksumMagic);
-  store_le(trailer + 12, checksum(page, used, trailer));
+  store_le(trailer + 12, trailer_crc(trailer, data_crc));
+  return crc32c(ByteView(page + used, size - used), data_crc);
+}
+
+std::uint32_t checksum_of(const PageRef& page) { return crc32c(ByteView(page.data, page.bytes)); }
+
+bool PageRef::matches(PageChecksum expected) const {
+  if (expected) return checksum_of(*this) == *expected;
+  return !has_trailer() || written_by(*this).has_value();
+}
+
+bool PageRef::record_matches(std::uint32_t i, const KeyValue& pair) const {
+  return load_le<std::uint32_t>(trailer_of(*this) + 8) == kChecksumMagic &&
+         checksum(i) == record_crc(pair);
+}
+
+std::string describe_mismatch(const PageRef& page) {
+  std::string text = "checksum mismatch";
+  std::uint32_t intact = 0;
+  std::optional<ByteView> first_corrupt;
+  for (std::uint32_t i = 0; page.leaf && i < page.count; ++i) {
+    KeyValue pair;
+    if (!page.pair(i, pair)) continue;
+    if (page.record_matches(i, pair)) {
+      ++intact;
+    } else if (!first_corrupt) {
+      first_corrupt = pair.key.substr(0, 64);
+    }
+  }
+  // If no record matches, the page probably has no checksum table.
+  if (intact > 0 && first_corrupt) text += " in the record " + truss::quoted(*first_corrupt);
+  return text;
 }
 
 std::optional<std::uint64_t> written_by(const PageRef& page) {
-  const std::uint64_t used = used_bytes(page);
-  if (used + kChecksumBytes > page.bytes) return std::nullopt;
-  const char* trailer = page.data + page.bytes - kChecksumBytes;
-  const bool marked = load_le<std::uint32_t>(trailer + 8) == kChecksumMagic &&
-                      load_le<std::uint32_t>(trailer + 12) == checksum(page.data, used, trailer);
-  if (!marked) return std::nullopt;
+  if (!page.has_trailer()) return std::nullopt;
+  const char* trailer = trailer_of(page);
+  const std::uint32_t data_crc = crc32c(ByteView(page.data, used_bytes(page)));
+  if (load_le<std::uint32_t>(trailer + 12) != trailer_crc(trailer, data_crc)) return std::nullopt;
   return load_le<std::uint64_t>(trailer);
 }
 

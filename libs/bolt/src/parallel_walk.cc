@@ -37,16 +37,16 @@ struct Work {
 }  // namespace
 
 std::vector<Error> walk_tree(const View& view, const Meta& meta, bool strict, unsigned threads,
-                             PageSet& seen, const KnownLeaves* known,
-                             const WalkProgress& progress) {
+                             PageSet& seen, const KnownLeaves* known, const WalkProgress& progress,
+                             Verify verify) {
   std::vector<std::optional<Error>> faults(threads == 0 ? 1 : threads);
   Work work{view, seen, strict, known, {}};
   PageWalk top(view, seen, strict, true, [&](Error error) { faults[0] = std::move(error); });
   top.know(known);
   if (faults.size() == 1) {
-    top.tree(meta.root);
+    top.part(PageWalk::whole(meta, verify));
   } else {
-    work.parts = top.split(meta.root, kPartsPerThread * faults.size());
+    work.parts = top.split(PageWalk::whole(meta, verify), kPartsPerThread * faults.size());
     if (!top.stopped() && !work.parts.empty()) {
       std::vector<Thread> helpers;
       for (std::size_t i = 1; i < faults.size(); ++i) {

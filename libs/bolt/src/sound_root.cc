@@ -1,13 +1,18 @@
 #include "truss/bolt/sound_root.h"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <vector>
 
+#include "checksum_scan.h"
 #include "database.h"
 #include "page_checksum.h"
 #include "root_difference.h"
 #include "truss/bolt/check.h"
+#include "truss/bolt/meta_pages.h"
+#include "truss/bolt/verify.h"
+#include "truss/common/mapping_faults.h"
 #include "truss/common/space_claims.h"
 
 namespace truss::bolt {
@@ -35,14 +40,19 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
   TRUSS_TRY(lock_file(*out.file, path, options.write));
   TRUSS_ASSIGN(const std::uint64_t bytes, out.file->size());
   TRUSS_ASSIGN(out.map, out.file->map(std::max<std::uint64_t>(bytes, 1), {.populate = populate}));
-  const ByteView all(out.map->data(), bytes);
-  TRUSS_ASSIGN(const MetaChoice choice, choose_meta(all, path));
+  TRUSS_ASSIGN(const std::string head, read_head(*out.file));
+  TRUSS_ASSIGN(const MetaChoice choice, choose_meta(head, path));
+  if (!is_readable(*out.map, std::min(bytes, choice.meta.high_water * choice.meta.page_size))) {
+    // Touching an unreadable page would end the process. It is harmless only if the page is free.
+    TRUSS_ASSIGN(const std::vector<Corruption> corrupt, verify_file(fs, path));
+    if (!corrupt.empty()) return fail(Code::kCorruption, corrupt.front().message);
+  }
   out.newest = choice.meta;
   out.slot = choice.slot;
   const std::uint64_t page_size = choice.meta.page_size;
   out.file_pages = bytes / page_size;
   const auto meta_page = [&](int slot) {
-    return all.substr(static_cast<std::uint64_t>(slot) * page_size, page_size);
+    return ByteView(head).substr(static_cast<std::uint64_t>(slot) * page_size, page_size);
   };
   out.checksums = has_checksum_mark(meta_page(choice.slot));
   if (choice.other_valid) out.older = choice.other;
@@ -102,8 +112,17 @@ Unexpected truncated_error(const Meta& meta, const View& view) {
 Result<std::shared_ptr<const PageSet>> pages_of(const View& view, const Meta& meta,
                                                 unsigned threads) {
   if (view.page_limit < meta.high_water) return truncated_error(meta, view);
-  TRUSS_ASSIGN(PageSet pages, reachable_pages(view, meta, threads));
+  TRUSS_ASSIGN(PageSet pages, reachable_pages(view, meta, threads, nullptr, Verify::kLinks));
   return std::make_shared<const PageSet>(std::move(pages));
+}
+
+/// Whether `older` is free of the corruption in the newest root. An older root without checksums
+/// cannot show by itself that it shares a corrupt page.
+bool avoids_corruption(const Roots& roots, const SoundRoot& older, const std::string& path) {
+  if (older.meta.root_checksum || !roots.newest.root_checksum) return true;
+  const std::vector<Corruption> corrupt = scan_all(roots.view(roots.newest, path), roots.newest);
+  return std::ranges::none_of(
+      corrupt, [&](const Corruption& found) { return older.pages->contains(found.page); });
 }
 
 /// Validates and returns the older root. Errors: kCorruption if it is corrupt too.
@@ -144,12 +163,13 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
   if (status) return newest;
   newest.damage = status.error().message;
   if (roots.older && roots.older->txid != roots.newest.txid) {
-    if (auto older = take_older(roots, path, threads)) {
+    if (auto older = take_older(roots, path, threads);
+        older && avoids_corruption(roots, *older, path)) {
       older->damage = newest.damage;
       return older;
     }
   }
-  if (pages) return newest;
+  if (pages && !roots.newest.root_checksum) return newest;
   return Unexpected(status.error());
 }
 

@@ -21,12 +21,13 @@ class Spiller {
   Spiller(Tx::Impl& tx, double fill)
       : tx_(tx),
         page_size_(tx.view.page_size),
-        kept_free_(tx.db.options().page_checksums ? kChecksumBytes : 0),
+        kept_free_(tx.writes_checksums() ? kTrailerBytes : 0),
+        per_item_(tx.writes_checksums() ? kChecksumBytes : 0),
         threshold_(std::min(page_size_ - kept_free_,
                             static_cast<std::uint64_t>(static_cast<double>(page_size_) * fill))) {}
 
-  /// Writes the tree and returns the page of its root.
-  Result<std::uint64_t> tree(Node& root) {
+  /// Writes the tree and returns the link to its root.
+  Result<Item> tree(Node& root) {
     Node* above = new_node(arena(), false, 8);
     TRUSS_TRY(node(root, *above));
     if (above->count == 0) return write({}, true);
@@ -35,7 +36,7 @@ class Spiller {
       pieces(*above, *next);
       above = next;
     }
-    return above->items[0].page();
+    return above->items[0];
   }
 
  private:
@@ -61,12 +62,12 @@ class Spiller {
 
   /// Writes a node, children written, as one or more pages, and links them in `parent`.
   void pieces(const Node& n, Node& parent) {
-    std::uint64_t rest = n.bytes();
+    std::uint64_t rest = n.bytes() + per_item_ * n.count;
     for (std::uint32_t at = 0; at < n.count;) {
       const std::uint32_t length = piece_length(n, at, rest);
       const std::span<const Item> items = n.all().subspan(at, length);
-      parent.insert(arena(), parent.count, Item::page(items[0].key(), write(items, n.leaf)));
-      for (std::uint32_t i = at; i < at + length; ++i) rest -= n.item_bytes(i);
+      parent.insert(arena(), parent.count, write(items, n.leaf));
+      for (std::uint32_t i = at; i < at + length; ++i) rest -= n.item_bytes(i) + per_item_;
       at += length;
     }
   }
@@ -79,26 +80,29 @@ class Spiller {
     std::uint64_t size = kHeaderBytes;
     std::uint32_t i = 0;
     for (; i < left - kMinKeysPerPage; ++i) {
-      size += n.item_bytes(at + i);
+      size += n.item_bytes(at + i) + per_item_;
       if (i >= kMinKeysPerPage && size > threshold_) break;
     }
     return i;
   }
 
-  std::uint64_t write(std::span<const Item> items, bool leaf) {
-    std::uint64_t bytes = kHeaderBytes;
+  /// Writes one page and returns the link to it.
+  Item write(std::span<const Item> items, bool leaf) {
+    std::uint64_t bytes = kHeaderBytes + per_item_ * items.size();
     for (const Item& item : items) bytes += leaf ? item.leaf_bytes() : item.branch_bytes();
     const std::uint64_t pages = (bytes + kept_free_ + page_size_ - 1) / page_size_;
     const std::uint64_t id = tx_.writer->freelist.allocate(pages);
     char* out = tx_.new_page(id, pages);
     encode_page(items, leaf, id, static_cast<std::uint32_t>(pages - 1), out, pages * page_size_);
-    if (kept_free_ > 0) add_checksum(out, pages * page_size_, bytes, tx_.meta.txid);
-    return id;
+    const std::uint32_t checksum =
+        kept_free_ > 0 ? add_checksums(items, out, pages * page_size_, tx_.meta.txid) : 0;
+    return Item::page(items.empty() ? ByteView() : items[0].key(), id, checksum);
   }
 
   Tx::Impl& tx_;
   std::uint64_t page_size_;
   std::uint64_t kept_free_;  ///< bytes of each page
+  std::uint64_t per_item_;   ///< bytes of each element in the checksum table
   std::uint64_t threshold_;
 };
 
@@ -124,7 +128,9 @@ Result<> Bucket::Impl::spill() {
     root = 0;
     return tx.free(root_node->pages);
   }
-  TRUSS_ASSIGN(root, Spiller(tx, fill).tree(*root_node));
+  TRUSS_ASSIGN(const Item link, Spiller(tx, fill).tree(*root_node));
+  root = link.page();
+  if (tx.writes_checksums()) root_checksum = link.checksum();
   return {};
 }
 
@@ -138,15 +144,18 @@ bool Bucket::Impl::fits_inline() const {
 
 Result<ByteView> Bucket::Impl::encoded_value() {
   const std::uint64_t image = root != 0 ? 0 : root_node ? root_node->bytes() : inline_page.bytes;
-  char* out = tx.writer->bytes.bytes(kBucketHeaderBytes + image);
+  const bool with_checksum = root != 0 && root_checksum;
+  const std::uint64_t size = kBucketHeaderBytes + (with_checksum ? kChecksumBytes : image);
+  char* out = tx.writer->bytes.bytes(size);
   store_le(out, root);
   store_le(out + 8, sequence);
+  if (with_checksum) store_le(out + kBucketHeaderBytes, *root_checksum);
   if (image > 0 && root_node) {
     encode_page(root_node->all(), true, 0, 0, out + kBucketHeaderBytes, image);
   } else if (image > 0) {
     std::memcpy(out + kBucketHeaderBytes, inline_page.data, image);
   }
-  return ByteView(out, kBucketHeaderBytes + image);
+  return ByteView(out, size);
 }
 
 }  // namespace truss::bolt

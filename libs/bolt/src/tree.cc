@@ -15,13 +15,21 @@ bool Bucket::Impl::top(TreeRef& out) const {
   out.node = root_node;
   if (root_node) return true;
   if (root == 0) {
+    // A bucket can stay open long after the page that holds it was verified.
     out.page = inline_page;
-    return true;
+    return !root_checksum || inline_page.matches(root_checksum);
   }
-  return tx.view.load(root, out.page);
+  return tx.view.load(root, root_checksum, out.page);
 }
 
-Error Bucket::Impl::top_error() const { return tx.view.explain(root); }
+Error Bucket::Impl::top_error() const {
+  if (root != 0) return tx.corrupt_page(root);
+  if (KeyValue element; parent != nullptr) {
+    // Searching the parent again finds and reports the corrupt page.
+    if (auto found = parent->find(name, element); !found) return std::move(found).error();
+  }
+  return tx.view.corrupt(inline_page.data, "checksum mismatch in bucket " + truss::quoted(name));
+}
 
 Error Bucket::Impl::element_error(const TreeRef& at, std::uint32_t i) const {
   return tx.view.explain_element(at.page, i);
@@ -56,7 +64,7 @@ Result<bool> Bucket::Impl::find(ByteView key, KeyValue& out) const {
     }
     if (!at.child_index(key, i)) return Unexpected(element_error(at, i));
     TreeRef below;
-    if (!at.child(tx.view, i, below)) return Unexpected(tx.view.explain(at.child_page(i)));
+    if (!at.child(tx.view, i, below)) return Unexpected(tx.corrupt_page(at.child_page(i)));
     at = below;
   }
   return Unexpected(too_deep());
@@ -66,22 +74,27 @@ Result<Node*> Bucket::Impl::root_in_memory() {
   if (root_node) return root_node;
   TreeRef at;
   if (!top(at)) return Unexpected(top_error());
-  const Run pages = root == 0 ? Run{} : Run{root, std::uint64_t{at.page.overflow()} + 1};
-  std::uint32_t bad = 0;
-  root_node = read_node(tx.writer->objects, at.page, pages, bad);
-  if (!root_node) return Unexpected(element_error(at, bad));
+  TRUSS_ASSIGN(root_node, in_memory(at.page, root, root_checksum));
   return root_node;
+}
+
+Result<Node*> Bucket::Impl::in_memory(const PageRef& page, std::uint64_t id,
+                                      PageChecksum checksum) {
+  const Run pages = id == 0 ? Run{} : Run{id, std::uint64_t{page.overflow()} + 1};
+  std::uint32_t bad = 0;
+  Node* node = read_node(tx.writer->objects, page, pages, bad);
+  if (!node) return Unexpected(tx.view.explain_element(page, bad));
+  if (id != 0) tx.will_copy(page, checksum);
+  return node;
 }
 
 Result<Node*> Bucket::Impl::child_in_memory(Node& branch, std::uint32_t i) {
   Item& item = branch.items[i];
   if (item.has_node()) return item.node();
   PageRef page;
-  if (!tx.view.load(item.page(), page)) return Unexpected(tx.view.explain(item.page()));
-  std::uint32_t bad = 0;
-  const Run pages{item.page(), std::uint64_t{page.overflow()} + 1};
-  Node* node = read_node(tx.writer->objects, page, pages, bad);
-  if (!node) return Unexpected(tx.view.explain_element(page, bad));
+  const PageChecksum checksum = tx.view.checksums ? PageChecksum(item.checksum()) : std::nullopt;
+  if (!tx.view.load(item.page(), checksum, page)) return Unexpected(tx.corrupt_page(item.page()));
+  TRUSS_ASSIGN(Node * node, in_memory(page, item.page(), checksum));
   item = Item::node(item.key(), node);
   return node;
 }

@@ -36,6 +36,11 @@ struct TreeRef {
     if (!node) return page.child(i);
     return node->items[i].has_node() ? 0 : node->items[i].page();
   }
+  /// The checksum of child_page(i), if the state has `checksums`.
+  PageChecksum child_checksum(std::uint32_t i, bool checksums) const {
+    if (!checksums) return std::nullopt;
+    return node ? node->items[i].checksum() : page.checksum(i);
+  }
   /// Goes to child `i` of a branch. False on a lying page, which is child_page(i).
   bool child(const View& view, std::uint32_t i, TreeRef& out) const {
     if (node && node->items[i].has_node()) {
@@ -44,7 +49,7 @@ struct TreeRef {
     }
     const std::uint64_t id = child_page(i);
     out.node = nullptr;
-    return view.load(id, out.page);
+    return view.load(id, child_checksum(i, view.checksums), out.page);
   }
 };
 

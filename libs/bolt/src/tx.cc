@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "checksum_scan.h"
 #include "cursor_impl.h"
 #include "database.h"
 #include "truss/common/check.h"
@@ -15,6 +16,7 @@ Tx::Impl::Impl(Database& database, const Meta& state, int state_slot, View file_
       writer(own_writer),
       root(*this, nullptr, {}) {
   root.root = meta.root;
+  root.root_checksum = meta.root_checksum;
   root.sequence = meta.sequence;
   if (!writer) return;
   meta.txid = next_txid(state.txid, state_slot);
@@ -39,6 +41,15 @@ Result<> Tx::Impl::free(Run run) {
                                      ", " + std::to_string(run.first + run.count) +
                                      ") are referenced twice, already free, or outside the file");
 }
+
+Error Tx::Impl::corrupt_page(std::uint64_t id) const {
+  if (const CorruptionListener& listener = db.options().on_corruption) {
+    for (const Corruption& found : locate_corruption(view, meta, id)) listener(found);
+  }
+  return view.explain(id);
+}
+
+bool Tx::Impl::writes_checksums() const { return view.checksums || db.options().page_checksums; }
 
 char* Tx::Impl::new_page(std::uint64_t id, std::uint64_t pages) {
   const std::uint64_t size = pages * view.page_size;
@@ -86,8 +97,6 @@ const View& Tx::view() const { return impl_->view; }
 const Meta& Tx::meta() const { return impl_->meta; }
 void Tx::rollback() { impl_->finish(); }
 
-Result<> Tx::write_to(const std::function<Result<>(ByteView piece)>& sink) {
-  return impl_->write_to(sink);
-}
+Result<std::string> Tx::image_head() const { return impl_->image_head(); }
 
 }  // namespace truss::bolt

@@ -54,7 +54,15 @@ struct Tx::Impl {
   Result<> free(Run run);
   /// Room for `pages` pages from `id` on, to be filled and written at commit.
   char* new_page(std::uint64_t id, std::uint64_t pages);
-  Result<> write_to(const std::function<Result<>(ByteView)>& sink);
+  Result<std::string> image_head() const;
+  /// Returns the error for page `id`, which failed to load, and tells Options::on_corruption.
+  Error corrupt_page(std::uint64_t id) const;
+  /// Whether this write transaction writes checksums.
+  bool writes_checksums() const;
+  /// Notes a verified page whose bytes the commit will copy.
+  void will_copy(const PageRef& page, PageChecksum checksum) {
+    copied_.push_back({page.id(), checksum});
+  }
 
   Database& db;
   Meta meta;
@@ -73,6 +81,9 @@ struct Tx::Impl {
  private:
   Result<Meta> build(PhaseTimer& timer);
   Result<> store_freelist(Meta& next);
+  Result<> verify_copied() const;
+
+  std::vector<std::pair<std::uint64_t, PageChecksum>> copied_;
 };
 
 }  // namespace truss::bolt

@@ -86,8 +86,8 @@ std::vector<PageWalk::Part> PageWalk::below(const Part& from) {
   return found;
 }
 
-std::vector<PageWalk::Part> PageWalk::split(std::uint64_t root, std::size_t wanted) {
-  std::vector<Part> queue{{root, {}, 0, 0}};
+std::vector<PageWalk::Part> PageWalk::split(const Part& root, std::size_t wanted) {
+  std::vector<Part> queue{root};
   std::size_t at = 0;
   while (at < queue.size() && queue.size() - at < wanted && !stopped_) {
     const std::vector<Part> found = below(queue[at++]);
@@ -115,10 +115,17 @@ bool PageWalk::known(const Part& part) {
   return seen_.insert({part.root, pages});
 }
 
+bool PageWalk::load(const Part& part, PageRef& out) const {
+  if (!view_.load(part.root, out)) return false;
+  if (part.verify == Verify::kNothing) return true;
+  if (part.verify == Verify::kLinks && out.leaf && part.nesting > 0) return true;
+  return out.matches(part.checksum);
+}
+
 void PageWalk::page(const Part& part) {
   if (stopped_ || known(part)) return;
   PageRef page;
-  if (!view_.load(part.root, page)) return lost_page(view_.explain(part.root), part);
+  if (!load(part, page)) return lost_page(view_.explain(part.root), part);
   if (part.depth > kMaxWalkDepth) {
     return lost_page(
         view_.corrupt(
@@ -188,7 +195,8 @@ void PageWalk::branch(const PageRef& at, const Part& part) {
       below.has_high = true;
     }
     if (!strict_ && known_ == nullptr && i + 1 < at.count) view_.prefetch(at.child(i + 1));
-    descend({at.child(i), below, part.depth + 1, part.nesting});
+    const PageChecksum checksum = part.checksum ? PageChecksum(at.checksum(i)) : std::nullopt;
+    descend({at.child(i), below, part.depth + 1, part.nesting, checksum, part.verify});
     before = {key, key.data() + key.size()};
   }
 }
@@ -213,7 +221,7 @@ void PageWalk::bucket(const KeyValue& kv, const Part& part) {
                                                      std::to_string(kv.value.size()) +
                                                      " bytes, too short for its header"));
   }
-  const Part inside{0, {}, part.depth + 1, part.nesting + 1};
+  const Part inside{0, {}, part.depth + 1, part.nesting + 1, part.checksum, part.verify};
   if (inside.nesting > kMaxNesting) {
     return report(view_.corrupt(kv.value.data(),
                                 "buckets nested deeper than " + std::to_string(kMaxNesting)));
@@ -232,7 +240,9 @@ void PageWalk::paged_bucket(const KeyValue& kv, std::uint64_t root, const Part& 
   std::vector<std::uint64_t> outside;
   outside.swap(way_);
   if (observer_) observer_->enter_bucket(kv, nullptr);
-  descend({root, {}, part.depth, part.nesting});
+  const PageChecksum checksum =
+      part.checksum ? PageChecksum(root_checksum_of(kv.value)) : std::nullopt;
+  descend({root, {}, part.depth, part.nesting, checksum, part.verify});
   if (observer_) observer_->leave_bucket();
   way_.swap(outside);
 }
@@ -249,9 +259,9 @@ void PageWalk::inline_bucket(const KeyValue& kv, const Part& part) {
 }
 
 Result<PageSet> reachable_pages(const View& view, const Meta& meta, unsigned threads,
-                                const KnownLeaves* known) {
+                                const KnownLeaves* known, Verify verify) {
   PageSet seen(view.page_limit);
-  std::vector<Error> faults = walk_tree(view, meta, false, threads, seen, known);
+  std::vector<Error> faults = walk_tree(view, meta, false, threads, seen, known, {}, verify);
   if (!faults.empty()) return Unexpected(std::move(faults.front()));
   return seen;
 }

@@ -12,6 +12,8 @@
 #include <array>
 #include <cerrno>
 
+#include "truss/common/mapping_faults.h"
+
 namespace truss {
 namespace {
 
@@ -84,7 +86,30 @@ bool end_direct(int fd) {
   return false;
 }
 
+constexpr int kPopulateRead = 22;  // MADV_POPULATE_READ, which older headers lack
+constexpr std::uint64_t kProbeBytes = 16 << 20;
+
+bool is_resident(char* start, std::uint64_t bytes) {
+  std::array<unsigned char, kProbeBytes / 4096> pages{};
+  if (::mincore(start, bytes, pages.data()) != 0) return false;
+  const auto page_size = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  return std::ranges::all_of(std::span(pages).first((bytes + page_size - 1) / page_size),
+                             [](unsigned char page) { return (page & 1) != 0; });
+}
+
 }  // namespace
+
+bool is_readable(const Mapping& mapping, std::uint64_t bytes) {
+  for (std::uint64_t at = 0; at < bytes; at += kProbeBytes) {
+    char* start = const_cast<char*>(mapping.data()) + at;  // The system calls only read.
+    const std::uint64_t length = std::min(kProbeBytes, bytes - at);
+    if (is_resident(start, length)) continue;
+    if (::madvise(start, length, kPopulateRead) != 0 && (errno == EFAULT || errno == EHWPOISON))
+      return false;
+    mapping.drop_resident();
+  }
+  return true;
+}
 
 PosixFile::~PosixFile() { ::close(fd_); }
 

@@ -6,11 +6,14 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <charconv>
 #include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <exception>
+#include <span>
 
 #include "truss/common/crash_log.h"
 #include "truss/common/last_words.h"
@@ -123,9 +126,52 @@ void on_fatal(std::string_view why) {
   log_end("the member is exiting after a fatal error", {}, why);
 }
 
+/// Parses one line of /proc/self/maps: `START-END PERMISSIONS OFFSET DEVICE INODE PATH`.
+std::string_view path_if_mapped_at(std::string_view line, std::uintptr_t address) {
+  const char* last = line.data() + line.size();
+  std::uintptr_t start = 0, end = 0;
+  const char* dash = std::from_chars(line.data(), last, start, 16).ptr;
+  if (dash != last) std::from_chars(dash + 1, last, end, 16);
+  if (address < start || address >= end) return {};
+  return line.substr(std::min(line.find('/'), line.size()));
+}
+
+/// Returns the path of the file that is mapped at `address`, in `buffer`, or an empty string.
+std::string_view file_mapped_at(const void* address, std::span<char> buffer) {
+  const int fd = ::open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return {};
+  std::string_view path;
+  std::size_t size = 0;
+  for (char c = 0; path.empty() && ::read(fd, &c, 1) == 1;) {
+    if (c == '\n') {
+      path = path_if_mapped_at({buffer.data(), size}, reinterpret_cast<std::uintptr_t>(address));
+      size = 0;
+    } else if (size < buffer.size()) {
+      buffer[size++] = c;
+    }
+  }
+  ::close(fd);
+  return path;
+}
+
+/// A read error in a memory-mapped file is a fault of the disk, not a crash.
+void exit_if_file_is_unreadable(const siginfo_t& info) {
+  if (info.si_signo != SIGBUS || info.si_code != BUS_ADRERR) return;
+  std::array<char, 1024> buffer;
+  const std::string_view path = file_mapped_at(info.si_addr, buffer);
+  if (path.empty()) return;
+  Line why;
+  why << "cannot read " << path
+      << ": the disk reported an error, or the file was truncated; check the disk and restart the "
+         "member";
+  on_fatal(why.text());
+  ::_exit(1);
+}
+
 /// The handler is gone already, so that the signal, raised again, kills (and dumps core) where it
 /// came when this returns.
-void on_deadly_signal(int number) {
+void on_deadly_signal(int number, siginfo_t* info, void*) {
+  exit_if_file_is_unreadable(*info);
   for (const Signal& signal : kDeadly) {
     if (signal.number == number) log_end("the member crashed", signal.name, last_words());
   }
@@ -172,8 +218,8 @@ void log_crashes(const LogOptions& log) {
     sigaction(deadly.number, nullptr, &present);
     if (present.sa_handler != SIG_DFL) continue;  // a sanitizer's, which tells more
     struct sigaction action {};
-    action.sa_handler = on_deadly_signal;
-    action.sa_flags = static_cast<int>(SA_RESETHAND);
+    action.sa_sigaction = on_deadly_signal;
+    action.sa_flags = static_cast<int>(SA_RESETHAND | SA_SIGINFO);
     sigaction(deadly.number, &action, nullptr);
   }
 }

@@ -6,6 +6,7 @@ truss_library(mvcc
     src/backend/backend_read.cc
     src/backend/backend_replace.cc
     src/backend/read_view.cc
+    src/backend/scrubber.cc
     src/errors.cc
     src/index/generation_log.cc
     src/index/key_entry.cc

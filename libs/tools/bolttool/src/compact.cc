@@ -41,9 +41,16 @@ class Copy {
  public:
   Copy(const bolt::View& view, Sink& sink) : view_(view), sink_(sink), seen_(view.page_limit) {}
 
-  Result<> tree(std::uint64_t id, int depth, std::uint32_t nesting) {
+  Result<> state(const bolt::Meta& meta) {
+    checksums_ = meta.root_checksum.has_value();
+    return tree(meta.root, meta.root_checksum.value_or(0), 0, 0);
+  }
+
+ private:
+  Result<> tree(std::uint64_t id, std::uint32_t checksum, int depth, std::uint32_t nesting) {
     bolt::PageRef page;
-    if (!view_.load(id, page)) return Unexpected(view_.explain(id));
+    if (!view_.load(id, checksums_ ? bolt::PageChecksum(checksum) : std::nullopt, page))
+      return Unexpected(view_.explain(id));
     const std::uint64_t pages = std::uint64_t{page.overflow()} + 1;
     if (depth > bolt::kMaxWalkDepth || !seen_.insert({id, pages})) {
       return Unexpected(
@@ -53,12 +60,11 @@ class Copy {
     if (page.leaf) return leaf(page, depth, nesting);
     for (std::uint32_t i = 0; i < page.count; ++i) {
       if (i + 1 < page.count) view_.prefetch(page.child(i + 1));
-      TRUSS_TRY(tree(page.child(i), depth + 1, nesting));
+      TRUSS_TRY(tree(page.child(i), page.checksum(i), depth + 1, nesting));
     }
     return {};
   }
 
- private:
   Result<> leaf(const bolt::PageRef& page, int depth, std::uint32_t nesting) {
     for (std::uint32_t i = 0; i < page.count; ++i) {
       bolt::KeyValue kv;
@@ -82,13 +88,15 @@ class Copy {
           view_.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + " is corrupt"));
     }
     TRUSS_TRY(sink_.begin(kv.key, load_le<std::uint64_t>(kv.value.data() + 8)));
-    TRUSS_TRY(root == 0 ? leaf(inlined, depth + 1, nesting) : tree(root, depth + 1, nesting));
+    TRUSS_TRY(root == 0 ? leaf(inlined, depth + 1, nesting)
+                        : tree(root, bolt::root_checksum_of(kv.value), depth + 1, nesting));
     return sink_.end();
   }
 
   const bolt::View& view_;
   Sink& sink_;
   bolt::PageSet seen_;
+  bool checksums_ = false;
 };
 
 struct ToBuilder {
@@ -150,7 +158,7 @@ Result<> verify(File& file, const std::string& path, const bolt::Meta& meta,
     return fail(Code::kCorruption, "verification failed: the new file is corrupt: " + first);
   ToDigest sink;
   Copy<ToDigest> read_back(view, sink);
-  TRUSS_TRY(read_back.tree(meta.root, 0, 0));
+  TRUSS_TRY(read_back.state(meta));
   if (sink.digest.value() == report.checksum) return {};
   return fail(
       Code::kCorruption,
@@ -170,7 +178,7 @@ Result<CompactReport> compact(const Image& image, File& file, const std::string&
                          .sequence = image.meta().sequence});
   ToBuilder sink{builder, options};
   Copy<ToBuilder> copy(image.view(), sink);
-  TRUSS_TRY(copy.tree(image.meta().root, 0, 0));
+  TRUSS_TRY(copy.state(image.meta()));
   TRUSS_ASSIGN(const bolt::Meta meta, builder.finish());
   CompactReport report;
   report.old_bytes = image.file_bytes();

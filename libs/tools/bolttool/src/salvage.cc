@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "salvager.h"
+#include "truss/bolt/verify.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::bolttool {
@@ -17,7 +18,12 @@ Salvager::Salvager(const Image& image, bolt::Builder& builder, const SalvageOpti
       marks_(pages_, top_.source == TopLevel::Source::kOldEtcdRoot ? 0 : top_.root),
       orphans_(image, marks_.reached()),
       proofs_(pages_, marks_, orphans_),
-      written_(image.file_pages()) {}
+      written_(image.file_pages()),
+      corrupt_(image.file_pages()) {
+  if (!image.meta().root_checksum) return;
+  for (const bolt::Corruption& found : bolt::verify(image.view(), image.meta()))
+    corrupt_.insert({found.page, 1});
+}
 
 Result<SalvageReport> Salvager::run() {
   TRUSS_TRY(top_level());
@@ -100,9 +106,22 @@ Result<> Salvager::tree(std::uint64_t id, const Place& place) {
 }
 
 Result<> Salvager::leaf(const bolt::PageRef& page) {
+  const bool suspect = corrupt_.contains(page.id()) || !page.matches(std::nullopt);
+  if (suspect) {
+    ++report_.mended_pages;
+    note(page.id(), "checksum mismatch: salvage kept only the records with a correct checksum");
+  }
   for (std::uint32_t i = 0; i < page.count; ++i) {
     bolt::KeyValue kv;
-    if (page.pair(i, kv)) TRUSS_TRY(element(kv, page.id()));
+    if (!page.pair(i, kv)) continue;
+    // The pages of a bucket are judged by their own checksums.
+    if (suspect && root_of(kv) == 0 && !page.record_matches(i, kv)) {
+      ++report_.lost_elements;
+      note(page.id(),
+           "key " + truss::quoted(kv.key.substr(0, 64)) + " may be corrupt and was skipped");
+      continue;
+    }
+    TRUSS_TRY(element(kv, page.id()));
   }
   return {};
 }

@@ -74,6 +74,7 @@ class Salvager {
   Orphans orphans_;
   GapProofs proofs_;
   bolt::PageSet written_;
+  bolt::PageSet corrupt_;  ///< pages that do not match the checksums in their parents
   std::vector<ByteView> names_;
   std::vector<ByteView> last_;  ///< last key written to each bucket in names_
   std::set<ByteView> top_names_;

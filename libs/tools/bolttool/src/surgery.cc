@@ -62,6 +62,18 @@ class Packer {
   std::uint64_t data_;
 };
 
+/// Writes an edited page. The checksum in its parent is then wrong, so the file becomes one without
+/// checksums, which a member adopts at its next start.
+Result<> write_edited_page(const Image& image, File& file, std::uint64_t id, ByteView bytes) {
+  for (int slot = 0; slot < 2; ++slot) {
+    std::optional<bolt::Meta> meta = image.metas()[static_cast<std::size_t>(slot)].meta;
+    if (!meta || !meta->root_checksum) continue;
+    meta->root_checksum.reset();
+    TRUSS_TRY(write_meta(file, *meta, slot));
+  }
+  return file.pwrite(bytes, id * image.page_size());
+}
+
 }  // namespace
 
 Result<> write_meta(File& file, const bolt::Meta& meta, int slot) {
@@ -85,7 +97,11 @@ Result<> copy_page(const Image& image, File& file, std::uint64_t from, std::uint
   }
   std::string bytes(image.page_bytes(from), pages * image.page_size());
   store_le(bytes.data(), to);
-  return file.pwrite(bytes, to * image.page_size());
+  // The trailer covers the page ID. A wrong trailer stays, because it marks the page as corrupt.
+  if (bolt::PageRef page; whole_file(image).load(from, std::nullopt, page) && page.has_trailer()) {
+    std::fill_n(bytes.rbegin(), bolt::kTrailerBytes, '\0');
+  }
+  return write_edited_page(image, file, to, bytes);
 }
 
 Result<> clear_elements(const Image& image, File& file, std::uint64_t id, std::uint64_t first,
@@ -102,7 +118,7 @@ Result<> clear_elements(const Image& image, File& file, std::uint64_t id, std::u
     if (i >= first && i < last) continue;
     if (!packer.keep(i)) return Unexpected(whole_file(image).explain_element(page, i));
   }
-  return file.pwrite(packer.bytes(), id * image.page_size());
+  return write_edited_page(image, file, id, packer.bytes());
 }
 
 Result<> clear_page(const Image& image, File& file, std::uint64_t id) {

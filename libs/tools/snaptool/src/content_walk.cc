@@ -104,7 +104,7 @@ class ContentWalk {
  public:
   ContentWalk(const bolt::Tx& tx, unsigned threads, std::optional<LiveTally> live)
       : tx_(tx), seen_(tx.view().page_limit), threads_(std::max(1U, threads)), live_(live) {
-    stretches_.push_back({PageWalk::Part{tx.meta().root, {}, 0, 0}, false, {}});
+    stretches_.push_back({PageWalk::whole(tx.meta()), false, {}});
   }
 
   Result<Content> run() {

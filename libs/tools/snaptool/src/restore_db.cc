@@ -137,11 +137,12 @@ Result<EditedDb> edit_db(FileSystem& fs, Process& process, const RestoreOptions&
                          const RestorePlan& plan, const std::string& path,
                          const bolt::PageSet& reached) {
   EditedDb out;
-  TRUSS_ASSIGN(
-      auto db,
-      bolt::DB::open(fs, path,
-                     {.low_memory = true, .walk_threads = options.threads, .reachable = &reached},
-                     [&](std::string_view why) { process.fatal(why); }));
+  TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path,
+                                       {.low_memory = true,
+                                        .walk_threads = options.threads,
+                                        .reachable = &reached,
+                                        .page_checksums = true},
+                                       [&](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(check_is_etcd(tx, options.snapshot));
   TRUSS_ASSIGN(const Revisions before, read_revisions(tx));

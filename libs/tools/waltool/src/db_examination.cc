@@ -22,7 +22,7 @@ Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
   auto faults = bolt::walk_tree(tx.view(), tx.meta(), true, 1, reached, nullptr, progress);
   if (!faults.empty()) return Unexpected(std::move(faults.front()));
   if (tx.meta().freelist == bolt::kNoFreelist) return {};
-  TRUSS_ASSIGN(const auto list, bolt::read_freelist(tx.view(), tx.meta().freelist));
+  TRUSS_ASSIGN(const auto list, bolt::read_freelist(tx.view(), tx.meta()));
   for (const std::uint64_t id : list.ids)
     if (reached.contains(id))
       return fail(Code::kCorruption,

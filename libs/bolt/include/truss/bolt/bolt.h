@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "truss/bolt/corruption.h"
 #include "truss/common/bytes.h"
 #include "truss/common/clock.h"
 #include "truss/common/duration_counts.h"
@@ -60,8 +61,9 @@ struct Options {
   const PageSet* reachable = nullptr;
   std::uint64_t reachable_txid = 0;  ///< the state that `reachable` is of; 0: any
   std::uint64_t max_size_bytes = 0;  ///< refuse commits that would grow the file past it; 0 = none
-  /// Mark pages, in places that the format doesn't use, so that find_sound_root() can tell whether
-  /// a commit reached the disk whole.
+  /// Give a file without checksums checksums for all its pages in the next commit, even if that
+  /// commit changes nothing else. A file that has checksums keeps them, with or without this
+  /// option.
   bool page_checksums = false;
   /// Read the root of this transaction, which may be the older of the two; 0: the newest. With
   /// read_only. Errors of open(): kNotFound.
@@ -81,6 +83,8 @@ struct Options {
   const KnownLeaves* known_leaves = nullptr;
   Clock* clock = nullptr;        ///< with `times`: measure commits; both outlive the DB
   CommitTimes* times = nullptr;  ///< where to count them
+  /// Called whenever a transaction fails because of a corrupt page, on that transaction's thread.
+  CorruptionListener on_corruption{};
 };
 
 /// Thrown nowhere: a failed write or sync of a commit calls it, and it must not return.
@@ -193,6 +197,7 @@ class Bucket {
   explicit Bucket(Impl* impl) : impl_(impl) {}
 
  private:
+  friend class ImmutableLookup;
   Impl* impl_;  // owned by the transaction
 };
 
@@ -232,8 +237,10 @@ class Tx {
 
   /// Feeds a consistent image of the file to `sink`: as its first piece both meta pages, pointing
   /// at this view (txid and txid-1, no freelist), then pages [2, high-water mark) in pieces of at
-  /// most 64 KiB.
+  /// most 64 KiB. Errors: kCorruption, before the last byte of a corrupt page; those of `sink`.
   Result<> write_to(const std::function<Result<>(ByteView piece)>& sink);
+  /// The first piece of that image. Errors: kCorruption if the file is truncated.
+  Result<std::string> image_head() const;
   /// Gives the pages read so far back to the kernel (see Mapping::drop_resident): for long walks in
   /// little memory. All views stay valid.
   void drop_resident() const;
@@ -245,6 +252,7 @@ class Tx {
   explicit Tx(std::unique_ptr<Impl> impl);
 
  private:
+  friend class ImageVerifier;
   std::unique_ptr<Impl> impl_;
 };
 
@@ -274,6 +282,8 @@ class DB {
   /// Commits once if the file stores its free pages and no_freelist_sync says not to, or the other
   /// way round. Durability: as a commit.
   virtual Result<> rewrite_freelist() = 0;
+  /// Commits twice without a change, which replaces both meta pages. Durability: as a commit.
+  virtual Result<> rewrite_meta_pages() = 0;
   /// Makes the file smaller, a step in a transaction of its own: writes up to `pages` pages from
   /// its end anew in free space before it, joins leaves that are half empty, and cuts the end off
   /// once it is free on disk and no reader sees it. Readers and other writers go on between the

@@ -27,6 +27,7 @@ class Builder {
     std::uint64_t sequence = 0;   ///< of the top level
     bool sort_top_level = false;  ///< its buckets may come in any order; they wait in memory
     bool copy = false;            ///< put() borrows nothing: for pairs that stream by
+    bool page_checksums = true;   ///< give every page and record a checksum
   };
   /// `file` is borrowed and empty.
   Builder(File& file, std::string path, const Options& options);

@@ -21,6 +21,11 @@ inline constexpr std::uint64_t kElementBytes = 16;
 /// Value of a bucket element: u64 root page (0 = inline), u64 sequence, then the inline leaf page.
 inline constexpr std::uint64_t kBucketHeaderBytes = 16;
 
+/// Size of a CRC-32C in a page's checksum table, or after the header of a bucket with a root page.
+inline constexpr std::uint64_t kChecksumBytes = 4;
+/// Size of the trailer that follows a page's checksum table.
+inline constexpr std::uint64_t kTrailerBytes = 16;
+
 inline constexpr std::uint16_t kBranchFlag = 0x01;
 inline constexpr std::uint16_t kLeafFlag = 0x02;
 inline constexpr std::uint16_t kMetaFlag = 0x04;

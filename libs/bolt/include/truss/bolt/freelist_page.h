@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "truss/bolt/meta.h"
 #include "truss/bolt/page.h"
 
 namespace truss::bolt {
@@ -19,6 +20,8 @@ std::uint64_t freelist_bytes(std::uint64_t count);
 
 /// Reads the list at page `id`. Errors: kCorruption.
 Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id);
+/// Reads the list of `meta`, and verifies its checksum if it has one. Errors: kCorruption.
+Result<StoredFreelist> read_freelist(const View& view, const Meta& meta);
 
 /// Writes header and ids at `page` (zeroed, `pages.count` pages long).
 void encode_freelist(const std::vector<Run>& runs, Run pages, char* page);

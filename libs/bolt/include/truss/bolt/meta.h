@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "truss/bolt/format.h"
@@ -10,6 +11,8 @@ namespace truss::bolt {
 
 /// Bytes of a meta page that carry meaning: header and meta record.
 inline constexpr std::uint64_t kMetaBytes = kHeaderBytes + 64;
+/// The same, including the checksums that Truss appends to the meta record.
+inline constexpr std::uint64_t kExtendedMetaBytes = kMetaBytes + 32;
 
 /// The root of one committed state of the file.
 struct Meta {
@@ -19,6 +22,10 @@ struct Meta {
   std::uint64_t freelist = kNoFreelist;
   std::uint64_t high_water = 0;  ///< one past the last page ever allocated
   std::uint64_t txid = 0;
+  /// The checksum of the root page. If it is present, every page of this state has a checksum in
+  /// its parent. It is absent if another program, such as etcd, wrote this state.
+  std::optional<std::uint32_t> root_checksum{};
+  std::uint32_t freelist_checksum = 0;  ///< valid if there is a root_checksum and a freelist
 };
 
 struct MetaChoice {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "truss/bolt/bolt.h"
@@ -17,6 +18,15 @@ inline int compare_keys(ByteView a, ByteView b) {
     if (x != y) return x < y ? -1 : 1;
   }
   return a.compare(b);
+}
+
+/// What a page's parent says that its CRC-32C is. It is absent in a state without checksums.
+using PageChecksum = std::optional<std::uint32_t>;
+
+/// The checksum of a bucket's root page, from the bucket's `value` in a state with checksums.
+inline std::uint32_t root_checksum_of(ByteView value) {
+  if (value.size() < kBucketHeaderBytes + kChecksumBytes) return 0;
+  return load_le<std::uint32_t>(value.data() + kBucketHeaderBytes);
 }
 
 /// A leaf or branch page in the mapped file, or an inline bucket's page inside a value. The bytes
@@ -71,6 +81,18 @@ struct PageRef {
   std::uint64_t child(std::uint32_t i) const {
     return load_le<std::uint64_t>(data + element_at(i) + 8);
   }
+  /// Entry `i` of the checksum table: the checksum of a branch's child, or of a leaf's record. It
+  /// is meaningless in a page without a table.
+  std::uint32_t checksum(std::uint32_t i) const {
+    return load_le<std::uint32_t>(data + bytes - kTrailerBytes - kChecksumBytes * (count - i));
+  }
+  /// Whether the page has the checksum `expected`. If that is absent, only a page trailer that
+  /// contradicts the page makes it false.
+  bool matches(PageChecksum expected) const;
+  /// Whether `pair`, which is element `i` of this leaf, has a correct entry in the checksum table.
+  bool record_matches(std::uint32_t i, const KeyValue& pair) const;
+  /// Whether the page ends with a trailer, correct or not.
+  bool has_trailer() const;
   /// Last element with key <= `target`, or the first. False with the index of a lying element.
   bool child_index(ByteView target, std::uint32_t& out) const {
     bool exact = false;
@@ -161,6 +183,7 @@ struct View {
   std::uint64_t page_limit = 0;  ///< pages below it lie inside mapping, file and high-water mark
   const std::string* path = nullptr;
   bool low_memory = false;  ///< see Options::low_memory
+  bool checksums = false;   ///< the state has checksums; only the views of transactions set this
 
   /// The leaf or branch page `id`. False on a lie; explain(id) then says which.
   bool load(std::uint64_t id, PageRef& out) const {
@@ -172,6 +195,10 @@ struct View {
     if (load_le<std::uint64_t>(p) != id || overflow >= page_limit - id) [[unlikely]]
       return false;
     return out.read_header(p, (overflow + 1) * page_size);
+  }
+  /// The same, but also false if the page does not match `expected`.
+  bool load(std::uint64_t id, PageChecksum expected, PageRef& out) const {
+    return load(id, out) && out.matches(expected);
   }
   /// Has header and first elements of a page come into the cache. A hint only.
   static void prefetch(const char* page) {
@@ -191,6 +218,10 @@ struct View {
 
   /// kCorruption saying why load(id) failed.
   Error explain(std::uint64_t id) const;
+  /// The same for a copy of the page at `p`. Invariant: `id` is a data page below page_limit.
+  Error explain(std::uint64_t id, const char* p) const;
+  /// kCorruption at the start of page `id`.
+  Error corrupt_page(std::uint64_t id, const std::string& what) const;
   /// kCorruption for element `i` of a page, whose key or value leaves the page.
   Error explain_element(const PageRef& page, std::uint32_t i) const;
   /// kCorruption at a place in the mapping: `bolt FILE: page 7 at offset 28672: WHAT`.

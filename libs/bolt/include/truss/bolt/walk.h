@@ -52,6 +52,13 @@ struct KeyBounds {
   bool has_low = false, has_high = false;
 };
 
+/// Which pages a walk verifies against their checksums.
+enum class Verify {
+  kNothing,
+  kLinks,  ///< only pages that refer to other pages, for a caller who reads the leaves later
+  kAll,
+};
+
 /// Visits every page reachable from a root once, nested buckets included. A page met twice, or one
 /// that lies, is a fault and not descended into; so the walk ends on any file.
 class PageWalk {
@@ -80,7 +87,13 @@ class PageWalk {
     KeyBounds bounds;
     int depth = 0;
     std::uint32_t nesting = 0;
+    PageChecksum checksum{};
+    Verify verify = Verify::kNothing;
   };
+  /// The whole tree of `meta`.
+  static Part whole(const Meta& meta, Verify verify = Verify::kAll) {
+    return {meta.root, {}, 0, 0, meta.root_checksum, verify};
+  }
 
   /// `strict` also looks at key order, bounds, and that the data of a page
   /// lie one after the other behind its elements, as every writer puts them. `stop_early`: end at
@@ -95,10 +108,12 @@ class PageWalk {
   void observe(Observer* observer) { observer_ = observer; }
   /// Leaves that need not be looked at.
   void know(const KnownLeaves* leaves) { known_ = leaves; }
+  /// Walks without verifying checksums.
   void tree(std::uint64_t root) { part({root, {}, 0, 0}); }
+  void tree(const Meta& meta) { part(whole(meta)); }
   void part(const Part& part);
   /// Walks from `root` breadth first until at least `wanted` subtrees are left, and gives those.
-  std::vector<Part> split(std::uint64_t root, std::size_t wanted);
+  std::vector<Part> split(const Part& root, std::size_t wanted);
   /// Walks the one page that `from` begins with, and gives the subtrees below it, in order.
   std::vector<Part> below(const Part& from);
   bool stopped() const { return stopped_; }
@@ -106,6 +121,7 @@ class PageWalk {
  private:
   void page(const Part& part);
   bool known(const Part& part);
+  bool load(const Part& part, PageRef& out) const;
   void branch(const PageRef& page, const Part& part);
   void leaf(const PageRef& page, const Part& part);
   void bucket(const KeyValue& kv, const Part& part);
@@ -146,10 +162,10 @@ using WalkProgress = std::function<void(double done)>;
 /// fault each thread found. `known`, if any, need not be looked at.
 std::vector<Error> walk_tree(const View& view, const Meta& meta, bool strict, unsigned threads,
                              PageSet& seen, const KnownLeaves* known = nullptr,
-                             const WalkProgress& progress = {});
+                             const WalkProgress& progress = {}, Verify verify = Verify::kAll);
 
 /// The pages of the tree of `meta`. Errors: kCorruption, the first fault found.
 Result<PageSet> reachable_pages(const View& view, const Meta& meta, unsigned threads = 1,
-                                const KnownLeaves* known = nullptr);
+                                const KnownLeaves* known = nullptr, Verify verify = Verify::kAll);
 
 }  // namespace truss::bolt

@@ -139,6 +139,16 @@ void add_disk(MetricsText& out, const server::Counters& c, server::CompatLevel l
   out.gauge("etcd_disk_defrag_inflight",
             "Whether or not defrag is active on the member. 1 means active, 0 means not.",
             c.defragmenting);
+  out.counter("truss_db_corrupt_pages_total",
+              "Number of corrupt database pages found. A page that stays corrupt is counted again "
+              "in each scrub pass.",
+              num(c.db_corrupt_pages));
+  out.counter("truss_db_scrub_bytes_total",
+              "Number of database bytes that the background scrub has verified.",
+              num(c.db_scrub_bytes));
+  out.counter("truss_db_scrub_passes_total",
+              "Number of times that the background scrub has verified the whole database.",
+              num(c.db_scrub_passes));
   out.histogram("etcd_disk_backend_snapshot_duration_seconds",
                 "The latency distribution of backend snapshots.", c.backend_snapshot_durations);
   out.histogram("etcd_snap_fsync_duration_seconds",

@@ -171,6 +171,7 @@ int http_status(Code code, CompatLevel level) {
     case Code::kUnimplemented:
       return 501;
     case Code::kUnavailable:
+    case Code::kCorruption:
       return 503;
     default:
       return 500;

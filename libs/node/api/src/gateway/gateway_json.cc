@@ -16,10 +16,16 @@ void add_challenge(net::Metadata& headers, const Error& error) {
                        net::is_http_field_value(error.message) ? error.message : "Bearer");
 }
 
+/// Another member may have an intact copy of a corrupt record, so the client should retry.
+std::string wire_code(const Error& error) {
+  const Code code = error.code == Code::kCorruption ? Code::kUnavailable : error.code;
+  return std::to_string(static_cast<int>(code));
+}
+
 }  // namespace
 
 std::string error_body(const Error& error, server::CompatLevel level) {
-  const std::string code = std::to_string(static_cast<int>(error.code));
+  const std::string code = wire_code(error);
   if (dialect_of(level) == JsonDialect::kV2) {
     return "{\"code\":" + code + ",\"message\":" + json_string(error.message, false) + "}";
   }
@@ -31,7 +37,7 @@ std::string stream_error_line(const Error& error, server::CompatLevel level) {
   if (dialect_of(level) == JsonDialect::kV2)
     return "{\"error\":" + error_body(error, level) + "}\n";
   const int status = http_status(error.code, level);
-  return "{\"error\":{\"grpc_code\":" + std::to_string(static_cast<int>(error.code)) +
+  return "{\"error\":{\"grpc_code\":" + wire_code(error) +
          ",\"http_code\":" + std::to_string(status) + ",\"message\":" + json_string(error.message) +
          ",\"http_status\":" + json_string(net::reason_of(status)) + "}}";
 }

@@ -186,8 +186,18 @@ class WatchSession final : public net::StreamHandler,
     if (!sending_) return false;
     if (context_.level() >= server::CompatLevel::k37) taken_at_ = context_.clock.now();
     sent_ = 0;
-    if (!sending_->events.empty() && sending_->prev_kv) watches_->fill_prev_kv(*sending_);
-    return true;
+    if (sending_->corrupt) return fail_over(sending_->cancel_reason);
+    if (sending_->events.empty() || !sending_->prev_kv) return true;
+    const Result<> filled = watches_->fill_prev_kv(*sending_);
+    return filled || fail_over(filled.error().message);
+  }
+
+  // Ends the stream because this member's history is corrupt. Clients resume their watches after
+  // Unavailable, whereas they give up a canceled watch. Returns false.
+  bool fail_over(std::string why) {
+    port_->finish({Code::kUnavailable, std::move(why)});
+    close();
+    return false;
   }
 
   // Names the next watch of the response.

@@ -8,6 +8,9 @@ namespace {
 void count_backend(mvcc::Backend& backend, Counters& c) {
   const mvcc::BackendMetrics& m = backend.metrics();
   c.defragmenting = m.defragmenting;
+  c.db_corrupt_pages = m.corrupt_pages;
+  c.db_scrub_bytes = m.scrub_bytes;
+  c.db_scrub_passes = m.scrub_passes;
   c.open_read_transactions = backend.stats().open_readers;
   c.backend_commit_durations = m.commits.sample();
   c.backend_rebalance_durations = m.commit_phases.rebalance.sample();

@@ -10,13 +10,7 @@ Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(
     FileSystem& files, mvcc::Backend& backend, std::shared_ptr<SendPace> pace) {
   TRUSS_ASSIGN(auto file, files.open(backend.path(), {}));
   TRUSS_ASSIGN(auto view, backend.snapshot());
-  std::string head;
-  const auto first = view.write_to([&](ByteView piece) -> Result<> {
-    if (!head.empty()) return fail(Code::kCanceled, "enough");
-    head = piece;
-    return {};
-  });
-  if (!first && first.error().code != Code::kCanceled) return Unexpected(first.error());
+  TRUSS_ASSIGN(std::string head, view.tx().image_head());
   return std::unique_ptr<FileSnapshotReader>(
       new FileSnapshotReader(std::move(view), std::move(file), std::move(head), std::move(pace)));
 }
@@ -24,6 +18,7 @@ Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(
 FileSnapshotReader::FileSnapshotReader(mvcc::Backend::Snapshot view, std::unique_ptr<File> file,
                                        std::string head, std::shared_ptr<SendPace> pace)
     : view_(std::move(view)),
+      verifier_(view_.tx()),
       file_(std::move(file)),
       head_(std::move(head)),
       size_(view_.size_bytes()),
@@ -43,6 +38,7 @@ Result<std::size_t> FileSnapshotReader::read_at(std::uint64_t offset, std::span<
   TRUSS_ASSIGN(const std::size_t got, file_->pread(rest, offset + from_head));
   // The tail of the last pages may lie past the end of a sparse file: those bytes are zeros.
   std::fill(rest.begin() + static_cast<std::ptrdiff_t>(got), rest.end(), '\0');
+  TRUSS_TRY(verifier_.check(offset, ByteView(into.data(), into.size())));
   return into.size();
 }
 

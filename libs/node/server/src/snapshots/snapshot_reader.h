@@ -4,6 +4,7 @@
 #include <string>
 
 #include "snapshots/send_pace.h"
+#include "truss/bolt/image_verifier.h"
 #include "truss/mvcc/backend.h"
 #include "truss/server/server.h"
 
@@ -11,7 +12,8 @@ namespace truss::server {
 
 /// Reads the image of a pinned view piece by piece: its first piece (with both meta pages) as bolt
 /// makes it, the rest straight from the file, whose pinned pages no commit overwrites. Pages that
-/// are free in the view may change meanwhile; nothing in it refers to them.
+/// are free in the view may change meanwhile; nothing in it refers to them. Reading fails with
+/// kCorruption before the last byte of a corrupt page is returned.
 class FileSnapshotReader final : public SnapshotReader {
  public:
   /// \param pace  says how fast it may go out; null: nobody asks
@@ -32,6 +34,7 @@ class FileSnapshotReader final : public SnapshotReader {
                      std::shared_ptr<SendPace> pace);
 
   mvcc::Backend::Snapshot view_;
+  bolt::ImageVerifier verifier_;
   std::unique_ptr<File> file_;
   const std::string head_;
   const std::uint64_t size_;

@@ -7,7 +7,7 @@ namespace truss::net {
 
 StatusFields::StatusFields(const Error& status, const Metadata& metadata)
     : code_(std::to_string(
-          static_cast<int>(status.code == Code::kCorruption ? Code::kDataLoss : status.code))),
+          static_cast<int>(status.code == Code::kCorruption ? Code::kUnavailable : status.code))),
       message_(encode_grpc_message(status.message)),
       metadata_(&metadata) {
   encoded_.reserve(metadata.size());

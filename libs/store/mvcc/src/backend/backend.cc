@@ -35,6 +35,9 @@ Result<std::shared_ptr<bolt::DB>> Backend::Impl::open_db(bolt::Options bolt_opti
   bolt_options.clock = &clock;
   bolt_options.times = &metrics.commit_phases;
   bolt_options.page_checksums = true;
+  bolt_options.on_corruption = [weak = std::weak_ptr(scrubber)](const bolt::Corruption& found) {
+    if (const auto reporter = weak.lock()) reporter->report(found);
+  };
   TRUSS_ASSIGN(auto opened, bolt::DB::open(fs, options.path, bolt_options,
                                            [this](std::string_view why) { process.fatal(why); }));
   return std::shared_ptr<bolt::DB>(std::move(opened));
@@ -51,6 +54,14 @@ Result<bool> has_all_buckets(bolt::DB& db) {
   return true;
 }
 
+/// Gives checksums to a file that another program wrote last. On a full disk, that is left to the
+/// first commit that succeeds.
+Result<> add_checksums(bolt::DB& db) {
+  TRUSS_ASSIGN(auto tx, db.begin_write());
+  const Result<> committed = tx.commit();  // It writes nothing if the file has checksums.
+  return committed || committed.error().code == Code::kResourceExhausted ? Result<>() : committed;
+}
+
 }  // namespace
 
 Result<schema::Meta> Backend::Impl::make_complete(bolt::DB& db) {
@@ -60,6 +71,7 @@ Result<schema::Meta> Backend::Impl::make_complete(bolt::DB& db) {
     TRUSS_TRY(schema::create_buckets(tx));
     TRUSS_TRY(tx.commit());
   }
+  TRUSS_TRY(add_checksums(db));
   TRUSS_ASSIGN(auto tx, db.begin_read());
   return schema::read_meta(tx);
 }
@@ -68,6 +80,7 @@ Result<> Backend::Impl::load() {
   TRUSS_ASSIGN(const auto meta, make_complete(*db));
   consistent_index = batched_index = committed_index = meta.consistent_index;
   term = meta.term;
+  scrubber->watch(db);
   defragment_when_idle();
   return {};
 }
@@ -80,6 +93,10 @@ void Backend::set_wal_gate(WalGate* gate) {
 void Backend::set_commit_listener(std::function<void(std::uint64_t)> listener) {
   std::unique_lock lock(impl_->mutex);
   impl_->listener = std::move(listener);
+}
+
+void Backend::set_corruption_listener(bolt::CorruptionListener listener) {
+  impl_->scrubber->set_listener(std::move(listener));
 }
 
 Backend::Hold::Hold(Backend& backend) : backend_(backend) {
@@ -221,6 +238,7 @@ std::uint64_t Backend::in_use_bytes() const { return stats().in_use_bytes; }
 const std::string& Backend::path() const { return impl_->options.path; }
 
 void Backend::close() {
+  impl_->scrubber->stop();
   std::promise<void> ended;
   {
     std::unique_lock lock(impl_->mutex);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "backend/batch.h"
+#include "backend/scrubber.h"
 #include "shared_mutex.h"
 #include "truss/mvcc/backend.h"
 
@@ -58,7 +59,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
         options(std::move(options_)) {}
 
   Result<std::shared_ptr<bolt::DB>> open_db(bolt::Options bolt_options);
-  /// Makes absent buckets; what bucket `meta` says.
+  /// Makes absent buckets and checksums; what bucket `meta` says.
   static Result<schema::Meta> make_complete(bolt::DB& db);
   Result<> load();
   Result<> remove_leftovers();
@@ -131,6 +132,8 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   WalGate* gate = nullptr;
   std::function<void(std::uint64_t)> listener;
   BackendMetrics metrics;
+  const std::shared_ptr<Scrubber> scrubber = std::make_shared<Scrubber>(
+      fs, executor, clock, logger, metrics, options.scrub_bytes_per_second);
 
   /// What somebody asked for and goes on. Thread of it and the next: backend.
   struct Defragmentation {

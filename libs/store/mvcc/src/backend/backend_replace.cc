@@ -23,9 +23,12 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
     bolt_options.known_leaves = leaves;
     if (leaves != nullptr) bolt_options.map_populate = false;  // else all of it is read at once
     TRUSS_ASSIGN(auto fresh, open_db(bolt_options));
+    // `leaves` describes the file as it was received, but a commit may reuse its free pages.
+    const auto as_received = FileView::open(fresh);
     TRUSS_ASSIGN(const schema::Meta meta, make_complete(*fresh));
+    scrubber->watch(fresh);
     auto records = std::make_unique<ReadView::Impl>();
-    TRUSS_ASSIGN(records->file, FileView::open(fresh));
+    TRUSS_ASSIGN(records->file, as_received ? as_received : FileView::open(fresh));
     return prepare(ReadView(std::move(records)), meta, [&] { adopt(fresh, meta); });
   };
   if (const Result<> done = attempt(); !done) {

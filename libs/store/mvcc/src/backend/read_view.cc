@@ -3,6 +3,7 @@
 
 #include "backend/backend_impl.h"
 #include "backend/long_read.h"
+#include "truss/bolt/immutable_lookup.h"
 
 namespace truss::mvcc {
 
@@ -56,51 +57,19 @@ Result<> decode(std::span<KeyValue> kvs) {
   return {};
 }
 
-/// Finds the values of ascending revisions with one cursor: a step to the next record is far
-/// cheaper than a search from the root, and keys written together are read together.
-class BoltLookup {
- public:
-  explicit BoltLookup(const bolt::Bucket& keys) : cursor_(keys.cursor()) {}
-
-  /// Nullopt if there is no such record.
-  Result<std::optional<ByteView>> find(Revision revision) {
-    const RevisionKey key(revision);
-    for (int steps = 0; pair_ && pair_->key < key.view() && steps < kMaxSteps; ++steps) {
-      TRUSS_ASSIGN(pair_, cursor_.next());
-    }
-    if (!pair_ || pair_->key < key.view()) {
-      TRUSS_ASSIGN(pair_, cursor_.seek(key.view()));
-    }
-    if (!pair_ || pair_->key != key.view()) return std::nullopt;
-    return pair_->value;
-  }
-
- private:
-  static constexpr int kMaxSteps = 4;
-  bolt::Cursor cursor_;
-  std::optional<bolt::KeyValue> pair_;
-};
-
 }  // namespace
 
 Result<std::size_t> ReadView::Impl::locate_in_file(std::span<const Revision> revisions,
                                                    std::span<KeyValue> out, Places& places) const {
   TRUSS_CHECK(file != nullptr);
-  if (places.size() == 1) {
-    const std::size_t place = places.front();
-    TRUSS_ASSIGN(const auto value, file->keys.get(RevisionKey(revisions[place]).view()));
-    if (!value) return missing(revisions[place]);
-    out[place].record = *value;
-    return value->size();
-  }
   std::sort(places.begin(), places.end(),
             [&](std::size_t a, std::size_t b) { return revisions[a] < revisions[b]; });
-  BoltLookup lookup(file->keys);
+  bolt::ImmutableLookup lookup(file->keys);
   LongRead read;
   std::size_t total = 0;
   for (const std::size_t place : places) {
     read.read_one();
-    TRUSS_ASSIGN(const auto value, lookup.find(revisions[place]));
+    TRUSS_ASSIGN(const auto value, lookup.get(RevisionKey(revisions[place]).view()));
     if (!value) return missing(revisions[place]);
     out[place].record = *value;
     total += value->size();

@@ -69,7 +69,7 @@ Result<ReadView> Store::Impl::view(Revision oldest) {
   return backend->view(oldest);
 }
 
-void Store::Impl::find_previous(std::span<Event* const> events) {
+Result<> Store::Impl::find_previous(std::span<Event* const> events) {
   counters.ranges.fetch_add(events.size(), std::memory_order_relaxed);  // as etcd, which reads so
   std::vector<ByteView> keys;
   for (const Event* event : events) keys.push_back(event->kv->key);
@@ -85,16 +85,13 @@ void Store::Impl::find_previous(std::span<Event* const> events) {
     served.push_back(events[i]);
     revisions.push_back(item->revision());
   }
-  if (served.empty()) return;
-  auto records = backend->view(*std::ranges::min_element(revisions));
+  if (served.empty()) return {};
+  TRUSS_ASSIGN(ReadView records, backend->view(*std::ranges::min_element(revisions)));
   lock.unlock();
   std::vector<KeyValue> found;
-  if (records && records->fetch(revisions, found)) {
-    for (std::size_t i = 0; i < served.size(); ++i) served[i]->prev_kv = std::move(found[i]);
-  } else if (served.size() > 1) {
-    // A damaged record is no reason for the others to go without.
-    for (Event* const& event : served) find_previous({&event, 1});
-  }
+  TRUSS_TRY(records.fetch(revisions, found));
+  for (std::size_t i = 0; i < served.size(); ++i) served[i]->prev_kv = std::move(found[i]);
+  return {};
 }
 
 std::optional<KeyValue> Store::Impl::record_at(Revision revision) {

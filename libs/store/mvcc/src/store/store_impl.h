@@ -155,7 +155,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
     return compacted;
   }
   Result<ReadView> view(Revision oldest) override;
-  void find_previous(std::span<Event* const> events) override;
+  Result<> find_previous(std::span<Event* const> events) override;
   std::optional<KeyValue> record_at(Revision revision) override;
 
   /// Pins the index against compactions asked for later.

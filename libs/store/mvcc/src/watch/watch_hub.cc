@@ -181,17 +181,18 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
   return stream.queue->offer(response, false);
 }
 
-void WatchHub::fill_prev_kv(WatchResponse& response) {
-  if (std::none_of(response.events.begin(), response.events.end(), lacks_previous)) return;
+Result<> WatchHub::fill_prev_kv(WatchResponse& response) {
+  if (std::none_of(response.events.begin(), response.events.end(), lacks_previous)) return {};
   std::vector<Event> events = response.events.copy();
   std::vector<Event*> lacking;
   for (Event& event : events) {
     if (lacks_previous(event)) lacking.push_back(&event);
     if (lacking.size() < kLookedUpTogether && &event != &events.back()) continue;
-    source_->find_previous(lacking);
+    TRUSS_TRY(source_->find_previous(lacking));
     lacking.clear();
   }
   response.events = std::move(events);
+  return {};
 }
 
 std::size_t WatchHub::stream_size(std::uint64_t stream_id) const {

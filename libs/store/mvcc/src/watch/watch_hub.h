@@ -24,7 +24,7 @@ class WatchSource {
   virtual std::int64_t compact_revision() const = 0;
   virtual Result<ReadView> view(Revision oldest) = 0;
   /// Gives each event the value that its key had before, unless that is compacted.
-  virtual void find_previous(std::span<Event* const> events) = 0;
+  virtual Result<> find_previous(std::span<Event* const> events) = 0;
   virtual std::optional<KeyValue> record_at(Revision revision) = 0;
 
  protected:
@@ -69,7 +69,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   bool cancel(std::uint64_t stream, std::int64_t watch_id);
   void request_progress(std::uint64_t stream);
   bool request_progress(std::uint64_t stream, std::int64_t watch_id);
-  void fill_prev_kv(WatchResponse& response);
+  Result<> fill_prev_kv(WatchResponse& response);
   std::size_t stream_size(std::uint64_t stream) const;
 
  private:

@@ -246,6 +246,7 @@ void WatchHub::cancel_damaged(Watcher& watcher, const Error& error) {
   WatchResponse response = watcher.response(source_->current_revision());
   response.canceled = true;
   response.cancel_reason = error.message;
+  response.corrupt = true;
   watcher.stream->queue->offer(response, true);
   forget(watcher);
   watcher.stream->watchers.erase(watcher.id);

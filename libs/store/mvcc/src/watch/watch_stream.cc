@@ -11,7 +11,7 @@ void WatchStream::request_progress() { hub_->request_progress(id_); }
 bool WatchStream::request_progress(std::int64_t watch_id) {
   return hub_->request_progress(id_, watch_id);
 }
-void WatchStream::fill_prev_kv(WatchResponse& response) { hub_->fill_prev_kv(response); }
+Result<> WatchStream::fill_prev_kv(WatchResponse& response) { return hub_->fill_prev_kv(response); }
 std::size_t WatchStream::size() const { return hub_->stream_size(id_); }
 
 }  // namespace truss::mvcc

@@ -87,6 +87,9 @@ struct Counters {
   MembershipWrites membership_writes;
   bool applying_snapshot = false;
   bool defragmenting = false;
+  std::uint64_t db_corrupt_pages = 0;
+  std::uint64_t db_scrub_bytes = 0;
+  std::uint64_t db_scrub_passes = 0;
   std::uint64_t open_read_transactions = 0;
   std::uint64_t auth_revision = 0;
   DurationCounts::Sample wal_write_durations;

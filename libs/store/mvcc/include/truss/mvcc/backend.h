@@ -30,6 +30,8 @@ struct BackendOptions {
   bool write_term = false;             ///< keep `term` in bucket meta (levels 3.5 and later)
   /// Caution: breaks recovery. Set by tests only, to show that the crash sweep notices.
   bool forget_consistent_index = false;
+  /// The maximum rate at which the file is verified in the background. 0 disables that.
+  std::uint64_t scrub_bytes_per_second = 0;
 };
 
 /// What the backend needs of the WAL before a bolt commit.
@@ -109,6 +111,10 @@ class Backend {
   void set_wal_gate(WalGate* gate);
   /// Called on the backend executor after each commit with the consistent index now durable.
   void set_commit_listener(std::function<void(std::uint64_t consistent_index)> listener);
+
+  /// Called on the backend executor for each corrupt page that a read, a write or the scrub finds.
+  /// A page that stays corrupt is reported again in each scrub pass. Thread: any.
+  void set_corruption_listener(bolt::CorruptionListener listener);
 
   // --- Writing. Thread: apply.
 

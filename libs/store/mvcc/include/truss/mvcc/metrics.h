@@ -17,6 +17,9 @@ struct BackendMetrics {
   DurationCounts snapshots{std::chrono::milliseconds(10), 17};  ///< how long each was held open
   DurationCounts hashes{std::chrono::milliseconds(10), 15};
   std::atomic<bool> defragmenting{false};
+  std::atomic<std::uint64_t> corrupt_pages{0};  ///< a page counts once per scrub pass
+  std::atomic<std::uint64_t> scrub_bytes{0};
+  std::atomic<std::uint64_t> scrub_passes{0};
 };
 
 struct StoreMetrics {

@@ -64,7 +64,8 @@ struct WatchResponse {
   bool canceled = false;
   std::int64_t compact_revision = 0;
   std::string cancel_reason;
-  EventList events;  ///< by (main, sub); a main revision is never split
+  bool corrupt = false;  ///< the watch was canceled because this member could not read its history
+  EventList events;      ///< by (main, sub); a main revision is never split
 
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
@@ -137,8 +138,8 @@ class WatchStream {
   /// Returns whether it was sent.
   bool request_progress(std::int64_t watch_id);
   /// Looks up prev_kv of every event that lacks it (not of creations; absent if compacted). Reads
-  /// bolt: call it where the response is encoded.
-  void fill_prev_kv(WatchResponse& response);
+  /// bolt: call it where the response is encoded. Errors: kCorruption.
+  Result<> fill_prev_kv(WatchResponse& response);
   std::size_t size() const;
 
  private:

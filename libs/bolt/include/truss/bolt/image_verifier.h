@@ -1,0 +1,42 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "truss/bolt/bolt.h"
+
+namespace truss::bolt {
+
+/// Verifies the bytes of a transaction's image (see Tx::write_to) while somebody copies them in
+/// file order. It accepts every image of a state without checksums, and does not cover the pages
+/// of buckets inside buckets. Memory: 16 bytes per page.
+/// Thread: one at a time, while the read transaction is open.
+class ImageVerifier {
+ public:
+  explicit ImageVerifier(const Tx& tx) : tx_(*tx.impl_) {}
+
+  /// Checks the `bytes` at `offset`. If they do not continue the previous call, checking resumes
+  /// with the next page that starts in them. Errors: kCorruption if they complete a corrupt page.
+  Result<> check(std::uint64_t offset, ByteView bytes);
+
+ private:
+  struct Page {
+    std::uint64_t offset = 0;
+    std::uint32_t checksum = 0;
+  };
+  Result<> list_pages();
+  void restart(std::uint64_t offset);
+  /// Consumes the bytes that belong to the current page. Returns false if that page is corrupt.
+  bool consume(ByteView& bytes);
+
+  const Tx::Impl& tx_;
+  std::vector<Page> pages_;  ///< in file order
+  std::size_t current_ = 0;
+  std::uint64_t offset_ = UINT64_MAX;  ///< of the next byte
+  std::string header_;                 ///< of the current page, as far as it was seen
+  std::uint32_t crc_ = 0;
+  std::optional<Error> failure_;
+};
+
+}  // namespace truss::bolt

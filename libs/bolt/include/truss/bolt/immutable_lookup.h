@@ -1,0 +1,36 @@
+#pragma once
+
+#include <optional>
+
+#include "truss/bolt/bolt.h"
+#include "truss/bolt/page.h"
+
+namespace truss::bolt {
+
+/// Reads records whose values never change once they are written, such as etcd's revisions.
+///
+/// Bucket::get() verifies every page on the way to a record. If the value of a key cannot change,
+/// any intact record with that key is the right one, so it is enough to verify the record itself.
+/// A key that is not found this way is looked up with Bucket::get(). Ascending keys are fastest.
+///
+/// Thread: one. The lookup must not outlive the bucket's transaction.
+class ImmutableLookup {
+ public:
+  explicit ImmutableLookup(Bucket bucket) : bucket_(bucket) {}
+
+  /// Same as Bucket::get().
+  Result<std::optional<ByteView>> get(ByteView key);
+
+ private:
+  bool descend(ByteView key);
+  bool is_near(ByteView key) const;
+  bool find_in_leaf(ByteView key, KeyValue& out);
+
+  Bucket bucket_;
+  PageRef leaf_;            ///< the leaf of the last key, which is not trusted
+  std::uint32_t next_ = 0;  ///< the element after the last key
+  std::uint32_t leaf_checksum_ = 0;
+  bool leaf_verified_ = false;
+};
+
+}  // namespace truss::bolt

@@ -1,0 +1,55 @@
+#include "truss/bolt/immutable_lookup.h"
+
+#include "tx_impl.h"
+
+namespace truss::bolt {
+
+Result<std::optional<ByteView>> ImmutableLookup::get(ByteView key) {
+  KeyValue pair;
+  if ((is_near(key) || descend(key)) && find_in_leaf(key, pair)) [[likely]]
+    return pair.value;
+  leaf_ = {};
+  return bucket_.get(key);
+}
+
+bool ImmutableLookup::is_near(ByteView key) const {
+  ByteView first, last;
+  return next_ < leaf_.count && leaf_.key(leaf_.count - 1, last) && compare_keys(key, last) <= 0 &&
+         leaf_.key(next_, first) && compare_keys(first, key) <= 0;
+}
+
+/// Finds the leaf for `key` without verifying any page.
+bool ImmutableLookup::descend(ByteView key) {
+  const Bucket::Impl& tree = *bucket_.impl_;
+  const View& view = tree.tx.view;
+  if (!tree.root_checksum || tree.root == 0 || tree.tx.writable() || tree.tx.done) return false;
+  next_ = 0;
+  leaf_verified_ = false;
+  leaf_checksum_ = *tree.root_checksum;
+  std::uint64_t id = tree.root;
+  for (int depth = 0; depth < kMaxDepth && view.load(id, leaf_); ++depth) {
+    if (leaf_.leaf) {
+      __builtin_prefetch(leaf_.data + leaf_.bytes - 1);  // the checksum table
+      return true;
+    }
+    std::uint32_t i = 0;
+    if (!leaf_.child_index(key, i)) break;
+    id = leaf_.child(i);
+    leaf_checksum_ = leaf_.checksum(i);
+  }
+  return false;
+}
+
+bool ImmutableLookup::find_in_leaf(ByteView key, KeyValue& out) {
+  std::uint32_t i = next_;
+  bool exact = i > 0 && leaf_.key(i, out.key) && out.key == key;
+  if (!exact && !leaf_.lower_bound(key, i, exact)) return false;
+  if (!exact || !leaf_.pair(i, out) || out.is_bucket) return false;
+  next_ = i + 1;
+  if (leaf_verified_ || leaf_.record_matches(i, out)) return true;
+  // A leaf that etcd wrote has no checksum table.
+  leaf_verified_ = leaf_.matches(leaf_checksum_);
+  return leaf_verified_;
+}
+
+}  // namespace truss::bolt

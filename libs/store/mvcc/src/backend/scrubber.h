@@ -1,0 +1,64 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <set>
+
+#include "truss/bolt/verify.h"
+#include "truss/mvcc/backend.h"
+
+namespace truss::mvcc {
+
+/// Verifies the database file in the background, and reports the corruption that it or any other
+/// reader of the file finds. Thread: the backend executor, unless noted.
+class Scrubber : public std::enable_shared_from_this<Scrubber> {
+ public:
+  /// All references must outlive the scrubber.
+  Scrubber(FileSystem& fs, Executor& executor, Clock& clock, Logger& logger,
+           BackendMetrics& metrics, std::uint64_t bytes_per_second)
+      : fs_(fs),
+        executor_(executor),
+        clock_(clock),
+        logger_(logger),
+        metrics_(metrics),
+        bytes_per_second_(bytes_per_second) {}
+
+  /// Starts over with `db`, which must be the file at its path. Thread: the backend executor, or
+  /// any thread for the first call.
+  void watch(const std::shared_ptr<bolt::DB>& db);
+  /// Ends the background work. Thread: any.
+  void stop() { stopped_ = true; }
+
+  /// Thread: any.
+  void set_listener(bolt::CorruptionListener listener);
+  /// Logs and counts `found` and tells the listener, unless this pass has done so. Thread: any.
+  void report(const bolt::Corruption& found);
+
+ private:
+  void open_disk(const bolt::DB& db);
+  void schedule(Duration after);
+  void step();
+  Duration finish_pass(bolt::DB& db);
+  void check_meta_pages(bolt::DB& db);
+  void notify(const bolt::Corruption& found);
+
+  FileSystem& fs_;
+  Executor& executor_;
+  Clock& clock_;
+  Logger& logger_;
+  BackendMetrics& metrics_;
+  const std::uint64_t bytes_per_second_;
+
+  std::weak_ptr<bolt::DB> db_;
+  std::unique_ptr<File> disk_;  ///< the same file, opened to bypass the page cache
+  bolt::VerifyPosition position_;
+  std::uint64_t pass_bytes_ = 0;
+  bool started_ = false;
+  std::atomic<bool> stopped_{false};
+
+  std::mutex mutex_;
+  bolt::CorruptionListener listener_;  // guarded by mutex_
+  std::set<std::uint64_t> reported_;   // guarded by mutex_
+};
+
+}  // namespace truss::mvcc

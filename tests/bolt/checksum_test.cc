@@ -1,0 +1,264 @@
+#include <algorithm>
+#include <random>
+
+#include "support.h"
+#include "truss/bolt/builder.h"
+#include "truss/bolt/image_verifier.h"
+#include "truss/bolt/immutable_lookup.h"
+#include "truss/bolt/sound_root.h"
+#include "truss/bolt/verify.h"
+#include "truss/common/testing/sim_file_system.h"
+
+namespace truss::bolt::testing {
+namespace {
+
+using Contents = std::map<std::string, std::map<std::string, std::string>>;
+
+Result<Contents> contents_of(Tx& tx) {
+  Contents out;
+  Cursor buckets = tx.cursor();
+  TRUSS_ASSIGN(auto name, buckets.first());
+  while (name) {
+    TRUSS_ASSIGN(const auto bucket, tx.bucket(name->key));
+    Cursor cursor = bucket->cursor();
+    TRUSS_ASSIGN(auto pair, cursor.first());
+    while (pair) {
+      out[std::string(name->key)].emplace(pair->key, pair->value);
+      TRUSS_ASSIGN(pair, cursor.next());
+    }
+    TRUSS_ASSIGN(name, buckets.next());
+  }
+  return out;
+}
+
+bool is_covered(const std::vector<Corruption>& corrupt, ByteView bucket, ByteView key) {
+  return std::ranges::any_of(corrupt, [&](const Corruption& range) {
+    const ByteView place = range.bucket.empty() ? bucket : key;
+    return (range.bucket.empty() || range.bucket == bucket) && place >= range.first &&
+           (!range.end || place < *range.end);
+  });
+}
+
+/// A file with a tree of three levels, overflow pages, an inline bucket and free pages.
+struct ChecksummedFile {
+  static constexpr std::size_t kPage = 1024;
+
+  /// If `adopted`, the leaves are written without checksums, as etcd writes them.
+  explicit ChecksummedFile(bool adopted = false) {
+    auto db = open_db(disk, "/db", {.page_size = kPage, .page_checksums = !adopted});
+    fill(*db, "tree", 0, 150, std::string(80, 'o'));
+    fill(*db, "tree", 0, 150, std::string(80, 'v'));
+    fill(*db, "large", 0, 2, std::string(1500, 'l'));
+    fill(*db, "inline", 0, 3, "i");
+    db.reset();
+    db = open_db(disk, "/db", {.page_checksums = true});
+    must(db->rewrite_meta_pages());
+    Tx tx = must(db->begin_read());
+    REQUIRE(tx.meta().root_checksum);
+    contents = must(contents_of(tx));
+    image = must(read_file(disk, "/db")).substr(0, tx.size_bytes());
+  }
+
+  void write(std::uint64_t offset, ByteView bytes) {
+    must(must(disk.open("/db", {.write = true}))->pwrite(bytes, offset));
+  }
+  void flip(std::uint64_t offset, int bit = 0) {
+    write(offset, std::string(1, static_cast<char>(image[offset] ^ (1 << bit))));
+  }
+
+  /// Checks that every read gives the correct data or an error, and that verification locates
+  /// each key that cannot be read. Then restores the file. Returns whether it was corrupt.
+  bool check_and_restore(const std::string& bucket, const std::string& key) {
+    const auto corrupt = must(verify_file(disk, "/db"));
+    std::vector<Corruption> reported;
+    const auto listener = [&](const Corruption& found) { reported.push_back(found); };
+    const auto db = open_db(disk, "/db", {.read_only = true, .on_corruption = listener});
+    Tx tx = must(db->begin_read());
+    REQUIRE(tx.meta().root_checksum);
+    const auto found = contents_of(tx);
+    REQUIRE(found.has_value() == corrupt.empty());
+    REQUIRE((found ? *found == contents : found.error().code == Code::kCorruption));
+    REQUIRE(reported.empty() == corrupt.empty());
+    REQUIRE(tx.write_to([](ByteView) { return Result<>(); }).has_value() == corrupt.empty());
+    const auto value =
+        tx.bucket(bucket).and_then([&](auto in) { return ImmutableLookup(*in).get(key); });
+    REQUIRE((value ? *value == ByteView(contents[bucket][key]) : is_covered(corrupt, bucket, key)));
+    write(0, image);
+    return !corrupt.empty();
+  }
+
+  truss::testing::SimFileSystem disk;
+  Contents contents;
+  std::string image;
+};
+
+TEST_CASE("checksums: a flipped bit anywhere gives correct data or a located error") {
+  for (const bool adopted : {false, true}) {
+    ChecksummedFile file(adopted);
+    std::mt19937 random(adopted ? 1 : 2);
+    int corrupt = 0;
+    // The meta pages are covered byte by byte, and the other pages by a sample.
+    for (std::size_t at = 0; at < file.image.size();
+         at += at < 2 * file.kPage && at % file.kPage < 120 ? 1 : 1 + random() % 64) {
+      CAPTURE(at);
+      file.flip(at, static_cast<int>(random() % 8));
+      corrupt += file.check_and_restore("tree", key_of(static_cast<int>(random() % 150))) ? 1 : 0;
+    }
+    CHECK(corrupt > 1000);
+  }
+}
+
+TEST_CASE("checksums: zeroed, misdirected and outdated pages are found") {
+  ChecksummedFile file;
+  const std::size_t pages = file.image.size() / file.kPage;
+  int zeroed = 0, replaced = 0;
+  for (std::size_t id = 0; id < pages; ++id) {
+    CAPTURE(id);
+    file.write(id * file.kPage, std::string(file.kPage, '\0'));
+    zeroed += file.check_and_restore("large", key_of(1)) ? 1 : 0;
+    if (id < kFirstDataPage) continue;
+    std::string other = file.image.substr((2 + id % (pages - 2) / 2) * file.kPage, file.kPage);
+    store_le(other.data(), std::uint64_t{id});
+    file.write(id * file.kPage, other);
+    replaced += file.check_and_restore("inline", key_of(1)) ? 1 : 0;
+  }
+  CHECK(zeroed > 30);
+  CHECK(replaced > 30);
+}
+
+TEST_CASE("checksums: a lost write that leaves an older version of the same leaf is found") {
+  truss::testing::SimFileSystem disk;
+  auto db = open_db(disk, "/db", {.page_checksums = true});
+  std::string before;
+  for (char value = 'a'; value <= 'j'; ++value) {
+    before = must(read_file(disk, "/db"));
+    fill(*db, "b", 0, 20, std::string(100, value));
+  }
+  const std::size_t leaf = must(read_file(disk, "/db")).find(std::string(100, 'j')) / 4096 * 4096;
+  REQUIRE(before.substr(leaf, 4096).find_first_not_of('\0') != std::string::npos);
+  must(must(disk.open("/db", {.write = true}))->pwrite(before.substr(leaf, 4096), leaf));
+  Tx tx = must(db->begin_read());
+  CHECK_FALSE(bucket_of(tx, "b").get(key_of(3)));
+  CHECK(verify(tx).size() == 1);
+}
+
+TEST_CASE("checksums: a commit does not copy a corrupt record") {
+  for (const bool after_put : {false, true}) {
+    ChecksummedFile file;
+    auto db = open_db(file.disk, "/db");
+    Tx tx = must(db->begin_write());
+    Bucket tree = bucket_of(tx, "tree");
+    const std::size_t value = file.image.find(key_of(0) + "vvvv") + 10;
+    if (!after_put) file.flip(value);
+    const Result<> put = tree.put(key_of(1), "new");
+    REQUIRE(put.has_value() == after_put);
+    file.flip(value);
+    if (after_put) CHECK(tx.commit().error().code == Code::kCorruption);
+    tx.rollback();
+    CHECK(is_covered(must(verify_file(file.disk, "/db")), "tree", key_of(0)));
+  }
+}
+
+TEST_CASE("checksums: defragmentation leaves a corrupt page corrupt") {
+  ChecksummedFile file;
+  auto db = open_db(file.disk, "/db");
+  file.flip(file.image.find(key_of(70) + "vvvv") + 10);
+  for (int step = 0; step < 20; ++step) static_cast<void>(db->defragment(100, step == 0));
+  CHECK(is_covered(must(verify_file(file.disk, "/db")), "tree", key_of(70)));
+}
+
+TEST_CASE("checksums: an inline bucket that is already open notices corruption") {
+  ChecksummedFile file;
+  const auto db = open_db(file.disk, "/db");
+  Tx tx = must(db->begin_read());
+  const Bucket bucket = bucket_of(tx, "inline");
+  const ByteView value = *must(bucket.get(key_of(1)));
+  file.flip(static_cast<std::uint64_t>(value.data() - tx.view().base));
+  CHECK(bucket.get(key_of(1)).error().code == Code::kCorruption);
+}
+
+TEST_CASE("checksums: adoption does not accept a page whose trailer is wrong") {
+  ChecksummedFile file;
+  for (const std::size_t meta : {std::size_t{0}, file.kPage})
+    file.write(meta + kMetaBytes + 8, std::string(24, '\0'));
+  auto db = open_db(file.disk, "/db", {.page_checksums = true});
+  file.flip(file.image.find(key_of(70) + "vvvv") + 10);
+  CHECK(must(db->begin_write()).commit().error().code == Code::kCorruption);
+  file.write(2 * file.kPage, file.image.substr(2 * file.kPage));
+  must(must(db->begin_write()).commit());
+  CHECK(must(db->begin_read()).meta().root_checksum);
+  check_sound(*db);
+}
+
+TEST_CASE("checksums: verification in steps visits every page and reports each range once") {
+  ChecksummedFile file;
+  const auto db = open_db(file.disk, "/db");
+  for (const int key : {0, 70, 149}) file.flip(file.image.find(key_of(key) + "vvvv") + 10);
+  file.flip(file.image.find("llll") + 2000);
+  std::vector<Corruption> found;
+  int steps = 0;
+  for (VerifyPosition position; !position.done; ++steps) {
+    for (const Corruption& range : verify_some(must(db->begin_read()), position, 1).corrupt)
+      found.push_back(range);
+  }
+  CHECK(steps > 30);
+  CHECK(found.size() == 4);
+  CHECK(found == must(verify_file(file.disk, "/db")));
+}
+
+TEST_CASE("checksums: the keys lost with the end of a truncated file are located") {
+  ChecksummedFile file;
+  must(must(file.disk.open("/db", {.write = true}))
+           ->truncate(file.image.find(key_of(149) + "vvvv")));
+  CHECK(is_covered(must(verify_file(file.disk, "/db")), "tree", key_of(149)));
+  CHECK_FALSE(find_sound_root(file.disk, "/db"));
+}
+
+TEST_CASE("checksums: an image is verified in pieces of any size") {
+  ChecksummedFile file;
+  const auto db = open_db(file.disk, "/db");
+  const Tx tx = must(db->begin_read());
+  const auto accepts = [&](ByteView image, std::size_t piece) {
+    ImageVerifier verifier(tx);
+    for (std::size_t at = 0; at < image.size(); at += piece) {
+      if (!verifier.check(at, image.substr(at, piece))) return false;
+    }
+    return true;
+  };
+  std::string corrupt = file.image;
+  corrupt[corrupt.find("llll") + 2000] ^= 1;
+  for (const std::size_t piece : {1U, 7U, 16U, 1040U, 100'000U}) {
+    CHECK(accepts(file.image, piece));
+    CHECK_FALSE(accepts(corrupt, piece));
+  }
+}
+
+TEST_CASE("checksums: a corrupt freelist is rebuilt instead of being trusted") {
+  ChecksummedFile file;
+  const std::uint64_t freelist =
+      must(open_db(file.disk, "/db", {.no_freelist_sync = false})->begin_read()).meta().freelist;
+  std::string live_page(8, '\0');
+  store_le(live_page.data(), std::uint64_t{file.image.find(key_of(70) + "vvvv") / file.kPage});
+  file.write(freelist * file.kPage + kHeaderBytes, live_page);
+  const auto db = open_db(file.disk, "/db", {.no_freelist_sync = false});
+  fill(*db, "more", 0, 500, std::string(80, 'm'));
+  check_sound(*db);
+}
+
+TEST_CASE("checksums: a built file has them at every fill factor") {
+  for (const double fill : {0.1, 0.9, 1.0}) {
+    truss::testing::SimFileSystem disk;
+    const auto file = must(disk.open("/db", {.write = true, .create = true}));
+    Builder builder(*file, "/db",
+                    {.page_size = 1024, .fill = fill, .store_freelist = true, .copy = true});
+    must(builder.begin_bucket("b", 0));
+    for (int i = 0; i < 1100; ++i)
+      must(builder.put(key_of(i), std::string(static_cast<std::size_t>(i), 'v')));
+    must(builder.end_bucket());
+    CHECK(must(builder.finish()).root_checksum);
+    check_sound(*open_db(disk, "/db"));
+  }
+}
+
+}  // namespace
+}  // namespace truss::bolt::testing
