@@ -58,6 +58,17 @@ TEST_CASE("corruption: no read returns, compares, hashes or copies a corrupt rec
   CHECK(f.backend->metrics().corrupt_pages == 1);
 }
 
+TEST_CASE("corruption: a transaction that fails halfway does not become visible") {
+  CorruptibleStore f;
+  f.corrupt_value(150);
+  TxnRequest txn;
+  txn.success.push_back({PutRequest{.key = "first", .value = "x"}});
+  txn.success.push_back({RangeRequest{.key = "k150"}});
+  CHECK(is_corruption(apply_txn(*f.store, txn)));
+  CHECK(f.get({.key = "first"}).kvs.empty());
+  CHECK(f.store->current_revision() == 201);
+}
+
 TEST_CASE("corruption: a watch fails instead of skipping an event or its previous value") {
   CorruptibleStore f;
   f.corrupt_value(150);

@@ -103,6 +103,23 @@ void check_same(Fixture& member, Fixture& leader) {
 
 }  // namespace
 
+TEST_CASE("adding checksums to a received database does not confuse the index of its old pages") {
+  SeededRandom random(5);
+  Fixture leader, member;
+  live(leader, random);
+  Image image(leader);
+  // etcd writes nothing after the meta record.
+  for (const std::size_t meta : {std::size_t{0}, kPage})
+    image.bytes.replace(meta + bolt::kMetaBytes, 32, 32, '\0');
+  image.store(member);
+  const auto noted = std::make_shared<ReceivedIndex>();
+  show(*noted, image.bytes, 1 << 20);
+  install(member, noted);
+  const RangeRequest all{.key = kAll, .range_end = kAll};
+  CHECK(member.pairs(all) == leader.pairs(all));
+  CHECK(member.backend->committed()->tx().meta().root_checksum);
+}
+
 TEST_CASE("an index begun while the database came in is that of the whole database") {
   SeededRandom random(5);
   Fixture leader;

@@ -77,6 +77,13 @@ Result<schema::Meta> Backend::Impl::make_complete(bolt::DB& db) {
 }
 
 Result<> Backend::Impl::load() {
+  if (db->stats().damaged_meta) {
+    ++metrics.corrupt_pages;
+    logger.warn(
+        "a meta page of the database is corrupt; using the other one, and recovering any later "
+        "changes from the WAL",
+        {{"path", std::string_view(options.path)}});
+  }
   TRUSS_ASSIGN(const auto meta, make_complete(*db));
   consistent_index = batched_index = committed_index = meta.consistent_index;
   term = meta.term;

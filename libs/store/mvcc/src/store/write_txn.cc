@@ -25,6 +25,9 @@ struct WriteTxn::Impl {
   KeyEntry* compared = nullptr;
   int operations = 0;
   bool ended = false;
+  /// A read found corruption, so the changes may be only a part of the transaction. Readers and
+  /// watchers must not see them before the caller ends the process.
+  bool aborted = false;
 };
 
 WriteTxn::WriteTxn(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -46,7 +49,9 @@ std::int64_t WriteTxn::revision() const { return impl_->begin + (impl_->next_sub
 
 Result<RangeResult> WriteTxn::range(const RangeRequest& request) {
   ++impl_->operations;
-  return impl_->store->range(request, revision());
+  Result<RangeResult> found = impl_->store->range(request, revision());
+  if (!found && found.error().code == Code::kCorruption) impl_->aborted = true;
+  return found;
 }
 
 bool WriteTxn::contains(ByteView key) const {
@@ -133,7 +138,7 @@ void WriteTxn::Impl::erase(ByteView key) {
 void WriteTxn::end() {
   if (std::exchange(impl_->ended, true)) return;
   if (impl_->operations > 1) impl_->store->counters.txns.fetch_add(1, std::memory_order_relaxed);
-  if (impl_->next_sub == 0) return;
+  if (impl_->next_sub == 0 || impl_->aborted) return;
   impl_->store->hub->publish([this] { impl_->publish(); }, impl_->changes, impl_->begin + 1);
 }
 
