@@ -105,8 +105,10 @@ class SingleResponse final : public StreamPort {
   std::atomic<bool> over_{false};
 };
 
-CallInfo info_of(const net::HttpRequest& request, CompatLevel level) {
+CallInfo info_of(const net::HttpRequest& request, const net::HttpReply& reply, MonoTime deadline,
+                 CompatLevel level) {
   CallInfo info;
+  info.requester = {reply.closed_flag(), deadline};
   for (const std::string_view field : {"grpc-metadata-token", "authorization"}) {
     for (const auto& [name, value] : request.headers) {
       if (name == field && !info.token) info.token = bare_token(value, level);
@@ -244,7 +246,7 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
                  *std::move(json));
     });
   };
-  const CallInfo info = info_of(request, level);
+  const CallInfo info = info_of(request, reply, deadline, level);
   if (method.unary) return dispatcher_.call(method, info, *std::move(body), std::move(respond));
   const auto handler =
       dispatcher_.open(method, info, std::make_shared<SingleResponse>(std::move(respond)));
@@ -335,7 +337,7 @@ std::shared_ptr<GatewayStream> Gateway::open_stream(const Method& method,
   const CompatLevel level = context_.level();
   if (deadline <= context_.clock.now()) return sink->refuse(deadline_exceeded(), level), nullptr;
   auto port = std::make_shared<JsonLines>(method, std::move(sink), level);
-  auto handler = open_call(method, info_of(request, level), port);
+  auto handler = open_call(method, info_of(request, reply, deadline, level), port);
   if (handler == nullptr) return nullptr;
   auto call = std::make_shared<GatewayStream>(
       method, port, std::move(handler),
