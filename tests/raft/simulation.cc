@@ -60,6 +60,7 @@ void Simulation::start(Member& member) {
   auto created = RawNode::create(member.config, member.storage, random_, log_);
   TRUSS_CHECK(created.has_value(), created ? "" : created.error().message);
   member.raft = *std::move(created);
+  member.raft->allow_early_apply(member.config.id.value() % 2 == 0);
   const bool founder = member.config.id <= NodeId{kFounders};
   if (founder && member.storage.hard_state().empty()) {  // nothing was stored yet
     TRUSS_CHECK(member.raft->bootstrap(founders_).has_value());

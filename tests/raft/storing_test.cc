@@ -130,6 +130,58 @@ TEST_CASE("in async mode appends are handed out while earlier ones are still und
   for (std::uint64_t id = 1; id <= 3; ++id) CHECK(cluster[id].applied_text() == "a b c");
 }
 
+namespace {
+
+/// Gives member 2 an append after the founding entries, and returns the payloads that it may apply.
+std::string append_unsynced(Cluster& cluster, std::uint64_t term, std::uint64_t commit,
+                            std::vector<Entry> entries) {
+  Member& two = cluster[2];
+  Message app = message(MessageType::kApp, term == 2 ? 1 : 3, 2, term);
+  app.index = Index{4};
+  app.log_term = Term{2};
+  app.commit = Index{commit};
+  app.entries = std::move(entries);
+  CHECK(step(two, app).has_value());
+  cluster.handle_ready(two);
+  std::string words;
+  for (const Message& work : two.apply_work) {
+    for (const Entry& e : work.entries) words += e.data.view();
+  }
+  return words;
+}
+
+}  // namespace
+
+TEST_CASE("only with early apply is a committed entry applied before it is durable") {
+  for (const bool early : {false, true}) {
+    Cluster cluster(3, async_writes());
+    cluster.campaign(1);
+    cluster.queue.clear();
+    if (early) cluster[2].raft->allow_early_apply(true);
+    CHECK(append_unsynced(cluster, 2, 5, {entry(2, 5, "a"), entry(2, 6, "b")}) ==
+          (early ? "a" : ""));
+    CHECK(cluster.queue.empty());  // The acknowledgement still waits for the disk.
+  }
+}
+
+TEST_CASE("early apply hands out the entry that replaced an unsynced one") {
+  Cluster cluster(3, async_writes());
+  cluster.campaign(1);
+  cluster[2].raft->allow_early_apply(true);
+  CHECK(append_unsynced(cluster, 2, 4, {entry(2, 5, "old")}).empty());
+  CHECK(append_unsynced(cluster, 3, 5, {entry(3, 5, "new")}) == "new");
+  CHECK(cluster[2].raft->term_at(Index{5}) == Term{3});
+  CHECK(cluster[2].raft->term_at(Index{6}) == Term{});
+}
+
+TEST_CASE("with early apply, a repeated probe still delivers its new entries") {
+  Cluster cluster(3, async_writes());
+  cluster.campaign(1);
+  cluster[2].raft->allow_early_apply(true);
+  CHECK(append_unsynced(cluster, 2, 5, {entry(2, 5, "a")}) == "a");
+  CHECK(append_unsynced(cluster, 2, 6, {entry(2, 5, "a"), entry(2, 6, "b")}) == "ab");
+}
+
 TEST_CASE("an append acknowledged in an earlier term does not make its entries stable") {
   Cluster cluster(3, async_writes());
   cluster.campaign(1);

@@ -5,7 +5,6 @@ truss_test(server
     cluster_test.cc
     corruption_test.cc
     data_dir_test.cc
-    dead_disk_test.cc
     disk_tools.cc
     divergence_test.cc
     explainer_test.cc
@@ -31,6 +30,7 @@ truss_test(server
     server_test.cc
     sim_cluster.cc
     sim_wire.cc
+    slow_member_test.cc
     snapshot_test.cc
     version_test.cc
     voting_test.cc

@@ -113,6 +113,7 @@ TEST_CASE("a follower whose disk answers again acknowledges all it wrote at once
     if (one && !m.reject) acks.push_back(m.index);
   };
   cluster[slow].hang_disk(false);
+  cluster.world.run_for(std::chrono::milliseconds(20));
   REQUIRE(cluster.run_until_same());
   REQUIRE(!acks.empty());
   CHECK(acks.size() <= 2);

@@ -132,6 +132,7 @@ class SimServer {
   MemoryLogger& logger() { return logger_; }
   /// The disk of the log answers no more, or again.
   void hang_disk(bool hangs) { runtime_.thread("wal").hang(hangs); }
+  void hang_database(bool hangs) { runtime_.thread("backend").hang(hangs); }
   HangingExecutor& apply_thread() { return runtime_.thread("apply"); }
   HangingExecutor& upkeep_thread() { return runtime_.thread("upkeep"); }
   /// SIGSTOP and SIGCONT. Calls from outside still come in, as from the first thread that wakes.

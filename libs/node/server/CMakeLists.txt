@@ -50,11 +50,14 @@ truss_library(server
     src/snapshots/snapshot_reader.cc
     src/snapshots/snapshots.cc
     src/consensus/explainer.cc
+    src/consensus/fault_detector.cc
+    src/consensus/handover.cc
+    src/consensus/link_watch.cc
     src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc
     src/consensus/proposal_queue.cc
-    src/consensus/raft_disk.cc
     src/consensus/raft_failover.cc
+    src/consensus/raft_health.cc
     src/consensus/raft_inbox.cc
     src/consensus/raft_loop.cc
     src/consensus/raft_snapshots.cc

@@ -40,6 +40,8 @@ class Core {
   void forget_leader();
   void step_down();
   void allow_campaigns(bool allowed) { campaigns_allowed_ = allowed; }
+  void allow_early_apply(bool allowed) { applies_early_ = allowed; }
+  bool applies_early() const { return applies_early_; }
   /// A member that leads says that we acknowledged everything up to `index`.
   void must_hold(Index index) { must_hold_ = std::max(must_hold_, index); }
   /// A transfer to `id`, asked for here.
@@ -185,7 +187,8 @@ class Core {
   StepDownReason stepped_down_ = StepDownReason::kNever;
   bool campaigns_allowed_ = true;
   bool leader_down_ = false;  // reported in this term, and the leader has not been heard since
-  Index must_hold_;           // zero unless our log was found to miss what we acknowledged
+  bool applies_early_ = false;
+  Index must_hold_;  // zero unless our log was found to miss what we acknowledged
   std::uint64_t election_elapsed_ = 0;
   std::uint64_t randomized_timeout_ = 0;
   std::uint64_t stand_in_ = 0;    // ticks until it stands again; 0: only when timed out

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <iterator>
 
 #include "core.h"
 #include "truss/raft/text.h"
@@ -69,7 +70,22 @@ void Core::follow(Message& m) {
   }
 }
 
+namespace {
+
+/// Until our slow disk lets us acknowledge, a probing leader keeps sending from the same index.
+/// Without their committed prefix, these appends still bring the new entries.
+void skip_committed(Message& m, Index committed) {
+  if (m.index >= committed || m.index + m.entries.size() <= committed) return;
+  const auto first_new = m.entries.begin() + static_cast<std::ptrdiff_t>(committed - m.index);
+  m.index = committed;
+  m.log_term = std::prev(first_new)->term;
+  m.entries.erase(m.entries.begin(), first_new);
+}
+
+}  // namespace
+
 void Core::on_append(Message& m) {
+  if (applies_early_) skip_committed(m, log_.committed());
   Message& answer = emit(MessageType::kAppResp, m.from);
   if (m.index < log_.committed()) {
     answer.index = log_.committed();

@@ -32,8 +32,8 @@ struct RawNode::Impl {
 
  private:
   bool async() const { return core.config().async_storage_writes; }
-  /// Async mode waits for local durability before it applies.
-  bool apply_unstable() const { return !async(); }
+  /// Async mode waits for local durability before it applies, unless the owner opts out.
+  bool apply_unstable() const { return !async() || core.applies_early(); }
   void collect_state();
   void collect_messages();
   void collect_storage_messages();

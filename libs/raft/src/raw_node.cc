@@ -140,6 +140,10 @@ void RawNode::step_down() {
 
 void RawNode::allow_campaigns(bool allowed) { impl_->core.allow_campaigns(allowed); }
 
+void RawNode::allow_early_apply(bool allowed) { impl_->core.allow_early_apply(allowed); }
+
+Term RawNode::term_at(Index index) const { return impl_->core.log().term(index).value_or(Term{}); }
+
 std::vector<NodeId> RawNode::transfer_candidates() const {
   return impl_->core.transfer_candidates();
 }

@@ -6,6 +6,7 @@ add_library(truss_simulator STATIC
   cluster.cc
   configuration.cc
   disk.cc
+  durability_check.cc
   fault_model.cc
   faults.cc
   history_check.cc
@@ -20,9 +21,10 @@ add_library(truss_simulator STATIC
   stalling_executor.cc
   trace.cc
   workloads.cc)
-truss_resolve(simulated common common_testing recovery server snap schema mvcc waltool)
+truss_resolve(simulated common common_testing recovery server snap schema mvcc wal waltool)
 target_link_libraries(truss_simulator PUBLIC ${simulated} PRIVATE truss_flags)
-target_include_directories(truss_simulator PUBLIC ${PROJECT_SOURCE_DIR}/tests)
+target_include_directories(truss_simulator PUBLIC ${PROJECT_SOURCE_DIR}/tests
+  PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/server/src)
 target_compile_options(truss_simulator PRIVATE $<$<CONFIG:Release>:-O1>)
 set_target_properties(truss_simulator PROPERTIES TRUSS_SPARED ON)
 

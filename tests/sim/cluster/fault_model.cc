@@ -46,10 +46,10 @@ constexpr FaultClass kClasses[] = {
     {Fault::kLastingPartition, "lasting-partition", Timing::kLasting, kSurvived},
     {Fault::kLastingOneWayPartition, "lasting-one-way-partition", Timing::kLasting, kSurvived},
     {Fault::kLastingPartialPartition, "lasting-partial-partition", Timing::kLasting, kSurvived},
-    {Fault::kLastingLargeMessageLoss, "lasting-large-message-loss", Timing::kLasting, kNotYet},
+    {Fault::kLastingLargeMessageLoss, "lasting-large-message-loss", Timing::kLasting, kSurvived},
     {Fault::kLastingSlowDisk, "lasting-slow-disk", Timing::kLasting, kSurvived},
     {Fault::kLastingHungWal, "lasting-hung-wal", Timing::kLasting, kSurvived},
-    {Fault::kLastingHungDatabase, "lasting-hung-database", Timing::kLasting, kNotYet},
+    {Fault::kLastingHungDatabase, "lasting-hung-database", Timing::kLasting, kSurvived},
     {Fault::kLastingFullDisk, "lasting-full-disk", Timing::kLasting, kSurvived},
     {Fault::kFaultyBootstrap, "faulty-bootstrap", Timing::kOther, kNotYet},
 };

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster.h"
+#include "durability_check.h"
 
 namespace truss::simulator {
 
@@ -47,6 +48,16 @@ bool Host::may_fail() const {
   return exit_excused_ || corrupt || lost_data || leaving || (!config.new_cluster && !has_served);
 }
 
+/// Examines what a power failure at this moment would leave on the disk.
+void Host::check_durability() {
+  if (corrupt || lost_data) return;
+  Dice power = cluster_.dice("durability of " + name + " " + std::to_string(incarnation_));
+  const auto files = disk.files().crashed(power);
+  if (const auto violation = check_database_behind_wal(*files, config.data_dir)) {
+    cluster_.trace.fail("durability", name + " " + *violation);
+  }
+}
+
 void Host::reap() {
   if (process_) {
     const MemberProcess::End end = process_->end();
@@ -66,6 +77,7 @@ void Host::reap() {
     }
     process_.reset();
     disk.release_reserve();
+    check_durability();
   }
   if (std::exchange(power_fails_, false)) {
     cluster_.trace.note(name, "loses power");

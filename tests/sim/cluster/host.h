@@ -65,6 +65,7 @@ class Host {
  private:
   void supervise();
   void reap();
+  void check_durability();
   bool may_fail() const;
 
   Cluster& cluster_;

@@ -9,7 +9,7 @@ namespace {
 constexpr std::size_t kPacketBytes = 1400;
 
 bool is_large(const raft::Message& message) {
-  std::size_t bytes = 0;
+  std::size_t bytes = message.context.size();
   for (const raft::Entry& entry : message.entries) bytes += entry.data.size();
   return bytes > kPacketBytes;
 }

@@ -43,6 +43,8 @@ BUGS = [
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
     Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "  sync_directory(dir);", "  if (!BUG) sync_directory(dir);"),
     Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
+    unless_bug("database-does-not-wait-for-wal", SERVER + "node.cc", "backend_->set_wal_gate(wal_.get());"),
+    Bug("leader-with-fault-stays", SERVER + "consensus/handover.cc", "if (member_.status.is_leader &&", "if (!BUG && member_.status.is_leader &&", liveness=True),
     Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "} else if (!fresh) {", "} else if (!fresh && !BUG) {"),
     Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",
         "entry.index.value() > p_.backend.consistent_index();",

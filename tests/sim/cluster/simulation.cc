@@ -134,7 +134,16 @@ class Simulation {
       }
       return "no majority serves while a minority is broken" + errors;
     };
-    return eventually(serving_limit(), quorum_has_served) && check_clients_progress();
+    return eventually(serving_limit(), quorum_has_served) &&
+           eventually(serving_limit(), [this] { return find_leader_with_hung_disk(); }) &&
+           check_clients_progress();
+  }
+
+  std::string find_leader_with_hung_disk() {
+    Host* const leader = cluster_.leader();
+    if (leader == nullptr || (leader->wal.stuck == 0 && leader->database.stuck == 0)) return {};
+    (void)probe(*leader);  // A member notices a hung disk only when it has something to write.
+    return leader->name + " still leads although its disk hangs";
   }
 
   std::string find_member_that_does_not_serve() {

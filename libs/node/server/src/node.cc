@@ -201,9 +201,10 @@ Result<> Node::make_loops(Opened opened) {
   wal_ = std::make_unique<WalThread>(
       WalThread::Parts{*member_, *wal_executor_, std::move(opened.wal), opened.hard_state});
   backend_->set_wal_gate(wal_.get());
+  const FaultDetector::Database database{*backend_executor_, backend_->metrics()};
   TRUSS_ASSIGN(raft_,
                RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_, *removal_,
-                                 std::move(log), snapshot.index, history_of(opened)}));
+                                 std::move(log), snapshot.index, history_of(opened), database}));
   snapshots_.reset(
       new Snapshots({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
   make_requests();

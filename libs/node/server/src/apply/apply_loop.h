@@ -29,9 +29,9 @@ namespace truss::server {
 /// thread also sends heartbeats, so it does this only for puts that do not read the database, and
 /// only if the previous job took less than a millisecond.
 ///
-/// Backpressure: the loop waits while the backend's batch is full. Raft's limit on unapplied bytes
-/// bounds the queue in the meantime.
-/// Lives on: apply executor; the functions of StateMachine may be called from any thread.
+/// Backpressure: the loop waits while the backend's batch is full, but see may_apply(). Raft's
+/// limit on unapplied bytes bounds the queue in the meantime. Lives on: apply executor; the
+/// functions of StateMachine may be called from any thread.
 class ApplyLoop final : public StateMachine {
  public:
   static constexpr std::size_t kMaxSends = 16;
@@ -71,6 +71,7 @@ class ApplyLoop final : public StateMachine {
 
  private:
   void turn();
+  bool may_apply();
   void schedule_next();
   /// Schedules a turn. If `light` is true and the apply thread is idle, the caller runs it inline.
   void schedule(bool light = false);
@@ -130,6 +131,7 @@ class ApplyLoop final : public StateMachine {
   bool v2_key_seen_ = false;                // the warning about v2 keys was logged
   bool lowered_ = false;                    // the cluster version was lowered, so a snapshot is due
   bool paused_ = false;
+  std::uint64_t overdraft_bytes_ = 0;      // applied since the backend last had room
   std::atomic<bool> last_job_fast_{true};  // whether the last job took at most a millisecond
 
   std::mutex mutex_;  // guards the mailbox below

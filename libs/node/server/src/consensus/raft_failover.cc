@@ -38,8 +38,7 @@ void RaftLoop::tick_failover(MonoTime now) {
   forwarded_.tick(now, soft_.role == raft::Role::kLeader);
   step_forwarded();
   if (!proposals_.has_stranded() || now < stranded_until_) return;
-  const auto applied_term = storage_->term(applied_);
-  if (!applied_term || *applied_term < leader_term_) return;
+  if (node_->term_at(applied_) < leader_term_) return;
   status_.proposals_failed.fetch_add(proposals_.fail_stranded(), std::memory_order_relaxed);
 }
 

@@ -29,12 +29,12 @@ void RaftLoop::advance_election() {
 void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
   std::vector<raft::Message> responses;
   for (WalThread::Job& job : jobs) {
-    disk_.came_back();
+    unsynced_.finish_oldest();
     settle(job);
     step_own(job.responses);
     std::move(job.responses.begin(), job.responses.end(), std::back_inserter(responses));
   }
-  quiet_.store(disk_.idle(), std::memory_order_relaxed);
+  quiet_.store(unsynced_.empty(), std::memory_order_relaxed);
   send(std::move(responses));
 }
 
@@ -103,7 +103,7 @@ void RaftLoop::turn() {
 
 void RaftLoop::tick() {
   const MonoTime now = clock_.now();
-  check_disk(now);
+  check_health(now);
   note_tick(now);
   lost_data_.tick(position());
   node_->tick();
@@ -139,6 +139,7 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 
 void RaftLoop::step(raft::Message message) {
   if (LostDataGuard::examines(message) && lost_data_.intercepts(message, position())) return;
+  observe(message);
   if (status_.appends_paused.load(std::memory_order_relaxed) && brings_entries(message)) return;
   if (message.type == raft::MessageType::kProp && withholds_proposal(message)) return;
   const auto taken = node_->step(std::move(message));
@@ -170,11 +171,11 @@ void RaftLoop::propose_entries() {
 /// an empty entry, and the client would get no answer.
 void RaftLoop::propose_changes() {
   if (!proposals_.has_changes() || soft_.leader == raft::kNoNode) return;
-  const auto term = storage_->term(applied_);
-  if (term && term->value() == status_.term) proposals_.propose_changes(*node_);
+  if (node_->term_at(applied_).value() == status_.term) proposals_.propose_changes(*node_);
 }
 
 void RaftLoop::pump() {
+  restrict_early_apply();
   for (;;) {
     while (node_->has_ready()) handle(node_->ready());
     const bool leads = soft_.role == raft::Role::kLeader;
@@ -218,7 +219,7 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
         wal_.note(job.state);
         settled = std::move(job.responses);
       } else {
-        note_append();
+        note_append(job);
         appends.push_back(std::move(job));
       }
     } else if (m.to == raft::kLocalApplyThread) {
@@ -232,8 +233,8 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
     }
   }
   if (!votes.empty()) {
-    note_append();
     appends.push_back({{}, {}, {}, std::move(votes)});
+    note_append(appends.back());
   }
   step_own(settled);
   std::move(settled.begin(), settled.end(), std::back_inserter(outgoing));
@@ -248,11 +249,11 @@ bool RaftLoop::is_durable(const WalThread::Job& job) const {
   const raft::HardState& known = storage_->hard_state();
   const bool moved =
       !job.state.empty() && (job.state.term != known.term || job.state.vote != known.vote);
-  return disk_.idle() && !moved && job.entries.empty() && job.snapshot.empty();
+  return unsynced_.empty() && !moved && job.entries.empty() && job.snapshot.empty();
 }
 
-void RaftLoop::note_append() {
-  disk_.handed_over(clock_.now());
+void RaftLoop::note_append(const WalThread::Job& job) {
+  unsynced_.add(job.entries);
   quiet_.store(false, std::memory_order_relaxed);
   const std::lock_guard lock(mutex_);
   ++appends_out_;

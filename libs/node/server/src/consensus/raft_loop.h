@@ -8,9 +8,11 @@
 #include <optional>
 #include <vector>
 
-#include "consensus/disk_watch.h"
 #include "consensus/explainer.h"
+#include "consensus/fault_detector.h"
 #include "consensus/forwarded_proposals.h"
+#include "consensus/handover.h"
+#include "consensus/link_watch.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
 #include "consensus/proposal_queue.h"
@@ -30,7 +32,8 @@ namespace truss::server {
 
 /// The consensus loop. Each turn takes everything that has come in, as one batch, feeds it to the
 /// raft core, and passes on what the core wants done: messages to the peers and appends to the WAL
-/// thread at the same time, committed entries to the state machine.
+/// thread at the same time, committed entries to the state machine. An entry that a majority has
+/// made durable is applied without waiting for this member's own WAL.
 ///
 /// A turn is short and waits for nothing, so what the other threads of a put's way bring
 /// (proposals, messages of peers, durable appends, applied entries) is taken by them, when their
@@ -66,6 +69,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
     std::unique_ptr<raft::MemoryStorage> storage;
     raft::Index applied;  ///< of the snapshot that the log begins behind
     LostDataGuard::History history;
+    FaultDetector::Database database;
   };
   /// Errors: those of raft::RawNode::create.
   static Result<std::unique_ptr<RaftLoop>> create(Parts parts);
@@ -100,6 +104,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void transfer_leader(raft::NodeId target, ReadIndexRounds::Callback done);
   /// Lets all but two ticks of an election time-out pass, unless there is a leader. Thread: any.
   void advance_election();
+  /// See FaultDetector::disk_is_slow(). Thread: any.
+  bool disk_is_slow() const { return faults_.disk_is_slow(); }
   /// Looks at the core. Thread: raft.
   raft::RawNode& node() { return *node_; }
   /// Runs `task` on the raft thread in order with the functions above. Thread: any.
@@ -155,7 +161,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void pump();
   void handle(raft::Ready& ready);
   void dispatch(raft::MessageList& messages);
-  void note_append();
+  void note_append(const WalThread::Job& job);
   bool is_durable(const WalThread::Job& job) const;
   void settle(WalThread::Job& job);
   void note_heartbeat(raft::NodeId to);
@@ -170,10 +176,11 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   std::uint64_t kept_entries() const;
   void check_transfers(bool give_up_all = false);
 
-  // raft_disk.cc
-  void check_disk(MonoTime now);
-  void note_disk(bool dead, MonoTime now);
-  void give_up_lead(MonoTime now);
+  // raft_health.cc
+  void check_health(MonoTime now);
+  void observe(const raft::Message& message);
+  void restrict_campaigns();
+  void restrict_early_apply();
 
   // raft_failover.cc
   void note_new_leader();
@@ -183,6 +190,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   // raft_snapshots.cc
   void divert_snapshot(raft::Message message);
+  raft::Index durably_applied() const;
   void note_memory_snapshot();
   void compact_log();
 
@@ -222,9 +230,12 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   const Duration election_timeout_;
   Explainer explainer_;
-  DiskWatch disk_;  // of the log
-  bool disk_dead_ = false;
-  std::optional<MonoTime> handing_over_since_;
+  UnsyncedAppends unsynced_;
+  FaultDetector faults_;
+  LinkWatch links_;
+  Handover handover_;
+  Ticks leader_silent_for_ = 0;
+  raft::Index cluster_commit_;  // as the leader last mentioned it
 
   const Retention retention_;
   SnapshotSends snapshot_sends_;

@@ -45,15 +45,21 @@ void RaftLoop::snapshot_saved(raft::Snapshot snapshot) {
   });
 }
 
+/// Entries can be applied before they are durable here. Beyond the stored commit index, the storage
+/// may still end early or hold entries that have been replaced.
+raft::Index RaftLoop::durably_applied() const {
+  return std::min(applied_, storage_->hard_state().commit);
+}
+
 /// The log in memory is short: a snapshot without data is enough for raft, since what is sent is
 /// made afresh.
 void RaftLoop::note_memory_snapshot() {
-  const std::uint64_t fresh = applied_ > memory_snapshot_ ? applied_ - memory_snapshot_ : 0;
+  raft::Index done = durably_applied();
+  const std::uint64_t fresh = done > memory_snapshot_ ? done - memory_snapshot_ : 0;
   const bool heavy = storage_->payload_bytes() > retention_.bytes;
   if (fresh == 0 || (fresh <= retention_.every && !heavy)) return;
-  memory_snapshot_ = applied_;
-  (void)storage_->create_snapshot(applied_, conf_, SharedBytes());
-  raft::Index done = applied_;
+  memory_snapshot_ = done;
+  (void)storage_->create_snapshot(done, conf_, SharedBytes());
   if (retention_.wait_for_all) done = std::min(done, node_->known_to_all().value_or(done));
   const std::uint64_t keep = kept_entries();
   if (done.value() > keep) compact_to_ = std::max(compact_to_, done - keep);

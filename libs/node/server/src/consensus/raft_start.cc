@@ -9,6 +9,9 @@ constexpr std::uint64_t kMaxUncommittedBytes = std::uint64_t{512} << 20;
 /// The limit on unacknowledged appends to one peer. It is smaller than the transport's queue, which
 /// drops the excess; otherwise raft would read and resend the same entries after each response.
 constexpr std::uint64_t kMaxInflightBytes = 8 << 20;
+/// A follower with a slow disk acknowledges a second late, and must keep receiving meanwhile. With
+/// the empty appends that announce commits, this still fits into the transport's queue.
+constexpr std::uint64_t kMaxInflightMessages = 2048;
 /// The number of entries between in-memory snapshots, as in etcd 3.6 and later.
 constexpr std::uint64_t kMemorySnapshotEvery = 100;
 
@@ -22,7 +25,7 @@ raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   config.max_size_per_message = 1 << 20;
   config.max_committed_size_per_ready = 4 << 20;
   config.max_uncommitted_size = kMaxUncommittedBytes;
-  config.max_inflight_messages = 512;
+  config.max_inflight_messages = kMaxInflightMessages;
   config.max_inflight_bytes = kMaxInflightBytes;
   config.check_quorum = true;
   config.brisk_elections = true;
@@ -71,7 +74,9 @@ RaftLoop::RaftLoop(Parts parts)
       applied_(parts.applied),
       election_timeout_(parts.member.config.election_timeout),
       explainer_(logger_, election_timeout_, election_ticks_),
-      disk_(2 * election_timeout_),
+      faults_(parts.member, parts.database),
+      links_(parts.member),
+      handover_(parts.member),
       retention_{parts.member.config.snapshot_catchup_entries, kMemorySnapshotEvery,
                  parts.member.level < CompatLevel::k36, parts.member.config.snapshot_catchup_bytes},
       memory_snapshot_(parts.applied) {

@@ -136,13 +136,19 @@ bool WalThread::needs_sync(const Job& job) {
   return moved || !job.entries.empty() || !job.snapshot.empty();
 }
 
+/// The next turn then syncs anyway, and a sync for the gates alone would only delay it.
+bool WalThread::entries_are_queued() {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(jobs_, [](const Job& job) { return !job.entries.empty(); });
+}
+
 void WalThread::open_gates() {
   if (gates_.empty()) return;
   const auto covered = [this](const Gate& gate) {
     return gate.index <= std::min(wal_->durable_index(), wal_->durable_commit());
   };
   const bool waiting = !std::all_of(gates_.begin(), gates_.end(), covered);
-  if (waiting && wal_->dirty()) sync();
+  if (waiting && wal_->dirty() && !entries_are_queued()) sync();
   note_counts();
   const auto open = std::stable_partition(gates_.begin(), gates_.end(), std::not_fn(covered));
   std::vector<Gate> ready(std::make_move_iterator(open), std::make_move_iterator(gates_.end()));

@@ -81,6 +81,7 @@ class WalThread final : public mvcc::WalGate {
   void write(Job& job);
   void write_noted(const raft::HardState& state);
   bool needs_sync(const Job& job);
+  bool entries_are_queued();
   void open_gates();
   void write_snapshot(const raft::Snapshot& snapshot);
   void note_counts();

@@ -103,6 +103,13 @@ class RawNode {
   /// start). For a member that is healthy enough to follow but should not lead. Votes, and a leader
   /// in office, are not touched: see step_down().
   void allow_campaigns(bool allowed);
+  /// Whether async mode hands out committed entries before they are durable on this node (off from
+  /// the start). A quorum has them on disk, so their effects can be shown to clients. Caution: the
+  /// owner must not make those effects durable, or compact Storage, beyond the commit index of the
+  /// hard state that it has stored. Storage may hold other entries at those indexes until then.
+  void allow_early_apply(bool allowed);
+  /// The term of the entry at `index`, durable or not. Zero if the log does not have it.
+  Term term_at(Index index) const;
   /// Whom a leader could hand over to, best first: voters heard from lately, by how much of the log
   /// they have (ids ascending among equals). Empty unless leader.
   std::vector<NodeId> transfer_candidates() const;

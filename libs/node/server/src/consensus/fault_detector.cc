@@ -1,0 +1,121 @@
+#include "consensus/fault_detector.h"
+
+#include <algorithm>
+#include <numeric>
+#include <string>
+#include <utility>
+
+#include "truss/common/log_text.h"
+
+namespace truss::server {
+namespace {
+
+/// A healthy machine can delay a thread by this much, whatever the heartbeat interval is.
+constexpr Duration kSchedulingNoise = std::chrono::milliseconds(50);
+constexpr Duration kDefaultBatchInterval = std::chrono::milliseconds(100);
+
+/// How long a delay must last to be a fault: just under one and a half election timeouts. A hung
+/// disk is then acted on within two.
+Ticks ticks_to_fault(Ticks election_ticks) { return std::max<Ticks>(election_ticks * 7 / 5, 4); }
+
+Condition condition_of(bool degraded, bool failing) {
+  if (failing) return Condition::kFailing;
+  return degraded ? Condition::kDegraded : Condition::kHealthy;
+}
+
+std::uint64_t count_of(const DurationCounts& durations) {
+  const DurationCounts::Sample sample = durations.sample();
+  return std::accumulate(sample.counts.begin(), sample.counts.end(), std::uint64_t{0});
+}
+
+}  // namespace
+
+FaultDetector::FaultDetector(ThisMember& member, Database database)
+    : member_(member),
+      database_(database),
+      tick_(member.config.heartbeat_interval),
+      election_ticks_(member.config.election_ticks()),
+      wal_(std::max<Ticks>(election_ticks_ / 5, 2), ticks_to_fault(election_ticks_)),
+      backend_(std::max<Ticks>(election_ticks_ / 2, 2), ticks_to_fault(election_ticks_)) {}
+
+void FaultDetector::tick(const Sample& sample) {
+  check_cpu(sample.lateness);
+  check_wal(sample.unsynced);
+  check_database();
+  disk_is_slow_.store(wal_.was_slow() || backend_.was_slow() || backend_.stalled() > 0,
+                      std::memory_order_relaxed);
+  check_backlog(sample);
+}
+
+/// A single pause is not starvation, however long it is, so each late tick counts only up to a
+/// limit.
+void FaultDetector::check_cpu(Duration lateness) {
+  const MonoTime now = member_.clock().now();
+  const Duration elapsed = now - std::exchange(last_tick_, now);
+  const Duration limit = ticks_to_fault(election_ticks_) * tick_;
+  const bool late = lateness >= std::max(tick_, kSchedulingNoise);
+  time_lost_ += late ? std::min(lateness, limit * 3 / 5) : -elapsed;
+  time_lost_ = std::clamp(time_lost_, Duration{}, 2 * limit);
+  const bool starved = time_lost_ >= limit;
+  const bool stalls_clients = starved && lateness >= member_.config.election_timeout;
+  member_.health.report(Fault::kCpuStarved, condition_of(starved, stalls_clients),
+                        {.delay = lateness});
+}
+
+void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
+  wal_.sample(!unsynced.empty(),
+              unsynced.finished() + member_.status.wal_syncs.load(std::memory_order_relaxed));
+  member_.status.disk_dead = wal_.is_hung();
+  const bool failing = wal_.is_hung() || (wal_.is_slow() && unsynced.over_limit());
+  Evidence evidence{.delay = wal_.delay() * tick_};
+  if (failing) evidence.detail = binary_size_text(unsynced.bytes()) + " are not synced";
+  member_.health.report(Fault::kSlowWal, condition_of(wal_.is_slow(), failing),
+                        std::move(evidence));
+}
+
+/// Clients do not wait for the database's disk. If it makes the apply loop wait, check_backlog()
+/// reports that.
+void FaultDetector::check_database() {
+  probe_database();
+  const std::uint64_t run = probes_run_.load(std::memory_order_relaxed);
+  backend_.sample(run < probes_sent_ && !member_.status.applying_snapshot, run);
+  member_.health.report(Fault::kSlowDatabase, condition_of(backend_.is_slow(), false),
+                        {.delay = backend_.delay() * tick_});
+}
+
+/// An overdue commit does not prove a slow disk: the batch may be waiting for the WAL, or the
+/// entries may have changed nothing. An empty task shows whether the backend's thread is blocked.
+void FaultDetector::probe_database() {
+  const raft::Index applied = member_.status.applied_index();
+  const std::uint64_t commits = count_of(database_.metrics.commits);
+  const bool committed = std::exchange(commits_, commits) != commits;
+  if (committed) probed_ = applied;
+  without_commit_ = committed || probed_ == applied ? 0 : without_commit_ + 1;
+  const Duration interval = std::max(member_.config.backend_batch_interval, kDefaultBatchInterval);
+  if (without_commit_ * tick_ <= interval + tick_ || probes_run_ < probes_sent_) return;
+  probed_ = applied;
+  ++probes_sent_;
+  database_.executor.post([this] { ++probes_run_; });
+}
+
+/// A backlog without a slow disk is tolerated for longer, because an expensive request delays all
+/// members alike. A member that replays its log at startup has no clients yet.
+void FaultDetector::check_backlog(const Sample& sample) {
+  const raft::Index committed = member_.status.committed_index();
+  const raft::Index applied = member_.status.applied_index();
+  const raft::Index target = std::max(committed, sample.cluster_commit);
+  if (!sample.hears_leader) apply_ = {};
+  const bool marked = apply_.mark() != raft::Index{};
+  apply_.sample(target, applied);
+  if (marked && apply_.age() == 0) caught_up_ = true;
+  const Ticks age = caught_up_ ? apply_.age() : 0;
+  const bool disk_fault = wal_.is_slow() || backend_.is_slow() || member_.status.appends_paused;
+  entries_missing_ = age > 0 && committed < apply_.mark() && !disk_fault;
+  const Ticks limit = disk_fault ? ticks_to_fault(election_ticks_) : 3 * election_ticks_;
+  const bool failing = age >= limit && !entries_missing_;
+  Evidence evidence{.delay = age * tick_};
+  if (failing) evidence.detail = std::to_string(target - applied) + " entries are not applied";
+  member_.health.report(Fault::kApplyBacklog, condition_of(false, failing), std::move(evidence));
+}
+
+}  // namespace truss::server

@@ -1,0 +1,72 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "consensus/gauges.h"
+#include "consensus/unsynced_appends.h"
+#include "members/this_member.h"
+#include "truss/common/executor.h"
+#include "truss/mvcc/metrics.h"
+
+namespace truss::server {
+
+/// Measures this member's disks, CPU and apply backlog on each raft tick, and reports them to
+/// Health. It never waits for a disk, and it wakes no thread while the member is healthy.
+///
+/// Lives on: raft thread.
+class FaultDetector {
+ public:
+  /// The database, as far as the detector observes it.
+  struct Database {
+    Executor& executor;
+    const mvcc::BackendMetrics& metrics;
+  };
+  /// What the raft loop knows at a tick.
+  struct Sample {
+    Duration lateness;  ///< of this tick
+    const UnsyncedAppends& unsynced;
+    raft::Index cluster_commit;  ///< the commit index that the leader last mentioned
+    bool hears_leader;           ///< also true on the leader itself
+  };
+
+  FaultDetector(ThisMember& member, Database database);
+
+  void tick(const Sample& sample);
+
+  bool wal_is_hung() const { return wal_.is_hung(); }
+  /// For how long this member has lacked committed entries that the network should have brought.
+  Ticks missing_entries_for() const { return entries_missing_ ? apply_.age() : 0; }
+  /// Whether a disk is slow at this moment, even if only briefly. Thread: any.
+  bool disk_is_slow() const { return disk_is_slow_.load(std::memory_order_relaxed); }
+
+ private:
+  void check_cpu(Duration lateness);
+  void check_wal(const UnsyncedAppends& unsynced);
+  void check_database();
+  void probe_database();
+  void check_backlog(const Sample& sample);
+
+  ThisMember& member_;
+  const Database database_;
+  const Duration tick_;
+  const Ticks election_ticks_;
+
+  Duration time_lost_{};  ///< the excess of time without CPU over time with it
+  MonoTime last_tick_{};
+
+  StallGauge wal_;
+  StallGauge backend_;
+  std::atomic<bool> disk_is_slow_{false};
+  std::uint64_t commits_ = 0;
+  raft::Index probed_;  ///< the applied index at the last commit or probe
+  Ticks without_commit_ = 0;
+  std::uint64_t probes_sent_ = 0;
+  std::atomic<std::uint64_t> probes_run_{0};
+
+  LagGauge apply_;
+  bool caught_up_ = false;  ///< at least once since the start
+  bool entries_missing_ = false;
+};
+
+}  // namespace truss::server

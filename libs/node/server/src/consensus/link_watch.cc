@@ -1,0 +1,142 @@
+#include "consensus/link_watch.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+#include <vector>
+
+namespace truss::server {
+namespace {
+
+/// Larger than a jumbo frame. It is sent only after a long stall, to spare slow links.
+constexpr std::size_t kJumboProbeBytes = 10 << 10;
+/// The transport replaces a silent connection after five seconds, which loses no request.
+constexpr Duration kTimeToReconnect = std::chrono::seconds(7);
+/// A link that is slower than this counts as broken.
+constexpr std::uint64_t kSlowestBytesPerSecond = 16 << 10;
+/// About the size of the largest append: a full message, or one entry of the default maximum size.
+constexpr std::uint64_t kLargestAppendBytes = 2 << 20;
+
+bool is_other_voter(const raft::PeerStatus& peer, raft::NodeId self) {
+  return peer.progress.id != self && !peer.progress.learner;
+}
+
+/// An upper bound on the bytes that must reach the peer before it can acknowledge anything.
+std::uint64_t bytes_before_ack(const raft::Progress& peer) {
+  if (peer.state != raft::ProgressState::kReplicate) return kLargestAppendBytes;
+  return std::min(peer.inflights.bytes(), kLargestAppendBytes);
+}
+
+}  // namespace
+
+LinkWatch::LinkWatch(ThisMember& member)
+    : member_(member),
+      election_ticks_(member.config.election_ticks()),
+      slow_(std::max<Ticks>(election_ticks_ * 3 / 10, 2)) {}
+
+void LinkWatch::tick(const raft::RawNode& node, Ticks missing_entries) {
+  ++now_;
+  if (probe_.bytes > 0) ++probe_.age;
+  if (member_.status.is_leader) return watch_commits(node);
+  const Probe last = std::exchange(probe_, {});
+  commit_ = {};
+  round_trip_ = stalled_ = 0;
+  broken_ = false;
+  if (last.bytes > 0 && last.age >= election_ticks_ - 1) {
+    return report(Condition::kFailing, last.age, *last.silent.begin(), "large packets are lost");
+  }
+  if (missing_entries < 2 * election_ticks_) return member_.health.clear(Fault::kSlowLink);
+  report(Condition::kFailing, missing_entries, raft::NodeId(member_.status.leader.load()),
+         "heartbeats arrive, but committed entries do not");
+}
+
+void LinkWatch::watch_commits(const raft::RawNode& node) {
+  const raft::BasicStatus own = node.basic_status();
+  commit_.sample(own.last_index, own.hard_state.commit);
+  if (commit_.age() >= slow_) {
+    const raft::Status status = node.status();
+    watch_progress(status);
+    send_probe(status);
+  } else {
+    stalled_ = 0;
+    if (probe_.age >= election_ticks_) probe_ = {};  // Entries get through, so it was merely lost.
+  }
+  const bool probes_lost = probe_.age >= 3 * election_ticks_ && stalled_ >= 3 * election_ticks_;
+  broken_ = probes_lost || (stalled_ > 0 && stalled_ >= patience_);
+  if (broken_) {
+    return report(Condition::kFailing, stalled_, slow_peer_,
+                  probes_lost ? "large packets are lost" : "entries are not acknowledged");
+  }
+  const bool slow = round_trip_ >= slow_ && now_ - echoed_at_ <= 2 * election_ticks_;
+  slow ? report(Condition::kDegraded, round_trip_, slow_peer_)
+       : member_.health.clear(Fault::kSlowLink);
+}
+
+/// Counts the ticks in which no voter acknowledges anything, although at least one voter that
+/// responds to heartbeats is behind. If none is behind, the commit waits for this member's own WAL
+/// or for members that are down.
+void LinkWatch::watch_progress(const raft::Status& status) {
+  std::uint64_t matches = 0;
+  const raft::Progress* behind = nullptr;
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (!is_other_voter(peer, member_.id)) continue;
+    const raft::Progress& progress = peer.progress;
+    matches += progress.match.value();
+    if (progress.match >= commit_.mark() || progress.state == raft::ProgressState::kSnapshot ||
+        std::cmp_greater(progress.silent_ticks, slow_)) {
+      continue;
+    }
+    if (behind == nullptr || progress.match > behind->match) behind = &progress;
+  }
+  const bool advanced = std::exchange(matches_, matches) != matches;
+  if (advanced) stalled_ = 0;
+  if (behind == nullptr || ++stalled_ > 1) return;
+  slow_peer_ = behind->id;
+  const Duration transfer =
+      std::chrono::seconds(bytes_before_ack(*behind) / kSlowestBytesPerSecond);
+  const Duration least = std::max(kTimeToReconnect, 7 * member_.config.election_timeout);
+  patience_ = (least + transfer) / member_.config.heartbeat_interval;
+}
+
+/// Only a quorum that has just responded is probed, so that a partition is not taken for a link
+/// that drops large packets.
+void LinkWatch::send_probe(const raft::Status& status) {
+  if (now_ < next_probe_) return;
+  std::set<raft::NodeId> heard;
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (is_other_voter(peer, member_.id) && peer.progress.silent_ticks <= 1) {
+      heard.insert(peer.progress.id);
+    }
+  }
+  const std::size_t needed = status.config.voters.size() / 2;
+  if (needed == 0 || heard.size() < needed) return;
+  const bool long_stall = stalled_ >= 3 * election_ticks_;
+  if (probe_.bytes == 0) probe_ = {long_stall ? kJumboProbeBytes : kProbeBytes, 0, needed, heard};
+  next_probe_ = now_ + (probe_.bytes == kProbeBytes ? 1 : 2) * election_ticks_;
+  const std::size_t bytes = probe_.bytes;
+  const SharedBytes padding = SharedBytes::build(bytes, [&](char* p) { std::memset(p, 0, bytes); });
+  std::vector<raft::Message> probes;
+  for (const raft::NodeId peer : heard) {
+    raft::Message& probe = probes.emplace_back();
+    probe.type = raft::MessageType::kHeartbeat;
+    probe.from = member_.id;
+    probe.to = peer;
+    probe.term = status.hard_state.term;
+    probe.context = padding;
+  }
+  member_.env.transport.send(std::move(probes));
+}
+
+void LinkWatch::count_echo(raft::NodeId peer) {
+  if (probe_.silent.erase(peer) == 0 || --probe_.echoes_needed > 0) return;
+  round_trip_ = std::exchange(probe_, {}).age;
+  echoed_at_ = now_;
+  if (round_trip_ >= slow_) slow_peer_ = peer;
+}
+
+void LinkWatch::report(Condition condition, Ticks delay, raft::NodeId peer, const char* detail) {
+  member_.health.report(Fault::kSlowLink, condition,
+                        {delay * member_.config.heartbeat_interval, peer, detail});
+}
+
+}  // namespace truss::server

@@ -1,0 +1,42 @@
+#include "consensus/raft_loop.h"
+
+/// How the raft loop feeds the detection of faults, and acts on them.
+namespace truss::server {
+
+void RaftLoop::check_health(MonoTime now) {
+  leader_silent_for_ = soft_.role == raft::Role::kLeader ? 0 : leader_silent_for_ + 1;
+  const bool hears_leader = std::cmp_less_equal(leader_silent_for_, election_ticks_ / 2);
+  faults_.tick({now - next_tick_, unsynced_, cluster_commit_, hears_leader});
+  links_.tick(*node_, faults_.missing_entries_for());
+  handover_.tick(*node_, links_.is_broken(), leader_silent_for_);
+  restrict_campaigns();
+}
+
+/// A candidate must sync its own vote, so a member whose WAL hangs could never win.
+void RaftLoop::restrict_campaigns() {
+  const bool unfit = (faults_.wal_is_hung() && !sole_voter()) || handover_.holds_back();
+  node_->allow_campaigns(lost_data_.may_campaign() && !unfit);
+}
+
+/// A heartbeat's commit index never exceeds what this member has acknowledged. Only appends and
+/// read indexes show how far the cluster is ahead.
+void RaftLoop::observe(const raft::Message& message) {
+  using enum raft::MessageType;
+  if (message.type == kHeartbeatResp) return links_.on_response(message);
+  if (message.type == kTimeoutNow || message.type == kVote || message.type == kPreVote) {
+    handover_.on_election_message(*node_, message);
+    return restrict_campaigns();
+  }
+  if (message.from != soft_.leader) return;
+  if (message.type == kApp || message.type == kHeartbeat) leader_silent_for_ = 0;
+  if (message.type == kApp) cluster_commit_ = message.commit;
+  if (message.type == kReadIndexResp) cluster_commit_ = message.index;
+}
+
+/// A member that lost data concludes from applied entries that it has stored them again, so it must
+/// not apply early.
+void RaftLoop::restrict_early_apply() {
+  node_->allow_early_apply(lost_data_.may_campaign() && !unsynced_.over_limit());
+}
+
+}  // namespace truss::server
