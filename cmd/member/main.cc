@@ -67,6 +67,17 @@ Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& di
   return member::Member::start(std::move(options), logger);
 }
 
+/// Stops a member whose database fills its disk, and deletes that database. The next start fetches
+/// the cluster's smaller one.
+void discard_database(std::unique_ptr<member::Member> running, Logger& logger) {
+  const std::string dir = join_path(running->options.server.data_dir, "member/snap");
+  running.reset();
+  PosixFileSystem files;
+  const auto removed =
+      files.remove(join_path(dir, "db")).and_then([&] { return files.sync_dir(dir); });
+  if (!removed) logger.warn("failed to delete the database", {{"error", removed.error().message}});
+}
+
 int run(const member::DiscoveryOptions& discovery, member::Options options, Logger& logger) {
   for (const auto& w : options.warnings) logger.warn(w.message, {{w.key, w.value}});
   member::log_configuration(options, logger);
@@ -77,7 +88,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
                                             errno)
                                      .value()));
   }
-  auto started = start(discovery, std::move(options), logger);
+  auto started = start(discovery, options, logger);
   if (!started) {
     logger.log(LogLevel::kFatal, "failed to start the member",
                {{"error", started.error().message}});
@@ -90,6 +101,11 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, Logg
     return 1;
   }
   const int signal = member::wait_for_stop_signal();
+  if ((*started)->discards_database && !(*started)->removed) {
+    discard_database(*std::move(started), logger);
+    options.server.force_new_cluster = false;
+    return run(discovery, std::move(options), logger);
+  }
   if ((*started)->removed) {
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
     const server::Config& config = (*started)->options.server;

@@ -1,7 +1,5 @@
 #include "member.h"
 
-#include <sys/statvfs.h>
-
 #include <algorithm>
 
 #include "descriptors.h"
@@ -35,9 +33,8 @@ Result<> listen_all(net::Server& net, const std::vector<std::string>& urls,
 }
 
 std::optional<std::uint64_t> free_bytes_in(const std::string& dir) {
-  struct statvfs disk {};
-  if (statvfs(dir.c_str(), &disk) != 0 || disk.f_blocks == 0) return std::nullopt;
-  return std::uint64_t{disk.f_bfree} * disk.f_frsize;
+  const auto space = recovery::PosixVolumes().space(dir);
+  return space ? std::optional(space->free_bytes) : std::nullopt;
 }
 
 /// The other half of the processors is for the log, apply, the backend and watches.
@@ -150,10 +147,14 @@ Result<> Member::claim_resources() {
 }
 
 Result<> Member::start_server() {
-  TRUSS_ASSIGN(server,
-               server::Server::start(options.server,
-                                     {runtime, data_files, random, logger, process, peers, queries,
-                                      *tokens, &data_files, free_bytes_in, &early_peer_port}));
+  const auto discard_database = [this] {
+    discards_database = true;
+    raise_stop_signal();
+  };
+  TRUSS_ASSIGN(server, server::Server::start(
+                           options.server,
+                           {runtime, data_files, random, logger, process, peers, queries, *tokens,
+                            &data_files, free_bytes_in, &early_peer_port, discard_database}));
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <memory>
+#include <thread>
 
 #include "early_peer_port.h"
 #include "member_tls.h"
@@ -44,7 +45,8 @@ struct Member {
   recovery::GradualRemoval gradual_removal{files, runtime};
   recovery::PosixVolumes volumes;
   /// Only the WAL and the database use the disk reserve.
-  recovery::ReservingFiles data_files{gradual_removal, volumes};
+  recovery::ReservingFiles data_files{
+      gradual_removal, volumes, [] { std::this_thread::sleep_for(std::chrono::milliseconds(50)); }};
   SystemProcess process;
   SeededRandom random{entropy64()};
   MemoryCeiling memory{options.api.memory_limit, runtime.clock(), anonymous_memory};
@@ -74,6 +76,8 @@ struct Member {
   std::unique_ptr<Profiles> profiles;  ///< null: not served
   std::unique_ptr<Watchdog> watchdog;  ///< null: systemd doesn't ask for one
   std::atomic<bool> removed{false};    ///< from the cluster, for good
+  /// The member has stopped itself, and must be started again without its database.
+  std::atomic<bool> discards_database{false};
 
  private:
   Member(Options given, Logger& log);

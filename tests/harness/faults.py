@@ -2,8 +2,10 @@
 import errno
 import json
 import os
+import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from .namespaces import configure, require
@@ -27,26 +29,54 @@ def bind_mount(lab, source, target):
 
 
 class SmallDisk:
-    """A tmpfs of a fixed size, mounted at `path`."""
+    """A file system of a fixed size, mounted at `path`. Any other than tmpfs needs a loop device, and therefore root."""
 
-    def __init__(self, lab, path, megabytes):
+    def __init__(self, lab, path, megabytes, file_system="tmpfs", mount_options="", mkfs_options=""):
         self.path = Path(path)
         self.path.mkdir(parents=True, exist_ok=True)
-        configure(["mount", "-t", "tmpfs", "-o", f"size={megabytes}m,mode=700", "none", path], "can't mount in a namespace")
+        if file_system == "tmpfs":
+            source, options = "none", f"size={megabytes}m,mode=700"
+        else:
+            source, options = _make_image(lab, megabytes, file_system, mkfs_options), "loop"
+        configure(["mount", "-t", file_system, "-o", f"{options},{mount_options}", source, path], "can't mount in a namespace")
         lab.defer(configure, ["umount", "--lazy", path])
 
     def fill(self, leave=0):
         """Takes all free space except `leave` bytes, as another program would."""
         with open(self.path / "filler", "ab", buffering=0) as filler:
-            try:
-                while True:
-                    filler.write(bytes(1 << 20))
-            except OSError as error:
-                assert error.errno == errno.ENOSPC, error
-            filler.truncate(max(0, filler.tell() - leave))
+            for block in bytes(1 << 20), bytes(1024):
+                try:
+                    while True:
+                        filler.write(block)
+                except OSError as error:
+                    assert error.errno == errno.ENOSPC, error
+            if leave:
+                filler.truncate(max(0, filler.tell() - leave))
 
     def free(self):
         (self.path / "filler").unlink()
+
+    def fill_inodes(self):
+        """Creates empty files until no inode is left, and returns their paths."""
+        files = []
+        try:
+            while True:
+                descriptor, name = tempfile.mkstemp(dir=self.path)
+                os.close(descriptor)
+                files.append(Path(name))
+        except OSError as error:
+            assert error.errno == errno.ENOSPC, error
+        return files
+
+
+def _make_image(lab, megabytes, file_system, options):
+    if not shutil.which(f"mkfs.{file_system}"):
+        raise Unavailable(f"can't mount in a namespace: mkfs.{file_system} is not installed")
+    image = lab.unique_path(file_system, ".image")
+    with open(image, "wb") as file:
+        file.truncate(max(megabytes, 300 if file_system == "xfs" else 0) << 20)  # XFS needs at least 300 MiB.
+    configure([f"mkfs.{file_system}", "-q", *options.split(), image])
+    return image
 
 
 class FaultyDisk:

@@ -4,104 +4,131 @@
 
 #include <cerrno>
 
-#include "truss/common/testing/sim_file_system.h"
+#include "sim_volume.h"
 
 using namespace truss;
 using namespace truss::recovery;
+using server::GrowingFile;
 
 namespace {
 
 constexpr std::uint64_t kMiB = 1 << 20;
-constexpr std::uint64_t kVolumeBytes = 16 * kMiB;
+constexpr std::uint64_t kVolumeBytes = 32 * kMiB;
+constexpr server::ReserveTarget kTarget{4 * kMiB, kMiB, kMiB};
 
-/// One simulated volume. All its files, including the reserve, are in the root directory.
-class SimVolume final : public Volumes {
- public:
-  VolumeId volume_of(const std::string&) override { return 1; }
-  Result<VolumeSpace> space(const std::string&) override {
-    std::uint64_t used = 0;
-    TRUSS_ASSIGN(const auto names, disk.list("/"));
-    for (const std::string& name : names) used += disk.stat("/" + name)->size;
-    return VolumeSpace{kVolumeBytes, kVolumeBytes - used};
-  }
-  Result<std::unique_ptr<ReserveFile>> create_reserve_file(const std::string&) override {
-    TRUSS_ASSIGN(auto file, disk.open("/reserve", {.write = true, .create = true}));
-    return std::make_unique<Reserve>(std::move(file));
-  }
-
-  /// Takes all free space, as another program would.
-  void fill() {
-    REQUIRE(
-        (*disk.open("/filler", {.write = true, .create = true}))->allocate(space("/")->free_bytes));
-  }
-
-  truss::testing::SimFileSystem disk{{.capacity_bytes = kVolumeBytes}};
-
- private:
-  struct Reserve final : ReserveFile {
-    explicit Reserve(std::unique_ptr<File> opened) : file(std::move(opened)) {}
-    Result<> allocate(std::uint64_t offset, std::uint64_t bytes) override {
-      return file->allocate(offset + bytes);
-    }
-    Result<> truncate(std::uint64_t bytes) override { return file->truncate(bytes); }
-    Result<std::uint64_t> allocated_bytes() override { return file->size(); }
-    std::unique_ptr<File> file;
-  };
-};
-
+/// A volume with an empty database and its reserve.
 struct ReservedVolume {
-  ReservedVolume() { files.hold("/", 4 * kMiB); }
-  std::unique_ptr<File> create(const std::string& path) {
-    return files.open(path, {.write = true, .create = true}).value();
+  ReservedVolume() {
+    disk.inject([this](const truss::testing::SimOp& op) { return volume.account(disk, op); });
+    start();
   }
-  server::DiskUsage usage() { return files.usage("/").value(); }
+  void start() {
+    db.reset();
+    files.emplace(disk, volume, [this] { on_pause(); });
+    db = create("/db");
+    REQUIRE(files->claim("/db", db->size().value()));
+    files->hold(GrowingFile::kDatabase, "/", kTarget);
+  }
+  std::unique_ptr<File> create(const std::string& path) {
+    return files->open(path, {.write = true, .create = true}).value();
+  }
+  server::DiskUsage usage(GrowingFile file = GrowingFile::kDatabase) {
+    return files->usage(file, "/").value();
+  }
 
-  SimVolume volume;
-  ReservingFiles files{volume.disk, volume};
+  truss::testing::SimFileSystem disk;
+  truss::testing::SimVolume volume{kVolumeBytes};
+  std::function<void()> on_pause = [] { FAIL("a write waited"); };
+  std::optional<ReservingFiles> files;
+  std::unique_ptr<File> db;
 };
 
 }  // namespace
 
-TEST_CASE_FIXTURE(ReservedVolume, "writes on a full disk use the reserve until it is empty") {
+TEST_CASE_FIXTURE(ReservedVolume, "the reserve survives a restart and a greedy program") {
+  CHECK(db->size().value() == 0);
+  volume.fill(true);
+  start();
   CHECK(usage().held_bytes == 4 * kMiB);
-  volume.fill();
-  const auto file = create("/db");
-  const std::string chunk(kMiB, 'x');
-  for (std::uint64_t i = 0; i < 4; ++i) CHECK(file->pwrite(chunk, i * kMiB));
-  CHECK(usage().held_bytes == 0);
-  const auto rejected = file->pwrite(chunk, 4 * kMiB);
-  REQUIRE_FALSE(rejected);
-  CHECK(rejected.error().sys_errno == ENOSPC);
+  CHECK(files->claim("/db", 4 * kMiB));
+  CHECK(db->pwrite(std::string(4 * kMiB, 'x'), 0));
+  const auto refused = files->claim("/db", 5 * kMiB);
+  REQUIRE_FALSE(refused);
+  CHECK(is_out_of_space(refused.error()));
+}
+
+TEST_CASE_FIXTURE(ReservedVolume, "a truncation of the database does not give its reserve away") {
+  REQUIRE(files->claim("/db", 8 * kMiB));
+  REQUIRE(db->pwrite(std::string(8 * kMiB, 'x'), 0));
+  volume.fill(false);
+  REQUIRE(files->claim("/db", kMiB));
+  REQUIRE(db->truncate(kMiB));
+  CHECK(usage().held_bytes == 4 * kMiB);
+  CHECK(usage().free_bytes == 3 * kMiB);
+}
+
+TEST_CASE_FIXTURE(ReservedVolume, "a small file uses the reserve, but a received database cannot") {
+  volume.fill(false);
+  CHECK_FALSE(create("/tmp1")->pwrite("database", 0));
+  CHECK(create("/1.snap")->pwrite("snapshot", 0));
+  CHECK(usage().held_bytes == 4 * kMiB);
+}
+
+TEST_CASE_FIXTURE(ReservedVolume, "a WAL write that fits nowhere waits for space") {
+  volume.fill(true);
+  const auto segment = create("/0.wal");
+  CHECK_FALSE(segment->pwrite("record", 0));
+  int pauses = 0;
+  on_pause = [&] {
+    if (++pauses == 3) volume.unfill();
+  };
+  files->allow_waiting(true);
+  CHECK(segment->pwrite("record", 0));
+  CHECK(pauses == 3);
 }
 
 TEST_CASE_FIXTURE(ReservedVolume, "a sync that finds the disk full is not retried") {
-  const auto file = create("/db");
   int syncs = 0;
-  volume.disk.inject(
-      [&](const truss::testing::SimOp& op) -> std::optional<truss::testing::SimFault> {
-        if (!is_sync(op.kind)) return std::nullopt;
-        ++syncs;
-        return truss::testing::SimFault::error(ENOSPC);
-      });
-  CHECK_FALSE(file->sync_data());
+  files->allow_waiting(true);
+  disk.inject([&](const truss::testing::SimOp& op) -> std::optional<truss::testing::SimFault> {
+    if (!is_sync(op.kind)) return std::nullopt;
+    ++syncs;
+    return truss::testing::SimFault::error(ENOSPC);
+  });
+  CHECK_FALSE(db->sync_data());
   CHECK(syncs == 1);
-  CHECK(usage().held_bytes == 4 * kMiB);
 }
 
-TEST_CASE_FIXTURE(ReservedVolume, "a WAL segment that does not fit is reported until it fits") {
-  volume.fill();
+TEST_CASE_FIXTURE(ReservedVolume, "the next WAL segment gets as many blocks as can be spared") {
+  REQUIRE(files->claim("/0.wal", 0));
+  files->hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
   const auto segment = create("/0.tmp");
-  CHECK_FALSE(segment->allocate(4 * kMiB));
-  CHECK(usage().missing_segment_bytes == 4 * kMiB);
-  CHECK(usage().held_bytes == 4 * kMiB);
-  REQUIRE(volume.disk.remove("/filler"));
-  CHECK(segment->allocate(4 * kMiB));
-  CHECK(usage().missing_segment_bytes == 0);
+  REQUIRE(segment->allocate(8 * kMiB));
+  CHECK(usage(GrowingFile::kWal).held_bytes == 9 * kMiB);
+  REQUIRE(segment->truncate(0));
+  REQUIRE(segment->allocate(kVolumeBytes));
+  CHECK(segment->size().value() == kVolumeBytes);
+  CHECK(usage(GrowingFile::kWal).held_bytes == 2 * kMiB);
+  volume.fill(true);
+  REQUIRE(segment->truncate(0));
+  CHECK_FALSE(segment->allocate(8 * kMiB));
+  CHECK(usage(GrowingFile::kWal).held_bytes == kMiB);
 }
 
-TEST_CASE_FIXTURE(ReservedVolume, "the reserve never fills the disk itself, and can shrink") {
-  files.hold("/", kVolumeBytes);
-  CHECK(usage().free_bytes == kVolumeBytes / 8);
-  files.hold("/", kMiB);
-  CHECK(usage().held_bytes == kMiB);
+TEST_CASE_FIXTURE(ReservedVolume, "the reserve never fills the disk itself") {
+  files->hold(GrowingFile::kDatabase, "/", {kVolumeBytes, 0, kMiB});
+  CHECK(usage().free_bytes == kMiB);
+}
+
+TEST_CASE_FIXTURE(ReservedVolume, "a quota and a lack of inodes are reported while they last") {
+  volume.quota_bytes = volume.used_bytes();
+  volume.free_inodes = 0;
+  REQUIRE(files->claim("/db", kMiB));
+  files->hold(GrowingFile::kDatabase, "/", kTarget);
+  CHECK(usage().over_quota);
+  CHECK(usage().lacks_inodes);
+  volume.quota_bytes = volume.free_inodes = UINT64_MAX;
+  files->hold(GrowingFile::kDatabase, "/", kTarget);
+  CHECK_FALSE(usage().over_quota);
+  CHECK_FALSE(usage().lacks_inodes);
 }

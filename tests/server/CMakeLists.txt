@@ -32,6 +32,7 @@ truss_test(server
     sim_wire.cc
     slow_member_test.cc
     snapshot_test.cc
+    space_gate_test.cc
     version_test.cc
     voting_test.cc
     wire_queries.cc

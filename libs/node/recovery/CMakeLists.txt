@@ -1,9 +1,10 @@
 truss_library(recovery
   SOURCES
     src/gradual_removal.cc
+    src/growth_reserve.cc
     src/membership_client.cc
     src/posix_volumes.cc
     src/rejoin.cc
     src/reserving_files.cc
-    src/volume_reserve.cc
+    src/small_file_reserve.cc
   PUBLIC common cluster client net server)

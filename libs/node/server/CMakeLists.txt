@@ -20,6 +20,13 @@ truss_library(server
     src/serve/record_fetch.cc
     src/serve/slot_requests.cc
     src/serve/status.cc
+    src/space/disk_alarm.cc
+    src/space/smaller_database.cc
+    src/space/space_gate.cc
+    src/space/space_monitor.cc
+    src/space/space_plan.cc
+    src/space/space_reclaimer.cc
+    src/consensus/raft_space.cc
     src/upkeep/compaction_monitor.cc
     src/upkeep/corruption_monitor.cc
     src/upkeep/divergence_monitor.cc
@@ -30,7 +37,6 @@ truss_library(server
     src/upkeep/peer_health_poll.cc
     src/upkeep/serving_monitor.cc
     src/upkeep/peer_url_check.cc
-    src/upkeep/space_monitor.cc
     src/upkeep/upkeep.cc
     src/upkeep/version_monitor.cc
     src/apply/alarms.cc

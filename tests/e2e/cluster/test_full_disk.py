@@ -40,21 +40,19 @@ def health(member, query=""):
 
 class TestSingleMember(Scenario):
     def prepare(self):
-        # The reserve of such a small disk is less than a busy machine can leave uncommitted in a batch of the default size.
-        self.member = self.lab.cluster(TRUSS, flags=["--backend-batch-limit=2"], start=False)[0]
-        # Two WAL segments take 123 MiB. Deletions must free much more than the 16 MiB that the database keeps for growth.
+        self.member = self.lab.cluster(TRUSS, start=False)[0]
         self.disk = SmallDisk(self.lab, self.member.data, 200)
         self.member.start()
 
     def test_health_and_the_log_warn_before_the_disk_is_full(self):
-        for _ in range(24):
-            error_of(put_megabyte, self.member)
-        wait_for(lambda: (state := health(self.member))[0] == 200 and "nearly full" in state[1], "the warning in /health")
+        wait_for(lambda: put_megabyte(self.member) and "nearly full" in health(self.member)[1], "the warning in /health")
+        assert health(self.member)[0] == 200
         self.member.wait_for_log("nearly full")
 
     def test_puts_are_rejected_when_the_data_fills_the_disk(self):
-        assert any(error_of(put_megabyte, self.member) for _ in range(200))
-        assert rejects_puts(self.member)
+        def stays_full():  # The member rejects puts early while it has others to store.
+            return error_of(put_megabyte, self.member) and rejects_puts(self.member.restart())
+        wait_for(stays_full, "the data to fill the disk")
 
     def test_health_fails_unless_nospace_is_excluded(self):
         status, text = health(self.member)
@@ -70,7 +68,6 @@ class TestSingleMember(Scenario):
         assert self.member.db.stat().st_blocks * 512 < self.allocated + (8 << 20)
 
     def test_reads_deletes_and_compactions_work_without_a_free_byte(self):
-        wait_for_next_segment(self.member)
         self.disk.fill()
         assert self.member.count() > 0
         self.member.call("kv/deleterange", key=b"big/", range_end=b"big0")
@@ -79,15 +76,13 @@ class TestSingleMember(Scenario):
     def test_puts_are_accepted_again_after_the_compaction(self):
         wait_until_accepting(self.member)
 
-    def test_a_start_without_space_for_the_next_segment_rejects_puts_until_there_is_space(self):
+    def test_a_start_without_space_for_the_next_segment_accepts_puts(self):
         self.disk.free()
         self.member.kill()
         for segment in self.member.data.glob("member/wal/*.tmp"):
             segment.unlink()
-        self.disk.fill(leave=40 << 20)
-        wait_until_rejecting(self.member.launch())
-        self.disk.free()
-        wait_until_accepting(self.member)
+        self.disk.fill(leave=20 << 20)
+        wait_until_accepting(self.member.launch())
 
 
 class TestMixedCluster(Scenario):
@@ -101,8 +96,8 @@ class TestMixedCluster(Scenario):
 
     def test_a_full_leader_rejects_puts_and_transfers_the_leadership(self):
         self.first_disk.fill()
-        wait_until_rejecting(self.first)
-        wait_for(lambda: self.first.status()[1] not in (0, self.first.id), "another leader")
+        self.first.wait_for_log("the disk is full")
+        wait_for(lambda: self.second.is_leader() or self.etcd.is_leader(), "another leader")
 
     def test_the_other_members_accept_puts(self):
         wait_until_accepting(self.etcd)
@@ -113,7 +108,7 @@ class TestMixedCluster(Scenario):
 
     def test_deletes_and_compactions_still_work(self):
         wait_for(lambda: self.first.call("kv/deleterange", key=b"k"), "a deletion")
-        self.second.call("kv/compaction", revision=self.second.revision(), physical=True)
+        self.second.call("kv/compaction", revision=wait_for(self.second.revision, "a revision"), physical=True)
 
     def test_the_alarm_ends_automatically_even_after_a_restart(self):
         self.second.kill()

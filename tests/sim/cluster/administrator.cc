@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "truss/common/coding.h"
 #include "truss/waltool/repair.h"
 #include "walctl/sim_names.h"
 
@@ -132,25 +131,14 @@ bool Administrator::is_gone(raft::NodeId id) {
   });
 }
 
-void Administrator::disarm_orphaned_alarms() {
+void Administrator::count_orphaned_alarms() {
   const auto voters = cluster_.voters();
   if (voters.empty()) return;
   const Connection connection(*dice_.pick(voters));
   if (!connection.open()) return;
   for (const server::AlarmMember& alarm : connection.server().maintenance().alarms()) {
     if (alarm.alarm != server::AlarmType::kNoSpace || !is_gone(alarm.member)) continue;
-    if (cluster_.configuration.uses(Fault::kOrphanedAlarm)) {
-      return cluster_.trace.count_fault(Fault::kOrphanedAlarm, "admin", "leaves the alarm active");
-    }
-    cluster_.trace.note("admin", "disarms " + server::alarm_text(alarm));
-    std::string body;
-    PbWriter out(body);
-    out.put_varint(1, static_cast<std::uint64_t>(server::AlarmAction::kDeactivate));
-    out.put_varint(2, alarm.member.value());
-    out.put_varint(3, static_cast<std::uint64_t>(alarm.alarm));
-    (void)cluster_.call<server::ApplyResponse>(connection, 1s, [&](server::Server& s, auto done) {
-      s.kv().propose(server::Op::kAlarm, body, std::move(done));
-    });
+    cluster_.trace.count_fault(Fault::kOrphanedAlarm, "admin", "leaves the alarm active");
   }
 }
 

@@ -27,8 +27,8 @@ class Administrator {
   void rejoin_one_member();
   /// Helps the members that keep failing because they have lost data or have corrupt files.
   void recover_members();
-  /// Disarms the NOSPACE alarms of members that were removed or are broken for good.
-  void disarm_orphaned_alarms();
+  /// Counts the NOSPACE alarms of removed or broken members. The cluster must clear them itself.
+  void count_orphaned_alarms();
 
   /// Says what the administrator is waiting for.
   const std::string& task() const { return task_; }

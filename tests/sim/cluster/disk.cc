@@ -6,29 +6,7 @@
 namespace truss::simulator {
 namespace {
 
-constexpr const char* kReservePath = "/reserve";
-constexpr const char* kFillerPath = "/filler";
 constexpr std::uint64_t kBlockBytes = 4096;
-
-class SimReserveFile final : public recovery::ReserveFile {
- public:
-  explicit SimReserveFile(std::unique_ptr<File> file) : file_(std::move(file)) {}
-  Result<> allocate(std::uint64_t offset, std::uint64_t bytes) override {
-    TRUSS_TRY(file_->allocate(offset + bytes));
-    size_ = std::max(size_, offset + bytes);
-    return {};
-  }
-  Result<> truncate(std::uint64_t bytes) override {
-    TRUSS_TRY(file_->truncate(bytes));
-    size_ = bytes;
-    return {};
-  }
-  Result<std::uint64_t> allocated_bytes() override { return size_; }
-
- private:
-  std::unique_ptr<File> file_;
-  std::uint64_t size_ = 0;
-};
 
 class ScopedFlag {
  public:
@@ -42,84 +20,37 @@ class ScopedFlag {
 
 }  // namespace
 
-Disk::Disk(std::uint64_t capacity_bytes) : capacity_bytes_(capacity_bytes) { wipe(); }
+Disk::Disk(std::uint64_t capacity_bytes) : SimVolume(capacity_bytes) { wipe(); }
 
 void Disk::attach(std::unique_ptr<testing::SimFileSystem> files) {
+  const ScopedFlag own(own_access_);
   files_ = std::move(files);
   files_->inject([this](const testing::SimOp& op) { return intercept(op); });
-  sizes_.clear();
-  (void)files_->remove(kFillerPath);
-  release_reserve();
-  if (is_full()) take_free_space();
+  recount(*files_);
 }
 
 std::optional<testing::SimFault> Disk::intercept(const testing::SimOp& op) {
-  if (op.kind == testing::OpKind::kWrite) {
-    const auto known = sizes_.find(op.path);
-    if (known == sizes_.end() || op.offset + op.length > known->second) sizes_.clear();
-  } else if (is_point(op.kind) && !is_sync(op.kind)) {
-    sizes_.clear();
+  if (own_access_) return std::nullopt;
+  if (trap && op.path.starts_with("/data")) {
+    if (auto fault = trap(op)) return fault;
   }
-  if (!trap || own_access_ || !op.path.starts_with("/data")) return std::nullopt;
-  auto fault = trap(op);
-  if (is_point(op.kind)) sizes_.clear();  // The trap may have measured before the operation.
-  return fault;
-}
-
-void Disk::measure(const std::string& dir) {
-  for (const std::string& name : files_->list(dir).value_or(std::vector<std::string>())) {
-    const std::string path = join_path(dir, name);
-    const FileInfo info = files_->stat(path).value();
-    sizes_[path] = info.size;
-    if (info.directory) measure(path);
-  }
-}
-
-std::uint64_t Disk::free_bytes() {
   const ScopedFlag own(own_access_);
-  if (sizes_.empty()) measure("/");
-  std::uint64_t used = 0;
-  for (const auto& [path, size] : sizes_) used += size;
-  return capacity_bytes_ - std::min(used, capacity_bytes_);
-}
-
-Result<recovery::VolumeSpace> Disk::space(const std::string&) {
-  if (is_full() && greedy_) take_free_space();
-  return recovery::VolumeSpace{capacity_bytes_, free_bytes()};
-}
-
-Result<std::unique_ptr<recovery::ReserveFile>> Disk::create_reserve_file(const std::string&) {
-  TRUSS_ASSIGN(auto file, files_->open(kReservePath, {.write = true, .create = true}));
-  return std::make_unique<SimReserveFile>(std::move(file));
-}
-
-void Disk::release_reserve() {
-  (void)files_->remove(kReservePath);
-  if (is_full() && greedy_) take_free_space();
-}
-
-void Disk::take_free_space() {
-  const std::uint64_t bytes = free_bytes();
-  if (bytes == 0) return;
-  const auto filler = files_->open(kFillerPath, {.write = true, .create = true}).value();
-  (void)filler->allocate(filler->size().value() + bytes);
+  return account(*files_, op);
 }
 
 void Disk::fill(bool greedy) {
   ++fillers_;
-  greedy_ = greedy;
-  take_free_space();
+  SimVolume::fill(greedy);
 }
 
 void Disk::unfill() {
-  if (--fillers_ == 0) (void)files_->remove(kFillerPath);
+  if (--fillers_ == 0) SimVolume::unfill();
 }
 
 void Disk::lose_power(Random& random) { attach(files_->crashed(random)); }
 
 void Disk::wipe() {
-  attach(std::make_unique<testing::SimFileSystem>(
-      testing::SimDiskOptions{.capacity_bytes = capacity_bytes_, .log_lines = 0}));
+  attach(std::make_unique<testing::SimFileSystem>(testing::SimDiskOptions{.log_lines = 0}));
 }
 
 void Disk::restore(const testing::SimFileSystem& copy) { attach(copy.clone()); }

@@ -1,30 +1,23 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 
 #include "dice.h"
+#include "recovery/sim_volume.h"
 #include "truss/common/testing/sim_file_system.h"
-#include "truss/recovery/volumes.h"
 
 namespace truss::simulator {
 
 /// The volume of one host, which holds the data directory and outlives the member's processes.
-class Disk final : public recovery::Volumes {
+class Disk final : public testing::SimVolume {
  public:
   enum class Part : std::uint8_t { kWal, kDatabase };
 
   explicit Disk(std::uint64_t capacity_bytes);
 
   testing::SimFileSystem& files() { return *files_; }
-
-  recovery::VolumeId volume_of(const std::string&) override { return 1; }
-  Result<recovery::VolumeSpace> space(const std::string&) override;
-  Result<std::unique_ptr<recovery::ReserveFile>> create_reserve_file(const std::string&) override;
-  /// Frees the disk reserve, as the kernel does when the member's process ends.
-  void release_reserve();
 
   /// Another program takes all free space. A greedy one also takes what becomes free later.
   void fill(bool greedy);
@@ -49,17 +42,11 @@ class Disk final : public recovery::Volumes {
  private:
   void attach(std::unique_ptr<testing::SimFileSystem> files);
   std::optional<testing::SimFault> intercept(const testing::SimOp& op);
-  void measure(const std::string& dir);
-  std::uint64_t free_bytes();
-  void take_free_space();
   void overwrite(const std::string& path, std::uint64_t offset, ByteView bytes);
   std::string pick_file(Part part, Dice& dice);
 
-  const std::uint64_t capacity_bytes_;
   std::unique_ptr<testing::SimFileSystem> files_;
-  std::map<std::string, std::uint64_t> sizes_;  ///< of all files; empty if it is outdated
   int fillers_ = 0;
-  bool greedy_ = false;
   bool own_access_ = false;  ///< whether the current operation comes from this class
 };
 

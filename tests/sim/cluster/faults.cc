@@ -288,14 +288,11 @@ Faults::Undo Faults::partition(Host& host) {
 // --- Storage -----------------------------------------------------------------------------------
 
 Faults::Undo Faults::fill_disk(Host& host, bool restart) {
+  if (!host.disk.is_full()) host.has_reserve = host.has_served;
   host.disk.fill(restart || dice_.one_in(2));
-  host.excuse_exit();
-  host.must_start_on_full_disk = restart && host.has_served && host.config.disk_reserve_bytes != 0;
+  if (!host.survives_full_disk()) host.excuse_exit();
   if (restart) host.kill();
-  return [&host] {
-    host.disk.unfill();
-    host.must_start_on_full_disk = false;
-  };
+  return [&host] { host.disk.unfill(); };
 }
 
 /// Fails one read, write or sync. After a failed sync the page cache no longer matches the disk, so

@@ -29,7 +29,7 @@ void Host::supervise() {
   Scheduler& scheduler = cluster_.scheduler;
   while (scheduler.wait([this] { return held_down == 0 && !paused(); })) {
     ++incarnation_;
-    exit_excused_ = disk.is_full() && !must_start_on_full_disk;
+    exit_excused_ = disk.is_full() && !survives_full_disk();
     cluster_.trace.note(name, rejoin ? "starts with --rejoin" : "starts");
     process_ = std::make_unique<MemberProcess>(cluster_, *this);
     scheduler.wait([this] { return process() == nullptr; });
@@ -76,7 +76,6 @@ void Host::reap() {
       cluster_.trace.note(name, end == MemberProcess::End::kKilled ? "is killed" : "has stopped");
     }
     process_.reset();
-    disk.release_reserve();
     check_durability();
   }
   if (std::exchange(power_fails_, false)) {

@@ -30,6 +30,8 @@ class Host {
   bool serving() const { return process_ && process_->serving(); }
   bool paused() const { return cpu.stuck > 0; }
   bool has_disk_fault() const { return wal.stuck > 0 || database.stuck > 0 || disk.is_full(); }
+  /// A member needs its disk reserve, which it allocates at its first start.
+  bool survives_full_disk() const { return has_reserve && config.disk_reserve_bytes != 0; }
   /// Counts the member's starts.
   int incarnation() const { return incarnation_; }
   const std::string& last_error() const { return last_error_; }
@@ -56,10 +58,10 @@ class Host {
   int held_down = 0;     ///< the supervisor starts the member only while this is 0
   bool leaving = false;  ///< the administrator removes the member, or has removed it
   bool has_served = false;
+  bool has_reserve = false;      ///< the member had served when its disk filled
   bool broken_for_good = false;  ///< the host has a lasting fault
   bool corrupt = false;          ///< a fault has changed the member's files
   bool lost_data = false;        ///< the data directory was wiped or replaced by an older copy
-  bool must_start_on_full_disk = false;
   int failures_in_a_row = 0;
 
  private:

@@ -69,8 +69,8 @@ BUGS = [
         "  log->append(kept);"),
     Bug("recovery-never-promotes-rejoined-member", "libs/node/recovery/src/rejoin.cc",
         "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;", liveness=True),
-    Bug("recovery-keeps-full-disk-alarm", SERVER + "upkeep/space_monitor.cc",
-        "void SpaceMonitor::end_alarm() {", "void SpaceMonitor::end_alarm() {\n  if (BUG) return;", liveness=True),
+    Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
+        "if (is_needed(id)) continue;", "if (BUG || is_needed(id)) continue;", liveness=True),
 ]
 
 SWITCH = """#pragma once

@@ -28,7 +28,7 @@ class Simulation {
     const auto rescuer = scheduler_.spawn([this] {
       for (;; scheduler_.sleep(1s)) {
         administrator_.recover_members();
-        administrator_.disarm_orphaned_alarms();
+        administrator_.count_orphaned_alarms();
       }
     });
     const auto director = scheduler_.spawn([&] {

@@ -1,8 +1,10 @@
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -12,33 +14,57 @@ namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kStatBlockBytes = 512;
+/// ZFS reports success for a preallocation, but allocates nothing.
+constexpr long kZfsMagic = 0x2fc12fc1;
 
-class PosixReserveFile final : public ReserveFile {
+class PosixFileBlocks final : public FileBlocks {
  public:
-  PosixReserveFile(int fd, std::string description)
-      : fd_(fd), description_(std::move(description)) {}
-  ~PosixReserveFile() override { ::close(fd_); }
-  PosixReserveFile(const PosixReserveFile&) = delete;
-  PosixReserveFile& operator=(const PosixReserveFile&) = delete;
+  PosixFileBlocks(int fd, const std::string& path)
+      : fd_(fd), description_("reserve disk space for " + path) {
+    struct statfs volume {};
+    if (::fstatfs(fd_, &volume) == 0) type_ = volume.f_type;
+  }
+  ~PosixFileBlocks() override { ::close(fd_); }
+  PosixFileBlocks(const PosixFileBlocks&) = delete;
+  PosixFileBlocks& operator=(const PosixFileBlocks&) = delete;
 
   Result<> allocate(std::uint64_t offset, std::uint64_t bytes) override {
-    if (::fallocate(fd_, 0, static_cast<off_t>(offset), static_cast<off_t>(bytes)) == 0) return {};
-    return fail_errno(description_, errno);
+    if (type_ == kZfsMagic) return unsupported();
+    while (::fallocate(fd_, FALLOC_FL_KEEP_SIZE, static_cast<off_t>(offset),
+                       static_cast<off_t>(bytes)) != 0) {
+      if (errno == EOPNOTSUPP || errno == ENOSYS) return unsupported();
+      if (errno != EINTR) return fail_errno(description_, errno);
+    }
+    return {};
   }
-  Result<> truncate(std::uint64_t bytes) override {
-    if (::ftruncate(fd_, static_cast<off_t>(bytes)) == 0) return {};
-    return fail_errno(description_, errno);
-  }
+
+  /// Except on tmpfs, `st_blocks` includes the blocks of the file's extent tree.
   Result<std::uint64_t> allocated_bytes() override {
     struct stat info {};
     if (::fstat(fd_, &info) != 0) return fail_errno(description_, errno);
-    return static_cast<std::uint64_t>(info.st_blocks) * kStatBlockBytes;
+    const std::uint64_t all = static_cast<std::uint64_t>(info.st_blocks) * kStatBlockBytes;
+    const std::uint64_t metadata = type_ == TMPFS_MAGIC ? 0 : (32 << 10) + all / 4096;
+    return all - std::min(all, metadata);
   }
 
  private:
+  Unexpected unsupported() const {
+    return fail(Code::kUnimplemented, description_ + ": the file system cannot preallocate");
+  }
+
   const int fd_;
   const std::string description_;
+  long type_ = 0;
 };
+
+/// Root may also use the blocks that ext4 denies to other users, except for those that ext4 keeps
+/// for its own metadata: 2% of the volume, and at most 4096.
+std::uint64_t usable_blocks(const struct statfs& volume) {
+  if (volume.f_type != EXT4_SUPER_MAGIC || ::geteuid() != 0) return volume.f_bavail;
+  const std::uint64_t kept = std::min<std::uint64_t>(volume.f_blocks / 45, 4096);
+  return std::max<std::uint64_t>(volume.f_bavail,
+                                 volume.f_bfree - std::min<std::uint64_t>(volume.f_bfree, kept));
+}
 
 }  // namespace
 
@@ -48,24 +74,31 @@ VolumeId PosixVolumes::volume_of(const std::string& dir) {
 }
 
 Result<VolumeSpace> PosixVolumes::space(const std::string& dir) {
-  struct statvfs volume {};
-  if (::statvfs(dir.c_str(), &volume) != 0) return fail_errno("statvfs " + dir, errno);
+  struct statfs volume {};
+  if (::statfs(dir.c_str(), &volume) != 0) return fail_errno("statfs " + dir, errno);
   if (volume.f_blocks == 0) {
     return fail(Code::kUnimplemented, dir + ": the file system does not report its size");
   }
-  return VolumeSpace{volume.f_blocks * volume.f_frsize, volume.f_bavail * volume.f_frsize};
+  const auto block = static_cast<std::uint64_t>(volume.f_frsize);
+  return VolumeSpace{volume.f_blocks * block, usable_blocks(volume) * block,
+                     volume.f_files == 0 ? UINT64_MAX : volume.f_ffree};
 }
 
-Result<std::unique_ptr<ReserveFile>> PosixVolumes::create_reserve_file(const std::string& dir) {
-  const std::string description = "the disk reserve in " + dir;
+Result<std::unique_ptr<FileBlocks>> PosixVolumes::open_blocks(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
+  if (fd < 0) return fail_errno("open " + path, errno);
+  return std::make_unique<PosixFileBlocks>(fd, path);
+}
+
+Result<std::unique_ptr<FileBlocks>> PosixVolumes::create_unnamed(const std::string& dir) {
   int fd = ::open(dir.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-  if (fd < 0) {  // Some file systems do not support O_TMPFILE.
+  if (fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR)) {  // O_TMPFILE is not supported.
     const std::string path = dir + "/reserve.tmp";
     fd = ::open(path.c_str(), O_CREAT | O_TRUNC | O_NOFOLLOW | O_RDWR | O_CLOEXEC, 0600);
-    if (fd < 0) return fail_errno(description, errno);
-    ::unlink(path.c_str());
+    if (fd >= 0) ::unlink(path.c_str());
   }
-  return std::make_unique<PosixReserveFile>(fd, description);
+  if (fd < 0) return fail_errno("create the disk reserve in " + dir, errno);
+  return std::make_unique<PosixFileBlocks>(fd, dir);
 }
 
 }  // namespace truss::recovery

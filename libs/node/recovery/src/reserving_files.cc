@@ -1,63 +1,71 @@
 #include "truss/recovery/reserving_files.h"
 
-#include <cerrno>
 #include <utility>
 
-#include "volume_reserve.h"
+#include "growth_reserve.h"
+#include "small_file_reserve.h"
 
 namespace truss::recovery {
-namespace {
 
-/// Tells WAL segments from the other preallocated files, which are received databases.
-bool is_segment(std::string_view path) { return path.ends_with(".wal") || path.ends_with(".tmp"); }
-
-}  // namespace
-
-ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes)
-    : files_(files), volumes_(volumes) {}
+ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause)
+    : files_(files),
+      pause_(std::move(pause)),
+      database_(std::make_unique<GrowthReserve>(volumes)),
+      wal_(std::make_unique<GrowthReserve>(volumes)),
+      small_files_(std::make_unique<SmallFileReserve>(volumes)),
+      small_wal_files_(std::make_unique<SmallFileReserve>(volumes)) {}
 
 ReservingFiles::~ReservingFiles() = default;
 
-/// A long write may need new blocks for only a part of its length, so the reserve is released in
-/// quarters of that length.
+/// A new database is opened as `db.tmp`, a new segment as `N.tmp`, and a database that is being
+/// received as `tmpN`.
+ReservingFiles::Kind ReservingFiles::kind_of(std::string_view path) {
+  const std::string_view name = path.substr(path.rfind('/') + 1);
+  if (name == "db" || name == "db.tmp") return Kind::kDatabase;
+  if (name.ends_with(".wal") || name == "0.tmp" || name == "1.tmp") return Kind::kSegment;
+  const bool expendable =
+      name.starts_with("tmp") || name.starts_with("db.tmp.") || name.ends_with(".broken");
+  return expendable ? Kind::kExpendable : Kind::kSmall;
+}
+
+GrowthReserve* ReservingFiles::growth_of(Kind kind) {
+  if (kind == Kind::kDatabase) return database_.get();
+  return kind == Kind::kSegment ? wal_.get() : nullptr;
+}
+
 template <class Operation>
-auto ReservingFiles::retry_with(VolumeReserve& reserve, std::uint64_t bytes, Operation operation) {
-  if (auto first = operation(); first || !is_out_of_space(first.error())) return first;
-  const std::lock_guard lock(allocation_mutex_);
+auto ReservingFiles::retry(Kind kind, Operation operation) {
   for (;;) {
     auto outcome = operation();
-    if (outcome || !is_out_of_space(outcome.error())) return outcome;
-    if (!reserve.release(bytes / 4)) return outcome;
+    if (outcome || !is_out_of_space(outcome.error()) || kind == Kind::kExpendable) return outcome;
+    if (kind == Kind::kSegment && small_wal_files_->release()) continue;
+    if (small_files_->release()) continue;
+    if (kind == Kind::kSmall || !wait_for_space()) return outcome;
   }
 }
 
 class ReservingFiles::ReservingFile final : public File {
  public:
-  ReservingFile(ReservingFiles& owner, VolumeReserve& reserve, std::string path,
-                std::unique_ptr<File> file)
-      : owner_(owner), reserve_(reserve), path_(std::move(path)), file_(std::move(file)) {}
+  ReservingFile(ReservingFiles& owner, std::string path, std::unique_ptr<File> file)
+      : owner_(owner), kind_(kind_of(path)), path_(std::move(path)), file_(std::move(file)) {}
 
   Result<> pwrite(ByteView bytes, std::uint64_t offset) override {
-    return owner_.retry_with(reserve_, bytes.size(), [&] { return file_->pwrite(bytes, offset); });
+    return owner_.retry(kind_, [&] { return file_->pwrite(bytes, offset); });
   }
   Result<> pwritev(std::span<const ByteView> chunks, std::uint64_t offset) override {
-    std::uint64_t bytes = 0;
-    for (const ByteView chunk : chunks) bytes += chunk.size();
-    return owner_.retry_with(reserve_, bytes, [&] { return file_->pwritev(chunks, offset); });
+    return owner_.retry(kind_, [&] { return file_->pwritev(chunks, offset); });
   }
   Result<> truncate(std::uint64_t bytes) override {
-    return owner_.retry_with(reserve_, 0, [&] { return file_->truncate(bytes); });
+    TRUSS_ASSIGN(const std::uint64_t before, file_->size());
+    TRUSS_TRY(owner_.retry(kind_, [&] { return file_->truncate(bytes); }));
+    GrowthReserve* const growth = owner_.growth_of(kind_);
+    if (growth != nullptr && bytes <= before) growth->truncated(path_);
+    return {};
   }
-  /// A WAL segment that cannot be allocated is reported as missing until an allocation succeeds.
   Result<> allocate(std::uint64_t bytes) override {
     TRUSS_ASSIGN(const std::uint64_t present, file_->size());
-    const std::lock_guard lock(owner_.allocation_mutex_);
-    if (present != 0 || !is_segment(path_)) {
-      return owner_.retry_with(reserve_, bytes, [&] { return file_->allocate(bytes); });
-    }
-    Result<> allocated = allocate_segment(bytes);
-    reserve_.set_missing_segment(allocated || !is_out_of_space(allocated.error()) ? 0 : bytes);
-    return allocated;
+    if (kind_ != Kind::kSegment || present != 0) return file_->allocate(bytes);
+    return owner_.wal_->allocate_segment(*file_, path_, bytes);
   }
 
   Result<std::size_t> pread(std::span<char> dst, std::uint64_t offset) override {
@@ -83,53 +91,58 @@ class ReservingFiles::ReservingFile final : public File {
   }
 
  private:
-  /// A failed allocation keeps all the space that it got, including the reserve. Therefore a
-  /// segment that cannot fit is not attempted, and a partial one is truncated.
-  Result<> allocate_segment(std::uint64_t bytes) {
-    if (!reserve_.segment_fits(parent_path(path_), bytes)) {
-      return fail_errno("allocate " + path_, ENOSPC);
-    }
-    Result<> allocated = owner_.retry_with(reserve_, bytes, [&] { return file_->allocate(bytes); });
-    if (!allocated) static_cast<void>(file_->truncate(0));
-    return allocated;
-  }
-
   ReservingFiles& owner_;
-  VolumeReserve& reserve_;
+  const Kind kind_;
   const std::string path_;
   const std::unique_ptr<File> file_;
 };
 
+/// The WAL can postpone a new segment, so its creation neither uses the reserve nor waits.
 Result<std::unique_ptr<File>> ReservingFiles::open(const std::string& path, OpenOptions options) {
   if (!options.write) return files_.open(path, options);
-  VolumeReserve& reserve = reserve_of(parent_path(path));
-  TRUSS_ASSIGN(auto file, retry_with(reserve, 0, [&] { return files_.open(path, options); }));
-  return std::make_unique<ReservingFile>(*this, reserve, path, std::move(file));
+  const Kind kind = kind_of(path) == Kind::kSegment ? Kind::kExpendable : kind_of(path);
+  TRUSS_ASSIGN(auto file, retry(kind, [&] { return files_.open(path, options); }));
+  return std::make_unique<ReservingFile>(*this, path, std::move(file));
 }
 
 Result<> ReservingFiles::make_dir(const std::string& path, std::uint32_t mode) {
-  return retry_with(reserve_of(parent_path(path)), 0, [&] { return files_.make_dir(path, mode); });
+  return retry(Kind::kSmall, [&] { return files_.make_dir(path, mode); });
 }
 
 Result<> ReservingFiles::rename(const std::string& from, const std::string& to) {
-  return retry_with(reserve_of(parent_path(to)), 0, [&] { return files_.rename(from, to); });
+  TRUSS_TRY(retry(kind_of(to), [&] { return files_.rename(from, to); }));
+  for (const std::string* path : {&from, &to}) {
+    if (GrowthReserve* const growth = growth_of(kind_of(*path))) growth->forget(*path);
+  }
+  return {};
 }
 
-Result<server::DiskUsage> ReservingFiles::usage(const std::string& dir) {
-  return reserve_of(dir).usage(dir);
+Result<> ReservingFiles::remove(const std::string& path) {
+  if (GrowthReserve* const growth = growth_of(kind_of(path))) growth->forget(path);
+  return files_.remove(path);
 }
 
-void ReservingFiles::hold(const std::string& dir, std::uint64_t bytes) {
-  const std::lock_guard lock(allocation_mutex_);
-  reserve_of(dir).hold(dir, bytes);
+Result<> ReservingFiles::claim(const std::string& path, std::uint64_t end) {
+  GrowthReserve* const growth = growth_of(kind_of(path));
+  return growth != nullptr ? growth->claim(path, end) : Result<>();
 }
 
-VolumeReserve& ReservingFiles::reserve_of(const std::string& dir) {
-  const VolumeId volume = volumes_.volume_of(dir);
-  const std::lock_guard lock(mutex_);
-  std::unique_ptr<VolumeReserve>& reserve = reserves_[volume];
-  if (!reserve) reserve = std::make_unique<VolumeReserve>(volumes_);
-  return *reserve;
+Result<server::DiskUsage> ReservingFiles::usage(server::GrowingFile file, const std::string& dir) {
+  return (file == server::GrowingFile::kWal ? wal_ : database_)->usage(dir);
+}
+
+void ReservingFiles::hold(server::GrowingFile file, const std::string& dir,
+                          const server::ReserveTarget& target) {
+  const bool wal = file == server::GrowingFile::kWal;
+  (wal ? small_wal_files_ : small_files_)
+      ->hold(dir, target.small_file_bytes, target.leave_free_bytes / 2);
+  (wal ? wal_ : database_)->hold(target);
+}
+
+bool ReservingFiles::wait_for_space() {
+  if (!may_wait_ || !pause_) return false;
+  pause_();
+  return true;
 }
 
 }  // namespace truss::recovery

@@ -125,6 +125,7 @@ Node::Node(Config config, const Environment& environment)
 
 /// Without stop() before it this is a crash: threads end, nothing is committed or closed.
 Node::~Node() {
+  if (env_.reserve != nullptr) env_.reserve->allow_waiting(false);
   if (member_) member_->stopping = true;
   if (space_executor_) space_executor_->stop();
   serving_executor_->stop();
@@ -141,6 +142,7 @@ Node::~Node() {
 }
 
 Result<> Node::open() {
+  SpaceMonitor::prepare(configured_, env_);
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
   TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_.files, env_.process,
                                             env_.logger, *wal_allocator_));
@@ -157,10 +159,11 @@ Result<> Node::open() {
   TRUSS_TRY(make_loops(std::move(opened)));
   serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
   TRUSS_TRY(repair_desk_.member_starts(member_->cluster));
+  watch_space();
   connect_peers();
   raft_->start();
   upkeep_->start();
-  watch_space();
+  if (space_) space_->start();
   env_.logger.info("started the server", {{"local-member-id", id_text(member_->id)},
                                           {"cluster-id", id_text(member_->cluster)},
                                           {"local-server-version", server_version(level())},
@@ -239,9 +242,9 @@ void Node::make_upkeep() {
 void Node::watch_space() {
   if (!SpaceMonitor::is_needed(*member_)) return;
   space_executor_ = env_.runtime.make_executor("space");
-  space_.reset(new SpaceMonitor(
-      {*member_, *space_executor_, *raft_, *proposer_, alarms_, *quota_, *backend_}));
-  space_->start();
+  space_.reset(
+      new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_, *apply_,
+                        *proposer_, repair_desk_, alarms_, *quota_, *backend_, *store_}));
 }
 
 void Node::connect_peers() {
@@ -258,6 +261,7 @@ void Node::stop() {
   std::lock_guard lock(stop_mutex_);
   if (stopped_) return;
   stopped_ = true;
+  if (env_.reserve != nullptr) env_.reserve->allow_waiting(false);
   if (apply_) members_->hand_over(*maintenance_executor_);
   if (member_) member_->stopping = true;
   if (space_executor_) space_executor_->stop();

@@ -13,10 +13,10 @@
 #include "serve/maintenance_requests.h"
 #include "serve/member_requests.h"
 #include "serve/peer_requests.h"
+#include "space/space_monitor.h"
 #include "start/bootstrap.h"
 #include "truss/server/server.h"
 #include "upkeep/serving_monitor.h"
-#include "upkeep/space_monitor.h"
 #include "upkeep/upkeep.h"
 
 namespace truss::server {

@@ -6,6 +6,9 @@
 namespace truss::server {
 namespace {
 
+/// The value of an alarm that a full disk caused. etcd writes an empty value and never reads it.
+constexpr ByteView kDiskFullCause = "disk-full";
+
 std::string key_of(const AlarmMember& alarm) {
   return schema::encode_alarm(
       {alarm.member.value(), schema::AlarmType{static_cast<std::int32_t>(alarm.alarm)}});
@@ -38,21 +41,29 @@ Result<> Alarms::load(mvcc::Backend& backend) {
   backend_ = &backend;
   std::lock_guard lock(mutex_);
   on_.clear();
-  TRUSS_TRY(backend.for_each(schema::BucketId::kAlarm, [&](ByteView key, ByteView) -> Result<> {
-    TRUSS_ASSIGN(const schema::Alarm alarm, schema::decode_alarm(key));
-    on_.insert({raft::NodeId(alarm.member_id), AlarmType{static_cast<std::int32_t>(alarm.type)}});
-    return {};
-  }));
+  disk_full_.clear();
+  TRUSS_TRY(
+      backend.for_each(schema::BucketId::kAlarm, [&](ByteView key, ByteView cause) -> Result<> {
+        TRUSS_ASSIGN(const schema::Alarm alarm, schema::decode_alarm(key));
+        const AlarmMember stored{raft::NodeId(alarm.member_id),
+                                 AlarmType{static_cast<std::int32_t>(alarm.type)}};
+        on_.insert(stored);
+        if (cause == kDiskFullCause) disk_full_.insert(stored);
+        return {};
+      }));
   count();
   return {};
 }
 
-std::vector<AlarmMember> Alarms::activate(const AlarmMember& alarm) {
+std::vector<AlarmMember> Alarms::activate(const AlarmMember& alarm, bool disk_full) {
   if (alarm.alarm == AlarmType::kNone) return {};
   std::lock_guard lock(mutex_);
   if (on_.insert(alarm).second) {
-    backend_->put(schema::BucketId::kAlarm, key_of(alarm), {});
+    if (disk_full) disk_full_.insert(alarm);
+    backend_->put(schema::BucketId::kAlarm, key_of(alarm), disk_full ? kDiskFullCause : ByteView());
     count();
+  } else if (!disk_full && disk_full_.erase(alarm) > 0) {
+    backend_->put(schema::BucketId::kAlarm, key_of(alarm), {});
   }
   return {alarm};
 }
@@ -60,6 +71,7 @@ std::vector<AlarmMember> Alarms::activate(const AlarmMember& alarm) {
 std::vector<AlarmMember> Alarms::deactivate(const AlarmMember& alarm) {
   std::lock_guard lock(mutex_);
   if (on_.erase(alarm) == 0) return {};
+  disk_full_.erase(alarm);
   backend_->remove(schema::BucketId::kAlarm, key_of(alarm));
   count();
   return {alarm};
@@ -70,6 +82,15 @@ std::vector<AlarmMember> Alarms::list(AlarmType type) const {
   std::vector<AlarmMember> out;
   for (const AlarmMember& alarm : on_) {
     if (type == AlarmType::kNone || alarm.alarm == type) out.push_back(alarm);
+  }
+  return out;
+}
+
+std::vector<raft::NodeId> Alarms::caused_by_full_disk() const {
+  std::lock_guard lock(mutex_);
+  std::vector<raft::NodeId> out;
+  for (const AlarmMember& alarm : disk_full_) {
+    if (alarm.alarm == AlarmType::kNoSpace) out.push_back(alarm.member);
   }
   return out;
 }

@@ -17,11 +17,14 @@ class Alarms {
   /// Reads the bucket. Errors: kCorruption.
   Result<> load(mvcc::Backend& backend);
   /// Switches on; idempotent. AlarmType::kNone is ignored. Returns the alarms it names.
-  std::vector<AlarmMember> activate(const AlarmMember& alarm);
+  /// An alarm counts as caused by a full disk only if every activation says so.
+  std::vector<AlarmMember> activate(const AlarmMember& alarm, bool disk_full = false);
   /// Switches off exactly that alarm of that member. Returns what was switched off.
   std::vector<AlarmMember> deactivate(const AlarmMember& alarm);
   /// All of a type; kNone: all. Thread: any.
   std::vector<AlarmMember> list(AlarmType type = AlarmType::kNone) const;
+  /// The members whose NOSPACE alarm ends by itself. Thread: any.
+  std::vector<raft::NodeId> caused_by_full_disk() const;
   /// Whether some member has that alarm, which is one that etcd defines, on. Thread: any.
   bool active(AlarmType type) const {
     return counts_.at(static_cast<std::size_t>(type)).load(std::memory_order_relaxed) > 0;
@@ -33,6 +36,7 @@ class Alarms {
   mvcc::Backend* backend_ = nullptr;
   mutable std::mutex mutex_;
   std::set<AlarmMember> on_;
+  std::set<AlarmMember> disk_full_;              // a subset of `on_`
   std::array<std::atomic<int>, 3> counts_ = {};  // by type; requests may name others
 };
 

@@ -156,7 +156,7 @@ Applier::Answer Applier::execute(const AlarmRequest& request) {
       result.alarms = p_.alarms.list(request.alarm.alarm);
       break;
     case AlarmAction::kActivate:
-      result.alarms = p_.alarms.activate(request.alarm);
+      result.alarms = p_.alarms.activate(request.alarm, request.disk_full);
       break;
     case AlarmAction::kDeactivate:
       result.alarms = p_.alarms.deactivate(request.alarm);

@@ -6,14 +6,6 @@
 #include "truss/server/errors.h"
 
 namespace truss::server {
-namespace {
-
-bool brings_entries(const raft::Message& message) {
-  return !message.entries.empty() &&
-         (message.type == raft::MessageType::kApp || message.type == raft::MessageType::kProp);
-}
-
-}  // namespace
 
 // --- Work from other threads -----------------------------------------------------------------
 
@@ -93,12 +85,14 @@ void RaftLoop::turn() {
     if (message.from == soft_.leader) heard_leader_ = true;
     step(std::move(message));
   }
+  reject_without_space(in.proposals);
   proposals_.add(std::move(in.proposals));
   propose_entries();
   heard_leader_ = false;
   if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
   stand_if_alone();
   pump();
+  if (proposals_.empty()) space_gate_.settled();
 }
 
 void RaftLoop::tick() {
@@ -140,8 +134,8 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 void RaftLoop::step(raft::Message message) {
   if (LostDataGuard::examines(message) && lost_data_.intercepts(message, position())) return;
   observe(message);
-  if (status_.appends_paused.load(std::memory_order_relaxed) && brings_entries(message)) return;
   if (message.type == raft::MessageType::kProp && withholds_proposal(message)) return;
+  if (!space_gate_.admit_message(message, soft_.leader, soft_.leader == self_)) return;
   const auto taken = node_->step(std::move(message));
   if (taken) return;
   logger_.debug("rejected a raft message",
@@ -209,6 +203,7 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
       WalThread::Job job;
       if (m.term != raft::Term{}) job.state = {m.term, m.vote, m.commit};
       job.entries = std::move(m.entries);
+      space_gate_.appended(job.entries);
       if (m.has_snapshot) {
         conf_ = node_->conf_state();  // became the snapshot's as it was stepped
         job.snapshot = std::move(m.snapshot);

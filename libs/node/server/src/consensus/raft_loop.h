@@ -23,6 +23,7 @@
 #include "members/removal.h"
 #include "members/this_member.h"
 #include "requests/waiters.h"
+#include "space/space_gate.h"
 #include "truss/common/executor.h"
 #include "truss/lease/lessor.h"
 #include "truss/raft/raw_node.h"
@@ -106,6 +107,11 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void advance_election();
   /// See FaultDetector::disk_is_slow(). Thread: any.
   bool disk_is_slow() const { return faults_.disk_is_slow(); }
+  /// Sends `peer` a snapshot that raft has not asked for, if this member leads. Thread: any.
+  void offer_snapshot(raft::NodeId peer);
+  SpaceGate& space_gate() { return space_gate_; }
+  /// Makes the gate count entries, beginning with those after `stored`. Before start().
+  void enable_space_gate(raft::Index stored, std::function<void()> remeasure);
   /// Looks at the core. Thread: raft.
   raft::RawNode& node() { return *node_; }
   /// Runs `task` on the raft thread in order with the functions above. Thread: any.
@@ -188,6 +194,9 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   bool withholds_proposal(raft::Message& message);
   void step_forwarded();
 
+  // raft_space.cc
+  void reject_without_space(std::vector<ProposalQueue::Proposal>& proposals);
+
   // raft_snapshots.cc
   void divert_snapshot(raft::Message message);
   raft::Index durably_applied() const;
@@ -199,6 +208,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Logger& logger_;
   Transport& transport_;
   LiveStatus& status_;
+  Waiters& waiters_;
   ProposalQueue proposals_;
   WalThread& wal_;
   lease::Lessor& lessor_;
@@ -237,6 +247,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Ticks leader_silent_for_ = 0;
   raft::Index cluster_commit_;  // as the leader last mentioned it
 
+  SpaceGate space_gate_{clock_, election_timeout_};
   const Retention retention_;
   SnapshotSends snapshot_sends_;
   raft::Index compact_to_;       // what snapshots allow to forget

@@ -59,6 +59,7 @@ RaftLoop::RaftLoop(Parts parts)
       logger_(parts.member.logger()),
       transport_(parts.member.env.transport),
       status_(parts.member.status),
+      waiters_(parts.waiters),
       proposals_(parts.waiters, clock_),
       wal_(parts.wal),
       lessor_(parts.lessor),

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/common/space_claims.h"
+#include "truss/server/disk_reserve.h"
+#include "truss/snap/snap_file.h"
 #include "truss/wal/maintenance.h"
 
 namespace truss::server {
@@ -16,6 +19,7 @@ WalThread::WalThread(Parts parts)
     : executor_(parts.executor),
       clock_(parts.member.clock()),
       process_(parts.member.env.process),
+      owner_(parts.member),
       logger_(parts.member.logger()),
       status_(parts.member.status),
       wal_(std::move(parts.wal)),
@@ -56,7 +60,10 @@ void WalThread::when_synced(std::uint64_t index, Task done) {
 
 void WalThread::save_snapshot(raft::Snapshot snapshot, Task done) {
   executor_.post([this, snapshot = std::move(snapshot), done = std::move(done)]() mutable {
-    write_snapshot(snapshot);
+    if (const auto written = try_write_snapshot(snapshot); !written) {
+      return logger_.warn("skipped a raft snapshot because the disk is full",
+                          {{"error", written.error().message}});
+    }
     wal_->release_to(snapshot.metadata.index);
     done();
   });
@@ -156,13 +163,28 @@ void WalThread::open_gates() {
   for (Gate& gate : ready) gate.done();
 }
 
+/// Raft has already accepted a received snapshot, so its file has to wait for space.
 void WalThread::write_snapshot(const raft::Snapshot& snapshot) {
-  const raft::SnapshotMetadata& meta = snapshot.metadata;
-  if (const auto saved = snapshotter_.save(snapshot); !saved) {
-    process_.fatal("cannot save the snapshot at index " + std::to_string(meta.index.value()) +
-                   ": " + saved.error().message);
+  DiskReserve* const reserve = owner_.env.reserve;
+  for (Result<> written; !(written = try_write_snapshot(snapshot));) {
+    if (reserve == nullptr || !reserve->wait_for_space()) process_.fatal(written.error().message);
   }
-  wal_->save_snapshot({meta.index, meta.term}, conf_state_in_log_ ? &meta.conf_state : nullptr);
+}
+
+Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
+  const raft::SnapshotMetadata& meta = snapshot.metadata;
+  const raft::SnapshotMark mark{meta.index, meta.term};
+  if (auto saved = snapshotter_.save(snapshot); !saved) {
+    const Unexpected failure = fail(
+        "cannot save the snapshot at index " + std::to_string(meta.index.value()), saved.error());
+    if (owner_.env.reserve == nullptr || !is_out_of_space(saved.error())) {
+      process_.fatal(failure.value().message);
+    }
+    (void)owner_.env.files.remove(join_path(owner_.dir.snap, snap::snap_file_name(mark)));
+    return failure;
+  }
+  wal_->save_snapshot(mark, conf_state_in_log_ ? &meta.conf_state : nullptr);
+  return {};
 }
 
 void WalThread::note_counts() {

@@ -57,7 +57,7 @@ class WalThread final : public mvcc::WalGate {
   void note(const raft::HardState& state);
   void when_synced(std::uint64_t index, Task done) override;
   /// `.snap` file, then SNAPSHOT record, then release of the segments before it; then `done`, on
-  /// the WAL thread. The db must cover the snapshot already.
+  /// the WAL thread. The db must cover the snapshot already. Does nothing if the disk is full.
   void save_snapshot(raft::Snapshot snapshot, Task done);
   /// The db has gone over to the received snapshot at `index`: releases the segments before it and
   /// deletes databases received before it.
@@ -84,11 +84,14 @@ class WalThread final : public mvcc::WalGate {
   bool entries_are_queued();
   void open_gates();
   void write_snapshot(const raft::Snapshot& snapshot);
+  /// Returns an error, and leaves no file behind, only if the disk is full.
+  Result<> try_write_snapshot(const raft::Snapshot& snapshot);
   void note_counts();
 
   Executor& executor_;
   Clock& clock_;
   Process& process_;
+  const ThisMember& owner_;
   Logger& logger_;
   LiveStatus& status_;
   std::unique_ptr<wal::Wal> wal_;

@@ -52,6 +52,7 @@ void read(AlarmRequest& out, ByteView bytes, FieldReader& outer) {
     if (in.field() == 1) out.action = AlarmAction{static_cast<std::int32_t>(in.uint64())};
     if (in.field() == 2) out.alarm.member = raft::NodeId(in.uint64());
     if (in.field() == 3) out.alarm.alarm = AlarmType{static_cast<std::int32_t>(in.uint64())};
+    if (in.field() == AlarmRequest::kDiskFullField) out.disk_full = in.uint64() != 0;
   }
 }
 

@@ -32,8 +32,11 @@ struct LeaseCheckpointRequest {
   std::vector<lease::Checkpoint> checkpoints;
 };
 struct AlarmRequest {
+  static constexpr std::uint32_t kDiskFullField = 1000;  ///< etcd ignores this field
+
   AlarmAction action = AlarmAction::kGet;
   AlarmMember alarm;
+  bool disk_full = false;  ///< a member raises the alarm because its disk is full
 };
 struct ClusterVersionSet {
   std::string version;  ///< `3.6.0`

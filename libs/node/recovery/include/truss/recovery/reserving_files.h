@@ -1,25 +1,29 @@
 #pragma once
 
-#include <map>
+#include <atomic>
+#include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 
 #include "truss/common/file_system.h"
+#include "truss/common/space_claims.h"
 #include "truss/recovery/volumes.h"
 #include "truss/server/disk_reserve.h"
 
 namespace truss::recovery {
 
-class VolumeReserve;
+class GrowthReserve;
+class SmallFileReserve;
 
-/// A file system with a disk reserve on each volume. An operation that finds its volume full takes
-/// as much of the reserve as it needs and is retried. A failed sync is never retried.
+/// A file system with a disk reserve. The database and the WAL grow into blocks that are allocated
+/// in advance. An operation on another file that finds the disk full releases a part of a small
+/// separate reserve and is retried. A failed sync is never retried.
 ///
 /// Thread: any. This object must outlive the files that it opens.
-class ReservingFiles final : public FileSystem, public server::DiskReserve {
+class ReservingFiles final : public FileSystem, public SpaceClaims, public server::DiskReserve {
  public:
-  ReservingFiles(FileSystem& files, Volumes& volumes);
+  /// `pause` blocks the calling thread for a moment. Without it, no write waits for space.
+  ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause = {});
   ~ReservingFiles() override;
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override;
@@ -29,27 +33,39 @@ class ReservingFiles final : public FileSystem, public server::DiskReserve {
   }
   Result<> make_dir(const std::string& path, std::uint32_t mode) override;
   Result<> rename(const std::string& from, const std::string& to) override;
-  Result<> remove(const std::string& path) override { return files_.remove(path); }
+  Result<> remove(const std::string& path) override;
   Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
-  Result<server::DiskUsage> usage(const std::string& dir) override;
-  void hold(const std::string& dir, std::uint64_t bytes) override;
+  Result<> claim(const std::string& path, std::uint64_t end) override;
+
+  Result<server::DiskUsage> usage(server::GrowingFile file, const std::string& dir) override;
+  void hold(server::GrowingFile file, const std::string& dir,
+            const server::ReserveTarget& target) override;
+  void allow_waiting(bool allowed) override { may_wait_ = allowed; }
+  bool wait_for_space() override;
 
  private:
   class ReservingFile;
+  /// What a file is, which determines what happens when the disk is full.
+  enum class Kind : std::uint8_t {
+    kDatabase,
+    kSegment,
+    kExpendable,  ///< a large file that the member can do without, so it gets no reserve
+    kSmall,
+  };
 
-  /// Returns the reserve on the volume of `dir`, which is empty until the first hold().
-  VolumeReserve& reserve_of(const std::string& dir);
+  static Kind kind_of(std::string_view path);
+  GrowthReserve* growth_of(Kind kind);
   template <class Operation>
-  auto retry_with(VolumeReserve& reserve, std::uint64_t bytes, Operation operation);
+  auto retry(Kind kind, Operation operation);
 
   FileSystem& files_;
-  Volumes& volumes_;
-  /// Held while a file or the reserve is allocated, and while the reserve is released. A failing
-  /// allocation briefly takes all free space, and a write must not give up because of that.
-  std::recursive_mutex allocation_mutex_;
-  std::mutex mutex_;  ///< guards `reserves_`, from which nothing is ever removed
-  std::map<VolumeId, std::unique_ptr<VolumeReserve>> reserves_;
+  const std::function<void()> pause_;
+  const std::unique_ptr<GrowthReserve> database_;
+  const std::unique_ptr<GrowthReserve> wal_;
+  const std::unique_ptr<SmallFileReserve> small_files_;
+  const std::unique_ptr<SmallFileReserve> small_wal_files_;
+  std::atomic<bool> may_wait_{false};
 };
 
 }  // namespace truss::recovery

@@ -13,24 +13,24 @@ using VolumeId = std::uint64_t;
 
 struct VolumeSpace {
   std::uint64_t size_bytes = 0;
-  std::uint64_t free_bytes = 0;  ///< available to any process
+  std::uint64_t free_bytes = 0;  ///< for this process, so for root including the reserved blocks
+  std::uint64_t free_inodes = UINT64_MAX;
 };
 
-/// A file without a name, which exists only to occupy disk blocks. It appears in no copy of the
-/// data directory, and its blocks are freed however the process exits.
-class ReserveFile {
+/// The disk blocks of one file.
+class FileBlocks {
  public:
-  virtual ~ReserveFile() = default;
-  /// Allocates blocks for a range. After a failure, a part of the range may be allocated.
+  virtual ~FileBlocks() = default;
+  /// Allocates blocks for a range, which may lie past the end of the file, without changing the
+  /// file's size. Truncating the file frees them. After a failure, a part may be allocated.
+  /// Errors: kUnimplemented if the file system cannot preallocate; I/O errors.
   virtual Result<> allocate(std::uint64_t offset, std::uint64_t bytes) = 0;
-  virtual Result<> truncate(std::uint64_t bytes) = 0;
-  /// Returns the bytes that the file really occupies. On a file system that does not preallocate,
-  /// such as ZFS, this is less than the size of the file.
+  /// Returns a lower bound for the bytes of data blocks that the file occupies.
   virtual Result<std::uint64_t> allocated_bytes() = 0;
 };
 
-/// The operations on whole volumes that FileSystem does not have. Each `dir` is any directory on
-/// the volume. Thread: any.
+/// The operations on volumes and blocks that FileSystem does not have. Each `dir` is any directory
+/// on the volume. Thread: any.
 class Volumes {
  public:
   virtual ~Volumes() = default;
@@ -38,7 +38,9 @@ class Volumes {
   virtual VolumeId volume_of(const std::string& dir) = 0;
   /// Errors: kUnimplemented if the file system reports no size; I/O errors.
   virtual Result<VolumeSpace> space(const std::string& dir) = 0;
-  virtual Result<std::unique_ptr<ReserveFile>> create_reserve_file(const std::string& dir) = 0;
+  virtual Result<std::unique_ptr<FileBlocks>> open_blocks(const std::string& path) = 0;
+  /// Creates a file without a name. Its blocks and its inode are freed with the returned object.
+  virtual Result<std::unique_ptr<FileBlocks>> create_unnamed(const std::string& dir) = 0;
 };
 
 /// The kernel's volumes.
@@ -46,7 +48,8 @@ class PosixVolumes final : public Volumes {
  public:
   VolumeId volume_of(const std::string& dir) override;
   Result<VolumeSpace> space(const std::string& dir) override;
-  Result<std::unique_ptr<ReserveFile>> create_reserve_file(const std::string& dir) override;
+  Result<std::unique_ptr<FileBlocks>> open_blocks(const std::string& path) override;
+  Result<std::unique_ptr<FileBlocks>> create_unnamed(const std::string& dir) override;
 };
 
 }  // namespace truss::recovery

@@ -7,25 +7,41 @@
 
 namespace truss::server {
 
-/// The capacity and free space of one disk at one moment.
+/// The two files of a member that grow.
+enum class GrowingFile : std::uint8_t { kDatabase, kWal };
+
+/// The space that a growing file has at one moment.
 struct DiskUsage {
-  std::uint64_t size_bytes = 0;
-  std::uint64_t free_bytes = 0;  ///< available to any process
-  std::uint64_t held_bytes = 0;  ///< reserved for this member
-  std::uint64_t missing_segment_bytes =
-      0;  ///< still needed for a WAL segment that could not be preallocated
+  std::uint64_t volume = 0;      ///< equal for files that share their free space
+  std::uint64_t size_bytes = 0;  ///< of the volume
+  std::uint64_t free_bytes = 0;  ///< what this process can still allocate, as can others
+  std::uint64_t held_bytes = 0;  ///< allocated for the file's growth, so nobody else can take it
+  bool lacks_inodes = false;
+  /// The volume reports free space, but refused the last allocation. A quota has this effect.
+  bool over_quota = false;
 };
 
-/// Disk space that is allocated in advance, so that no other program can use it. When the disk is
-/// full, the member's writes use this reserve. Thread: a single thread, which may block.
+/// How much space to allocate in advance.
+struct ReserveTarget {
+  std::uint64_t held_bytes = 0;        ///< for the growth of the file
+  std::uint64_t small_file_bytes = 0;  ///< for other files on its volume, such as `.snap` files
+  std::uint64_t leave_free_bytes = 0;  ///< the reserve never takes the last of the free space
+};
+
+/// Disk space that is allocated in advance, so that no other program can use it. The blocks belong
+/// to the database and the WAL themselves, so they survive a restart. Thread: any that may block.
 class DiskReserve {
  public:
   virtual ~DiskReserve() = default;
-  /// Returns the space on the disk that holds `dir`. Fails if the file system does not report it.
-  virtual Result<DiskUsage> usage(const std::string& dir) = 0;
-  /// Reserves `bytes` on the disk that holds `dir`, or as much as is available. Directories on the
-  /// same disk share one reserve.
-  virtual void hold(const std::string& dir, std::uint64_t bytes) = 0;
+  /// Measures the space for `file`, which is in `dir`. Fails if the file system reports no size.
+  virtual Result<DiskUsage> usage(GrowingFile file, const std::string& dir) = 0;
+  /// Allocates as much of `target` as is available. Until the first call, there is no reserve.
+  virtual void hold(GrowingFile file, const std::string& dir, const ReserveTarget& target) = 0;
+  /// While this is on, a write of the database or the WAL that fits nowhere waits instead of
+  /// failing. Does not block.
+  virtual void allow_waiting(bool allowed) = 0;
+  /// Pauses before another attempt at a write. Returns false at once if waiting is not allowed.
+  virtual bool wait_for_space() = 0;
 };
 
 }  // namespace truss::server

@@ -38,6 +38,8 @@ struct Environment {
   /// On the disk of a directory, if that is known. May be null.
   std::optional<std::uint64_t> (*free_bytes)(const std::string& dir) = nullptr;
   cluster::RepairPort* repair_port = nullptr;  ///< null: peers are served only after the start
+  /// Asks the owner to stop the server, delete its database and start it again. It must only post.
+  std::function<void()> discard_database = nullptr;
 };
 
 /// One node of the cluster: proposes, agrees, makes durable, applies, answers. What it can be asked

@@ -1,0 +1,139 @@
+#include "growth_reserve.h"
+
+#include <algorithm>
+
+#include "truss/common/space_claims.h"
+
+namespace truss::recovery {
+namespace {
+
+/// Writes to the file wait for an allocation, so a large one is made in steps.
+constexpr std::uint64_t kGrowthStepBytes = 4 << 20;
+/// A member needs inodes for the next segment, a `.snap` file and a received database.
+constexpr std::uint64_t kNeededInodes = 4;
+
+}  // namespace
+
+Result<> GrowthReserve::claim(const std::string& path, std::uint64_t end) {
+  const std::lock_guard lock(mutex_);
+  if (path != path_) follow(path, end);
+  if (end > blocks_end_ && target_.held_bytes > 0) TRUSS_TRY(extend_to(end));
+  contents_end_ = end;
+  blocks_end_ = std::max(blocks_end_, end);
+  return {};
+}
+
+void GrowthReserve::follow(const std::string& path, std::uint64_t end) {
+  path_ = path;
+  blocks_ = volumes_.open_blocks(path).value_or(nullptr);
+  blocks_end_ = std::max(end, blocks_ ? blocks_->allocated_bytes().value_or(0) : 0);
+}
+
+/// Other errors than a full disk are left for the write itself to report.
+Result<> GrowthReserve::extend_to(std::uint64_t end) {
+  if (!blocks_) return {};
+  Result<> allocated = blocks_->allocate(blocks_end_, end - blocks_end_);
+  if (allocated) {
+    blocks_end_ = end;
+  } else if (is_out_of_space(allocated.error())) {
+    return allocated;
+  } else {
+    blocks_.reset();
+  }
+  return {};
+}
+
+Result<server::DiskUsage> GrowthReserve::usage(const std::string& dir) {
+  const std::lock_guard lock(mutex_);
+  TRUSS_ASSIGN(const VolumeSpace space, volumes_.space(dir));
+  server::DiskUsage usage{.volume = volumes_.volume_of(dir),
+                          .size_bytes = space.size_bytes,
+                          .free_bytes = space.free_bytes,
+                          .lacks_inodes = space.free_inodes < kNeededInodes,
+                          .over_quota = over_quota_};
+  if (!blocks_) return usage;
+  usage.held_bytes = blocks_end_ - contents_end_;
+  for (const auto& [path, bytes] : next_segments_) usage.held_bytes += bytes;
+  return usage;
+}
+
+void GrowthReserve::hold(const server::ReserveTarget& target) {
+  std::unique_lock lock(mutex_);
+  target_ = target;
+  // Small deficits are tolerated, so that the file grows in large extents.
+  const std::uint64_t enough = target.held_bytes - target.held_bytes / 16;
+  if (blocks_end_ - contents_end_ >= enough && !over_quota_) return;
+  while (grow()) {
+    lock.unlock();
+    lock.lock();
+  }
+}
+
+bool GrowthReserve::grow() {
+  over_quota_ = false;
+  const std::uint64_t wanted_end = contents_end_ + target_.held_bytes;
+  if (!blocks_ || blocks_end_ >= wanted_end) return false;
+  const auto space = volumes_.space(parent_path(path_));
+  if (!space) return false;
+  if (space->free_bytes < target_.leave_free_bytes + kDirectAlign) return false;
+  const std::uint64_t step = std::min(
+      {wanted_end - blocks_end_, space->free_bytes - target_.leave_free_bytes, kGrowthStepBytes});
+  over_quota_ = !extend_to(blocks_end_ + step);
+  return !over_quota_;
+}
+
+/// When space is short, the blocks are taken back before another program can take them.
+void GrowthReserve::truncated(const std::string& path) {
+  const std::lock_guard lock(mutex_);
+  next_segments_.erase(path);
+  if (!blocks_) return;
+  const std::uint64_t before = std::min(blocks_end_, contents_end_ + target_.held_bytes);
+  blocks_end_ = std::clamp(blocks_->allocated_bytes().value_or(0), contents_end_, blocks_end_);
+  if (blocks_end_ >= before || !path_.ends_with("/db")) return;
+  const auto space = volumes_.space(parent_path(path_));
+  if (space && space->free_bytes < 4 * target_.held_bytes) (void)extend_to(before);
+}
+
+void GrowthReserve::forget(const std::string& path) {
+  std::unique_ptr<FileBlocks> closed;  // Closing a removed file is slow, so the lock ends first.
+  const std::lock_guard lock(mutex_);
+  next_segments_.erase(path);
+  if (path != path_) return;
+  path_.clear();
+  closed = std::move(blocks_);
+}
+
+Result<> GrowthReserve::allocate_segment(File& file, const std::string& path, std::uint64_t bytes) {
+  std::unique_lock lock(mutex_);
+  const server::ReserveTarget target = target_;
+  lock.unlock();
+  const auto space = volumes_.space(parent_path(path));
+  if (!space || target.held_bytes == 0) return file.allocate(bytes);
+  std::uint64_t allocated = std::max(bytes, target.held_bytes);
+  if (space->free_bytes < allocated + target.leave_free_bytes ||
+      !allocate_blocks(file, path, bytes, allocated)) {
+    allocated = target.held_bytes;
+    if (space->free_bytes < allocated) return fail_errno("allocate " + path, ENOSPC);
+    TRUSS_TRY(allocate_blocks(file, path, bytes, allocated));
+  }
+  lock.lock();
+  if (path.ends_with(".tmp")) next_segments_[path] = allocated;
+  return {};
+}
+
+/// Gives the file `size` bytes, and blocks for the first `bytes`. A failure leaves it empty.
+Result<> GrowthReserve::allocate_blocks(File& file, const std::string& path, std::uint64_t size,
+                                        std::uint64_t bytes) {
+  const auto attempt = [&]() -> Result<> {
+    if (bytes == size) return file.allocate(size);
+    TRUSS_TRY(file.truncate(size));
+    TRUSS_ASSIGN(const auto blocks, volumes_.open_blocks(path));
+    Result<> allocated = blocks->allocate(0, bytes);
+    return allocated || allocated.error().code == Code::kUnimplemented ? Result<>() : allocated;
+  };
+  Result<> outcome = attempt();
+  if (!outcome) (void)file.truncate(0);
+  return outcome;
+}
+
+}  // namespace truss::recovery

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "truss/common/file_system.h"
+#include "truss/recovery/volumes.h"
+#include "truss/server/disk_reserve.h"
+
+namespace truss::recovery {
+
+/// The blocks that are allocated past the contents of one growing file, which is the database or
+/// the last WAL segment. If the file system cannot preallocate, nothing is held. Thread: any.
+class GrowthReserve {
+ public:
+  explicit GrowthReserve(Volumes& volumes) : volumes_(volumes) {}
+
+  /// See SpaceClaims::claim(). The reserve follows the file that was claimed last.
+  Result<> claim(const std::string& path, std::uint64_t end);
+  Result<server::DiskUsage> usage(const std::string& dir);
+  void hold(const server::ReserveTarget& target);
+  /// Preallocates the empty file that will be the next WAL segment. If space is short, only its
+  /// beginning gets blocks. Errors: is_out_of_space() if not even that fits.
+  Result<> allocate_segment(File& file, const std::string& path, std::uint64_t bytes);
+
+  /// Must be called after a truncation that did not extend the file, because that frees blocks.
+  void truncated(const std::string& path);
+  /// Must be called when the file at `path` was removed, renamed or replaced.
+  void forget(const std::string& path);
+
+ private:
+  Result<> allocate_blocks(File& file, const std::string& path, std::uint64_t size,
+                           std::uint64_t bytes);
+  // These functions require `mutex_`.
+  void follow(const std::string& path, std::uint64_t end);
+  Result<> extend_to(std::uint64_t end);
+  /// Extends the reserve by one step. Returns whether another step is needed.
+  bool grow();
+
+  Volumes& volumes_;
+  std::mutex mutex_;  ///< guards the members below
+  server::ReserveTarget target_;
+  std::string path_;
+  std::unique_ptr<FileBlocks> blocks_;  ///< of `path_`; null if it cannot be preallocated
+  std::uint64_t contents_end_ = 0;
+  std::uint64_t blocks_end_ = 0;
+  std::map<std::string, std::uint64_t> next_segments_;  ///< their allocated bytes, by path
+  bool over_quota_ = false;
+};
+
+}  // namespace truss::recovery

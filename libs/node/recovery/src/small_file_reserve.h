@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "truss/recovery/volumes.h"
+
+namespace truss::recovery {
+
+/// A few files without names, which hold blocks and inodes for a member's small files, such as
+/// `.snap` files and markers. Thread: any.
+class SmallFileReserve {
+ public:
+  explicit SmallFileReserve(Volumes& volumes) : volumes_(volumes) {}
+
+  /// Holds up to `bytes` on the volume of `dir`, but leaves `leave_free_bytes` free.
+  void hold(const std::string& dir, std::uint64_t bytes, std::uint64_t leave_free_bytes);
+  /// Frees one of the files. Returns false if there is none.
+  bool release();
+
+ private:
+  bool add(const std::string& dir, std::uint64_t bytes, std::uint64_t leave_free_bytes);
+
+  Volumes& volumes_;
+  std::mutex mutex_;  ///< guards the members below
+  std::vector<std::unique_ptr<FileBlocks>> files_;
+  bool unsupported_ = false;
+};
+
+}  // namespace truss::recovery

@@ -1,0 +1,137 @@
+#include "space/disk_alarm.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "requests/log_request.h"
+#include "truss/common/coding.h"
+
+namespace truss::server {
+namespace {
+
+std::string no_space_request(AlarmAction action, raft::NodeId member) {
+  std::string body;
+  PbWriter out(body);
+  out.put_varint(1, static_cast<std::uint64_t>(action));
+  out.put_varint(2, member.value());
+  out.put_varint(3, static_cast<std::uint64_t>(AlarmType::kNoSpace));
+  if (action == AlarmAction::kActivate) out.put_varint(AlarmRequest::kDiskFullField, 1);
+  return body;
+}
+
+}  // namespace
+
+DiskAlarm::DiskAlarm(Parts parts)
+    : p_(parts),
+      member_(parts.member),
+      legacy_mark_(join_path(member_.dir.member, "disk-full")),
+      has_legacy_mark_(exists(member_.env.files, legacy_mark_)) {}
+
+bool DiskAlarm::is_on(raft::NodeId member) const {
+  return std::ranges::any_of(p_.alarms.list(AlarmType::kNoSpace),
+                             [member](const AlarmMember& alarm) { return alarm.member == member; });
+}
+
+bool DiskAlarm::awaits_smaller_database() const {
+  return member_.config.auto_disarm && is_on(member_.id) &&
+         !std::ranges::count(automatic_alarms(), member_.id);
+}
+
+std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
+  std::vector<raft::NodeId> members = p_.alarms.caused_by_full_disk();
+  if (has_legacy_mark_) members.push_back(member_.id);
+  return members;
+}
+
+void DiskAlarm::review() {
+  const bool full = member_.status.disk_full;
+  if (!full) majority_has_space_ = majority_is_full_ = announced_ = false;
+  if (!full && awaits_smaller_database() && p_.quota.available(p_.quota.limit_bytes() / 4)) {
+    clear(member_.id, [] { return true; });
+  }
+  if ((!full && automatic_alarms().empty()) || std::exchange(polling_, true)) return;
+  const std::vector<Member> others = member_.other_members();
+  if (others.empty()) return decide({}, {});
+  poll_versions(
+      member_.env.queries, others, member_.poll_timeout(),
+      [this, others](PolledVersions responses) {
+        p_.executor.post([this, others, all = std::move(responses)] { decide(others, all); });
+      });
+}
+
+/// A member that does not respond counts neither as full nor as having space.
+void DiskAlarm::decide(const std::vector<Member>& others, const PolledVersions& responses) {
+  polling_ = false;
+  if (member_.stopping) return;
+  std::map<raft::NodeId, bool> is_full{{member_.id, member_.status.disk_full.load()}};
+  for (std::size_t i = 0; i < others.size(); ++i) {
+    if (responses[i]) is_full[others[i].id] = responses[i]->disk_full;
+  }
+  std::set<raft::NodeId> voters;
+  std::size_t full = 0;
+  std::size_t with_space = 0;
+  const auto members = member_.members();
+  for (const Member& member : *members) {
+    if (member.is_learner) continue;
+    voters.insert(member.id);
+    if (is_full.contains(member.id)) ++(is_full[member.id] ? full : with_space);
+  }
+  majority_has_space_ = 2 * with_space > voters.size();
+  majority_is_full_ = 2 * full > voters.size();
+  // A single voter rejects all puts by itself, so it needs no alarm.
+  const auto is_needed = [&](raft::NodeId id) {
+    const bool has_space = is_full.contains(id) && !is_full[id];
+    return !majority_has_space_ && voters.size() > 1 && voters.contains(id) && !has_space;
+  };
+  if (is_needed(member_.id)) raise();
+  for (const raft::NodeId id : automatic_alarms()) {
+    if (is_needed(id)) continue;
+    clear(id, [this, id, members] {
+      return member_.members() == members && std::ranges::count(automatic_alarms(), id) > 0;
+    });
+  }
+}
+
+/// A lost proposal is repeated by the next review.
+void DiskAlarm::raise() {
+  if (is_on(member_.id) || member_.status.leader == 0) return;
+  if (!std::exchange(announced_, true)) {
+    member_.logger().warn(
+        "raising the NOSPACE alarm because too few members have free disk space to form a quorum");
+  }
+  p_.proposer.propose(Op::kAlarm, no_space_request(AlarmAction::kActivate, member_.id),
+                      [](const Result<ApplyResponse>&) {});
+}
+
+/// The read makes sure that this member does not act on an old state, in which the alarm had
+/// another cause.
+void DiskAlarm::clear(raft::NodeId member, std::function<bool()> still_wanted) {
+  if (member_.status.leader == 0 || !clearing_.insert(member).second) return;
+  const auto finish = [this, member](bool done) {
+    p_.executor.post([this, member, done] {
+      clearing_.erase(member);
+      if (done) cleared(member);
+    });
+  };
+  p_.proposer.linearizable_read_notify([=, this](const Result<>& current) {
+    p_.executor.post([=, this, is_current = current.has_value()] {
+      if (!is_current || !still_wanted()) return finish(false);
+      p_.proposer.propose(
+          Op::kAlarm, no_space_request(AlarmAction::kDeactivate, member),
+          [finish](const Result<ApplyResponse>& response) { finish(response.has_value()); });
+    });
+  });
+}
+
+void DiskAlarm::cleared(raft::NodeId member) {
+  if (member != member_.id) {
+    return member_.logger().info("cleared another member's NOSPACE alarm because its cause is gone",
+                                 {{"member-id", id_text(member)}});
+  }
+  announced_ = false;
+  if (std::exchange(has_legacy_mark_, false)) (void)member_.env.files.remove(legacy_mark_);
+  member_.logger().info("cleared this member's NOSPACE alarm because space is available again");
+}
+
+}  // namespace truss::server

@@ -1,0 +1,109 @@
+#include "space/smaller_database.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "truss/common/coding.h"
+
+namespace truss::server {
+namespace {
+
+/// A request holds the member's ID and the size of the largest snapshot that it can receive. The
+/// response holds the size of the leader's database, and 1 if the leader sends a snapshot.
+constexpr const char* kSpaceTopic = "space";
+using NumberPair = std::pair<std::uint64_t, std::uint64_t>;
+
+constexpr Duration kBetweenRequests = std::chrono::seconds(1);
+constexpr Duration kSnapshotPatience = std::chrono::seconds(10);
+constexpr std::uint64_t kSlowestTransferBytesPerSecond = 4 << 20;
+
+std::string encode_pair(const NumberPair& pair) {
+  std::string bytes(16, '\0');
+  store_le(bytes.data(), pair.first);
+  store_le(bytes.data() + 8, pair.second);
+  return bytes;
+}
+
+Result<NumberPair> decode_pair(const std::string& bytes) {
+  if (bytes.size() != 16) return fail(Code::kInvalidArgument, "the body must have 16 bytes");
+  return NumberPair{load_le<std::uint64_t>(bytes.data()), load_le<std::uint64_t>(bytes.data() + 8)};
+}
+
+}  // namespace
+
+SmallerDatabase::SmallerDatabase(Parts parts) : p_(parts), member_(parts.member) {
+  p_.desk.handle(kSpaceTopic, [this](const std::string& request, RepairDesk::Reply reply) {
+    respond(request, std::move(reply));
+  });
+}
+
+void SmallerDatabase::respond(const std::string& request, RepairDesk::Reply reply) {
+  const auto asked = decode_pair(request);
+  if (!asked) return reply(Unexpected(asked.error()));
+  const raft::NodeId peer(asked->first);
+  if (!member_.status.is_leader ||
+      !std::ranges::count(member_.other_members(), peer, &Member::id)) {
+    return reply(fail(Code::kFailedPrecondition, "this member is not the requester's leader"));
+  }
+  const std::uint64_t size = p_.backend.size_bytes();
+  const bool fits = size <= asked->second;
+  if (fits) p_.raft.offer_snapshot(peer);
+  reply(encode_pair({size, fits ? 1 : 0}));
+}
+
+void SmallerDatabase::pursue(const SpacePlan& plan, bool stuck) {
+  stuck_ = stuck;
+  if (!stuck) {
+    probing_ = false;
+    last_leader_bytes_.reset();
+    return;
+  }
+  if (member_.clock().now() < next_request_) return;
+  const std::vector<Member> others = member_.other_members();
+  const auto leader = std::ranges::find(others, raft::NodeId(member_.status.leader), &Member::id);
+  if (leader != others.end()) ask(plan, *leader);
+}
+
+void SmallerDatabase::ask(const SpacePlan& plan, const Member& leader) {
+  const DiskUsage& disk = plan.usage(GrowingFile::kDatabase);
+  const std::uint64_t beside = disk.over_quota || disk.lacks_inodes ? 0 : disk.free_bytes / 8 * 7;
+  const std::uint64_t most = std::min(beside, plan.largest_replacement(p_.backend.size_bytes()));
+  next_request_ = MonoTime::max();
+  p_.desk.ask(leader, {member_.cluster, kSpaceTopic, encode_pair({member_.id.value(), most})},
+              member_.poll_timeout(), [this, plan](Result<std::string> response) {
+                p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
+                  next_request_ = member_.clock().now() + kBetweenRequests;
+                  if (pair && stuck_) decide(plan, pair->first, pair->second != 0);
+                });
+              });
+}
+
+/// The database is discarded only as the last resort. The leader's database must have stopped
+/// shrinking, and no other program may be waiting to take the space that this would free.
+void SmallerDatabase::decide(const SpacePlan& plan, std::uint64_t leader_bytes,
+                             bool snapshot_sent) {
+  const bool shrinks =
+      leader_bytes < std::exchange(last_leader_bytes_, leader_bytes).value_or(UINT64_MAX);
+  if (snapshot_sent) {
+    next_request_ +=
+        kSnapshotPatience + std::chrono::seconds(leader_bytes / kSlowestTransferBytesPerSecond);
+    return member_.logger().info("asked the leader for its smaller database",
+                                 {{"leader-db-size-bytes", leader_bytes}});
+  }
+  const bool may_discard =
+      member_.env.discard_database && member_.config.auto_repair && member_.config.max_wals != 0;
+  const bool helps = leader_bytes <= plan.largest_replacement(p_.backend.size_bytes());
+  const bool probed = std::exchange(probing_, may_discard && helps);
+  const DiskUsage& disk = plan.usage(GrowingFile::kDatabase);
+  const bool stays_free =
+      disk.free_bytes >= plan.target(GrowingFile::kDatabase).small_file_bytes / 2;
+  if (!probing_ || !probed || shrinks || !stays_free || disk.lacks_inodes) return;
+  member_.logger().warn(
+      "the leader's smaller database does not fit beside this member's database, so this member "
+      "deletes its own and fetches a new one",
+      {{"db-size-bytes", p_.backend.size_bytes()}, {"leader-db-size-bytes", leader_bytes}});
+  next_request_ = MonoTime::max();
+  member_.env.discard_database();
+}
+
+}  // namespace truss::server

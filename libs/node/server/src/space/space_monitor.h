@@ -1,0 +1,71 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "space/disk_alarm.h"
+#include "space/smaller_database.h"
+#include "space/space_plan.h"
+#include "space/space_reclaimer.h"
+
+namespace truss::server {
+
+/// Measures the member's disks, keeps their reserves allocated, and gives the SpaceGate its budget.
+/// It measures once a second while the member is idle, and more often while entries arrive.
+///
+/// Invariant: the state of the disks affects only what enters the log and when, never how an entry
+/// is applied.
+/// Lives on: its own executor, because a disk may hang.
+class SpaceMonitor {
+ public:
+  struct Parts {
+    ThisMember& member;
+    Executor& executor;
+    Executor& purge_executor;
+    RaftLoop& raft;
+    StateMachine& machine;
+    Proposer& proposer;
+    RepairDesk& desk;
+    const Alarms& alarms;
+    const Quota& quota;
+    mvcc::Backend& backend;
+    const mvcc::Store& store;
+  };
+  /// Whether the configuration gives the monitor anything to do.
+  static bool is_needed(const ThisMember& member);
+  /// Fits the WAL's segment size to its volume, and turns the reserve on. It must be called before
+  /// the data directory is opened, and it changes no file.
+  static void prepare(Config& config, const Environment& environment);
+
+  /// Gives the gate its first budget, so it must run before the raft loop gets any work.
+  explicit SpaceMonitor(Parts parts);
+
+  /// Thread: any.
+  void start();
+
+ private:
+  std::optional<SpacePlan> measure() const;
+  SpaceGate::Allowance allowance(const SpacePlan& plan, raft::Index stored, raft::Index applied);
+  void poll();
+  /// Returns whether the next measurement should come soon.
+  bool manage_disks();
+  void hold_reserves(const SpacePlan& plan);
+  void publish(const SpacePlan& plan, const SpaceGate::Activity& activity);
+  void log_change(const SpacePlan& plan, bool improved);
+  void note_paused(bool paused);
+  void review_cluster();
+
+  const Parts p_;
+  ThisMember& member_;
+  LiveStatus& status_;
+  SpaceGate& gate_;
+  DiskAlarm alarm_;
+  SpaceReclaimer reclaimer_;
+  SmallerDatabase smaller_database_;
+  TimerId timer_ = TimerId::kNone;
+  MonoTime next_review_;
+  std::uint64_t reviewed_leader_ = 0;
+  raft::Index flushed_;  ///< the applied index at the last commit that this monitor asked for
+};
+
+}  // namespace truss::server

@@ -1,0 +1,135 @@
+#include "space/space_plan.h"
+
+#include <algorithm>
+
+namespace truss::server {
+namespace {
+
+constexpr std::uint64_t kMebibyte = 1 << 20;
+/// In the worst case, half of each database page stays empty.
+constexpr std::int64_t kDatabaseGrowthPerByte = 2;
+
+/// A deletion first adds a tombstone for each key, and a compaction rewrites pages before it frees
+/// any. The fixed part covers the last leaf, which each commit rewrites with its large values.
+std::uint64_t default_database_reserve(std::uint64_t volume_bytes, const DatabaseFigures& figures) {
+  constexpr std::uint64_t kTombstoneBytes = 128;
+  const std::uint64_t tombstones =
+      std::min(figures.live_keys * kTombstoneBytes, figures.in_use_bytes);
+  return std::min(16 * kMebibyte, volume_bytes / 6) +
+         std::min(std::max(figures.in_use_bytes / 10, tombstones), volume_bytes / 3);
+}
+
+/// With less free space than this, a volume is full. The member's own data leaves twice as much.
+std::uint64_t margin_of(const DiskUsage& usage) {
+  return std::min(4 * kMebibyte, usage.size_bytes / 64);
+}
+
+std::uint64_t usable_free_bytes(const DiskUsage& usage) {
+  return usage.over_quota ? 0 : usage.free_bytes;
+}
+
+std::int64_t free_for_puts(const DiskUsage& usage) {
+  const std::uint64_t free = usable_free_bytes(usage);
+  return static_cast<std::int64_t>(free - std::min(free, 2 * margin_of(usage)));
+}
+
+std::int64_t held_beyond(const DiskUsage& usage, std::uint64_t kept_bytes) {
+  return static_cast<std::int64_t>(usage.held_bytes) - static_cast<std::int64_t>(kept_bytes);
+}
+
+}  // namespace
+
+SpacePlan::SpacePlan(const Config& config, const DiskUsage& database, const DiskUsage& wal,
+                     const DatabaseFigures& figures)
+    : database_(database),
+      wal_(wal),
+      unstored_bytes_(figures.unstored_bytes),
+      segment_bytes_(config.wal_segment_bytes),
+      database_reserve_bytes_(default_database_reserve(database.size_bytes, figures)),
+      burst_bytes_(std::min(64 * kMebibyte, database.size_bytes / 16)),
+      wal_reserve_bytes_(std::min(4 * kMebibyte, wal.size_bytes / 32)) {
+  if (config.disk_reserve_bytes > 0) {
+    database_reserve_bytes_ = static_cast<std::uint64_t>(config.disk_reserve_bytes);
+    burst_bytes_ = std::min(burst_bytes_, database_reserve_bytes_);
+  }
+  // Without a second volume, a quota that denies one file denies the other.
+  if (database.volume == wal.volume && (database.over_quota || wal.over_quota)) {
+    database_.over_quota = wal_.over_quota = true;
+  }
+}
+
+std::uint64_t SpacePlan::segment_bytes(std::uint64_t configured, std::uint64_t volume_bytes) {
+  return std::min(configured, std::max(volume_bytes / 8 / kMebibyte, std::uint64_t{1}) * kMebibyte);
+}
+
+const DiskUsage& SpacePlan::usage(GrowingFile file) const {
+  return file == GrowingFile::kWal ? wal_ : database_;
+}
+
+ReserveTarget SpacePlan::target(GrowingFile file) const {
+  const std::uint64_t margin = margin_of(usage(file));
+  if (file == GrowingFile::kWal) {
+    const bool separate = wal_.volume != database_.volume;
+    return {wal_reserve_bytes_ + wal_reserve_bytes_ / 2, separate ? margin / 2 : 0, 2 * margin};
+  }
+  return {database_reserve_bytes_ + burst_bytes_ + kDatabaseGrowthPerByte * unstored_bytes_,
+          margin / 2, 2 * margin};
+}
+
+/// Each file first uses its own blocks, and then the free space, which the two may share.
+std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
+  const auto part = static_cast<std::uint64_t>(quarters);
+  const std::int64_t database = held_beyond(database_, database_reserve_bytes_ / 4 * part);
+  const std::int64_t wal = held_beyond(wal_, wal_reserve_bytes_ / 4 * part);
+  const std::int64_t alone = std::min(
+      (database + free_for_puts(database_)) / kDatabaseGrowthPerByte, wal + free_for_puts(wal_));
+  if (database_.volume != wal_.volume) return alone;
+  return std::min(alone, (database + wal + free_for_puts(wal_)) / (kDatabaseGrowthPerByte + 1));
+}
+
+/// Deletions depend only on the WAL, because a database commit that does not fit can wait. The last
+/// part of the WAL's reserve is kept for votes and restarts.
+SpaceBudget SpacePlan::budget(bool needed_for_quorum) const {
+  const auto free = static_cast<std::int64_t>(usable_free_bytes(wal_));
+  return {put_budget(4), put_budget(needed_for_quorum ? 2 : 3),
+          held_beyond(wal_, wal_reserve_bytes_ / 8) + free};
+}
+
+bool SpacePlan::is_full(bool was_full) const {
+  for (const DiskUsage* usage : {&database_, &wal_}) {
+    const std::uint64_t margin = margin_of(*usage);
+    if (usage->lacks_inodes || usage->free_bytes < (was_full ? margin : margin / 2)) return true;
+  }
+  const std::uint64_t to_resume = unstored_bytes_ + std::min(burst_bytes_, wal_reserve_bytes_) / 4;
+  return put_budget(4) <= (was_full ? static_cast<std::int64_t>(to_resume) : 0);
+}
+
+std::uint64_t SpacePlan::warning_bytes(const DiskUsage& usage) const {
+  return std::min(usage.size_bytes / 5, 2 * (database_reserve_bytes_ + burst_bytes_));
+}
+
+bool SpacePlan::is_low(bool was_low) const {
+  const auto low = [&](const DiskUsage& usage) {
+    const std::uint64_t limit = warning_bytes(usage);
+    return usable_free_bytes(usage) < (was_low ? limit + limit / 2 : limit);
+  };
+  return low(database_) || low(wal_);
+}
+
+bool SpacePlan::wants_purge() const {
+  return wal_.lacks_inodes || usable_free_bytes(wal_) < warning_bytes(wal_) + 2 * segment_bytes_;
+}
+
+GrowingFile SpacePlan::tighter_file() const {
+  const bool wal = wal_.volume != database_.volume && !database_.lacks_inodes &&
+                   (wal_.lacks_inodes || usable_free_bytes(wal_) < usable_free_bytes(database_));
+  return wal ? GrowingFile::kWal : GrowingFile::kDatabase;
+}
+
+std::uint64_t SpacePlan::largest_replacement(std::uint64_t present_bytes) const {
+  const std::uint64_t all = present_bytes + database_.held_bytes + usable_free_bytes(database_);
+  const std::uint64_t needed = database_reserve_bytes_ + burst_bytes_ + 2 * margin_of(database_);
+  return std::min(all - std::min(all, needed), present_bytes);
+}
+
+}  // namespace truss::server

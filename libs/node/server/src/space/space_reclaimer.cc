@@ -1,0 +1,80 @@
+#include "space/space_reclaimer.h"
+
+#include <algorithm>
+
+#include "truss/schema/records.h"
+#include "truss/wal/segment.h"
+
+namespace truss::server {
+namespace {
+
+constexpr Duration kBetweenShrinks = std::chrono::seconds(30);
+constexpr std::uint64_t kLeastShrinkBytes = 64 << 10;
+/// A snapshot may have been skipped because its file did not fit.
+constexpr Duration kSnapshotRetry = std::chrono::seconds(5);
+
+/// Commits the database without changing its contents.
+Result<> rewrite_consistent_index(bolt::Tx& tx) {
+  TRUSS_ASSIGN(auto meta, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kMeta)));
+  TRUSS_ASSIGN(const auto index, meta.get(schema::kConsistentIndexKey));
+  if (!index) return fail(Code::kNotFound, "the database has no consistent index");
+  return meta.put(schema::kConsistentIndexKey, std::string(*index));
+}
+
+}  // namespace
+
+SpaceReclaimer::SpaceReclaimer(Parts parts)
+    : p_(parts),
+      member_(parts.member),
+      purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
+               member_.dir.wal, member_.dir.snap, 1, 0, Duration{}}) {}
+
+void SpaceReclaimer::purge_wal() {
+  if (member_.config.max_wals == 0) return;
+  const auto segments = wal::list_segments(member_.env.files, member_.dir.wal);
+  if (!segments || segments->size() <= 1) return;
+  request_snapshot(segments->back().first_index);
+  rewrite_older_root();
+  purger_.purge(older_root_);
+}
+
+/// A snapshot within the last segment releases all segments before it.
+void SpaceReclaimer::request_snapshot(raft::Index tail_start) {
+  const raft::Index applied = member_.status.applied_index();
+  const MonoTime now = member_.clock().now();
+  const bool newly_covers = snapshot_requested_at_ <= tail_start && applied > tail_start;
+  if (applied == snapshot_requested_at_ || (!newly_covers && now < next_snapshot_)) return;
+  snapshot_requested_at_ = applied;
+  next_snapshot_ = now + kSnapshotRetry;
+  member_.status.snapshot_wanted = true;
+  p_.machine.apply({});  // No further entry may come.
+}
+
+/// The WAL must reach back to the database's previous commit, and no further commit may come.
+void SpaceReclaimer::rewrite_older_root() {
+  const raft::Index stored(p_.backend.committed_consistent_index());
+  if (stored <= older_root_ || std::exchange(rewriting_, true)) return;
+  p_.backend.update(rewrite_consistent_index, [this, stored](const Result<>& outcome) {
+    p_.executor.post([this, stored, done = outcome.has_value()] {
+      rewriting_ = false;
+      if (!done) return;
+      older_root_ = stored;
+      purger_.purge(stored);
+    });
+  });
+}
+
+/// Automatic defragmentation is slow, and begins only when much of the file is free.
+void SpaceReclaimer::shrink_database() {
+  const MonoTime now = member_.clock().now();
+  const std::uint64_t size = p_.backend.size_bytes();
+  const std::uint64_t in_use = p_.backend.in_use_bytes();
+  const bool worthwhile = in_use + std::max(size / 16, kLeastShrinkBytes) <= size;
+  const bool due = now >= next_shrink_ || in_use + size / 16 < in_use_at_shrink_;
+  if (member_.config.auto_defrag_bytes == 0 || !worthwhile || !due) return;
+  next_shrink_ = now + kBetweenShrinks;
+  in_use_at_shrink_ = in_use;
+  p_.backend.defragment([](const Result<>&) {});
+}
+
+}  // namespace truss::server
