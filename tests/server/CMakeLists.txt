@@ -8,6 +8,7 @@ truss_test(server
     disk_tools.cc
     divergence_test.cc
     explainer_test.cc
+    failover_test.cc
     force_new_cluster_test.cc
     gathering_test.cc
     handover_test.cc
@@ -15,6 +16,7 @@ truss_test(server
     inbox_test.cc
     join_test.cc
     lease_forward_test.cc
+    lease_stall_test.cc
     lent_apply_test.cc
     level_test.cc
     lost_data_test.cc

@@ -16,7 +16,7 @@ constexpr FaultClass kClasses[] = {
     {Fault::kRestart, "restart", Timing::kRandom, kSurvived},
     {Fault::kOfflineRepair, "offline-repair", Timing::kRandom, kSurvived},
     {Fault::kPause, "pause", Timing::kRandom, kSurvived},
-    {Fault::kClusterPause, "cluster-pause", Timing::kRandom, kNotYet},
+    {Fault::kClusterPause, "cluster-pause", Timing::kRandom, kSurvived},
     {Fault::kSlowCpu, "slow-cpu", Timing::kRandom, kSurvived},
     {Fault::kClockStep, "clock-step", Timing::kRandom, kSurvived},
     {Fault::kPartition, "partition", Timing::kRandom, kSurvived},

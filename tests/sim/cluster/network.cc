@@ -7,6 +7,7 @@ namespace {
 
 /// A message with more payload than this does not fit into one packet.
 constexpr std::size_t kPacketBytes = 1400;
+constexpr Duration kDialInterval = std::chrono::milliseconds(100);
 
 bool is_large(const raft::Message& message) {
   std::size_t bytes = message.context.size();
@@ -22,10 +23,25 @@ Network::Network(testing::SimRuntime& world, Trace& trace, Duration latency, IsR
       latency_(latency),
       is_running_(std::move(is_running)),
       dice_(world.random("network")),
+      firewalls_reject_(dice_.one_in(2)),
       wire_(world) {
   wire_.route = std::bind_front(&Network::route, this);
   wire_.connects = std::bind_front(&Network::connects, this);
   wire_.pace(latency);
+  dial_peers();
+}
+
+void Network::dial_peers() {
+  for (const auto& [from, paths] : links_) {
+    for (const auto& [to, path] : paths) {
+      if (!is_running_(from)) continue;
+      const bool cut_back = link(to, from).cut > 0;
+      const bool refused = path.cut > 0 || cut_back ? firewalls_reject_ && path.cut > 0 && cut_back
+                                                    : !wire_.is_listening(to);
+      if (refused) wire_.report_down(from, to);
+    }
+  }
+  wire_.after(dice_.between(kDialInterval / 10, kDialInterval), [this] { dial_peers(); });
 }
 
 std::optional<Duration> Network::route(const std::string& from, const std::string& to,

@@ -37,11 +37,15 @@ class Network {
                                 const raft::Message& message);
   bool connects(const std::string& from, const std::string& to, bool bulk);
 
+  /// Reports the peers that turn connections away, as the transport's repeated dials do.
+  void dial_peers();
+
   const Clock& clock_;
   Trace& trace_;
   const Duration latency_;
   const IsRunning is_running_;
   Dice dice_;
+  const bool firewalls_reject_;  // links that are cut both ways refuse connections
   RaftCheck raft_check_;
   std::map<std::string, std::map<std::string, Link>> links_;
   server::testing::Wire wire_;
