@@ -155,7 +155,7 @@ complete -c member -l experimental-downgrade-check-time -x -d 'Deprecated alias 
 complete -c member -l next-cluster-version-compatible -d 'Lets etcd 3.4 run in a 3.5 cluster. Truss ignores this flag: without --compat, it already joins 3.5 clusters and opens 3.5 data directories. (etcd 3.4 only)'
 complete -c member -l client-threads -x -d 'Number of threads that serve client connections, at most 64. 0 means one thread for every two CPU cores, at most 16.'
 complete -c member -l memory-limit -x -d 'Memory budget of the process, in bytes, not counting memory-mapped files. Requests that would exceed the budget are rejected. 0 means no limit.'
-complete -c member -l disk-reserve-bytes -x -d 'Disk space, in bytes, reserved so that deletes and compactions still work when the disk is full. -1 reserves one WAL segment plus a tenth of the database size; 0 disables the reserve.'
+complete -c member -l disk-reserve-bytes -x -d 'Disk space, in bytes, reserved so that deletes and compactions still work when the disk is full. -1 reserves 16 MiB plus at least a tenth of the database size; 0 disables the reserve.'
 complete -c member -l auto-disarm -d 'Clear this member\'s NOSPACE alarm automatically when its database shrinks below three quarters of --quota-backend-bytes.'
 complete -c member -l force-new-cluster -d 'Keep this member\'s data and remove all other members, creating a one-member cluster. Use it for a single start after quorum loss: if the old members still run, the two clusters diverge. See docs/guides/disaster-recovery.md.'
 complete -c member -l unsafe-no-fsync -d 'Do not sync writes to disk. Unsafe: a power failure or kernel crash can lose acknowledged writes or corrupt the data. Use only in tests.'

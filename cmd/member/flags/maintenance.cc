@@ -94,7 +94,7 @@ constexpr Flag kMaintenanceFlags[] = {
      "would exceed the budget are rejected. 0 means no limit."},
     {"disk-reserve-bytes", kInt, "-1", kHonoured,
      "Disk space, in bytes, reserved so that deletes and compactions still work when the disk is "
-     "full. -1 reserves one WAL segment plus a tenth of the database size; 0 disables the "
+     "full. -1 reserves 16 MiB plus at least a tenth of the database size; 0 disables the "
      "reserve."},
     {"auto-disarm", kBool, "false", kHonoured,
      "Clear this member's NOSPACE alarm automatically when its database shrinks below three "

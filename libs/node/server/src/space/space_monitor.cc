@@ -42,8 +42,12 @@ void SpaceMonitor::prepare(Config& config, const Environment& environment) {
   const auto usage = reserve.usage(GrowingFile::kWal, dir);
   if (!usage) return;
   config.wal_segment_bytes = SpacePlan::segment_bytes(config.wal_segment_bytes, usage->size_bytes);
-  reserve.hold(GrowingFile::kWal, dir,
-               SpacePlan(config, *usage, *usage, {}).target(GrowingFile::kWal));
+  const SpacePlan plan(config, *usage, *usage, {});
+  for (const GrowingFile file : {GrowingFile::kWal, GrowingFile::kDatabase}) {
+    ReserveTarget target = plan.target(file);
+    target.small_file_bytes = 0;
+    reserve.hold(file, dir, target);
+  }
 }
 
 SpaceMonitor::SpaceMonitor(Parts parts)
