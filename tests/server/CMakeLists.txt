@@ -37,6 +37,7 @@ truss_test(server
     space_gate_test.cc
     version_test.cc
     voting_test.cc
+    wal_repair_test.cc
     wire_queries.cc
     applier_test.cc
     proposal_queue_test.cc

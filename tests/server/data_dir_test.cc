@@ -20,6 +20,11 @@ Config at_level(CompatLevel level) {
   return config;
 }
 
+Config without_repair(Config config = small_config()) {
+  config.auto_repair = false;
+  return config;
+}
+
 /// Runs a member on `disk` until it served a few puts, then stops it.
 void make_directory(SimFileSystem& disk, Config config, bool clean = true) {
   SimRuntime world(1);
@@ -144,7 +149,7 @@ TEST_CASE("a missing database is rebuilt from a complete log, at the log's compa
   CHECK(server->store().current_revision() == 6);
 }
 
-TEST_CASE("a damaged log is refused with segment and offset") {
+TEST_CASE("without automatic repair, a damaged log is refused with segment and offset") {
   SimFileSystem disk;
   make_directory(disk, small_config(), false);
   SUBCASE("a flipped bit in the middle") {
@@ -155,7 +160,7 @@ TEST_CASE("a damaged log is refused with segment and offset") {
     REQUIRE((*file)->pwrite({&byte, 1}, 300));
   }
   SUBCASE("a record of unknown type") { write(disk, kFirstSegment, "\x09", 25); }
-  check_refused(disk, small_config(), {kFirstSegment, "offset"});
+  check_refused(disk, without_repair(), {kFirstSegment, "offset"});
 }
 
 TEST_CASE("a damaged db is refused") {
@@ -270,7 +275,7 @@ TEST_CASE("--force-new-cluster makes one of three a cluster of its own, with the
 TEST_CASE("a flipped bit is named before anything else is asked") {
   SimFileSystem disk;
   load_tree(disk, join_path(unpacked("bitflip-middle.tar.xz"), "s1.etcd"), "/data");
-  check_refused(disk, small_config(), {kFirstSegment, "offset 16176"});
+  check_refused(disk, without_repair(), {kFirstSegment, "offset 16176"});
 }
 
 TEST_CASE("a log without a single record is refused") {
@@ -283,7 +288,7 @@ TEST_CASE("a log without a single record is refused") {
       REQUIRE((*file)->truncate(0));
       REQUIRE((*file)->truncate(size));
     }
-    check_refused(disk, small_config(), {"/data/member/wal"});
+    check_refused(disk, without_repair(), {"/data/member/wal"});
   }
 }
 
@@ -300,6 +305,7 @@ TEST_CASE("a log that ends before what the db has applied is refused") {
     server->stop();
   }
   write(disk, kFirstSegment, *log, 0);
+  REQUIRE(disk.remove("/data/member/wal/last-sync"));
   check_refused(disk, small_config(), {"/data/member/wal", "ends at entry", "snap/db"});
 }
 
@@ -317,7 +323,7 @@ TEST_CASE("damage that looks like the end of the log is told from a torn tail") 
     while (load_le<std::uint64_t>(log->data() + frame) << 8 >> 8 > 200) frame -= 8;
     SUBCASE("a length of zero") { write(disk, kFirstSegment, std::string(8, '\0'), frame); }
     SUBCASE("a length far too large") { write(disk, kFirstSegment, "\xff\xff\x10", frame); }
-    check_refused(disk, at_level(level), {kFirstSegment, "offset"});
+    check_refused(disk, without_repair(at_level(level)), {kFirstSegment, "offset"});
   }
 }
 

@@ -219,9 +219,12 @@ TEST_CASE("a wiped initial member that has been restarted still exits before it 
 TEST_CASE("a wiped member whose term has risen abstains across restarts, and then catches up") {
   PeerCluster cluster(3, [](Config& config) { config.pre_vote = false; });
   wipe_a_witness(cluster);
-  cluster.world.run_for(std::chrono::seconds(5));
-  REQUIRE(cluster.start("c"));
   cluster.stop("b");
+  truss::testing::SimProcess process;
+  auto log = wal::open_and_read(cluster.disk("b"), process, "/data/member/wal", {}, {}).value();
+  log.wal->save({raft::Term{3}, raft::kNoNode, log.contents.hard_state.commit}, {});
+  log.wal->close();
+  REQUIRE(cluster.start("c"));
   for (int start = 0; start < 2; ++start) {
     REQUIRE(cluster.start("b"));
     cluster.world.run_for(std::chrono::seconds(20));
@@ -233,6 +236,31 @@ TEST_CASE("a wiped member whose term has risen abstains across restarts, and the
   REQUIRE(cluster.start("b"));
   CHECK(cluster.run_until([&] { return !marker(cluster, "b"); }));
   CHECK(cluster["b"].get("acknowledged") == "yes");
+}
+
+TEST_CASE("a wiped initial member that reaches no peer does not vote for itself again") {
+  PeerCluster cluster(3, [](Config& config) { config.pre_vote = false; });
+  wipe_a_witness(cluster);
+  cluster.world.run_for(std::chrono::seconds(30));
+  CHECK(cluster["b"]->term() == raft::Term{1});
+}
+
+TEST_CASE_FIXTURE(BackedUp, "an outdated member does not follow a deposed leader") {
+  cluster[leader].pause(true);
+  cluster.wire.isolate(PeerCluster::url(leader));
+  cluster.settle();
+  REQUIRE(*cluster[victim].put("acknowledged", "yes"));
+  cluster.kill(third);
+  cluster.kill(victim);
+  backup->put_back();
+  REQUIRE(save_lost_data(cluster.disk(victim), cluster.config(victim), {LostData::Kind::kBehind}));
+  REQUIRE(cluster.start(victim));
+  cluster.wire.heal();
+  cluster[leader].pause(false);
+  const auto stale = cluster[leader].put("stale", "yes");
+  CHECK_FALSE((stale && *stale));
+  REQUIRE(cluster.start(third));
+  check_catches_up("acknowledged");
 }
 
 TEST_CASE_FIXTURE(BackedUp, "a member on an outdated directory catches up, twice") {
@@ -368,6 +396,35 @@ TEST_CASE("the first member catches up from a copy that was taken before the clu
   REQUIRE(cluster.start("a"));
   CHECK(cluster.run_until([&] { return cluster["a"].get("late") == "yes"; }));
   CHECK(!marker(cluster, "a"));
+}
+
+TEST_CASE_FIXTURE(Grown, "a wiped first member acknowledges no write while it listens for peers") {
+  cluster.stop("a");
+  REQUIRE(!cluster.leader().empty());
+  cluster.wipe("a");
+  cluster.config("a").advertise_peer_urls_given = true;
+  REQUIRE(cluster.start("a"));
+  CHECK_FALSE(cluster["a"].put("new", "yes").has_value());
+  check_first_member_exits();
+}
+
+TEST_CASE("an outdated first member of a cluster of two stops accepting writes") {
+  PeerCluster cluster(1);
+  REQUIRE(cluster["a"].run_until_ready());
+  REQUIRE(*cluster["a"].put("early", "yes"));
+  cluster.stop("a");
+  Backup backup(cluster, "a");
+  start_until_ready(cluster, "a");
+  grow(cluster, "b");
+  cluster.kill("a");
+  backup.put_back();
+  REQUIRE(cluster.start("a"));
+  REQUIRE(cluster.run_until([&] { return marker(cluster, "a").has_value(); }));
+  cluster.power_off("a");
+  REQUIRE(cluster.start("a"));
+  for (int i = 0; i < 3; ++i) CHECK_FALSE(*cluster["a"].put("forked", "yes"));
+  cluster.kill("b");
+  CHECK(cluster["a"].run_until_ready());
 }
 
 TEST_CASE("the only voter is not marked wiped if it had data before an unknown leader appeared") {

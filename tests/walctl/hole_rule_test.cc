@@ -7,7 +7,7 @@
 #include "truss/test_support/soak.h"
 #include "truss/wal/maintenance.h"
 
-// The rule that tells a torn tail from damage (docs/decisions/0007), tried on logs as etcd's writer
+// The rule that tells a torn tail from damage (docs/decisions/0023), tried on logs as etcd's writer
 // makes them: what a power failure may leave of the last save must never be called damage; sectors
 // and lengths damaged in what had been synced should be.
 

@@ -11,6 +11,7 @@ truss_library(server
     src/start/initial_check.cc
     src/start/joining.cc
     src/start/level.cc
+    src/start/wal_repair.cc
     src/serve/downgrade_requests.cc
     src/serve/lease_requests.cc
     src/serve/maintenance_requests.cc
@@ -59,7 +60,10 @@ truss_library(server
     src/consensus/fault_detector.cc
     src/consensus/handover.cc
     src/consensus/link_watch.cc
+    src/consensus/catch_up.cc
     src/consensus/lost_data_guard.cc
+    src/consensus/lost_entries.cc
+    src/consensus/sole_voter_guard.cc
     src/consensus/outdated_acks.cc
     src/consensus/proposal_queue.cc
     src/consensus/raft_failover.cc

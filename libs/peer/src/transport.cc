@@ -33,6 +33,18 @@ void run_on(net::IoThread& thread, const std::function<void()>& body) {
   done.wait(lock, [&] { return ran; });
 }
 
+/// A member that has lost its data may learn only from this that it has peers. The dial is passed
+/// on as a heartbeat without a term, which raft itself never accepts.
+void report_stranger(const Context& context, raft::NodeId from, const net::HttpRequest& request) {
+  const raft::NodeId self = context.identity.self;
+  if (context.sink == nullptr || request.header("x-raft-to") != id_text(self.value())) return;
+  raft::Message dial;
+  dial.type = raft::MessageType::kHeartbeat;
+  dial.from = from;
+  dial.to = self;
+  context.sink->receive(std::move(dial));
+}
+
 /// Each id once: raft need not hear it for every message.
 std::vector<raft::NodeId> receivers(const std::vector<raft::Message>& messages) {
   std::vector<raft::NodeId> ids;
@@ -129,6 +141,7 @@ void Transport::Impl::attach(raft::NodeId from, StreamKind kind, const net::Http
   const auto known = peers.find(from);
   if (known == peers.end()) {
     meet_stranger(request);
+    report_stranger(*context, from, request);
     return refuse(reply, 404, "error sender not found", stream_headers(context->identity));
   }
   if (request.header("x-raft-to") != id_text(context->identity.self.value())) {

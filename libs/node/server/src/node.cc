@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "requests/log_request.h"
 #include "start/initial_check.h"
 #include "truss/raft/codec.h"
 
@@ -69,16 +68,6 @@ std::unique_ptr<raft::MemoryStorage> log_in_memory(const Opened& opened) {
   return log;
 }
 
-/// Whether a member writes such an entry by itself when it starts.
-bool is_startup_entry(const raft::Entry& entry) {
-  if (entry.type != raft::EntryType::kNormal) return false;
-  if (entry.data.empty()) return true;
-  const auto request = decode_log_request(entry.data.view());
-  return request && (std::holds_alternative<MemberAttributesSet>(request->op) ||
-                     std::holds_alternative<ClusterVersionSet>(request->op) ||
-                     std::holds_alternative<LegacyRequest>(request->op));
-}
-
 /// The first entry of a complete log adds the first member.
 bool is_blank(const Opened& opened) {
   return !opened.snapshot && !opened.entries.empty() &&
@@ -89,6 +78,7 @@ LostDataGuard::History history_of(const Opened& opened) {
   const auto& removed = opened.membership.removed;
   LostDataGuard::History history{opened.fresh, opened.loss, {removed.begin(), removed.end()}};
   history.blank = is_blank(opened);
+  history.stranded = opened.stranded;
   for (const raft::Entry& entry : opened.entries) {
     if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit) {
       continue;
@@ -144,8 +134,7 @@ Node::~Node() {
 Result<> Node::open() {
   SpaceMonitor::prepare(configured_, env_);
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
-  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_.files, env_.process,
-                                            env_.logger, *wal_allocator_));
+  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_, *wal_allocator_));
   member_ = std::make_unique<ThisMember>(std::move(configured_), env_, opened.self, opened.cluster,
                                          opened.level);
   removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
@@ -216,6 +205,12 @@ Result<> Node::make_loops(Opened opened) {
       new ApplyLoop({*member_, *apply_executor_, waiters_, *backend_, *store_, *lessor_, *auth_,
                      alarms_, *quota_, *raft_, *snapshots_, *removal_, *upkeep_, snapshot}));
   raft_->apply_to(*apply_);
+  if (opened.wal_repaired) ++repair_desk_.counts().wal_repairs;
+  repair_desk_.handle(kLostEntriesTopic, [this](std::string request, RepairDesk::Reply reply) {
+    raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
+      reply(raft_->lost_data().respond(request));
+    });
+  });
   return {};
 }
 

@@ -6,9 +6,8 @@
 #include <set>
 #include <vector>
 
-#include "members/this_member.h"
-#include "truss/raft/storage.h"
-#include "truss/server/lost_data.h"
+#include "consensus/catch_up.h"
+#include "consensus/sole_voter_guard.h"
 
 namespace truss::server {
 
@@ -16,18 +15,18 @@ class RaftLoop;
 
 /// Keeps a member that may have lost acknowledged state from voting, leading and serving.
 ///
-/// The guard sees every message from a leader or a candidate before raft does. It records evidence
-/// of a loss in the marker file (see LostData) before it passes on any further message. There are
-/// three kinds of evidence:
+/// The guard sees every message from a leader or a candidate before raft does. It collects the
+/// evidence of a loss, and CatchUp then decides what the member may do. The evidence is one of
+/// these:
 ///
-/// 1. The log holds only the bootstrap entries, but a peer reports that this member has run. The
-///    guard holds messages back until it has asked, so the log cannot grow and a restart asks
-///    again. A member that merely starts late does not look like this, because it publishes itself
-///    only after its log has grown.
-/// 2. A heartbeat's commit index is beyond the end of the log. A leader never sends a commit index
+/// 1. The repair of the WAL has saved the marker file (see start/wal_repair.h).
+/// 2. The log holds only the bootstrap entries, but a peer reports that this member has run. The
+///    guard holds messages and campaigns back until it has asked, so the log cannot grow and a
+///    restart asks again. A member that merely starts late does not look like this, because it
+///    publishes itself only after its log has grown.
+/// 3. A heartbeat's commit index is beyond the end of the log. A leader never sends a commit index
 ///    that the follower has not acknowledged.
-/// 3. The log shows that the member bootstrapped alone and had stored no client request before this
-///    start, but an unknown member leads a cluster with the same ID.
+/// 4. The member considers itself the only voter, but has peers (see SoleVoterGuard).
 ///
 /// Lives on: raft executor.
 class LostDataGuard {
@@ -40,13 +39,9 @@ class LostDataGuard {
     /// The log begins with a bootstrap of this member alone, and holds no later membership change
     /// and no client request.
     bool blank = false;
+    std::vector<raft::Entry> stranded{};  ///< intact entries after a gap in a corrupt WAL
   };
-  /// The raft loop's progress.
-  struct Position {
-    const raft::ConfState& conf;
-    bool sole_voter;
-    raft::Index applied;
-  };
+  using Position = RaftPosition;
   using Step = std::function<void(raft::Message)>;
 
   /// `log` is the durable part of the log. `step` receives the messages that were held back.
@@ -57,7 +52,8 @@ class LostDataGuard {
   static bool examines(const raft::Message& message) {
     using enum raft::MessageType;
     const raft::MessageType type = message.type;
-    return type == kApp || type == kHeartbeat || type == kSnap || type == kVote || type == kPreVote;
+    return type == kApp || type == kHeartbeat || type == kSnap || type == kVote ||
+           type == kPreVote || type == kReadIndexResp;
   }
   /// Returns true if the guard holds back or drops `message`. May end the process.
   bool intercepts(raft::Message& message, const Position& position);
@@ -66,29 +62,29 @@ class LostDataGuard {
   /// Call this when a peer reports that this member's ID has been removed.
   void on_removed();
 
-  bool may_campaign() const { return !loss_; }
+  /// Responds to a peer's request of the topic kLostEntriesTopic. Errors: the body is malformed.
+  Result<std::string> respond(ByteView request) const;
+
+  bool may_campaign() const {
+    return !catch_up_.active() && sole_voter_.may_campaign() && may_elect();
+  }
   /// False while a proposal could publish this member before its log has grown.
   bool may_propose() const { return !awaits_first_entry_ || !holds_only_bootstrap_entries(); }
 
  private:
-  bool holds_only_bootstrap_entries() const;
-  bool is_replaying_to_sole_voter(const Position& position) const;
-  void record_origin();
-  bool intercepts_as_sole_voter(const raft::Message& message, const Position& position);
-  bool shows_wipe(const raft::Message& message) const;
-  void report_stranger(const raft::Message& message);
+  using Responses = std::vector<Result<PeerMembers>>;
 
+  bool holds_only_bootstrap_entries() const;
+  bool may_elect() const { return quorum_knows_no_run_ || !holds_only_bootstrap_entries(); }
+
+  void ask_members(std::vector<Member> members, void (LostDataGuard::*check)(const Responses&));
+  std::size_t count_listings(const Responses& responses) const;
+  bool has_run_before(const Responses& responses) const;
+  void check_before_electing(const Responses& responses);
   bool hold_until_confirmed(raft::Message& message);
   std::vector<Member> members_to_ask(const raft::Message& message) const;
-  void check_responses(const std::vector<Result<PeerMembers>>& responses);
-
+  void check_responses(const Responses& responses);
   bool on_missing_entries(const raft::Message& heartbeat, const Position& position);
-  void request_another_leader(const raft::Message& heartbeat);
-  bool intercepts_while_behind(const raft::Message& message);
-
-  void fall_behind(raft::NodeId leader, raft::Index index);
-  void finish_catching_up();
-  void exit_as_wiped();
 
   const ThisMember& member_;
   RaftLoop& loop_;
@@ -97,21 +93,17 @@ class LostDataGuard {
   const bool fresh_;
   const std::set<raft::NodeId> removed_;
   const raft::HardState initial_state_;
-  const MonoTime started_;
   const bool restored_;  ///< the log starts at the snapshot that a restore wrote
-  bool chosen_ = false;  ///< a restore or --force-new-cluster made this data authoritative
-  bool blank_;           ///< History::blank, until the cluster gains a second voter
+  CatchUp catch_up_;
+  SoleVoterGuard sole_voter_;
 
-  std::optional<LostData> loss_;  ///< set while the member is catching up
-  bool unconfirmed_;              ///< no peer has confirmed yet that this member has never run
+  bool unconfirmed_;  ///< no leader has confirmed yet that this member has never run
   bool awaits_first_entry_;
+  bool quorum_knows_no_run_;  ///< the member may take part in the cluster's first election
+  bool polling_ = false;
+  int failed_polls_ = 0;
   std::vector<raft::Message> held_;  ///< non-empty while a query is in flight
   int failed_queries_ = 0;
-  raft::Term ignored_term_;  ///< its leader counts on entries that the log lacks
-  MonoTime next_transfer_;
-  std::size_t transfers_ = 0;
-  bool reading_ = false;  ///< a read index request is in flight
-  bool reported_stranger_ = false;
 };
 
 }  // namespace truss::server

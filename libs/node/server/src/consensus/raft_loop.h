@@ -112,6 +112,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   SpaceGate& space_gate() { return space_gate_; }
   /// Makes the gate count entries, beginning with those after `stored`. Before start().
   void enable_space_gate(raft::Index stored, std::function<void()> remeasure);
+  /// Thread: raft.
+  const LostDataGuard& lost_data() const { return lost_data_; }
   /// Looks at the core. Thread: raft.
   raft::RawNode& node() { return *node_; }
   /// Runs `task` on the raft thread in order with the functions above. Thread: any.

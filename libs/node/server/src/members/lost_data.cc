@@ -1,9 +1,14 @@
 #include "truss/server/lost_data.h"
 
+#include <algorithm>
 #include <sstream>
 
 #include "members/paths.h"
+#include "truss/common/coding.h"
+#include "truss/common/crc32c.h"
+#include "truss/raft/codec.h"
 #include "truss/server/vocabulary.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::server {
 
@@ -15,6 +20,31 @@ std::string comma_separated(const std::vector<std::string>& urls) {
   std::string out;
   for (const std::string& url : urls) out += (out.empty() ? "" : ",") + url;
   return out;
+}
+
+std::string stranded_path(const Config& config) { return lost_data_mark(config) + ".entries"; }
+
+Result<> replace_durably(FileSystem& files, const std::string& path, ByteView bytes) {
+  const std::string temporary = path + ".tmp";
+  TRUSS_ASSIGN(const auto file,
+               files.open(temporary, {.write = true, .create = true, .truncate = true}));
+  if (!bytes.empty()) TRUSS_TRY(file->pwrite(bytes, 0));
+  TRUSS_TRY(file->sync());
+  TRUSS_TRY(files.rename(temporary, path));
+  return files.sync_dir(parent_path(path));
+}
+
+/// The file holds a CRC-32C, and a raft message with the floor and the entries.
+Result<> save_stranded_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
+                               std::vector<raft::Entry> entries) {
+  raft::Message message;
+  message.index = floor.index;
+  message.log_term = floor.term;
+  message.entries = std::move(entries);
+  std::string bytes(sizeof(std::uint32_t), '\0');
+  raft::encode(message, raft::MessageForm::k36, bytes);
+  store_le(bytes.data(), crc32c(ByteView(bytes).substr(sizeof(std::uint32_t))));
+  return replace_durably(files, stranded_path(config), bytes);
 }
 
 }  // namespace
@@ -41,11 +71,26 @@ std::string last_copy_advice(const Config& config) {
          "docs/guides/disaster-recovery.md)";
 }
 
+std::string lost_entries_text(raft::Index end, std::span<const raft::Entry> stranded,
+                              raft::Index last) {
+  const std::uint64_t first = end.value() + 1;
+  const std::uint64_t through = stranded.empty() ? last.value() : stranded[0].index.value() - 1;
+  if (through <= first) return "entry " + std::to_string(first) + " is lost";
+  return "entries " + std::to_string(first) + " to " + std::to_string(through) + " are lost";
+}
+
+std::string give_up_advice(const Config& config) {
+  return "restore a backup, or give up the lost entries and all later ones: copy " +
+         config.data_dir +
+         ", and start this member once with its usual flags and --force-new-cluster";
+}
+
 std::string lost_data_mark(const Config& config) {
   return join_path(DataDir(config).member, "lost-data");
 }
 
-/// The file holds `behind LEADER INDEX` in hexadecimal, or is empty for a wiped directory.
+/// The file holds `KIND LEADER INDEX FLOOR-INDEX FLOOR-TERM` in hexadecimal, or is empty for a
+/// wiped directory. Earlier releases omit the floor.
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config) {
   const auto text = read_file(files, lost_data_mark(config), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;
@@ -56,27 +101,60 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& 
   std::string kind;
   std::uint64_t leader = 0;
   std::uint64_t index = 0;
-  fields >> kind >> std::hex >> leader >> index;
-  return LostData{LostData::Kind::kBehind, raft::NodeId(leader), raft::Index(index)};
+  std::uint64_t floor_index = 0;
+  std::uint64_t floor_term = 0;
+  fields >> kind >> std::hex >> leader >> index >> floor_index >> floor_term;
+  LostData loss{kind == "contested" ? LostData::Kind::kContested : LostData::Kind::kBehind,
+                raft::NodeId(leader), raft::Index(index)};
+  if (fields && floor_term != 0) loss.floor = {raft::Index(floor_index), raft::Term(floor_term)};
+  return loss;
 }
 
 Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss) {
-  const std::string path = lost_data_mark(config);
-  const std::string temporary = path + ".tmp";
-  TRUSS_ASSIGN(const auto file,
-               files.open(temporary, {.write = true, .create = true, .truncate = true}));
-  if (loss.kind == LostData::Kind::kBehind) {
-    TRUSS_TRY(file->pwrite(
-        "behind " + id_text(loss.leader) + " " + id_text(loss.index.value()) + "\n", 0));
+  std::string text;
+  if (loss.kind != LostData::Kind::kWiped) {
+    text = (loss.kind == LostData::Kind::kBehind ? "behind " : "contested ") +
+           id_text(loss.leader) + " " + id_text(loss.index.value()) + " " +
+           id_text(loss.floor.index.value()) + " " + id_text(loss.floor.term.value()) + "\n";
   }
-  TRUSS_TRY(file->sync());
-  TRUSS_TRY(files.rename(temporary, path));
-  return files.sync_dir(parent_path(path));
+  return replace_durably(files, lost_data_mark(config), text);
+}
+
+Result<> record_lost_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
+                             std::vector<raft::Entry> stranded) {
+  TRUSS_ASSIGN(const auto earlier, load_lost_data(files, config));
+  if (earlier && earlier->kind == LostData::Kind::kWiped) return {};
+  LostData loss{.kind = LostData::Kind::kBehind, .floor = floor};
+  if (earlier && earlier->kind == loss.kind && loss.has_floor() &&
+      !(earlier->has_floor() && wal::is_behind(earlier->floor, floor))) {
+    loss = *earlier;
+  }
+  if (loss.is_exact() && loss.leader == raft::kNoNode) {
+    // No leader has changed the log since the earlier loss, so both lists belong to the same log.
+    std::ranges::move(load_stranded_entries(files, config, loss.floor),
+                      std::back_inserter(stranded));
+    std::ranges::sort(stranded, {}, &raft::Entry::index);
+    stranded.erase(std::ranges::unique(stranded, {}, &raft::Entry::index).begin(), stranded.end());
+    TRUSS_TRY(save_stranded_entries(files, config, loss.floor, std::move(stranded)));
+  }
+  return save_lost_data(files, config, loss);
+}
+
+std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& config,
+                                               raft::SnapshotMark floor) {
+  const auto bytes = read_file(files, stranded_path(config));
+  if (!bytes || bytes->size() < sizeof(std::uint32_t)) return {};
+  const ByteView body = ByteView(*bytes).substr(sizeof(std::uint32_t));
+  if (load_le<std::uint32_t>(bytes->data()) != crc32c(body)) return {};
+  auto message = raft::decode_message(body);
+  if (!message || raft::SnapshotMark{message->index, message->log_term} != floor) return {};
+  return std::move(message->entries);
 }
 
 Result<> clear_lost_data(FileSystem& files, const Config& config) {
   const std::string path = lost_data_mark(config);
   if (!exists(files, path)) return {};
+  (void)files.remove(stranded_path(config));
   TRUSS_TRY(files.remove(path));
   return files.sync_dir(parent_path(path));
 }

@@ -5,6 +5,7 @@
 
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
+#include "start/wal_repair.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
@@ -12,6 +13,7 @@
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::server {
 namespace {
@@ -46,6 +48,13 @@ Result<bool> has_entries(FileSystem& files, const std::string& tmp) {
   return false;
 }
 
+/// etcd creates its database before it checks its flags, so a failed first start leaves one behind.
+bool is_unused_database(const DataDir& dir, FileSystem& files) {
+  const auto db = read_db_summary(files, dir.db);
+  return db && db->meta.consistent_index == 0 && db->membership.members.empty() &&
+         !wal::read_sync_record(files, dir.wal);
+}
+
 /// Nothing at all, or directories without log and db: a place for a new cluster.
 /// Errors: kFailedPrecondition for what looks like half of a data directory.
 Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
@@ -69,7 +78,7 @@ Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
                       "is healthy");
     }
   }
-  return !exists(files, dir.db);
+  return !exists(files, dir.db) || is_unused_database(dir, files);
 }
 
 /// Makes `path` and what is missing above it; each new name is on disk when it returns.
@@ -245,8 +254,10 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
 }
 
 Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
-                      FileSystem& files, Process& process, Logger& logger, Executor& allocator) {
-  TRUSS_ASSIGN(Verdict verdict, examine(dir, config, files, allocator));
+                      const Environment& env, Executor& allocator) {
+  FileSystem& files = env.files;
+  Logger& logger = env.logger;
+  TRUSS_ASSIGN(Verdict verdict, examine_and_repair_wal(dir, config, env, allocator));
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
   if (loss && loss->kind == LostData::Kind::kWiped && !config.force_new_cluster) {
     return fail(Code::kFailedPrecondition,
@@ -261,6 +272,8 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   }
   Opened opened{.dir = dir, .level = verdict.level};
   opened.loss = loss;
+  if (loss && loss->is_exact()) opened.stranded = load_stranded_entries(files, config, loss->floor);
+  opened.wal_repaired = verdict.wal_repaired;
   opened.self = verdict.identity.node_id;
   opened.cluster = ClusterId(verdict.identity.cluster_id);
   raft::SnapshotMark from;
@@ -270,7 +283,7 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
     opened.snapshot = std::move(verdict.snapshot);
   }
   TRUSS_ASSIGN(wal::OpenedWal log,
-               wal::open_and_read(files, process, dir.wal, from,
+               wal::open_and_read(files, env.process, dir.wal, from,
                                   wal_options(config, opened.level, allocator)));
   for (const std::string& finding : log.contents.report.findings) {
     logger.warn("found an anomaly in the WAL; check the directory with `walctl fsck`",
@@ -334,19 +347,23 @@ std::vector<raft::Entry> founding_entries(const std::vector<Member>& members) {
   return entries;
 }
 
-Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, FileSystem& files,
-                             Process& process, Logger& logger, Executor& allocator) {
+Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
+                             Executor& allocator) {
   const DataDir dir(config);
-  TRUSS_ASSIGN(const bool vacant, is_vacant(dir, files));
-  check_modes(dir, files, logger);
-  if (vacant && config.new_cluster) return found(dir, config, inquiry, files, process, allocator);
-  if (vacant) return join(dir, config, inquiry, files, process, allocator);
-  TRUSS_ASSIGN(Opened opened, reopen(dir, config, inquiry, files, process, logger, allocator));
-  if (!config.force_new_cluster) return opened;
-  TRUSS_TRY(force_new_cluster(config, opened, logger));
-  // The operator has chosen this member's data, and there is no leader left to catch up with.
-  opened.loss.reset();
-  TRUSS_TRY(clear_lost_data(files, config));
+  TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
+  check_modes(dir, env.files, env.logger);
+  const auto create = config.new_cluster ? found : join;
+  TRUSS_ASSIGN(Opened opened, vacant
+                                  ? create(dir, config, inquiry, env.files, env.process, allocator)
+                                  : reopen(dir, config, inquiry, env, allocator));
+  if (!vacant && config.force_new_cluster) {
+    TRUSS_TRY(force_new_cluster(config, opened, env.logger));
+    // The operator has chosen this member's data, and there is no leader left to catch up with.
+    opened.loss.reset();
+    TRUSS_TRY(clear_lost_data(env.files, config));
+  }
+  if (opened.wal->dirty()) opened.wal->sync();
+  opened.wal->record_syncs();
   return opened;
 }
 

@@ -25,6 +25,8 @@ struct Opened {
   std::vector<raft::Entry> entries{};        ///< after the snapshot; some may not be committed
   bool fresh = false;                        ///< the directory is new
   std::optional<LostData> loss{};            ///< the member has yet to catch up after a loss
+  std::vector<raft::Entry> stranded{};       ///< intact entries after the lost ones
+  bool wal_repaired = false;
   std::optional<bolt::SoundRoot> db_root{};  ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
 };
@@ -34,8 +36,8 @@ struct Opened {
 /// committed), or, when joining, an empty log of the cluster's id, which its leader then fills.
 /// Errors: one line saying what and where; nothing was changed then, unless making a new directory
 /// itself failed. Durability: directory, log and first entries are on disk.
-Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, FileSystem& files,
-                             Process& process, Logger& logger, Executor& allocator);
+Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
+                             Executor& allocator);
 
 /// The members of a new cluster, ascending by id, from the names and URLs configured.
 /// Errors: kInvalidArgument if this member isn't among them, URLs repeat, or those of this member

@@ -11,6 +11,7 @@
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
+#include "truss/wal/salvage.h"
 #include "truss/wal/segment.h"
 
 namespace truss::server {
@@ -78,7 +79,7 @@ Result<> choose_snapshot(const DataDir& dir, FileSystem& files, Logger& logger, 
 Result<> check_reach(const DataDir& dir, FileSystem& files, const Verdict& verdict) {
   if (verdict.snapshot) return {};
   TRUSS_ASSIGN(const auto segments, wal::list_segments(files, dir.wal));
-  if (segments.front().sequence == 0) return {};
+  if (segments.front().first_index == raft::Index{}) return {};
   return refuse(
       dir.db,
       "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
@@ -155,6 +156,8 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
   }
   TRUSS_ASSIGN(verdict.identity, wal::decode_identity(log.metadata));
   drop_overtaken(log.entries, verdict.snapshot);
+  const auto record = wal::read_sync_record(files, dir.wal);
+  verdict.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
   TRUSS_TRY(check_unreached(dir, log, verdict));
   TRUSS_TRY(check_end(dir, log, from, verdict));
   for (const raft::Entry& entry : log.entries) {

@@ -2,9 +2,12 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "truss/common/file_system.h"
+#include "truss/raft/snapshot_mark.h"
 #include "truss/server/config.h"
 
 namespace truss::server {
@@ -20,6 +23,12 @@ std::string lost_data_advice(const Config& config, raft::NodeId id);
 /// was removed, for when that directory is the last copy of the data.
 std::string last_copy_advice(const Config& config);
 
+/// Names the lost entries between `end` and the next of the `stranded` entries, or up to `last`.
+std::string lost_entries_text(raft::Index end, std::span<const raft::Entry> stranded,
+                              raft::Index last);
+/// Says how to make a member serve again if no copy of its lost entries exists.
+std::string give_up_advice(const Config& config);
+
 /// What a member knows about a loss of its data. The marker file stores it, so that a restart does
 /// not forget it.
 struct LostData {
@@ -27,13 +36,25 @@ struct LostData {
     /// The directory was bootstrapped by mistake, by a member that had run before. Its log is not
     /// part of the cluster's history, so the member refuses to start and needs a new ID.
     kWiped,
-    /// The log may lack entries that the member acknowledged. The member follows a leader, but does
-    /// not campaign until it has caught up, and votes only for `leader`.
+    /// The log may lack entries that the member acknowledged. The member does not campaign until it
+    /// has caught up, and votes only for a log that has reached `floor`.
     kBehind,
+    /// The member considers itself the only voter, but an unknown member has its cluster ID. It
+    /// does not lead while that lasts. `index` is 0 unless its log has forked from the cluster's.
+    kContested,
   };
+
+  bool has_floor() const { return floor.term != raft::Term(); }
+  /// Whether `floor` is the last entry that the member had. It then also knows its term and vote.
+  bool is_exact() const { return floor.index != raft::Index(); }
+
   Kind kind = Kind::kWiped;
-  raft::NodeId leader{};  ///< the last member that was seen leading since the loss, if any
-  raft::Index index{};    ///< the member is known to have acknowledged the entries up to here
+  /// With an exact floor, the first leader that has changed the log since the loss. Otherwise the
+  /// leader that has revealed the loss or has set the floor.
+  raft::NodeId leader{};
+  raft::Index index{};  ///< a vote for `leader` requires a log that reaches this index
+  /// A log that is at least this up to date has every committed entry that the member has lost.
+  raft::SnapshotMark floor{};
 };
 
 /// Returns the path of the marker file.
@@ -42,7 +63,15 @@ std::string lost_data_mark(const Config& config);
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config);
 /// Replaces the marker file atomically. The file is durable on return.
 Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss);
-/// Removes the marker file, if there is one. The removal is durable on return.
+/// Adds a loss in the WAL to the marker file. `floor` is the last entry that the WAL had, or empty
+/// if that is unknown. `stranded` are the intact entries after the first lost one, which are saved
+/// next to the marker. Both files are durable on return.
+Result<> record_lost_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
+                             std::vector<raft::Entry> stranded);
+/// Returns the stranded entries that were saved for `floor`, or none if they are unreadable.
+std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& config,
+                                               raft::SnapshotMark floor);
+/// Removes the marker file and the stranded entries. The removal is durable on return.
 Result<> clear_lost_data(FileSystem& files, const Config& config);
 
 }  // namespace truss::server

@@ -1,0 +1,266 @@
+#include "start/wal_repair.h"
+
+#include <algorithm>
+
+#include "repair/quarantine.h"
+#include "truss/server/lost_data.h"
+#include "truss/snap/snap_file.h"
+#include "truss/snap/snapshotter.h"
+#include "truss/snap/v2_store.h"
+#include "truss/wal/salvage.h"
+
+namespace truss::server {
+namespace {
+
+constexpr std::uint64_t kMaxRepairedSnapBytes = std::uint64_t{512} << 20;
+
+Result<DbSummary> read_sound_db(const DataDir& dir, const Config& config, FileSystem& files) {
+  if (!exists(files, dir.db)) return DbSummary();
+  TRUSS_ASSIGN(const auto root,
+               bolt::find_sound_root(files, dir.db, config.processors, config.map_populate));
+  return read_db_summary(files, dir.db, root.meta.txid);
+}
+
+/// One attempt to repair a WAL, given an intact database.
+class WalRepair {
+ public:
+  WalRepair(const DataDir& dir, const Config& config, const Environment& env, DbSummary db)
+      : dir_(dir),
+        config_(config),
+        env_(env),
+        db_(std::move(db)),
+        applied_(db_.meta.consistent_index) {}
+
+  /// Reads the files. Returns false if this class finds nothing that it could repair.
+  Result<bool> diagnose() {
+    load_snapshot();
+    TRUSS_ASSIGN(log_, wal::salvage(env_.files, dir_.wal, base().index));
+    const auto is_real = [](raft::SnapshotMark mark) { return mark.index > raft::Index(); };
+    // Without a database, a WAL that refers to snapshots is of no use.
+    if (applied_ == raft::Index() && std::ranges::any_of(log_.snapshots, is_real)) return false;
+    if (applied_ > log_.last.index) note_database_ahead();
+    if (log_.corruption.empty() && applied_ <= log_.last.index && !snapshot_leads_to_database() &&
+        consecutive_end(applied_) == log_.last.index) {
+      log_.corruption = dir_.snap + ": no intact .snap file matches the start of the WAL";
+    }
+    return !log_.corruption.empty();
+  }
+
+  Result<> run() {
+    if (!config_.auto_repair && !config_.force_new_cluster) {
+      return refuse("--auto-repair is off; turn it on, or run `" + fsck_command() + "`");
+    }
+    if (!log_.identity) return refuse("the member's ID is lost; " + replace_advice());
+    TRUSS_TRY(choose_base());
+    split_entries();
+    if (has_lost() && is_alone() && !config_.force_new_cluster) {
+      return refuse(lost_text() + ", and no other member has a copy; " + give_up_advice(config_));
+    }
+    Quarantine quarantine(env_.files, env_.runtime.clock(), config_);
+    TRUSS_TRY(quarantine.admit());
+    TRUSS_TRY(write());
+    // The corrupt segments stay in the WAL directory, so this file only counts the repair.
+    (void)quarantine.keep("wal", log_.corruption + "\n");
+    env_.logger.warn("repaired a corrupt WAL; the corrupt segments are kept as *.corrupt",
+                     {{"corruption", log_.corruption},
+                      {"snapshot-index", base().index.value()},
+                      {"last-index", kept_end().index.value()},
+                      {"lost", has_lost() ? lost_text() : "nothing"}});
+    return {};
+  }
+
+ private:
+  raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
+  raft::SnapshotMark kept_end() const {
+    return kept_.empty() ? base() : raft::SnapshotMark{kept_.back().index, kept_.back().term};
+  }
+  bool has_lost() const { return !log_.end_known || wal::is_behind(kept_end(), log_.last); }
+
+  /// Loads the newest readable snapshot that the database covers.
+  void load_snapshot() {
+    NullLogger quiet;
+    const auto marks = snap::Snapshotter(env_.files, quiet, dir_.snap).list();
+    for (const raft::SnapshotMark& mark : marks.value_or(std::vector<raft::SnapshotMark>())) {
+      if (mark.index > applied_) continue;
+      const std::string path = join_path(dir_.snap, snap::snap_file_name(mark));
+      const auto bytes = read_file(env_.files, path, kMaxRepairedSnapBytes);
+      auto snapshot = bytes ? snap::decode_snap_file(*bytes) : Unexpected(bytes.error());
+      if (!snapshot) continue;
+      snapshot_ = *std::move(snapshot);
+      return;
+    }
+  }
+
+  /// An applied entry had been synced, so the end of the WAL is lost. A database that does not list
+  /// this member was probably copied from elsewhere.
+  void note_database_ahead() {
+    log_.end_known = false;
+    const auto is_self = [&](const Member& m) { return m.id == log_.identity->node_id; };
+    if (!log_.corruption.empty() || !log_.identity) return;
+    if (std::ranges::none_of(db_.membership.members, is_self)) return;
+    log_.corruption = dir_.wal + ": the log ends at entry " +
+                      std::to_string(log_.last.index.value()) + ", but " + dir_.db +
+                      " has applied entry " + std::to_string(applied_.value());
+  }
+
+  /// Returns the last index up to which all entries after `from` are readable.
+  raft::Index consecutive_end(raft::Index from) const {
+    auto entry = std::ranges::upper_bound(log_.entries, from, {}, &raft::Entry::index);
+    for (; entry != log_.entries.end() && entry->index == from + 1; ++entry) ++from;
+    return from;
+  }
+
+  bool snapshot_leads_to_database() const {
+    const bool recorded = base().index == raft::Index() ||
+                          std::ranges::find(log_.snapshots, base()) != log_.snapshots.end();
+    return recorded && consecutive_end(base().index) >= applied_;
+  }
+
+  /// Keeps the existing snapshot if possible, because older entries can rebuild a corrupt database.
+  Result<> choose_base() {
+    std::optional<raft::Term> term = log_.term_at(applied_);
+    const raft::Term db_term(db_.meta.term);
+    if (db_term != raft::Term() && (!term || (!log_.end_known && *term != db_term))) {
+      if (term) log_.entries.clear();  // The lost records have replaced them.
+      term = db_term;
+    }
+    if (snapshot_leads_to_database()) return {};
+    if (!term || !database_knows_members()) {
+      return refuse("the term or the member list at entry " + std::to_string(applied_.value()) +
+                    " is lost; " + replace_advice());
+    }
+    snap::V2Membership members{db_.membership.members, db_.membership.removed,
+                               db_.membership.cluster_version};
+    std::ranges::sort(members.members, {}, &Member::id);
+    std::ranges::sort(members.removed);
+    snapshot_ = {};
+    snapshot_.metadata.index = applied_;
+    snapshot_.metadata.term = *term;
+    raft::ConfState& conf = snapshot_.metadata.conf_state;
+    for (const Member& m : members.members)
+      (m.is_learner ? conf.learners : conf.voters).push_back(m.id);
+    snapshot_.data = SharedBytes::copy(snap::write_v2_store(members));
+    snapshot_is_new_ = true;
+    return {};
+  }
+
+  /// A restore by etcd 3.4 leaves a wrong member list in the database. Truss and later releases of
+  /// etcd correct it.
+  bool database_knows_members() const {
+    const std::vector<Member>& members = db_.membership.members;
+    if (members.empty()) return false;
+    if (db_.meta.conf_state || log_.record) return true;
+    if (snapshot_.empty()) return log_.snapshots.size() <= 1;
+    const raft::ConfState& conf = snapshot_.metadata.conf_state;
+    const auto listed = [&](const Member& m) {
+      return std::ranges::count(m.is_learner ? conf.learners : conf.voters, m.id) > 0;
+    };
+    return members.size() == conf.voters.size() + conf.learners.size() &&
+           std::ranges::all_of(members, listed);
+  }
+
+  void split_entries() {
+    const raft::Index end = consecutive_end(base().index);
+    for (raft::Entry& entry : log_.entries) {
+      if (entry.index <= base().index) continue;
+      (entry.index <= end ? kept_ : stranded_).push_back(std::move(entry));
+    }
+  }
+
+  /// A learner can return entries that are known to be lost, but it cannot prove that none are.
+  bool is_alone() const {
+    const std::vector<Member>& members = db_.membership.members;
+    if (members.empty()) return config_.new_cluster && config_.initial_cluster.size() <= 1;
+    return std::ranges::none_of(members, [&](const Member& m) {
+      return m.id != log_.identity->node_id && (log_.end_known || !m.is_learner);
+    });
+  }
+
+  raft::HardState hard_state() const {
+    raft::HardState state = log_.state;
+    if (base().term > state.term) state = {base().term, raft::kNoNode, state.commit};
+    state.commit = std::min(std::max(state.commit, applied_), kept_end().index);
+    // The only voter has committed whatever it has synced.
+    if (has_lost() && is_alone()) state.commit = kept_end().index;
+    // The first of several bootstrap entries would make this member the only voter.
+    if (has_lost() && !is_alone() && applied_ == raft::Index() && kept_.size() == 1) {
+      state.commit = raft::Index();
+    }
+    return state;
+  }
+
+  Result<> write() {
+    if (has_lost() && !is_alone()) {
+      const raft::SnapshotMark floor = log_.end_known ? log_.last : raft::SnapshotMark();
+      TRUSS_TRY(record_lost_entries(env_.files, config_, floor, stranded_));
+    }
+    if (snapshot_is_new_) {
+      TRUSS_TRY(snap::Snapshotter(env_.files, env_.logger, dir_.snap).save(snapshot_));
+    }
+    wal::Rewrite contents{*log_.identity, {base(), std::nullopt}, kept_, hard_state()};
+    if (db_.meta.conf_state && !snapshot_.empty()) {
+      contents.snapshot.conf_state = snapshot_.metadata.conf_state;
+    }
+    std::vector<wal::SegmentName> keep = log_.corrupt_segments;
+    if (has_lost()) keep = wal::list_segments(env_.files, dir_.wal).value_or(keep);
+    if (has_lost() && !log_.corrupt_segments.empty()) {
+      const std::uint64_t first = log_.corrupt_segments.front().sequence;
+      std::erase_if(keep, [&](const wal::SegmentName& name) { return name.sequence < first; });
+    }
+    return wal::rewrite(env_.files, dir_.wal, contents, keep);
+  }
+
+  std::string lost_text() const {
+    const std::string end = std::to_string(kept_end().index.value());
+    if (!log_.end_known) return "any entries after " + end + " are lost";
+    return lost_entries_text(kept_end().index, stranded_, log_.last.index);
+  }
+
+  std::string fsck_command() const {
+    return "walctl fsck " + (config_.wal_dir.empty() ? "" : "--wal-dir " + config_.wal_dir + " ") +
+           config_.data_dir;
+  }
+
+  std::string replace_advice() const {
+    return "if the rest of the cluster is healthy, move " + config_.data_dir +
+           " aside and start the member with --rejoin; otherwise run `" + fsck_command() + "`";
+  }
+
+  Unexpected refuse(const std::string& why) const {
+    return fail(Code::kCorruption, log_.corruption + "; nothing was changed: " + why);
+  }
+
+  const DataDir& dir_;
+  const Config& config_;
+  const Environment& env_;
+  const DbSummary db_;
+  const raft::Index applied_;
+  wal::Salvage log_;
+  raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
+  bool snapshot_is_new_ = false;
+  std::vector<raft::Entry> kept_;      ///< consecutive entries after the snapshot
+  std::vector<raft::Entry> stranded_;  ///< entries after the first gap
+};
+
+}  // namespace
+
+Result<Verdict> examine_and_repair_wal(const DataDir& dir, const Config& config,
+                                       const Environment& env, Executor& helper) {
+  Result<Verdict> verdict = examine(dir, config, env.files, helper);
+  if (verdict && !verdict->wal_in_doubt) return verdict;
+  // This also fails if another process uses the directory.
+  auto db = read_sound_db(dir, config, env.files);
+  if (!db || !exists(env.files, dir.wal)) return verdict;
+  TRUSS_ASSIGN(const bool interrupted, wal::finish_rewrite(env.files, dir.wal));
+  if (interrupted) return examine_and_repair_wal(dir, config, env, helper);
+  WalRepair repair(dir, config, env, *std::move(db));
+  const Result<bool> corrupt = repair.diagnose();
+  if (!corrupt && verdict) return Unexpected(corrupt.error());
+  if (corrupt != true) return verdict;
+  TRUSS_TRY(repair.run());
+  verdict = examine(dir, config, env.files, helper);
+  if (verdict) verdict->wal_repaired = true;
+  return verdict;
+}
+
+}  // namespace truss::server

@@ -1,0 +1,19 @@
+#pragma once
+
+#include "start/data_dir.h"
+
+namespace truss::server {
+
+/// Examines a data directory as examine() does, but first repairs a corrupt WAL or `.snap` file.
+///
+/// The repair writes a new WAL from the database and the entries that are left. If the new WAL
+/// lacks anything that the member may have acknowledged, the lost-data marker is saved first, and
+/// the member catches up after it has started. With --force-new-cluster, the lost entries are given
+/// up. A repair that a crash has interrupted is completed or repeated.
+///
+/// Errors: those of examine(); kCorruption with advice if the WAL cannot or may not be repaired, in
+/// which case nothing was changed; I/O.
+Result<Verdict> examine_and_repair_wal(const DataDir& dir, const Config& config,
+                                       const Environment& env, Executor& helper);
+
+}  // namespace truss::server

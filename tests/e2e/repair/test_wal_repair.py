@@ -1,0 +1,49 @@
+"""A member repairs its own WAL, with Truss or etcd as its peers, and etcd reads the result."""
+import pytest
+
+from harness import ETCD, truss, walctl
+from harness.faults import flip_bit, overwrite
+
+
+def offset_of(member, text):
+    with open(member.wal_files[-1], "rb") as segment:
+        return segment.read(1 << 20).rindex(text.encode())
+
+
+@pytest.mark.parametrize("others", [ETCD, truss("3.4")], ids=["etcd", "truss"])
+def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
+    cluster = lab.cluster(others, others, truss("3.4"), flags=["--pre-vote"])
+    member = cluster[2]
+    member.restart("--backend-batch-interval=1h")
+    cluster.make_leader(cluster[0])
+    member.put("last", "acknowledged-value")
+    member.kill()
+    overwrite(member.wal_files[-1], offset_of(member, "acknowledged-value"), bytes(4096))
+    assert walctl("fsck", member.data, code=12).out.startswith("LOST")
+    member.launch().wait_for_log("has caught up after losing data")
+    member.wait_serving()
+    assert member.count() == 1
+    assert 'truss_storage_repairs_total{file="wal"} 1' in member.http("/metrics").text
+
+
+def test_a_repaired_directory_goes_to_etcd_and_back_without_an_alarm(lab):
+    member = lab.member(truss("3.4"))
+    member.put("first", "covered-value")
+    member.stop()
+    flip_bit(member.wal_files[-1], offset_of(member, "covered-value"))
+    member.start().wait_for_log("repaired a corrupt WAL")
+    member.kind = ETCD
+    member.restart().put("second", "value")
+    member.kind = truss("3.4")
+    assert member.restart().count() == 2
+    assert len(list((member.data / "member/quarantine").iterdir())) == 1
+    member.stop()
+    walctl("fsck", member.data)
+
+
+def test_a_member_starts_on_the_database_of_a_failed_first_start_of_etcd(lab):
+    member = lab.member(ETCD, start=False)
+    initial_cluster, member.initial_cluster = member.initial_cluster, "other=http://127.0.0.1:1"
+    assert member.launch().wait() != 0 and member.db.exists()
+    member.kind, member.initial_cluster = truss("3.4"), initial_cluster
+    member.start().put("key", "value")

@@ -1,0 +1,264 @@
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "disk_tools.h"
+#include "peer_cluster.h"
+#include "truss/server/lost_data.h"
+#include "truss/wal/segment.h"
+#include "truss/wal/sync_record.h"
+
+using namespace truss;
+using namespace truss::server;
+using namespace truss::server::testing;
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr const char* kWalDir = "/data/member/wal";
+
+std::string value_of(const std::string& key) { return "<" + key + ">" + std::string(900, 'x'); }
+
+std::string tail_segment(FileSystem& disk) {
+  return join_path(kWalDir, wal::list_segments(disk, kWalDir)->back().file_name());
+}
+
+void overwrite_durably(FileSystem& disk, const std::string& path, ByteView bytes, std::size_t at) {
+  const auto file = disk.open(path, {.write = true}).value();
+  REQUIRE(file->pwrite(bytes, at));
+  REQUIRE(file->sync());
+}
+
+/// Changes one byte of the entry that wrote `key`, or zeroes the WAL from there to its end.
+void corrupt_entry(FileSystem& disk, const std::string& key, bool to_end = false) {
+  const std::string path = tail_segment(disk);
+  const std::string bytes = read_file(disk, path).value();
+  const std::size_t at = bytes.rfind("<" + key + ">");
+  REQUIRE(at != std::string::npos);
+  overwrite_durably(disk, path, std::string(to_end ? bytes.size() - at : 1, '\0'), at);
+}
+
+/// Members whose databases commit only at a clean stop, so that later entries are only in the WAL.
+struct WalCluster {
+  explicit WalCluster(std::size_t size = 3)
+      : cluster(size, [](Config& config) { config.backend_batch_interval = 1h; }) {
+    for (std::size_t i = 0; i < size; ++i) names.emplace_back(1, static_cast<char>('a' + i));
+    for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
+    put("a", "applied");
+    cluster.settle();
+    for (const auto& name : names) cluster.stop(name);
+    start(names);
+    for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
+    std::iter_swap(names.begin(), std::ranges::find(names, cluster.leader()));
+  }
+
+  void put(const std::string& name, const std::string& key) {
+    REQUIRE(*cluster[name].put(key, value_of(key)));
+  }
+  void start(const std::vector<std::string>& some) {
+    for (const auto& name : some) REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
+  }
+  void kill_all() {
+    for (const auto& name : names) cluster.kill(name);
+  }
+  bool has_marker(const std::string& name) {
+    return load_lost_data(cluster.disk(name), cluster.config(name))->has_value();
+  }
+  void check_serves(const std::string& name, const std::vector<std::string>& keys) {
+    CAPTURE(name);
+    REQUIRE(cluster.run_until([&] { return !has_marker(name) && cluster[name].get(keys.back()); }));
+    for (const auto& key : keys) CHECK(cluster[name].get(key) == value_of(key));
+    CHECK(cluster[name].run_until_ready());
+  }
+  void check_no_leader(const std::string& name) {
+    const auto elected = [&] { return cluster[name]->maintenance().status().is_leader; };
+    CHECK_FALSE(cluster.run_until(elected, 15s));
+  }
+
+  PeerCluster cluster;
+  std::vector<std::string> names;  ///< the leader comes first
+};
+
+struct LoneMember : WalCluster {
+  LoneMember() : WalCluster(1) {}
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(WalCluster, "a member that lost the end of its WAL elects no one who lacks it") {
+  cluster.kill(names[2]);
+  put(names[0], "last");
+  kill_all();
+  FileSystem& disk = cluster.disk(names[1]);
+  SUBCASE("zeros") { corrupt_entry(disk, "last", true); }
+  SUBCASE("a changed byte") { corrupt_entry(disk, "last"); }
+  SUBCASE("a missing segment") { REQUIRE(disk.remove(tail_segment(disk))); }
+  start({names[1], names[2]});
+  check_no_leader(names[2]);
+  cluster.power_off(names[1]);
+  start({names[1]});
+  check_no_leader(names[2]);
+  start({names[0]});
+  for (const auto& name : names) check_serves(name, {"applied", "last"});
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a member with a corrupt WAL helps to replace a dead leader") {
+  put(names[0], "last");
+  cluster.settle();
+  kill_all();
+  corrupt_entry(cluster.disk(names[1]), "last", true);
+  start({names[1], names[2]});
+  check_serves(names[1], {"applied", "last"});
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a follower gets its lost entries without a new election, twice") {
+  const raft::Term term = cluster[names[0]]->term();
+  for (const std::string key : {"first", "second"}) {
+    put(names[1], key);
+    cluster.kill(names[1]);
+    corrupt_entry(cluster.disk(names[1]), key, true);
+    start({names[1]});
+    CHECK(cluster[names[1]].logger().contains("repaired a corrupt WAL"));
+    check_serves(names[1], {"applied", key});
+  }
+  CHECK(cluster[names[0]]->term() == term);
+}
+
+TEST_CASE_FIXTURE(WalCluster,
+                  "three members that are corrupt in different places repair each other") {
+  const std::vector<std::string> keys{"k0", "k1", "k2", "k3"};
+  for (const auto& key : keys) put(names[0], key);
+  cluster.settle();
+  kill_all();
+  for (std::size_t i = 0; i < 3; ++i) corrupt_entry(cluster.disk(names[i]), keys[i]);
+  SUBCASE("at their first start") {}
+  SUBCASE("after a second corruption before they meet") {
+    start({names[1]});
+    cluster.kill(names[1]);
+    corrupt_entry(cluster.disk(names[1]), "k0");
+  }
+  start(names);
+  for (const auto& name : names) check_serves(name, keys);
+}
+
+TEST_CASE_FIXTURE(WalCluster, "members stop if no copy of an entry is left") {
+  cluster.kill(names[2]);
+  put(names[0], "kept");
+  put(names[0], "last");
+  kill_all();
+  for (const auto& name : {names[0], names[1]}) corrupt_entry(cluster.disk(name), "last");
+  start(names);
+  SimMember& member = cluster[names[0]].member();
+  REQUIRE(cluster.run_until([&] { return !member.alive(); }));
+  CHECK(member.death().find("is lost, and no other member has a copy") != std::string::npos);
+  kill_all();
+  cluster.config(names[0]).force_new_cluster = true;
+  start({names[0]});
+  check_serves(names[0], {"applied", "kept"});
+}
+
+TEST_CASE("the loss of an entry that no other voter had does not block a cluster of two") {
+  WalCluster two(2);
+  two.cluster.kill(two.names[1]);
+  two.cluster[two.names[0]]->kv().propose(
+      Op::kPut, SimServer::put_body("pending", value_of("pending")), [](const auto&) {});
+  two.cluster.world.run_for(50ms);
+  two.kill_all();
+  corrupt_entry(two.cluster.disk(two.names[0]), "pending");
+  two.start(two.names);
+  two.check_serves(two.names[0], {"applied"});
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a corrupt end without a sync record needs a leader with a quorum") {
+  put(names[0], "last");
+  cluster.settle();
+  cluster.kill(names[1]);
+  FileSystem& disk = cluster.disk(names[1]);
+  REQUIRE(disk.remove(join_path(kWalDir, wal::kSyncRecordName)));
+  const std::string tail = tail_segment(disk);
+  overwrite_durably(disk, tail, "\x7f", read_file(disk, tail)->find_last_not_of('\0'));
+  cluster.kill(names[2]);
+  start({names[1]});
+  cluster.world.run_for(10s);
+  CHECK(has_marker(names[1]));
+  start({names[2]});
+  check_serves(names[1], {"applied", "last"});
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a power failure at any point of the repair forgets no loss") {
+  put(names[0], "last");
+  put(names[0], "later");
+  cluster.settle();
+  kill_all();
+  SimFileSystem& disk = cluster.disk(names[1]);
+  corrupt_entry(disk, "applied");
+  corrupt_entry(disk, "last");
+  const raft::SnapshotMark floor = wal::read_sync_record(disk, kWalDir)->log.last();
+  SeededRandom random(1);
+  std::vector<std::unique_ptr<SimFileSystem>> crashed;
+  disk.observe([&](const auto&) { crashed.push_back(disk.crashed(random)); });
+  start({names[1]});
+  disk.observe({});
+  REQUIRE(crashed.size() > 15);
+  const Config& config = cluster.config(names[1]);
+  for (const auto& copy : crashed) {
+    SimRuntime world(1);
+    SimServer server(world, *copy, config);
+    REQUIRE_MESSAGE(server.started(), server.error());
+    CHECK(server->term() == floor.term);
+    CHECK(load_lost_data(*copy, config).value().value().floor == floor);
+    CHECK(load_stranded_entries(*copy, config, floor).size() == 1);
+  }
+}
+
+TEST_CASE_FIXTURE(LoneMember, "entries that the database covers are repaired without a peer") {
+  cluster.config("a").snapshot_count = 2;
+  cluster.stop("a");
+  start({"a"});
+  for (const std::string key : {"k0", "k1", "k2", "last"}) put("a", key);
+  cluster.stop("a");
+  SimFileSystem& disk = cluster.disk("a");
+  SUBCASE("an old entry") { corrupt_entry(disk, "applied"); }
+  SUBCASE("the end") { corrupt_entry(disk, "last", true); }
+  SUBCASE("the first records") {
+    overwrite_durably(disk, tail_segment(disk), std::string(512, 0), 0);
+  }
+  SUBCASE("an unreadable block") {
+    disk.inject([path = tail_segment(disk)](const truss::testing::SimOp& op) {
+      const bool hit =
+          op.kind == truss::testing::OpKind::kRead && op.path == path && op.offset < 99;
+      return hit ? std::optional(truss::testing::SimFault::error(EIO)) : std::nullopt;
+    });
+  }
+  SUBCASE("an old entry and every .snap file") {
+    corrupt_entry(disk, "applied");
+    const auto files = disk.list("/data/member/snap").value();
+    for (const std::string& name : files) {
+      if (name.ends_with(".snap")) overwrite_durably(disk, "/data/member/snap/" + name, "junk", 9);
+    }
+  }
+  const std::string corrupt = tail_segment(disk) + ".corrupt";
+  start({"a"});
+  check_serves("a", {"applied", "last"});
+  CHECK(exists(disk, corrupt));
+  cluster.power_off("a");
+  start({"a"});
+  CHECK_FALSE(cluster["a"].logger().contains("repaired a corrupt WAL"));
+}
+
+TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and changes nothing") {
+  put("a", "kept");
+  put("a", "last");
+  const std::string index = std::to_string(cluster["a"]->maintenance().status().applied.value());
+  cluster.kill("a");
+  corrupt_entry(cluster.disk("a"), "last", true);
+  const auto before = fingerprint(cluster.disk("a"), "/data");
+  REQUIRE_FALSE(cluster.start("a"));
+  CHECK(cluster.error("a").find("entry " + index + " is lost") != std::string::npos);
+  CHECK(cluster.error("a").find("--force-new-cluster") != std::string::npos);
+  CHECK(fingerprint(cluster.disk("a"), "/data") == before);
+  cluster.config("a").force_new_cluster = true;
+  start({"a"});
+  check_serves("a", {"applied", "kept"});
+}
