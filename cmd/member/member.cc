@@ -147,14 +147,20 @@ Result<> Member::claim_resources() {
 }
 
 Result<> Member::start_server() {
+  const auto download = [this](const std::string& url, cluster::ClusterId id,
+                               const std::string& path) {
+    return recovery::connect_to_member(files, runtime.clock(), options.rejoin_credentials, url, id)
+        .and_then(
+            [&](const auto& peer) { return recovery::download_snapshot(*peer, files, path); });
+  };
   const auto discard_database = [this] {
     discards_database = true;
     raise_stop_signal();
   };
-  TRUSS_ASSIGN(server, server::Server::start(
-                           options.server,
-                           {runtime, data_files, random, logger, process, peers, queries, *tokens,
-                            &data_files, free_bytes_in, &early_peer_port, discard_database}));
+  TRUSS_ASSIGN(server, server::Server::start(options.server,
+                                             {runtime, data_files, random, logger, process, peers,
+                                              queries, *tokens, &data_files, free_bytes_in,
+                                              &early_peer_port, download, discard_database}));
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

@@ -20,6 +20,7 @@ truss_library(bolt
     src/tx.cc
     src/commit.cc
     src/image.cc
+    src/intact_reader.cc
     src/walk.cc
     src/parallel_walk.cc
     src/builder.cc

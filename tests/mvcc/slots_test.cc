@@ -140,38 +140,16 @@ TEST_CASE(
   CHECK(differing(sound, scanned(f, now)).size() == 3);
 }
 
-TEST_CASE("a record is replaced only if nothing but its value differs") {
+TEST_CASE("the index tells which records a compaction would keep") {
   Fixture f;
-  write_keys(f);
-  f.backend->force_commit();
-  const std::int64_t now = f.store->current_revision();
-  const Slots sound = scanned(f, now);
-  const auto at = [](std::int64_t revision) {
-    return std::string(schema::RevisionKey({revision, 0}).view());
-  };
-  const auto replace = [&](std::vector<cluster::StoredRecord> records) {
-    std::optional<std::size_t> taken;
-    f.store->replace_records({std::move(records)}, [&](Result<cluster::StoredRecords> done) {
-      taken = done ? done->records.size() : 99;
-    });
-    REQUIRE(f.world.run_until([&] { return taken.has_value(); }));
-    return *taken;
-  };
-  // k200 was put at 202, k201 at 203.
-  const auto right = f.store->stored_records({{{at(202), {}}, {at(990), {}}}}).value().records;
-  REQUIRE(right.size() == 1);
-  CHECK(replace(right) == 0);  // nothing is wrong
-  write_record(f, {202, 0}, "k200", "wrong");
-  CHECK(scanned(f, now) != sound);
-  CHECK(f.pairs({.key = "k200"}).front() == "k200=wrong");
-  CHECK(replace({{at(203), right.front().value}}) == 0);  // the record of another key
-  CHECK(replace({{at(990), right.front().value}}) == 0);  // a revision without a record
-  CHECK(replace(right) == 1);
-  CHECK(f.pairs({.key = "k200"}).front() == "k200=200");
-  f.reopen();
-  CHECK(f.pairs({.key = "k200"}).front() == "k200=200");
-  CHECK(scanned(f, now) == sound);
-  CHECK(replace({{"bad", "v"}}) == 99);
+  f.put("k", "first");
+  f.put("k", "second");
+  CHECK(f.store->is_newest_at("k", {2, 0}, 2).value());
+  CHECK_FALSE(f.store->is_newest_at("k", {2, 0}, 3).value());
+  CHECK(f.store->is_newest_at("k", {3, 0}, 3).value());
+  CHECK_FALSE(f.store->is_newest_at("absent", {3, 0}, 3).value());
+  REQUIRE(f.store->compact(3));
+  CHECK_FALSE(f.store->is_newest_at("k", {2, 0}, 2).has_value());
 }
 
 TEST_CASE("a scan pauses between slices, and fails if a compaction overtakes it") {

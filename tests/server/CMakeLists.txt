@@ -5,6 +5,7 @@ truss_test(server
     cluster_test.cc
     corruption_test.cc
     data_dir_test.cc
+    database_repair_test.cc
     disk_tools.cc
     divergence_test.cc
     explainer_test.cc

@@ -151,14 +151,13 @@ TEST_CASE("an offline edit of the database is reported with its key and member")
   CHECK(found(cluster, member, 0));
   CHECK_FALSE(logged(cluster, member, ""));
 
-  SUBCASE("a wrong value, which is then repaired from the other members") {
+  SUBCASE("another value, which stays because its checksum is valid") {
     edit(cluster, name, {revision, "here\n\"", "other"});
     CHECK(value(cluster, name, "here\n\"") == "other");
     CHECK(found(cluster, member, 1));
     CHECK(logged(cluster, member, "here\\n\\\""));
-    CHECK(found(cluster, member, 0));
-    CHECK(value(cluster, name, "here\n\"") == "sound");
-    CHECK(cluster[name].logger().contains("repaired a stored value"));
+    cluster.world.run_for(std::chrono::seconds(20));
+    CHECK(value(cluster, name, "here\n\"") == "other");
   }
   SUBCASE("a wrong value on the leader") {
     edit(cluster, name, {revision, "here\n\"", "other"});
@@ -167,8 +166,6 @@ TEST_CASE("an offline edit of the database is reported with its key and member")
                                                      [&](Result<> r) { moved = std::move(r); });
     CHECK(found(cluster, member, 1));
     CHECK(cluster.leader() == name);
-    CHECK(found(cluster, member, 0));
-    CHECK(value(cluster, name, "here\n\"") == "sound");
   }
   SUBCASE("a missing key") {
     edit(cluster, name, {revision - 1, "", ""});
@@ -212,18 +209,16 @@ TEST_CASE("a compaction reveals a divergence in a running member") {
   CHECK(logged(cluster, cluster.id(name), "stray"));
 }
 
-TEST_CASE("a member accepts the majority's value, never the value that it is offered") {
+TEST_CASE("a member keeps an intact record, whatever an older leader and the majority say") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());
   const std::int64_t revision = put(cluster, "k", "sound");
   cluster.world.run_for(std::chrono::seconds(1));
   const std::string name = cluster.follower();
   std::string expected = "sound";
-  SUBCASE("its own value is right") {}
-  SUBCASE("its own value is wrong") { edit(cluster, name, {revision, "k", "other"}); }
-  SUBCASE("one other member is no majority") {
+  SUBCASE("the majority has the same value") {}
+  SUBCASE("the majority has another value") {
     edit(cluster, name, {revision, "k", "other"});
-    cluster.stop(cluster.leader());
     expected = "other";
   }
   const schema::RevisionKey at({revision, 0});

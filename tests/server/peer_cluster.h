@@ -32,6 +32,9 @@ class PeerCluster {
   void power_off(const std::string& name);
   SimFileSystem& disk(const std::string& name) { return *members_[name].disk; }
   void wipe(const std::string& name) { members_[name].disk = std::make_unique<SimFileSystem>(); }
+  void replace_disk(const std::string& name, std::unique_ptr<SimFileSystem> disk) {
+    members_[name].disk = std::move(disk);
+  }
   bool runs(const std::string& name) { return members_[name].server != nullptr; }
 
   SimServer& operator[](const std::string& name) { return *members_[name].server; }

@@ -18,7 +18,6 @@ truss_library(server
     src/serve/member_requests.cc
     src/serve/peer_requests.cc
     src/serve/proposer.cc
-    src/serve/record_fetch.cc
     src/serve/slot_requests.cc
     src/serve/status.cc
     src/space/disk_alarm.cc
@@ -34,7 +33,6 @@ truss_library(server
     src/upkeep/lease_clock.cc
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
-    src/upkeep/record_repair.cc
     src/upkeep/peer_health_poll.cc
     src/upkeep/serving_monitor.cc
     src/upkeep/peer_url_check.cc
@@ -46,9 +44,19 @@ truss_library(server
     src/apply/applier.cc
     src/apply/apply_snapshot.cc
     src/apply/permissions.cc
+    src/repair/corrupt_pages.cc
+    src/repair/database_donor.cc
+    src/repair/database_protocol.cc
+    src/repair/database_rebuild.cc
+    src/repair/database_view.cc
     src/repair/known_peers.cc
+    src/repair/log_fit.cc
+    src/repair/online_repair.cc
+    src/repair/peer_download.cc
     src/repair/quarantine.cc
     src/repair/repair_desk.cc
+    src/repair/record_sources.cc
+    src/repair/startup_repair.cc
     src/repair/wal_survey.cc
     src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc

@@ -20,7 +20,7 @@ truss_library(mvcc
     src/store/compaction.cc
     src/store/hash_kv.cc
     src/store/range.cc
-    src/store/replacement.cc
+    src/store/stored_records.cc
     src/store/restore.cc
     src/store/slots.cc
     src/store/store.cc

@@ -43,7 +43,6 @@ def test_offered_value_is_not_taken(member):
     record = part(1, b"k") + number(2, 2) + number(3, 2) + number(4, 1) + part(5, b"other")
     response = member.peer_http(RECORDS, part(1, part(1, REVISION_2) + part(2, record)), headers=peer_headers(member))
     assert (response.status, member.get("k")) == (200, "intact")
-    assert "no majority of the members agrees on other values" in member.log
 
 
 def test_announced_database_reserves_little(member):

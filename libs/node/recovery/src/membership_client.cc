@@ -34,24 +34,42 @@ class GrpcMembershipClient final : public MembershipClient {
 
 }  // namespace
 
+Result<std::unique_ptr<client::Client>> connect_to_member(FileSystem& files, Clock& clock,
+                                                          const Credentials& credentials,
+                                                          const std::string& url,
+                                                          cluster::ClusterId cluster) {
+  client::ClientOptions options;
+  if (client::scheme_wants_tls(url).value_or(false)) {
+    TRUSS_ASSIGN(options.channel.tls, net::TlsContext::load(files, credentials.tls));
+  }
+  auto client = std::make_unique<client::Client>(clock, url, options);
+  if (!credentials.user.empty()) {
+    TRUSS_ASSIGN(const std::string password, read_password(files, credentials.password_file));
+    TRUSS_TRY(client->authenticate(credentials.user, password));
+  }
+  // On this machine, an advertised URL such as http://localhost:2379 may reach another cluster.
+  TRUSS_ASSIGN(const client::Status status, client->status());
+  if (status.header.cluster_id != cluster.value()) {
+    return fail(Code::kUnavailable, "the member at " + url + " belongs to a different cluster");
+  }
+  return client;
+}
+
+Result<> download_snapshot(client::Client& member, FileSystem& files, const std::string& path) {
+  TRUSS_ASSIGN(const auto file,
+               files.open(path, {.write = true, .create = true, .truncate = true}));
+  std::uint64_t size = 0;
+  TRUSS_TRY(member.snapshot([&](const client::Client::SnapshotPiece& piece) {
+    return file->pwrite(piece.bytes, std::exchange(size, size + piece.bytes.size()));
+  }));
+  return {};
+}
+
 MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials credentials) {
   return [&files, &clock, credentials = std::move(credentials)](
              const std::string& url,
              cluster::ClusterId cluster) -> Result<std::unique_ptr<MembershipClient>> {
-    client::ClientOptions options;
-    if (client::scheme_wants_tls(url).value_or(false)) {
-      TRUSS_ASSIGN(options.channel.tls, net::TlsContext::load(files, credentials.tls));
-    }
-    auto client = std::make_unique<client::Client>(clock, url, options);
-    if (!credentials.user.empty()) {
-      TRUSS_ASSIGN(const std::string password, read_password(files, credentials.password_file));
-      TRUSS_TRY(client->authenticate(credentials.user, password));
-    }
-    // On this machine, an advertised URL such as http://localhost:2379 may reach another cluster.
-    TRUSS_ASSIGN(const client::Status status, client->status());
-    if (status.header.cluster_id != cluster.value()) {
-      return fail(Code::kUnavailable, "the member at " + url + " belongs to a different cluster");
-    }
+    TRUSS_ASSIGN(auto client, connect_to_member(files, clock, credentials, url, cluster));
     return std::make_unique<GrpcMembershipClient>(std::move(client));
   };
 }

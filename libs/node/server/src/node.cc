@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "repair/startup_repair.h"
 #include "start/initial_check.h"
 #include "truss/raft/codec.h"
 
@@ -134,19 +135,14 @@ Node::~Node() {
 Result<> Node::open() {
   SpaceMonitor::prepare(configured_, env_);
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
-  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_, *wal_allocator_));
-  member_ = std::make_unique<ThisMember>(std::move(configured_), env_, opened.self, opened.cluster,
-                                         opened.level);
-  removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
-  member_->membership.load(opened.membership);
-  if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
-  TRUSS_TRY(open_store(opened));
+  TRUSS_ASSIGN(Opened opened, open_or_repair(inquiry));
   opened.db_root.reset();
   if (config().initial_corrupt_check && !opened.fresh) {
     TRUSS_TRY(compare_with_peers(*member_, *backend_, *store_, inquiry));
   }
   TRUSS_TRY(make_loops(std::move(opened)));
   serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
+  watch_corruption();
   TRUSS_TRY(repair_desk_.member_starts(member_->cluster));
   watch_space();
   connect_peers();
@@ -158,6 +154,49 @@ Result<> Node::open() {
                                           {"local-server-version", server_version(level())},
                                           {"revision", store_->current_revision()}});
   return {};
+}
+
+/// If the WAL is corrupt too, only a second repair can fit the database to the repaired WAL.
+Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
+  for (int repairs = 0;; ++repairs) {
+    Result<Opened> opened = open_storage(inquiry);
+    if (opened || repairs == 2) return opened;
+    const bool store_failed = member_ && opened.error().code == Code::kCorruption;
+    close_storage();
+    TRUSS_ASSIGN(const bool repaired,
+                 repair_database_at_start(configured_, env_, repair_desk_, store_failed));
+    if (!repaired) return opened;
+  }
+}
+
+Result<Opened> Node::open_storage(ClusterInquiry& inquiry) {
+  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_, *wal_allocator_));
+  member_ =
+      std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
+  removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
+  member_->membership.load(opened.membership);
+  if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
+  if (Result<> status = open_store(opened); !status) {
+    opened.wal->close();
+    return Unexpected(std::move(status).error());
+  }
+  return opened;
+}
+
+void Node::close_storage() {
+  if (!member_) return;
+  watch_executor_->stop();
+  backend_executor_->stop();
+  store_.reset();
+  lessor_.reset();
+  auth_.reset();
+  auth_records_.reset();
+  backend_.reset();
+  removal_.reset();
+  member_.reset();
+  // The timers of the old executors keep the database open.
+  watch_executor_ = env_.runtime.make_executor("watch");
+  backend_executor_ = env_.runtime.make_executor("backend");
 }
 
 Result<> Node::open_store(const Opened& opened) {
@@ -240,6 +279,16 @@ void Node::watch_space() {
   space_.reset(
       new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_, *apply_,
                         *proposer_, repair_desk_, alarms_, *quota_, *backend_, *store_}));
+}
+
+void Node::watch_corruption() {
+  donor_.attach(*backend_, *store_);
+  online_repair_.reset(
+      new OnlineRepair({*member_, repair_desk_, *backend_, *store_,
+                        [this](Task paused) { apply_->pause_for_repair(std::move(paused)); },
+                        [this](bool replaced) { apply_->resume_after_repair(replaced); }}));
+  backend_->set_corruption_listener(
+      [this](const bolt::Corruption& corruption) { online_repair_->report(corruption); });
 }
 
 void Node::connect_peers() {

@@ -8,6 +8,8 @@
 
 #include "apply/apply_loop.h"
 #include "apply/auth_records.h"
+#include "repair/database_donor.h"
+#include "repair/online_repair.h"
 #include "serve/downgrade_requests.h"
 #include "serve/lease_requests.h"
 #include "serve/maintenance_requests.h"
@@ -61,11 +63,16 @@ class Node final : public Server {
   std::shared_ptr<const std::vector<Member>> members() const override { return member_->members(); }
 
  private:
+  Result<Opened> open_or_repair(ClusterInquiry& inquiry);
+  Result<Opened> open_storage(ClusterInquiry& inquiry);
+  /// Undoes an open_storage() that has failed, and releases the files.
+  void close_storage();
   Result<> open_store(const Opened& opened);
   Result<> make_loops(Opened opened);
   void make_requests();
   void make_upkeep();
   void connect_peers();
+  void watch_corruption();
   void watch_space();
 
   Config configured_;  ///< until open()
@@ -113,6 +120,8 @@ class Node final : public Server {
   std::unique_ptr<ServingMonitor> serving_;
   std::unique_ptr<SpaceMonitor> space_;  ///< null: not wanted
   std::unique_ptr<ApplyLoop> apply_;
+  DatabaseDonor donor_{repair_desk_, env_, DataDir(configured_).db};
+  std::unique_ptr<OnlineRepair> online_repair_;
 
   std::mutex stop_mutex_;  // one stop at a time
   bool stopped_ = false;

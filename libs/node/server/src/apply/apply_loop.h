@@ -69,6 +69,11 @@ class ApplyLoop final : public StateMachine {
   void apply(ApplyJob job) override;
   bool send_snapshot(raft::Message message) override;
 
+  /// Runs `paused` between two jobs, and applies nothing until resume_after_repair(). Thread: any.
+  void pause_for_repair(Task paused);
+  /// `replaced` says that the store has switched to another file of the same state. Thread: any.
+  void resume_after_repair(bool replaced);
+
  private:
   void turn();
   bool may_apply();

@@ -60,6 +60,25 @@ void ApplyLoop::put_back(std::vector<raft::Message> sends) {
                 std::make_move_iterator(sends.end()));
 }
 
+// --- Repairing -------------------------------------------------------------------------------
+
+void ApplyLoop::pause_for_repair(Task paused) {
+  p_.executor.post([this, paused = std::move(paused)]() mutable {
+    if (!paused_) {
+      pause();
+      return paused();
+    }
+    p_.executor.post_at(
+        member_.clock().now() + member_.config.heartbeat_interval,
+        [this, later = std::move(paused)]() mutable { pause_for_repair(std::move(later)); });
+  });
+}
+
+void ApplyLoop::resume_after_repair(bool replaced) {
+  if (replaced) p_.executor.post([this] { p_.store.set_lease_links(&p_.lessor); });
+  resume();
+}
+
 // --- Receiving -------------------------------------------------------------------------------
 
 /// Entries behind `snapshot` that a newer one covers need no applying. Raft hears that they are

@@ -80,7 +80,6 @@ std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& membe
 std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
                                          std::size_t cluster_size) {
   std::map<raft::NodeId, std::vector<std::pair<std::int64_t, std::string>>> found;
-  std::map<raft::NodeId, std::vector<WrongRecord>> records;
   for (const auto& [name, changes] : changes_by_key(members)) {
     const bool alike = std::equal(changes.begin() + 1, changes.end(), changes.begin());
     if (alike) continue;
@@ -90,16 +89,12 @@ std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
     for (std::size_t i = 0; right && i < members.size(); ++i) {
       if (changes[i] == *right) continue;
       found[members[i].member].push_back(key);
-      if (changes[i].revision != right->revision || changes[i].sub != right->sub) continue;
-      const auto holder = std::find(changes.begin(), changes.end(), *right) - changes.begin();
-      records[members[i].member].push_back(
-          {right->revision, right->sub, members[static_cast<std::size_t>(holder)].member});
     }
   }
   std::vector<Divergence> out;
   for (auto& [member, keys] : found) {
     std::sort(keys.begin(), keys.end());
-    Divergence& divergence = out.emplace_back(Divergence{member, {}, std::move(records[member])});
+    Divergence& divergence = out.emplace_back(Divergence{member, {}});
     for (auto& [revision, key] : keys) divergence.keys.push_back(std::move(key));
   }
   return out;

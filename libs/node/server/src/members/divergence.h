@@ -22,17 +22,10 @@ struct MemberKeys {
   raft::NodeId member;
   cluster::SlotKeys found;  ///< every member reports the same slots
 };
-/// A record that a member stores with a different value than the majority.
-struct WrongRecord {
-  std::int64_t revision = 0;
-  std::int64_t sub = 0;
-  raft::NodeId right;  ///< a member that has the majority's value
-};
 /// The keys on which one member differs from the majority: missing, extra or with another value.
 struct Divergence {
-  raft::NodeId member;               ///< kNoNode if no majority agrees, so any member may be wrong
-  std::vector<std::string> keys;     ///< the first bytes of each key, earliest change first
-  std::vector<WrongRecord> records;  ///< the records that have the right revision but a wrong value
+  raft::NodeId member;            ///< kNoNode if no majority agrees, so any member may be wrong
+  std::vector<std::string> keys;  ///< the first bytes of each key, earliest change first
 };
 /// Compares the members' keys and returns the differences, grouped by the member that is wrong.
 /// \param cluster_size  the number of members; more than half of them must agree on a key

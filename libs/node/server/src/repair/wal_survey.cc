@@ -2,12 +2,43 @@
 
 #include <algorithm>
 
+#include "requests/log_request.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/segment.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::server {
 namespace {
+
+using Subject = WalSurvey::Subject;
+
+template <class... Kinds>
+bool is_request_of(const LogRequest& request) {
+  return (std::holds_alternative<Kinds>(request.op) || ...);
+}
+
+Subject subject_of(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return Subject::kCluster;
+  if (entry.data.empty()) return Subject::kNone;
+  // A member ends rather than apply an entry that it cannot decode.
+  const LogRequest request = decode_log_request(entry.data.view()).value_or(LogRequest());
+  if (is_request_of<mvcc::PutRequest, mvcc::DeleteRangeRequest, mvcc::TxnRequest, DeepTxn,
+                    CompactionRequest>(request)) {
+    return Subject::kNone;
+  }
+  if (is_request_of<LeaseGrantRequest, LeaseRevokeRequest, LeaseCheckpointRequest>(request)) {
+    return Subject::kLeases;
+  }
+  return is_request_of<auth::Request>(request) ? Subject::kAuth : Subject::kCluster;
+}
+
+Subject subject_of(schema::BucketId bucket) {
+  using enum schema::BucketId;
+  if (bucket == kLease) return Subject::kLeases;
+  const bool of_auth = bucket == kAuth || bucket == kAuthRoles || bucket == kAuthUsers;
+  return of_auth ? Subject::kAuth : Subject::kCluster;
+}
 
 /// An entry replaces the entry of the same index and all later ones.
 void survey_entry(raft::Entry entry, WalSurvey& survey) {
@@ -19,6 +50,10 @@ void survey_entry(raft::Entry entry, WalSurvey& survey) {
   survey.terms.erase(survey.terms.lower_bound(entry.index), survey.terms.end());
   if (survey.terms.empty() || survey.terms.rbegin()->second != entry.term) {
     survey.terms[entry.index] = entry.term;
+  }
+  survey.subjects.erase(survey.subjects.lower_bound(entry.index), survey.subjects.end());
+  if (const Subject subject = subject_of(entry); subject != Subject::kNone) {
+    survey.subjects[entry.index] = subject;
   }
   auto& changes = survey.conf_changes;
   while (!changes.empty() && changes.back().index >= entry.index) changes.pop_back();
@@ -38,6 +73,17 @@ Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
     survey_entry(std::move(entry), survey);
   }
   return {};
+}
+
+bool lacks_synced(const WalSurvey& survey, const wal::SyncRecord& synced) {
+  raft::SnapshotMark last{survey.last, survey.term_of(survey.last).value_or(raft::Term())};
+  for (const raft::SnapshotMark& mark : survey.snapshots) {
+    if (wal::is_behind(last, mark)) last = mark;
+  }
+  const raft::HardState& state = survey.hard_state;
+  const bool lost_vote = synced.state.vote != raft::kNoNode && synced.state.vote != state.vote;
+  return wal::is_behind(last, synced.log.last()) || synced.state.term > state.term ||
+         (synced.state.term == state.term && lost_vote);
 }
 
 Result<> survey_segments(FileSystem& files, const std::string& wal_dir, WalSurvey& survey) {
@@ -76,10 +122,27 @@ bool WalSurvey::is_complete() const {
   });
 }
 
+bool WalSurvey::leaves_unchanged(schema::BucketId bucket, raft::Index older,
+                                 raft::SnapshotMark newer) const {
+  const auto term = term_of(newer.index);
+  if (bucket == schema::BucketId::kMeta || !term || first > older + 1) return false;
+  if (newer.term == raft::Term() ? newer.index > hard_state.commit : newer.term != *term)
+    return false;
+  // A received snapshot may have overtaken entries that were never committed.
+  const auto overtakes = [&](raft::SnapshotMark mark) {
+    return mark.index > older && term_of(mark.index) != mark.term;
+  };
+  return std::ranges::none_of(snapshots, overtakes) &&
+         std::none_of(subjects.upper_bound(older), subjects.upper_bound(newer.index),
+                      [bucket](const auto& entry) { return entry.second == subject_of(bucket); });
+}
+
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir) {
   WalSurvey survey;
+  const auto synced = wal::read_sync_record(files, wal_dir);
   const Result<> read = survey_segments(files, wal_dir, survey);
-  survey.intact = survey.identity && (read || wal::is_torn(read.error()));
+  survey.intact = survey.identity && (read || wal::is_torn(read.error())) &&
+                  !(synced && synced->identity == survey.identity && lacks_synced(survey, *synced));
   return survey;
 }
 

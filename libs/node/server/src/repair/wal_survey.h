@@ -8,6 +8,7 @@
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
+#include "truss/schema/buckets.h"
 #include "truss/wal/record.h"
 
 namespace truss::server {
@@ -15,8 +16,11 @@ namespace truss::server {
 /// What a WAL says, as far as it can be read from its oldest segment on. The payloads of ordinary
 /// entries are not kept, so a large WAL needs little memory.
 struct WalSurvey {
+  /// The groups of buckets that an entry can change, besides `key` and `meta`.
+  enum class Subject : std::uint8_t { kNone, kLeases, kAuth, kCluster };
+
   std::optional<wal::Identity> identity;
-  bool intact = false;  ///< it was read to its end, or to a torn write
+  bool intact = false;  ///< nothing that is known to have been synced is missing
   bool has_first_segment = false;
   raft::HardState hard_state;
   std::vector<raft::SnapshotMark> snapshots;  ///< above index 0, in log order
@@ -25,12 +29,16 @@ struct WalSurvey {
   raft::Index first;
   raft::Index last;
   std::map<raft::Index, raft::Term> terms;  ///< the first entry of each term among them
+  std::map<raft::Index, Subject> subjects;  ///< of those among them that have one
 
   /// Returns nullopt if the entry is not in [first, last].
   std::optional<raft::Term> term_of(raft::Index index) const;
   /// Whether replaying the entries on an empty database yields all of the member's data. That is
   /// not so if segments were purged, or if the database was restored or received from a leader.
   bool is_complete() const;
+  /// Whether the committed entries after `older`, up to `newer`, are known to leave a bucket other
+  /// than `key` as it is. The term of `newer` may be 0 if it is unknown.
+  bool leaves_unchanged(schema::BucketId bucket, raft::Index older, raft::SnapshotMark newer) const;
 };
 
 /// Changes nothing. An unreadable WAL yields an empty survey.

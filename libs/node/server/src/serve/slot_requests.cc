@@ -21,19 +21,8 @@ void SlotRequests::keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done) 
 
 void SlotRequests::records(StoredRecords request, AnswerCallback<StoredRecords> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
-    StoredRecords offered;
-    StoredRecords requested;
-    for (StoredRecord& record : request.records) {
-      (record.value.empty() ? requested : offered).records.push_back(std::move(record));
-    }
-    Result<StoredRecords> found = store_.stored_records(requested);
-    if (!found || offered.records.empty()) return done(std::move(found));
-    fetch_.begin(std::move(offered), [found = *std::move(found),
-                                      done = std::move(done)](Result<StoredRecords> taken) mutable {
-      if (!taken) return done(std::move(taken));
-      for (StoredRecord& record : taken->records) found.records.push_back(std::move(record));
-      done(std::move(found));
-    });
+    std::erase_if(request.records, [](const StoredRecord& r) { return !r.value.empty(); });
+    done(store_.stored_records(request));
   });
 }
 

@@ -4,7 +4,6 @@
 #include <optional>
 
 #include "members/this_member.h"
-#include "serve/record_fetch.h"
 #include "serve/scan_pace.h"
 #include "truss/mvcc/store.h"
 #include "truss/server/maintenance.h"
@@ -23,6 +22,7 @@ class SlotRequests {
 
   void hashes(std::int64_t revision, AnswerCallback<SlotHashes> done);
   void keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done);
+  /// Ignores the values that a leader of an earlier release offers as those of the majority.
   void records(StoredRecords request, AnswerCallback<StoredRecords> done);
 
  private:
@@ -37,7 +37,6 @@ class SlotRequests {
   const std::uint64_t started_;
   std::optional<mvcc::SlotScan> scan_;  ///< the scan in progress, if any
   ScanPace pace_{{}};
-  RecordFetch fetch_{member_, executor_, store_};
 };
 
 }  // namespace truss::server

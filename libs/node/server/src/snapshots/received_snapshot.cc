@@ -1,10 +1,57 @@
 #include "snapshots/received_snapshot.h"
 
 #include "snapshots/db_summary.h"
+#include "truss/bolt/meta.h"
+#include "truss/bolt/verify.h"
+#include "truss/schema/auth.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/key_value.h"
+#include "truss/schema/revision.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 
 namespace truss::server {
+namespace {
+
+template <class Decode>
+Result<> decode_bucket(bolt::Tx& tx, schema::BucketId id, Decode decode) {
+  TRUSS_ASSIGN(const auto bucket, tx.bucket(schema::bucket_name(id)));
+  if (!bucket) return {};
+  for (bolt::Cursor cursor = bucket->cursor();;) {
+    TRUSS_ASSIGN(const auto pair, cursor.next());
+    if (!pair) return {};
+    TRUSS_TRY(decode(pair->value));
+  }
+}
+
+Result<> decode_key_records(bolt::Tx& tx) {
+  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  if (!keys) return {};
+  bolt::Cursor cursor = keys->cursor();
+  for (schema::Revision last{-1, 0};;) {
+    TRUSS_ASSIGN(const auto pair, cursor.next());
+    if (!pair) return {};
+    TRUSS_ASSIGN(const auto record, schema::decode_revision(pair->key));
+    TRUSS_TRY(schema::decode_key_value(pair->value));
+    if (record.revision <= last) return fail(Code::kCorruption, "revisions are out of order");
+    last = record.revision;
+  }
+}
+
+}  // namespace
+
+Result<> verify_received(FileSystem& files, const std::string& path) {
+  TRUSS_ASSIGN(const auto corrupt, bolt::verify_file(files, path));
+  if (!corrupt.empty()) return fail(Code::kCorruption, corrupt.front().message);
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(files, path, {.read_only = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  if (tx.meta().root_checksum) return {};
+  TRUSS_TRY(schema::read_leases(tx));
+  TRUSS_TRY(schema::read_alarms(tx));
+  TRUSS_TRY(decode_bucket(tx, schema::BucketId::kAuthUsers, schema::decode_auth_user));
+  TRUSS_TRY(decode_bucket(tx, schema::BucketId::kAuthRoles, schema::decode_auth_role));
+  return decode_key_records(tx);
+}
 
 std::string received_db_path(const std::string& snap_dir, raft::Index index) {
   return join_path(snap_dir, snap::snap_db_file_name(index));
@@ -16,6 +63,7 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
     return fail(Code::kFailedPrecondition, path + ": " + why);
   };
   TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
+  TRUSS_TRY(verify_received(files, path));
   TRUSS_ASSIGN(const DbSummary facts, read_db_summary(files, path));
   const std::uint64_t index = facts.meta.consistent_index;
   if (index < snapshot.metadata.index.value()) {

@@ -11,6 +11,11 @@ namespace truss::server {
 /// Where the database of the received snapshot at `index` lies.
 std::string received_db_path(const std::string& snap_dir, raft::Index index);
 
+/// Verifies every page of a database from another member. A file from etcd has no checksums, so it
+/// is checked for its structure and for records that cannot be decoded.
+/// Errors: kCorruption; I/O. Thread: one that may block.
+Result<> verify_received(FileSystem& files, const std::string& path);
+
 /// Whether a member at `level` can go over to the received `snapshot` and the database at `path`.
 /// Reads both, changes nothing. Errors: kCorruption for a damaged one; kFailedPrecondition if the
 /// database is older than the snapshot, or the cluster's version is above ours.

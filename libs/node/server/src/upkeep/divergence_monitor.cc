@@ -176,7 +176,6 @@ void DivergenceMonitor::compare_keys(const Round& round, const std::vector<Membe
     const std::uint64_t all = found.keys.size() * round.differing.size() / round.searched;
     counts.push_back({found.member, all});
     report(round, found, all);
-    repair_.begin(found, [this] { compare_at(store_.current_revision()); });
   }
   finish(round, std::move(counts));
 }
@@ -198,8 +197,8 @@ void DivergenceMonitor::report(const Round& round, const Divergence& found, std:
         {{"revision", round.revision}, {"keys", named}, {"other-keys", others}});
   }
   member_.logger().error(
-      "a member stores different data than the majority of the members for some keys; wrong values "
-      "are repaired automatically, but if this error persists, see docs/guides/repair.md",
+      "a member stores different data than the majority of the members for some keys; see "
+      "docs/guides/repair.md",
       {{"member-id", id_text(found.member)},
        {"revision", round.revision},
        {"keys", named},

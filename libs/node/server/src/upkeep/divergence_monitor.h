@@ -8,25 +8,20 @@
 
 #include "members/divergence.h"
 #include "serve/slot_requests.h"
-#include "upkeep/record_repair.h"
 
 namespace truss::server {
 
-/// On the leader, logs the keys on which a member differs from the majority, and starts the repair
-/// of wrong values. It compares per-slot hashes at one revision, then requests the keys of the
-/// slots that differ. Compactions compute these hashes as a side effect, so a full scan is needed
-/// only under a new leader, after a member restarts, or after a long time without compaction. etcd
-/// members do not take part, and no alarm is raised.
+/// On the leader, logs the keys on which a member differs from the majority. It changes nothing,
+/// because a majority can be wrong. It compares per-slot hashes at one revision, then requests the
+/// keys of the slots that differ. Compactions compute these hashes as a side effect, so a full scan
+/// is needed only under a new leader, after a member restarts, or after a long time without
+/// compaction. etcd members do not take part, and no alarm is raised.
 ///
 /// Lives on: upkeep executor.
 class DivergenceMonitor {
  public:
   DivergenceMonitor(ThisMember& member, Executor& executor, SlotRequests& slots, mvcc::Store& store)
-      : member_(member),
-        executor_(executor),
-        slots_(slots),
-        store_(store),
-        repair_(member, executor, slots) {}
+      : member_(member), executor_(executor), slots_(slots), store_(store) {}
 
   /// Starts a comparison if this member is the leader and none is in progress. On every member that
   /// has peers, it also makes compactions compute slot hashes.
@@ -62,7 +57,6 @@ class DivergenceMonitor {
   Executor& executor_;
   SlotRequests& slots_;
   mvcc::Store& store_;
-  RecordRepair repair_;
 
   std::int64_t revision_ = 0;  ///< the revision to compare at; 0 if not chosen yet
   MonoTime chosen_at_{};

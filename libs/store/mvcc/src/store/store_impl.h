@@ -141,10 +141,6 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
                                                std::span<const std::uint32_t> slots,
                                                std::size_t most, cluster::SlotKeys& out) const;
 
-  // Records that were stored wrongly (replacement.cc).
-  /// Whether it replaced what is there.
-  Result<bool> replace_record(bolt::Bucket& keys, const cluster::StoredRecord& record) const;
-
   // WatchSource
   std::int64_t current_revision() const override {
     std::shared_lock lock(mutex);

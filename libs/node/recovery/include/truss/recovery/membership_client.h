@@ -35,6 +35,15 @@ struct Credentials {
   std::string password_file;
 };
 
+/// Connects to a client URL and logs in. Errors: as for MembershipConnector.
+Result<std::unique_ptr<client::Client>> connect_to_member(FileSystem& files, Clock& clock,
+                                                          const Credentials& credentials,
+                                                          const std::string& url,
+                                                          cluster::ClusterId cluster);
+
+/// Saves a snapshot of the member's database, with its hash, to `path`. Durability: none.
+Result<> download_snapshot(client::Client& member, FileSystem& files, const std::string& path);
+
 /// Returns a connector that uses gRPC. It reads the credential files for each connection.
 MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials credentials);
 

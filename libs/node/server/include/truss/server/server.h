@@ -38,6 +38,9 @@ struct Environment {
   /// On the disk of a directory, if that is known. May be null.
   std::optional<std::uint64_t> (*free_bytes)(const std::string& dir) = nullptr;
   cluster::RepairPort* repair_port = nullptr;  ///< null: peers are served only after the start
+  /// Saves a snapshot from the client API of another member to `path`, blocking. May be null.
+  std::function<Result<>(const std::string& client_url, ClusterId cluster, const std::string& path)>
+      download_database{};
   /// Asks the owner to stop the server, delete its database and start it again. It must only post.
   std::function<void()> discard_database = nullptr;
 };

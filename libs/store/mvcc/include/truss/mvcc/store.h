@@ -190,11 +190,10 @@ class Store {
 
   /// The records asked for, as far as they are there. Errors: kCorruption.
   Result<cluster::StoredRecords> stored_records(const cluster::StoredRecords& wanted) const;
-  /// Puts records in the place of others of the same keys and revisions, whose values are wrong;
-  /// whatever differs in more than the value stays. `done` gets the keys of those that it took, on
-  /// the backend executor.
-  using ReplaceCallback = absl::AnyInvocable<void(Result<cluster::StoredRecords>)>;
-  void replace_records(cluster::StoredRecords records, ReplaceCallback done);
+  /// Whether `revision` is the last change of `key` up to the revision `at`, so that a compaction
+  /// at `at` would not find it superseded. Reads only the index. Errors: kAborted if the store is
+  /// compacted beyond `at`.
+  Result<bool> is_newest_at(ByteView key, Revision revision, std::int64_t at) const;
 
   /// Goes over to the database file `received` (see Backend::replace) and an index built from it,
   /// both at once for every reader; then runs `done` on the backend executor. Watches replay what

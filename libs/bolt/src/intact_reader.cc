@@ -1,0 +1,136 @@
+#include "truss/bolt/intact_reader.h"
+
+#include "page_source.h"
+
+namespace truss::bolt {
+namespace {
+
+/// Visits the pairs of one tree in order, and stops at the first corrupt page.
+class IntactWalk {
+ public:
+  /// The flag tells whether the page that holds the pair has a checksum.
+  using Visitor = std::function<bool(const KeyValue& pair, bool checksums)>;
+
+  /// \param only_last  visit only the last pair
+  IntactWalk(const View& view, File& file, ByteView from, bool only_last, Visitor visit)
+      : view_(view),
+        source_(view, &file),
+        from_(from),
+        only_last_(only_last),
+        visit_(std::move(visit)) {}
+
+  std::optional<Corruption> tree(std::uint64_t root, PageChecksum checksum) {
+    page({root, checksum});
+    return std::move(corruption_);
+  }
+
+  /// `value` is that of the bucket's element in its parent.
+  std::optional<Corruption> bucket(ByteView value, bool checksums) {
+    const auto root = value.size() < kBucketHeaderBytes ? 0 : load_le<std::uint64_t>(value.data());
+    if (root != 0) return tree(root, checksums ? root_checksum_of(value) : PageChecksum());
+    PageRef inlined;
+    View::load_inline(value, inlined) ? leaf(inlined, {}) : malformed({});
+    return std::move(corruption_);
+  }
+
+ private:
+  struct Place {
+    std::uint64_t id = 0;
+    PageChecksum checksum{};
+    ByteView first{};
+    std::optional<ByteView> end{};
+    int depth = 0;
+  };
+
+  // Each of these functions returns false if the walk ends.
+
+  bool page(const Place& at) {
+    if (at.depth > kMaxWalkDepth || ++pages_ > view_.page_limit) return malformed(at);
+    std::string storage;
+    const auto loaded = source_.load(at.id, at.checksum, 1, storage);
+    if (!loaded) return report(at, loaded.error());
+    return loaded->leaf ? leaf(*loaded, at) : branch(*loaded, at);
+  }
+
+  bool branch(const PageRef& parent, const Place& at) {
+    for (std::uint32_t i = only_last_ ? parent.count - 1 : 0; i < parent.count; ++i) {
+      Place child{parent.child(i), std::nullopt, at.first, at.end, at.depth + 1};
+      if (at.checksum) child.checksum = parent.checksum(i);
+      if (i > 0 && !parent.key(i, child.first)) return malformed(at);
+      if (i + 1 < parent.count && !parent.key(i + 1, child.end.emplace())) return malformed(at);
+      if (child.end && *child.end <= from_) continue;
+      if (!page(child)) return false;
+    }
+    return true;
+  }
+
+  bool leaf(const PageRef& pairs, const Place& at) {
+    if (only_last_ && pairs.count == 0 && at.depth > 0) return malformed(at);
+    const std::uint32_t first = only_last_ && pairs.count > 0 ? pairs.count - 1 : 0;
+    for (std::uint32_t i = first; i < pairs.count; ++i) {
+      KeyValue pair;
+      if (!pairs.pair(i, pair)) return malformed(at);
+      if (pair.key >= from_ && !visit_(pair, at.checksum.has_value())) return false;
+    }
+    return true;
+  }
+
+  bool malformed(const Place& at) {
+    return report(at, view_.corrupt_page(at.id, "the page is malformed"));
+  }
+
+  bool report(const Place& at, const Error& error) {
+    corruption_ = Corruption{
+        *view_.path,  at.id, {}, std::string(at.first), std::optional<std::string>(at.end),
+        error.message};
+    return false;
+  }
+
+  const View& view_;
+  PageSource source_;
+  const ByteView from_;
+  const bool only_last_;
+  const Visitor visit_;
+  std::uint64_t pages_ = 0;  ///< bounds the walk of a tree that refers to pages repeatedly
+  std::optional<Corruption> corruption_;
+};
+
+std::optional<Corruption> walk_bucket(File& file, const std::string& path, const Meta& meta,
+                                      ByteView name, ByteView from, bool only_last,
+                                      const IntactReader::Visitor& visit) {
+  View view;
+  view.page_size = meta.page_size;
+  view.page_limit = meta.high_water;
+  view.path = &path;
+  const auto pair = [&](const KeyValue& kv, bool) {
+    return kv.is_bucket || visit(kv.key, kv.value);
+  };
+  std::optional<Corruption> inside;
+  const auto enter = [&](const KeyValue& kv, bool checksums) {
+    if (kv.key != name || !kv.is_bucket) return false;
+    inside = IntactWalk(view, file, from, only_last, pair).bucket(kv.value, checksums);
+    if (inside) inside->bucket = name;
+    return false;
+  };
+  auto above = IntactWalk(view, file, name, false, enter).tree(meta.root, meta.root_checksum);
+  return above ? above : inside;
+}
+
+}  // namespace
+
+std::optional<Corruption> IntactReader::scan(ByteView bucket, ByteView from,
+                                             const Visitor& visit) const {
+  return walk_bucket(file_, path_, meta_, bucket, from, false, visit);
+}
+
+std::optional<std::string> IntactReader::last_key(ByteView bucket) const {
+  std::string last;
+  const auto note = [&](ByteView key, ByteView) {
+    last = key;
+    return false;
+  };
+  if (walk_bucket(file_, path_, meta_, bucket, {}, true, note)) return std::nullopt;
+  return last;
+}
+
+}  // namespace truss::bolt

@@ -1,0 +1,69 @@
+#include "repair/database_donor.h"
+
+namespace truss::server {
+
+DatabaseDonor::DatabaseDonor(RepairDesk& desk, const Environment& environment, std::string path)
+    : executor_(desk.executor()),
+      files_(environment.files),
+      clock_(environment.runtime.clock()),
+      path_(std::move(path)) {
+  desk.handle(kDatabaseTopic, [this](const std::string& body, RepairDesk::Reply reply) {
+    serve(body, std::move(reply));
+  });
+}
+
+void DatabaseDonor::attach(mvcc::Backend& backend, const mvcc::Store& store) {
+  executor_.post([this, &backend, &store] {
+    backend_ = &backend;
+    store_ = &store;
+    while (!pins_.empty()) release(pins_.begin()->first);
+  });
+}
+
+void DatabaseDonor::serve(const std::string& body, RepairDesk::Reply reply) {
+  auto request = decode_database_request(body);
+  if (!request) return reply(Unexpected(request.error()));
+  std::shared_ptr<DatabaseView> pinned = release(request->requester);
+  if (request->kind == DatabaseRequest::Kind::kRelease) return reply(encode(DatabaseResponse()));
+  if (request->kind == DatabaseRequest::Kind::kRead && pinned) {
+    return reply(respond(*request, std::move(pinned)));
+  }
+  open_view([this, asked = *std::move(request), reply = std::move(reply)](auto view) mutable {
+    reply(respond(asked, std::move(view)));
+  });
+}
+
+void DatabaseDonor::open_view(absl::AnyInvocable<void(std::shared_ptr<DatabaseView>)> done) {
+  if (backend_ == nullptr) {
+    const auto views = DatabaseView::of_file(files_, path_);
+    return done(views.empty() ? nullptr : views.front());
+  }
+  DatabaseView::pin(files_, *backend_, *store_, executor_,
+                    [done = std::move(done)](auto view) mutable { done(view.value_or(nullptr)); });
+}
+
+Result<std::string> DatabaseDonor::respond(const DatabaseRequest& request,
+                                           std::shared_ptr<DatabaseView> view) {
+  if (!view || !view->has_checksums()) {
+    return encode(DatabaseResponse{.chunk = {true, BucketPosition::end()}});
+  }
+  const std::uint64_t requester = request.requester;
+  release(requester);
+  if (pins_.size() >= kMaxPins) release(pins_.begin()->first);
+  pins_[requester] = {view, executor_.post_at(clock_.now() + kPinLifetime,
+                                              [this, requester] { pins_.erase(requester); })};
+  DatabaseResponse response{view->state()};
+  if (request.kind == DatabaseRequest::Kind::kRead) {
+    TRUSS_ASSIGN(response.chunk, view->read(request.query));
+  }
+  return encode(response);
+}
+
+std::shared_ptr<DatabaseView> DatabaseDonor::release(std::uint64_t requester) {
+  auto pin = pins_.extract(requester);
+  if (!pin) return nullptr;
+  executor_.cancel(pin.mapped().expiry);
+  return std::move(pin.mapped().view);
+}
+
+}  // namespace truss::server

@@ -1,0 +1,47 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "repair/database_view.h"
+#include "repair/repair_desk.h"
+
+namespace truss::server {
+
+/// Serves this member's verified records to peers that repair their databases. Until attach() it
+/// reads the file directly, so it also works while this member cannot start.
+/// Lives on: the executor of the RepairDesk.
+class DatabaseDonor {
+ public:
+  /// A pinned state keeps its pages from being reused, so an abandoned one is released.
+  static constexpr Duration kPinLifetime = std::chrono::seconds(60);
+  static constexpr std::size_t kMaxPins = 16;
+
+  DatabaseDonor(RepairDesk& desk, const Environment& environment, std::string path);
+
+  /// From now on, the records come from the open store. Thread: any.
+  void attach(mvcc::Backend& backend, const mvcc::Store& store);
+
+ private:
+  struct Pin {
+    std::shared_ptr<DatabaseView> view;
+    TimerId expiry = TimerId::kNone;
+  };
+
+  void serve(const std::string& body, RepairDesk::Reply reply);
+  /// `done` gets null if no state of the database is usable.
+  void open_view(absl::AnyInvocable<void(std::shared_ptr<DatabaseView>)> done);
+  Result<std::string> respond(const DatabaseRequest& request, std::shared_ptr<DatabaseView> view);
+  std::shared_ptr<DatabaseView> release(std::uint64_t requester);
+
+  Executor& executor_;
+  FileSystem& files_;
+  Clock& clock_;
+  const std::string path_;
+  mvcc::Backend* backend_ = nullptr;
+  const mvcc::Store* store_ = nullptr;
+  std::map<std::uint64_t, Pin> pins_;
+};
+
+}  // namespace truss::server

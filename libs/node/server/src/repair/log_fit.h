@@ -1,0 +1,43 @@
+#pragma once
+
+#include <optional>
+
+#include "members/paths.h"
+#include "repair/database_protocol.h"
+#include "repair/wal_survey.h"
+#include "truss/server/server.h"
+
+namespace truss::server {
+
+/// Decides which states of the database a member can start from, given its WAL and `.snap` files.
+class LogFit {
+ public:
+  /// `wal` is borrowed.
+  LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files);
+
+  /// Whether the WAL holds all entries after a snapshot that a database at `index` covers.
+  bool replays_from(std::uint64_t index) const;
+  /// Whether the WAL shows that `state` belongs to another history.
+  bool contradicts(const DatabaseState& state) const;
+  /// Whether the member can start on `state` with the WAL as it is.
+  bool fits(const DatabaseState& state) const;
+  /// Returns the snapshot with which the member could start on `state`, as if a leader had sent it.
+  /// Returns nullopt if there is none.
+  std::optional<raft::SnapshotMark> snapshot_for(const DatabaseState& state) const;
+
+ private:
+  bool has_entries_after(raft::Index index) const;
+
+  const WalSurvey& wal_;
+  std::vector<raft::Index> starts_;  ///< the snapshots whose `.snap` files are intact
+  raft::Index superseded_;           ///< the newest snapshot that has no entry in the WAL
+};
+
+/// Writes a `.snap` file for the database at `db_path`, and records the snapshot in the WAL. The
+/// entries and the vote stay, and the term never falls.
+/// Errors: kFailedPrecondition if the database does not know this member; I/O.
+/// Durability: everything is on disk when the function returns.
+Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,
+                         const Config& config, const Environment& environment);
+
+}  // namespace truss::server

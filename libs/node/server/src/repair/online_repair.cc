@@ -1,0 +1,160 @@
+#include "repair/online_repair.h"
+
+#include <algorithm>
+
+#include "truss/bolt/verify.h"
+
+namespace truss::server {
+namespace {
+
+constexpr std::size_t kMaxNotedPages = 1024;
+/// Enough to get from the root to the reported page.
+constexpr std::uint64_t kConfirmBytes = 1 << 20;
+
+}  // namespace
+
+OnlineRepair::OnlineRepair(Parts parts)
+    : p_(std::move(parts)),
+      member_(p_.member),
+      executor_(p_.desk.executor()),
+      quarantine_(member_.env.files, member_.clock(), member_.config) {}
+
+void OnlineRepair::report(const bolt::Corruption& corruption) {
+  executor_.post([this, corruption] { note(corruption); });
+}
+
+/// A report can be about a file that has been replaced since. The disk and the page cache are both
+/// checked, because either can be wrong alone.
+bool OnlineRepair::persists(const bolt::Corruption& corruption) const {
+  auto pinned = p_.backend.committed();
+  if (!pinned) return true;
+  const bool aligned = pinned->tx().meta().page_size % kDirectAlign == 0;
+  return std::ranges::any_of(std::array{false, aligned}, [&](bool direct) {
+    const auto file = member_.env.files.open(member_.dir.db, {.direct = direct});
+    if (!file) return true;
+    bolt::VerifyPosition position{corruption.bucket, corruption.first};
+    if (corruption.bucket.empty()) position = {corruption.first, ""};
+    return !bolt::verify_some(pinned->tx(), position, kConfirmBytes, file->get()).corrupt.empty();
+  });
+}
+
+void OnlineRepair::note(const bolt::Corruption& corruption) {
+  const bool known = std::ranges::count(corrupt_, corruption.page, &bolt::Corruption::page) > 0;
+  if (known || corrupt_.size() >= kMaxNotedPages || !persists(corruption)) return;
+  corrupt_.push_back(corruption);
+  if (corrupt_.size() > 1) return;
+  member_.health.report(Fault::kCorruption, Condition::kFailing, {.detail = corruption.message});
+  if (!member_.config.auto_repair) {
+    member_.logger().error(
+        "the database is corrupt and --auto-repair is off; restart the member without that flag, "
+        "or see docs/guides/repair.md",
+        {{"error", corruption.message}});
+  } else if (const Result<> admitted = quarantine_.admit(); !admitted) {
+    return give_up(admitted.error().message);
+  }
+  attempt();
+}
+
+RepairPeers OnlineRepair::peers() const {
+  return {p_.desk,
+          member_.cluster,
+          member_.id,
+          member_.other_members(),
+          member_.poll_timeout(),
+          member_.config.request_timeout()};
+}
+
+/// The peers pin first, so that they have rarely compacted further than this member.
+void OnlineRepair::attempt() {
+  if (member_.stopping) return;
+  // A snapshot from the leader, a write or a compaction may have replaced the corrupt pages.
+  if (std::ranges::none_of(corrupt_, [this](const auto& page) { return persists(page); })) {
+    return finish();
+  }
+  if (!member_.config.auto_repair) return retry("");
+  pin_peers(peers(), [this](PeerOffers offers) {
+    // The first attempt needs no peer if the page cache still holds the intact page.
+    if (attempts_ > 0 && offers.sources.empty() && offers.unreachable > 0) {
+      return retry(last_failure_);
+    }
+    pause_and_pin(std::move(offers));
+  });
+}
+
+void OnlineRepair::pause_and_pin(PeerOffers offers) {
+  p_.pause([this, offers = std::move(offers)]() mutable {
+    DatabaseView::pin(member_.env.files, p_.backend, p_.store, executor_,
+                      [this, offers = std::move(offers)](auto view) mutable {
+                        rebuild(std::move(view), std::move(offers));
+                      });
+  });
+}
+
+void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffers offers) {
+  if (!view) return give_up("the state of the database is unknown: " + view.error().message);
+  const auto wal = [this,
+                    survey = std::make_shared<std::optional<WalSurvey>>()]() -> const WalSurvey& {
+    if (!*survey) *survey = survey_wal(member_.env.files, member_.dir.wal);
+    return **survey;
+  };
+  for (RecordSource& source : offers.sources) source = bridged_by_wal(std::move(source), wal);
+  offers.sources.insert(offers.sources.begin(), local_source(p_.desk, "this member", *view));
+  DatabaseRebuild::begin(member_.env, rebuilt_db_path(member_.dir.snap), (*view)->state(),
+                         std::move(offers.sources),
+                         [this, unreachable = offers.unreachable](auto outcome) {
+                           rebuilt(std::move(outcome), unreachable);
+                         });
+}
+
+void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable) {
+  release_peers(peers());
+  const auto kept = outcome.status.and_then([this] {
+    return keep_corrupt_pages(quarantine_, member_.env.files, member_.dir.db, damage_of(corrupt_));
+  });
+  if (kept) return install(outcome.suppliers, *kept);
+  (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));
+  p_.resume(false);
+  const Error& error = kept.error();
+  const bool may_return = unreachable > 0 && outcome.bucket == schema::BucketId::kKey;
+  const bool futile = (error.code == Code::kDataLoss && !may_return) || error.sys_errno == EIO;
+  if (futile && ++futile_attempts_ >= kMaxAttempts) return give_up(error.message);
+  retry(error.message);
+}
+
+void OnlineRepair::install(const std::string& suppliers, const std::string& kept) {
+  if (member_.stopping) return;
+  p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, kept] {
+    p_.resume(true);
+    executor_.post([this, suppliers, kept] {
+      ++p_.desk.counts().database_repairs;
+      member_.logger().warn(
+          "repaired the database",
+          {{"error", damage_of(corrupt_).summary}, {"records", suppliers}, {"set-aside", kept}});
+      finish();
+    });
+  });
+}
+
+void OnlineRepair::retry(const std::string& why) {
+  if (why != last_failure_) {
+    last_failure_ = why;
+    member_.logger().warn("cannot repair the database yet; retrying", {{"error", why}});
+  }
+  const Duration pause = member_.config.heartbeat_interval * (2 << std::min(attempts_++, 5));
+  executor_.post_at(member_.clock().now() + pause, [this] { attempt(); });
+}
+
+void OnlineRepair::finish() {
+  corrupt_.clear();
+  attempts_ = futile_attempts_ = 0;
+  last_failure_.clear();
+  member_.health.clear(Fault::kCorruption);
+}
+
+void OnlineRepair::give_up(const std::string& why) const {
+  member_.env.process.fatal(damage_of(corrupt_).summary +
+                            "; the running member cannot repair its database: " + why +
+                            "; start the member again to try the other kinds of repair");
+}
+
+}  // namespace truss::server

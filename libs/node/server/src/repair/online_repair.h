@@ -1,0 +1,62 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "members/this_member.h"
+#include "repair/corrupt_pages.h"
+#include "repair/database_rebuild.h"
+
+namespace truss::server {
+
+/// Repairs the database of a running member. From the report of a corrupt page until the repair,
+/// the member has the fault kCorruption, so it turns clients away and hands over leadership. It
+/// keeps voting and storing entries, but applies none while the new file is written.
+///
+/// The target is the member's own state. If that cannot be completed, the process ends, because a
+/// start has more options (see startup_repair.h).
+/// Lives on: the executor of the RepairDesk.
+class OnlineRepair {
+ public:
+  /// Failed attempts, with all peers responding, before the process ends.
+  static constexpr int kMaxAttempts = 5;
+
+  struct Parts {
+    ThisMember& member;
+    RepairDesk& desk;
+    mvcc::Backend& backend;
+    mvcc::Store& store;
+    /// Runs the task once no entry is being applied. None is applied until `resume` is called.
+    std::function<void(Task paused)> pause;
+    /// If `replaced` is true, the store has switched to a new file.
+    std::function<void(bool replaced)> resume;
+  };
+  explicit OnlineRepair(Parts parts);
+
+  /// Thread: any.
+  void report(const bolt::Corruption& corruption);
+
+ private:
+  bool persists(const bolt::Corruption& corruption) const;
+  void note(const bolt::Corruption& corruption);
+  void attempt();
+  void pause_and_pin(PeerOffers offers);
+  void rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffers offers);
+  void rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable);
+  void install(const std::string& suppliers, const std::string& kept);
+  void retry(const std::string& why);
+  void finish();
+  void give_up(const std::string& why) const;
+  RepairPeers peers() const;
+
+  const Parts p_;
+  ThisMember& member_;
+  Executor& executor_;
+  Quarantine quarantine_;
+  std::vector<bolt::Corruption> corrupt_;  ///< not empty while a repair is due
+  int attempts_ = 0;
+  int futile_attempts_ = 0;
+  std::string last_failure_;
+};
+
+}  // namespace truss::server

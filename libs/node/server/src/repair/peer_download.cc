@@ -1,0 +1,52 @@
+#include "repair/peer_download.h"
+
+#include "snapshots/received_snapshot.h"
+#include "start/cluster_inquiry.h"
+#include "truss/snap/image.h"
+
+namespace truss::server {
+namespace {
+
+Result<std::shared_ptr<DatabaseView>> download_from(const std::string& url,
+                                                    const RepairPeers& peers,
+                                                    const Environment& env,
+                                                    const std::string& path) {
+  TRUSS_TRY(env.download_database(url, peers.cluster, path));
+  TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(env.files, path));
+  peers.desk.counts().fetched_bytes += image.image_bytes;
+  if (!image.hashed) return fail(Code::kCorruption, "the database from " + url + " is incomplete");
+  TRUSS_TRY(verify_received(env.files, path));
+  const auto views = DatabaseView::of_file(env.files, path);
+  if (views.empty()) return fail(Code::kCorruption, "the database from " + url + " is unusable");
+  return views.front();
+}
+
+/// The peers' own list has the client URLs, which the damaged data directory may lack.
+std::vector<Member> listed_peers(const RepairPeers& peers, const Environment& env) {
+  ClusterInquiry inquiry(env.queries, peers.desk.executor(), env.runtime.clock(), env.logger);
+  for (auto& list : inquiry.member_lists(peers.members, peers.pin_timeout)) {
+    if (!list || list->cluster != peers.cluster) continue;
+    std::erase_if(list->members, [&](const Member& member) { return member.id == peers.self; });
+    return std::move(list->members);
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<RecordSource> download_peer_database(const RepairPeers& peers,
+                                            const Environment& environment,
+                                            const std::string& path) {
+  Error error{Code::kUnavailable, "no other member has a known client URL"};
+  if (!environment.download_database) return Unexpected(error);
+  for (const Member& peer : listed_peers(peers, environment)) {
+    for (const std::string& url : peer.client_urls) {
+      auto view = download_from(url, peers, environment, path);
+      if (view) return local_source(peers.desk, "member " + id_text(peer.id), *std::move(view));
+      error = std::move(view).error();
+    }
+  }
+  return Unexpected(error);
+}
+
+}  // namespace truss::server

@@ -1,0 +1,16 @@
+#pragma once
+
+#include <string>
+
+#include "repair/record_sources.h"
+
+namespace truss::server {
+
+/// Downloads the database of the first peer that serves it through its client API, to `path`. This
+/// is the only way to get records from etcd. The file is verified as far as its format allows.
+/// Errors: that of the last peer tried. Thread: the one that starts the server.
+Result<RecordSource> download_peer_database(const RepairPeers& peers,
+                                            const Environment& environment,
+                                            const std::string& path);
+
+}  // namespace truss::server

@@ -1,0 +1,287 @@
+#include "repair/startup_repair.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <future>
+
+#include "repair/corrupt_pages.h"
+#include "repair/database_rebuild.h"
+#include "repair/known_peers.h"
+#include "repair/log_fit.h"
+#include "repair/peer_download.h"
+#include "snapshots/received_snapshot.h"
+#include "truss/bolt/verify.h"
+#include "truss/common/await.h"
+#include "truss/wal/segment.h"
+
+namespace truss::server {
+namespace {
+
+/// How long a member goes on after all peers have responded without a good copy. They may be
+/// repairing themselves, and may need this member's records for that.
+constexpr Duration kRepairGrace = std::chrono::seconds(10);
+
+/// Whether another process has the database or the WAL open.
+bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
+  const auto locked = [&](const std::string& path, LockKind kind) {
+    const auto file = files.open(path, {.write = true});
+    const Result<> lock = file ? (*file)->try_lock(kind, true) : Result<>();
+    return !lock && lock.error().code == Code::kUnavailable;
+  };
+  const auto segments = wal::list_segments(files, dir.wal);
+  return locked(dir.db, LockKind::kFlock) ||
+         (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
+}
+
+class StartupRepair {
+ public:
+  StartupRepair(const Config& config, const Environment& environment, RepairDesk& desk)
+      : config_(config),
+        env_(environment),
+        desk_(desk),
+        dir_(config),
+        wal_(survey_wal(env_.files, dir_.wal)),
+        fit_(wal_, dir_, env_.files),
+        quarantine_(env_.files, env_.runtime.clock(), config) {}
+
+  Result<bool> run(bool store_failed) {
+    if (!wal_.identity) return false;
+    std::optional<DatabaseDamage> damage = diagnose();
+    if (!damage && !store_failed) return false;
+    trusts_own_file_ = damage.has_value();
+    damage_ = damage.value_or(DatabaseDamage{dir_.db + ": the records cannot be decoded"});
+    Result<> repaired = quarantine_.admit();
+    if (repaired) repaired = repair();
+    if (!repaired)
+      return fail(Code::kCorruption, damage_.summary + "; " + repaired.error().message);
+    return true;
+  }
+
+ private:
+  std::optional<DatabaseDamage> diagnose() const {
+    auto found = bolt::verify_file(env_.files, dir_.db);
+    if (!found) {
+      const Error& error = found.error();
+      if (error.code == Code::kNotFound) {
+        // An ordinary start replays such a WAL, so something else has failed.
+        if (wal_.has_first_segment && wal_.snapshots.empty()) return std::nullopt;
+        return DatabaseDamage{dir_.db + ": the database is missing"};
+      }
+      if (error.code != Code::kCorruption && error.sys_errno != EIO) return std::nullopt;
+      return DatabaseDamage{error.message};
+    }
+    if (!found->empty()) return damage_of(*std::move(found));
+    const auto views = DatabaseView::of_file(env_.files, dir_.db);
+    if (views.empty()) return DatabaseDamage{dir_.db + ": the bucket meta cannot be decoded"};
+    if (env_.files.stat(dir_.db).value_or(FileInfo()).size < views.front()->state().size_bytes) {
+      return DatabaseDamage{dir_.db + ": the file is truncated"};
+    }
+    const std::uint64_t index = views.front()->state().index;
+    if (!wal_.intact || wal_.snapshots.empty() || fit_.replays_from(index)) return std::nullopt;
+    return DatabaseDamage{dir_.db + ": the database's consistent index " + std::to_string(index) +
+                          " is older than every snapshot from which the WAL can be replayed"};
+  }
+
+  Result<> repair() {
+    env_.logger.warn("the database is unusable; repairing it", {{"error", damage_.summary}});
+    TRUSS_TRY(make_dirs(env_.files, dir_.snap));
+    const ClusterId cluster(wal_.identity->cluster_id);
+    TRUSS_TRY(desk_.open_early(cluster));
+    const RepairPeers peers{desk_,
+                            cluster,
+                            wal_.identity->node_id,
+                            known_peers(dir_, config_, env_.files, wal_),
+                            std::chrono::seconds(1) + config_.election_timeout,
+                            config_.request_timeout()};
+    const MonoTime start = env_.runtime.clock().now();
+    for (int round = 0;; ++round) {
+      PeerOffers offers =
+          wait_for<PeerOffers>([&](auto done) { pin_peers(peers, std::move(done)); });
+      const bool hopeless = round > 0 && offers.sources.empty();
+      bool repaired = !hopeless && try_all_targets(offers.sources);
+      if (!repaired && offers.unsupported > 0) repaired = try_download(peers, offers.sources);
+      release_peers(peers);
+      if (repaired) return {};
+      if (env_.runtime.clock().now() - start >= patience(peers, offers)) {
+        return fail(Code::kDataLoss, failure_->message + advice(peers, offers));
+      }
+      if (round == 0) {
+        env_.logger.warn("cannot repair the database yet; waiting for the other members",
+                         {{"error", failure_->message}});
+      }
+      desk_.sleep(config_.heartbeat_interval * (2 << std::min(round, 4)));
+    }
+  }
+
+  Duration patience(const RepairPeers& peers, const PeerOffers& offers) const {
+    if (offers.unsupported == peers.members.size()) return {};
+    if (offers.unreachable > 0 || failure_->code != Code::kDataLoss) return config_.repair_patience;
+    return std::min(kRepairGrace, config_.repair_patience);
+  }
+
+  std::string advice(const RepairPeers& peers, const PeerOffers& offers) const {
+    std::string text = "; the data directory was not changed";
+    if (failure_->code == Code::kResourceExhausted) return text + "; free some disk space";
+    if (offers.unreachable > 0) return text + "; start the other members, and then this one";
+    if (offers.unsupported == 0 || peers.members.empty()) {
+      return text + "; restore from a snapshot (see docs/guides/disaster-recovery.md)";
+    }
+    text +=
+        "; members of etcd and of earlier releases do not serve repairs. If the rest of the "
+        "cluster is healthy, run `mv " +
+        dir_.member + " " + dir_.member + ".corrupt";
+    if (!config_.wal_dir.empty()) text += " && mv " + dir_.wal + " " + dir_.wal + ".corrupt";
+    return text + "`, and start this member with the same flags and --rejoin";
+  }
+
+  /// Adds the files that an interrupted installation has left.
+  void add_received_files() {
+    for (const std::string& name :
+         env_.files.list(dir_.snap).value_or(std::vector<std::string>())) {
+      if (!name.ends_with(".snap.db")) continue;
+      for (auto& view : DatabaseView::of_file(env_.files, join_path(dir_.snap, name))) {
+        if (view->has_checksums()) sources_.push_back(local_source(desk_, name, std::move(view)));
+      }
+    }
+  }
+
+  /// Fills `sources_`, and returns how many of them are states of the member's own database.
+  std::size_t gather_sources(const std::vector<RecordSource>& offered) {
+    sources_.clear();
+    for (auto& view : DatabaseView::of_file(env_.files, dir_.db)) {
+      if (trusts_own_file_) sources_.push_back(local_source(desk_, "this member", std::move(view)));
+    }
+    const std::size_t own = sources_.size();
+    add_received_files();
+    std::ranges::copy_if(offered, std::back_inserter(sources_),
+                         [this](const auto& source) { return !fit_.contradicts(source.state); });
+    for (RecordSource& source : sources_) {
+      source = bridged_by_wal(std::move(source), [this]() -> const WalSurvey& { return wal_; });
+    }
+    return own;
+  }
+
+  /// Returns whether the database was replaced. Otherwise `failure_` says why not.
+  bool try_all_targets(const std::vector<RecordSource>& offered) {
+    failure_.reset();
+    const std::size_t own = gather_sources(offered);
+    for (std::size_t i = 0; i < own; ++i) {
+      const DatabaseState& state = sources_[i].state;
+      if ((!wal_.intact || fit_.replays_from(state.index)) && attempt(state, {})) return true;
+    }
+    // A member deletes its database if a smaller one does not fit beside it. A replay of the WAL
+    // would fill the disk again.
+    const bool replay_first = exists(env_.files, dir_.db);
+    if (replay_first && replay_wal()) return true;
+    for (std::size_t i = own; i < sources_.size(); ++i) {
+      if (adopt(sources_[i].state)) return true;
+    }
+    if (!replay_first && replay_wal()) return true;
+    note(fail(Code::kDataLoss, "the WAL is not complete, and no member has offered a usable copy"));
+    return false;
+  }
+
+  /// Members of etcd serve only their whole database, through the client API. It is tried once.
+  bool try_download(const RepairPeers& peers, std::vector<RecordSource> offered) {
+    if (std::exchange(has_downloaded_, true)) return false;
+    const std::string path = join_path(dir_.snap, "db.tmp.peer");
+    auto source = download_peer_database(peers, env_, path);
+    if (source) {
+      offered.push_back(*std::move(source));
+    } else {
+      env_.logger.warn("failed to download the database of another member",
+                       {{"error", source.error().message}});
+    }
+    const bool repaired = source && try_all_targets(offered);
+    (void)env_.files.remove(path);
+    return repaired;
+  }
+
+  bool adopt(const DatabaseState& state) {
+    if (!wal_.intact || fit_.fits(state)) return attempt(state, std::nullopt);
+    const auto snapshot = fit_.snapshot_for(state);
+    return snapshot && attempt(state, snapshot);
+  }
+
+  bool attempt(DatabaseState target, std::optional<raft::SnapshotMark> snapshot) {
+    for (const RecordSource& source : sources_) {
+      if (source.state.index != target.index) continue;
+      target.revision = std::max(target.revision, source.state.revision);
+    }
+    const std::string path = rebuilt_db_path(dir_.snap);
+    const auto outcome = wait_for<DatabaseRebuild::Outcome>(
+        [&](auto done) { DatabaseRebuild::begin(env_, path, target, sources_, std::move(done)); });
+    return note(outcome.status) && note(put_in_place(path, snapshot, outcome.suppliers));
+  }
+
+  bool replay_wal() { return wal_.is_complete() && note(start_empty()); }
+
+  Result<> start_empty() {
+    const std::string path = rebuilt_db_path(dir_.snap);
+    (void)env_.files.remove(path);
+    TRUSS_TRY(bolt::DB::open(env_.files, path, {}));
+    return put_in_place(path, std::nullopt, "all from the WAL");
+  }
+
+  Result<> put_in_place(std::string path, std::optional<raft::SnapshotMark> snapshot,
+                        const std::string& suppliers) {
+    if (snapshot) {
+      // Once the WAL has the snapshot, this file must survive a crash.
+      const std::string received = received_db_path(dir_.snap, snapshot->index);
+      TRUSS_TRY(env_.files.rename(std::exchange(path, received), received));
+      TRUSS_TRY(env_.files.sync_dir(dir_.snap));
+      TRUSS_TRY(record_snapshot(*snapshot, path, wal_, config_, env_));
+    }
+    TRUSS_ASSIGN(const std::string kept,
+                 keep_corrupt_pages(quarantine_, env_.files, dir_.db, damage_));
+    TRUSS_TRY(env_.files.rename(path, dir_.db));
+    TRUSS_TRY(env_.files.sync_dir(dir_.snap));
+    ++desk_.counts().database_repairs;
+    env_.logger.warn("repaired the database",
+                     {{"error", damage_.summary}, {"records", suppliers}, {"set-aside", kept}});
+    return {};
+  }
+
+  /// Keeps the first failure of a round, unless a later one may pass by itself.
+  bool note(const Result<>& status) {
+    if (status) return true;
+    const bool passing = status.error().code != Code::kDataLoss;
+    if (!failure_ || (passing && failure_->code == Code::kDataLoss)) failure_ = status.error();
+    return false;
+  }
+
+  /// Runs `begin` on the executor of the desk, and waits until it has called its argument.
+  template <class T, class Begin>
+  T wait_for(Begin begin) {
+    std::promise<T> promise;
+    auto future = promise.get_future();
+    desk_.executor().post([&begin, promise = std::move(promise)]() mutable {
+      begin([result = std::move(promise)](T value) mutable { result.set_value(std::move(value)); });
+    });
+    return await(desk_.executor(), std::move(future));
+  }
+
+  const Config& config_;
+  const Environment& env_;
+  RepairDesk& desk_;
+  const DataDir dir_;
+  const WalSurvey wal_;
+  const LogFit fit_;
+  Quarantine quarantine_;
+  DatabaseDamage damage_;
+  bool trusts_own_file_ = true;
+  bool has_downloaded_ = false;
+  std::vector<RecordSource> sources_;  ///< of the present round, the local ones first
+  std::optional<Error> failure_;
+};
+
+}  // namespace
+
+Result<bool> repair_database_at_start(const Config& config, const Environment& environment,
+                                      RepairDesk& desk, bool store_failed) {
+  const DataDir dir(config);
+  if (!config.auto_repair || is_directory_in_use(dir, environment.files)) return false;
+  return StartupRepair(config, environment, desk).run(store_failed);
+}
+
+}  // namespace truss::server
