@@ -101,6 +101,22 @@ TEST_CASE("a parked request is not proposed after its client has left") {
   CHECK(!cluster[at]->lessor().contains(lease::LeaseId{7}));
 }
 
+TEST_CASE("a member that resumes waits for the cancellation behind a request in its socket") {
+  FailoverCluster cluster;
+  const std::string at = cluster.others.front();
+  cluster[at].pause(true);
+  cluster.world.run_for(5s);
+  const auto gone = std::make_shared<std::atomic<bool>>(false);
+  const auto patient = cluster.put_later(at, "patient");
+  const auto canceled = cluster.put_later(at, "canceled", {gone});
+  cluster[at].pause(false);
+  cluster.world.run_for(2ms);
+  *gone = true;
+  cluster.world.run_for(1s);
+  CHECK(patient->value().has_value());
+  CHECK(!cluster[at].get("canceled"));
+}
+
 TEST_CASE("a former leader does not pass on a proposal that reaches it long after its term") {
   FailoverCluster cluster;
   const std::string at = cluster.others.front();

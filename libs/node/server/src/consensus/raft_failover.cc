@@ -42,6 +42,24 @@ void RaftLoop::tick_failover(MonoTime now) {
   status_.proposals_failed.fetch_add(proposals_.fail_stranded(), std::memory_order_relaxed);
 }
 
+/// After a stall, the sockets hold requests whose clients have given up meanwhile. Proposals wait
+/// for a moment, so that the network threads can read the cancellations behind those requests.
+bool RaftLoop::is_resuming() {
+  const MonoTime now = clock_.now();
+  const MonoTime before = std::exchange(proposed_at_, now);
+  if (resuming_ || before == MonoTime{} || now - before <= ThisMember::kTicksOfGap * tick_) {
+    return resuming_;
+  }
+  resuming_ = true;
+  executor_.post_at(now + tick_ / 10, [this] {
+    resuming_ = false;
+    proposed_at_ = clock_.now();
+    propose_entries();
+    pump();
+  });
+  return true;
+}
+
 /// Holds or drops a proposal from another member, or returns false if raft should get it now. The
 /// role comes from raft, because an earlier message of this turn may have changed it.
 bool RaftLoop::withholds_proposal(raft::Message& message) {

@@ -153,6 +153,7 @@ bool RaftLoop::reaches_leader() const {
 /// In a cluster of one, a few proposals wait for more while many entries are being applied: they
 /// could not be applied any sooner, and each batch costs a sync.
 void RaftLoop::propose_entries() {
+  if (is_resuming()) return proposals_.park();
   if (status_.alone) {
     pump();
     if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;

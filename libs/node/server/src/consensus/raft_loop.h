@@ -193,6 +193,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   // raft_failover.cc
   void note_new_leader();
   void tick_failover(MonoTime now);
+  bool is_resuming();
   bool withholds_proposal(raft::Message& message);
   void step_forwarded();
 
@@ -236,6 +237,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   ForwardedProposals forwarded_{tick_ * election_ticks_};
   raft::Term leader_term_;   // the last term in which a leader was known
   MonoTime leader_down_at_;  // the last report that the leader is down
+  MonoTime proposed_at_;     // the last call of propose_entries()
+  bool resuming_ = false;
   MonoTime stranded_until_;  // proposals that were sent to earlier leaders fail after this time
   std::vector<Transfer> transfers_;
   MonoTime next_tick_;
