@@ -105,8 +105,8 @@ void Administrator::add_voter() {
 void Administrator::remove(bool disk_lost) {
   const auto voters = cluster_.voters();
   Host& host = *dice_.pick(voters);
-  const bool others_intact = std::ranges::none_of(
-      voters, [](const Host* voter) { return voter->corrupt || voter->lost_data; });
+  const bool others_intact =
+      std::ranges::none_of(voters, [](const Host* voter) { return voter->is_damaged(); });
   if (voters.size() < 3 || !host.config.new_cluster || !others_intact) return;
   const raft::NodeId id = cluster_.member_on(host)->id;
   host.leaving = true;
@@ -173,7 +173,7 @@ void Administrator::change_membership() {
 
 void Administrator::rejoin_one_member() {
   const auto unchanged = [](const Host& host) {
-    return host.config.new_cluster && !host.leaving && !host.corrupt && !host.lost_data;
+    return host.config.new_cluster && !host.leaving && !host.is_damaged();
   };
   if (cluster_.hosts().size() < 3 || !std::ranges::all_of(cluster_.hosts(), unchanged)) return;
   wait_for_agreement();
@@ -189,6 +189,21 @@ void Administrator::rejoin_one_member() {
     return member && member->id != old_id && !member->is_learner;
   });
   wait_for_agreement();
+}
+
+void Administrator::restore_older_copy() {
+  if (std::ranges::any_of(cluster_.hosts(), &Host::is_damaged)) return;
+  wait_for_agreement();
+  Host& host = *dice_.pick(cluster_.voters());
+  if (cluster_.voters().size() < 3 || &host == cluster_.leader()) return;
+  const auto copy = host.disk.files().clone();
+  cluster_.scheduler.sleep(3 * cluster_.configuration.election_timeout());
+  if (&host == cluster_.leader()) return;
+  cluster_.trace.count_fault(Fault::kOlderCopySameLeader, host.name);
+  host.kill();
+  host.disk.restore(*copy);
+  begin("waits for " + host.name + " to catch up");
+  cluster_.scheduler.poll([&] { return host.serving(); });
 }
 
 void Administrator::recover_members() {

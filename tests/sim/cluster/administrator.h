@@ -25,6 +25,8 @@ class Administrator {
   void change_membership();
   /// Wipes one member of a healthy cluster that has never changed, and restarts it with --rejoin.
   void rejoin_one_member();
+  /// Restarts a follower on an older copy of its directory, while all other members are healthy.
+  void restore_older_copy();
   /// Helps the members that keep failing because they have lost data or have corrupt files.
   void recover_members();
   /// Counts the NOSPACE alarms of removed or broken members. The cluster must clear them itself.

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/wal/segment.h"
+#include "truss/wal/sync_record.h"
+
 namespace truss::simulator {
 namespace {
 
@@ -77,12 +80,24 @@ std::string Disk::pick_file(Part part, Dice& dice) {
   return join_path(dir, dice.one_in(3) ? dice.pick(names) : names.back());
 }
 
+/// Writes the sync record back, as the kernel does within half a minute. Returns whether the record
+/// covers everything in the segment at `path`, whose last non-zero byte is at `last`.
+bool Disk::is_sync_recorded(const std::string& path, std::size_t last) {
+  const std::string dir = parent_path(path);
+  const auto file = files_->open(join_path(dir, wal::kSyncRecordName), {.write = true});
+  if (!file || !(*file)->sync_data() || !files_->sync_dir(dir)) return false;
+  const auto record = wal::read_sync_record(*files_, dir);
+  const auto name = wal::parse_segment_name(path.substr(dir.size() + 1));
+  return record && wal::Position{name->sequence, last} < record->end;
+}
+
 std::string Disk::corrupt(Part part, Dice& dice) {
   const ScopedFlag own(own_access_);
   const std::string path = pick_file(part, dice);
   const std::string bytes = read_file(*files_, path).value_or("");
   const std::size_t last = bytes.find_last_not_of('\0');
   if (last == std::string::npos) return {};
+  if (part == Part::kWal && !is_sync_recorded(path, last)) return {};
   // Files are mostly unused space, so the choice moves to the next byte that holds data.
   const std::size_t at =
       dice.one_in(4) ? last : bytes.find_first_not_of('\0', dice.below(last + 1));

@@ -44,6 +44,7 @@ class Disk final : public testing::SimVolume {
   std::optional<testing::SimFault> intercept(const testing::SimOp& op);
   void overwrite(const std::string& path, std::uint64_t offset, ByteView bytes);
   std::string pick_file(Part part, Dice& dice);
+  bool is_sync_recorded(const std::string& path, std::size_t last);
 
   std::unique_ptr<testing::SimFileSystem> files_;
   int fillers_ = 0;

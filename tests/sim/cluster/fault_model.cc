@@ -52,6 +52,7 @@ constexpr FaultClass kClasses[] = {
     {Fault::kLastingHungDatabase, "lasting-hung-database", Timing::kLasting, kSurvived},
     {Fault::kLastingFullDisk, "lasting-full-disk", Timing::kLasting, kSurvived},
     {Fault::kFaultyBootstrap, "faulty-bootstrap", Timing::kOther, kNotYet},
+    {Fault::kOlderCopySameLeader, "older-copy-same-leader", Timing::kOther, kNotYet},
 };
 static_assert(std::size(kClasses) == kFaultCount);
 static_assert(std::ranges::is_sorted(kClasses, {}, &FaultClass::fault));

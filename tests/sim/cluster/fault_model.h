@@ -54,6 +54,7 @@ enum class Fault : std::uint8_t {
   kLastingHungDatabase,
   kLastingFullDisk,
   kFaultyBootstrap,
+  kOlderCopySameLeader,
   kCount,
 };
 inline constexpr std::size_t kFaultCount = static_cast<std::size_t>(Fault::kCount);

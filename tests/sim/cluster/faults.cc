@@ -350,7 +350,7 @@ bool Faults::may_damage(Host& host, Fault fault) {
 
 Faults::Undo Faults::corrupt(Host& host, Disk::Part part) {
   Undo undo = dice_.one_in(2) ? keep_down(host) : nullptr;
-  host.corrupt = true;
+  (part == Disk::Part::kWal ? host.wal_corrupt : host.corrupt) = true;
   cluster_.trace.note(host.name, host.disk.corrupt(part, dice_));
   return undo;
 }
@@ -362,6 +362,13 @@ Faults::Undo Faults::lose_data(Host& host, Fault fault) {
   if (fault == Fault::kOlderCopy) {
     host.disk.restore(*copies_.at(host.name));
   } else {
+    // The operator has followed the advice for a first member that lists only itself.
+    if (host.config.initial_cluster.size() == 1) {
+      host.config.new_cluster = false;
+      for (const Host* other : cluster_.active_hosts()) {
+        host.config.initial_cluster[other->name] = {other->url};
+      }
+    }
     host.disk.wipe();
     copies_.erase(host.name);
   }

@@ -32,6 +32,7 @@ class Host {
   bool has_disk_fault() const { return wal.stuck > 0 || database.stuck > 0 || disk.is_full(); }
   /// A member needs its disk reserve, which it allocates at its first start.
   bool survives_full_disk() const { return has_reserve && config.disk_reserve_bytes != 0; }
+  bool is_damaged() const { return corrupt || wal_corrupt || lost_data; }
   /// Counts the member's starts.
   int incarnation() const { return incarnation_; }
   const std::string& last_error() const { return last_error_; }
@@ -61,6 +62,7 @@ class Host {
   bool has_reserve = false;      ///< the member had served when its disk filled
   bool broken_for_good = false;  ///< the host has a lasting fault
   bool corrupt = false;          ///< a fault has changed the member's files
+  bool wal_corrupt = false;      ///< the same for the WAL, which is no excuse for an exit
   bool lost_data = false;        ///< the data directory was wiped or replaced by an older copy
   int failures_in_a_row = 0;
 

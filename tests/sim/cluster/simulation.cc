@@ -59,6 +59,10 @@ class Simulation {
         !finish(administer([this] { administrator_.rejoin_one_member(); }))) {
       return;
     }
+    if (cluster_.configuration.uses(Fault::kOlderCopySameLeader) &&
+        !finish(administer([this] { administrator_.restore_older_copy(); }))) {
+      return;
+    }
     trace_.note("phase", "liveness");
     if (faults_.break_minority() && !check_majority_serves()) return;
     trace_.note("phase", "convergence");
