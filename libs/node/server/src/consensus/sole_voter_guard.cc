@@ -84,8 +84,8 @@ bool SoleVoterGuard::intercepts(const raft::Message& message, const RaftPosition
     end_contest();
     return false;
   }
-  // An unapplied entry may add the sender, unless this member has applied its whole log.
-  if (position.applied < loop_.node().basic_status().last_index && !contested_) return true;
+  // An entry from before this start may add the sender, and may not have been applied yet.
+  if (position.applied < initial_end_ && !contested_) return true;
   const bool recent = contested_ || has_just_started();
   if (chosen_ || !(leads || (recent && message.log_term > kBootstrapTerm))) {
     report_stranger(message.from);
@@ -104,7 +104,7 @@ void SoleVoterGuard::on_dial(raft::NodeId stranger, const RaftPosition& position
 /// Whether the member has stored requests that another leader cannot have.
 bool SoleVoterGuard::has_forked() const {
   if (contested_ && contested_->index != raft::Index()) return true;
-  if (log_.last_index() <= initial_end_) return false;
+  if (!member_.status.is_leader || log_.last_index() <= initial_end_) return false;
   std::vector<raft::Entry> own;
   return !log_.entries(initial_end_ + 1, log_.last_index() + 1, UINT64_MAX, own) ||
          !std::ranges::all_of(own, is_startup_entry);
