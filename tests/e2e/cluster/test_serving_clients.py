@@ -37,11 +37,13 @@ class SickCluster:
     def check(self, load):
         """Checks that nothing fails from the moment when the member turns clients away until after it has returned."""
         self.spoil()
-        self.wait_for_state("not_serving")
-        load.begin("away")
-        time.sleep(PHASE_SECONDS)
-        load.begin("returning")
-        self.heal()
+        try:
+            self.wait_for_state("not_serving")
+            load.begin("away")
+            time.sleep(PHASE_SECONDS)
+            load.begin("returning")
+        finally:
+            self.heal()  # A process cannot be killed while it waits for a sync.
         self.wait_for_state("serving")
         time.sleep(PHASE_SECONDS)
         for name, phase in load.finish().items():
