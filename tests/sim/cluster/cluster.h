@@ -13,6 +13,17 @@
 
 namespace truss::simulator {
 
+/// Whether a client can connect: the member serves and does not turn clients away.
+inline bool accepts_clients(const Host& host) {
+  return host.serving() && host.server()->serving_state() != server::ServingState::kNotServing;
+}
+
+/// Whether requests and streams can use the connection. A member that turns clients away ends them,
+/// although its process keeps running.
+inline bool is_usable(const Connection& connection) {
+  return connection.open() && accepts_clients(connection.host());
+}
+
 /// The hosts and the network of one run, and the means to send requests to them.
 class Cluster {
  public:
@@ -65,17 +76,18 @@ Result<T> Cluster::call(const Connection& connection, Duration timeout, const Ca
   const auto response = std::make_shared<std::optional<Result<T>>>();
   const auto wait_for_member = [&](bool needs_response) {
     const auto ready = [&] {
-      return !connection.open() || (!host.paused() && (!needs_response || response->has_value()));
+      return !is_usable(connection) ||
+             (!host.paused() && (!needs_response || response->has_value()));
     };
     return scheduler.wait(std::ref(ready), deadline - scheduler.now());
   };
-  if (wait_for_member(false) && connection.open()) {
+  if (wait_for_member(false) && is_usable(connection)) {
     host.process()->call([&] {
       request(connection.server(), [response](Result<T> result) { *response = std::move(result); });
     });
-    if (wait_for_member(true) && connection.open()) return **std::move(response);
+    if (wait_for_member(true) && is_usable(connection)) return **std::move(response);
   }
-  if (!connection.open()) return connection_lost();
+  if (!is_usable(connection)) return connection_lost();
   return fail(Code::kDeadlineExceeded, "the client gave up");
 }
 

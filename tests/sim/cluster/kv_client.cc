@@ -113,7 +113,7 @@ Step KvClient::new_put(std::string key, int padding_bytes) {
 
 Result<Response> KvClient::send(Host& host, const Request& request, Duration timeout) {
   const Connection connection(host);
-  if (!connection.open()) return Cluster::connection_lost();
+  if (!is_usable(connection)) return Cluster::connection_lost();
   History& history = cluster_.history;
   Trace& trace = cluster_.trace;
   Operation& operation = history.operations.emplace_back(

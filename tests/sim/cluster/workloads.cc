@@ -33,7 +33,8 @@ class Workloads::Client {
     for (;;) {
       for (std::size_t tried = 0; tried < cluster_.hosts().size(); ++tried) {
         Host& host = cluster_.hosts()[++turn_ % cluster_.hosts().size()];
-        if (host.serving() && (learners_too || !host.server()->maintenance().status().is_learner)) {
+        if (accepts_clients(host) &&
+            (learners_too || !host.server()->maintenance().status().is_learner)) {
           return host;
         }
       }
@@ -319,7 +320,7 @@ class Workloads::WatchWorkload final : public Client {
     const bool passive = configuration_.uses(Fault::kPassiveClients);
     do {
       scheduler_.sleep(dice_.between(1ms, 300ms));
-    } while (connection.open() && host.process()->leader_losses() == leader_losses &&
+    } while (is_usable(connection) && host.process()->leader_losses() == leader_losses &&
              (host.paused() || receive(*subscription.lock())) &&
              (scheduler_.now() < leave || (passive && host.has_disk_fault())));
     if (connection.open()) host.process()->unsubscribe(subscription);
