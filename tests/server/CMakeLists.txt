@@ -31,6 +31,7 @@ truss_test(server
     scan_pace_test.cc
     send_pace_test.cc
     server_test.cc
+    serving_test.cc
     sim_cluster.cc
     sim_wire.cc
     slow_member_test.cc
