@@ -120,7 +120,8 @@ TEST_CASE("half a directory is refused") {
     config.snapshot_count = 2;
     make_directory(disk, config);
     REQUIRE(disk.remove("/data/member/snap/db"));
-    check_refused(disk, small_config(), {"/data/member/snap/db", "missing"});
+    config.auto_repair = false;
+    check_refused(disk, config, {"/data/member/snap/db", "missing"});
   }
   SUBCASE("no log") {
     make_directory(disk, small_config());
@@ -163,12 +164,14 @@ TEST_CASE("without automatic repair, a damaged log is refused with segment and o
   check_refused(disk, without_repair(), {kFirstSegment, "offset"});
 }
 
-TEST_CASE("a damaged db is refused") {
+TEST_CASE("a damaged db is refused if automatic repair is off") {
   SimFileSystem disk;
   make_directory(disk, small_config());
   write(disk, "/data/member/snap/db", std::string(64, '\xff'), 16);
   write(disk, "/data/member/snap/db", std::string(64, '\xff'), 4096 + 16);
-  check_refused(disk, small_config(), {"/data/member/snap/db"});
+  Config config = small_config();
+  config.auto_repair = false;
+  check_refused(disk, config, {"/data/member/snap/db"});
 }
 
 TEST_CASE("a torn tail is mended and the member goes on") {

@@ -56,7 +56,7 @@ def test_a_damaged_directory(lab, original, name):
     damage, pattern = DAMAGE[name]
     data = shutil.copytree(original.data, lab.dir / "data")
     damage(data)
-    assert_rejected(lab, data, pattern)
+    assert_rejected(lab, data, pattern, "--auto-repair=false")
 
 
 def test_a_restored_directory_without_its_database(lab, original):

@@ -21,8 +21,10 @@ class Faults {
   bool break_minority();
   /// Ends all active faults. Corrupt files and lost data stay as they are.
   void heal();
-  /// Whether the files of half or more of the voters were corrupted. Members may then stop.
+  /// Whether the files of half or more of the voters were corrupted, so that the last good copy of
+  /// a record may be gone.
   bool beyond_redundancy() const { return beyond_redundancy_; }
+  bool has_damaged(const Host& host) const { return damaged_.contains(host.name); }
 
  private:
   /// Ends a fault. It is empty for a fault that has no duration.

@@ -7,6 +7,7 @@
 #include "administrator.h"
 #include "faults.h"
 #include "kv_client.h"
+#include "truss/bolt/verify.h"
 #include "workloads.h"
 
 namespace truss::simulator {
@@ -43,7 +44,7 @@ class Simulation {
         trace_.fail(violation->check, violation->what);
       }
     }
-    if (!stuck_.empty() && !faults_.beyond_redundancy()) trace_.fail("liveness", stuck_);
+    if (!stuck_.empty() && !last_copy_is_gone()) trace_.fail("liveness", stuck_);
     trace_.statistics().simulated_ms = (scheduler_.now() - start) / 1ms;
     return {trace_.failure(), trace_.statistics()};
   }
@@ -68,6 +69,26 @@ class Simulation {
     trace_.note("phase", "convergence");
     faults_.heal();
     check_convergence();
+    check_corruption_has_not_spread();
+  }
+
+  /// Only then may a member stay down. It must have said so.
+  bool last_copy_is_gone() {
+    return faults_.beyond_redundancy() &&
+           std::ranges::any_of(cluster_.hosts(), [](const Host& host) {
+             return host.last_error().find("the data directory was not changed") !=
+                    std::string::npos;
+           });
+  }
+
+  void check_corruption_has_not_spread() {
+    for (Host* host : cluster_.active_hosts()) {
+      if (faults_.has_damaged(*host)) continue;
+      const auto corrupt = bolt::verify_file(*host->disk.files().clone(), "/data/member/snap/db");
+      if (!corrupt || corrupt->empty()) continue;
+      trace_.fail("corruption",
+                  host->name + " has an intact disk, but " + corrupt->front().message);
+    }
   }
 
   std::unique_ptr<Fiber> administer(std::function<void()> work) {
