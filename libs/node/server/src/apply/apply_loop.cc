@@ -249,6 +249,7 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
 void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, Duration took) {
   const std::size_t op = op_of(request);
   status_.slow_applies.fetch_add(1, std::memory_order_relaxed);
+  if (member_.health.explains_delays()) return;
   logger_.warn("apply request took too long",
                {{"took", duration_text(took)},
                 {"expected-duration", duration_text(member_.config.warning_apply_duration)},
