@@ -213,9 +213,12 @@ TEST_CASE(
     REQUIRE(db);
     const auto tx = db.value()->begin_read();
     REQUIRE(tx);
-    const auto read = bolt::reachable_pages(tx->view(), tx->meta());
+    // Known leaves are not read again, so only the structure can be compared, not the checksums.
+    constexpr auto kStructure = bolt::Verify::kNothing;
+    const auto read = bolt::reachable_pages(tx->view(), tx->meta(), 1, nullptr, kStructure);
     for (const unsigned threads : {1U, 3U}) {
-      const auto told = bolt::reachable_pages(tx->view(), tx->meta(), threads, &noted.impl());
+      const auto told =
+          bolt::reachable_pages(tx->view(), tx->meta(), threads, &noted.impl(), kStructure);
       REQUIRE(told.has_value() == read.has_value());
       if (read) CHECK(pages_of(*told) == pages_of(*read));
     }

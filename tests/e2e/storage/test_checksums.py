@@ -3,7 +3,7 @@ import os
 
 import pytest
 
-from harness import GatewayError, boltctl, etcd, snapctl, truss, wait_for, walctl
+from harness import TRUSS, GatewayError, boltctl, etcd, snapctl, truss, wait_for, walctl
 from harness.faults import flip_bit
 from harness.plugin import EVERY_RELEASE
 
@@ -59,14 +59,15 @@ def test_a_directory_moves_to_etcd_and_back_and_is_protected_again(lab, release)
 
 
 def test_a_corrupt_record_is_not_served(lab):
-    member = lab.member()
+    member = lab.member(TRUSS, "--auto-repair=false")
     fill(member)
     commit_twice(member)
     corrupt(member.db, value_of(7))
     with pytest.raises(GatewayError, match="checksum mismatch") as raised:
         member.get("key/7")
     assert raised.value.response.json["code"] == 14  # Unavailable
-    assert member.ctl("snapshot", "save", lab.unique_path("snapshot"), code=None).code != 0
+    refused = member.ctl("snapshot", "save", lab.unique_path("snapshot"), code=None)
+    assert refused.code != 0 and "checksum mismatch" in refused.output
 
 
 def test_tools_name_a_corrupt_record_and_do_not_copy_it(lab):
@@ -83,7 +84,8 @@ def test_tools_name_a_corrupt_record_and_do_not_copy_it(lab):
         assert refused.code != 0 and "checksum mismatch" in refused.output
         assert not copy.exists()
     boltctl("salvage", member.db, "--to", copy, code=None)
-    assert b"value-0-0007-" not in copy.read_bytes() and value_of(8).encode() in copy.read_bytes()
+    # Salvage skips the corrupt record, and then takes the correct one from the WAL.
+    assert copy.read_bytes().count(b"value-0-0007-") == copy.read_bytes().count(value_of(7).encode()) == 1
 
 
 def test_a_truncated_database_ends_the_member_with_a_line_that_names_it(lab):
@@ -92,5 +94,5 @@ def test_a_truncated_database_ends_the_member_with_a_line_that_names_it(lab):
     commit_twice(member)
     os.truncate(member.db, 8192)
     member.ctl("--command-timeout=1s", "get", "key/7", code=None)
-    wait_for(lambda: not member.running)
+    wait_for(lambda: not member.running, "the member to exit")
     assert f"cannot read {member.db}" in member.log

@@ -107,6 +107,9 @@ class SnapshotStream final : public net::StreamHandler,
       got = reader_->read(std::span(to, size));
     });
     if (got && *got == size) return piece;
+    // A snapshot is requested from one member, and etcdctl would retry Unavailable forever.
+    if (!got && got.error().code == Code::kCorruption)
+      return fail(Code::kDataLoss, got.error().message);
     return got ? fail(Code::kInternal, "snapshot: unexpected end of the database file")
                : Unexpected(got.error());
   }
