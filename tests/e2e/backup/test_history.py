@@ -248,7 +248,8 @@ def repeat_history_behind_a_proxy(member, archive, address, *flags, suspension=0
     archiver.pause()
     archive.replace(member, snapshot)
     write("new", 60)
-    wait_for(lambda: archive.snapctl("save", archive.lab.unique_path("probe", ".db"), "--endpoints", address, code=None).code == 0, "the proxy to reconnect")
+    probe = archive.lab.unique_path("probe", ".db")
+    wait_for(lambda: archive.snapctl("save", probe, "--endpoints", address, code=None).code == 0, "the proxy to reconnect")
     time.sleep(suspension)
     archiver.resume()
     return archiver, last
