@@ -42,7 +42,8 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
   TRUSS_ASSIGN(out.map, out.file->map(std::max<std::uint64_t>(bytes, 1), {.populate = populate}));
   TRUSS_ASSIGN(const std::string head, read_head(*out.file));
   TRUSS_ASSIGN(const MetaChoice choice, choose_meta(head, path));
-  if (!is_readable(*out.map, std::min(bytes, choice.meta.high_water * choice.meta.page_size))) {
+  if (!is_readable(*out.file, *out.map,
+                   std::min(bytes, choice.meta.high_water * choice.meta.page_size))) {
     // Touching an unreadable page would end the process. It is harmless only if the page is free.
     TRUSS_ASSIGN(const std::vector<Corruption> corrupt, verify_file(fs, path));
     if (!corrupt.empty()) return fail(Code::kCorruption, corrupt.front().message);

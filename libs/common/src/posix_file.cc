@@ -17,9 +17,32 @@
 namespace truss {
 namespace {
 
+constexpr std::uint64_t kProbeBytes = 2 << 20;
+
+bool is_resident(const char* start, std::uint64_t bytes) {
+  std::array<unsigned char, kProbeBytes / 4096> pages{};
+  if (::mincore(const_cast<char*>(start), bytes, pages.data()) != 0) return false;
+  const auto page_size = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  return std::ranges::all_of(std::span(pages).first((bytes + page_size - 1) / page_size),
+                             [](unsigned char page) { return (page & 1) != 0; });
+}
+
+/// Reads the parts of [start, end) that are not in the page cache. Returns false on a read error.
+/// `mapped` is a mapping of the whole file, and `start` is a multiple of the page size.
+bool read_into_cache(File& file, const char* mapped, std::uint64_t start, std::uint64_t end) {
+  std::string buffer;
+  for (std::uint64_t at = start; at < end; at += kProbeBytes) {
+    const std::uint64_t bytes = std::min(kProbeBytes, end - at);
+    if (is_resident(mapped + at, bytes)) continue;
+    buffer.resize(bytes);
+    if (!file.pread(buffer, at)) return false;
+  }
+  return true;
+}
+
 /// Maps what the file holds once more, with MAP_POPULATE. Not its holes: on tmpfs a hole that is
 /// read takes space.
-bool populate(int fd, char* mapped, std::uint64_t length) {
+bool populate(File& file, int fd, char* mapped, std::uint64_t length) {
   const auto end = static_cast<off_t>(length);
   const off_t page = ::sysconf(_SC_PAGESIZE);
   for (off_t hole = 0; hole < end;) {
@@ -28,6 +51,10 @@ bool populate(int fd, char* mapped, std::uint64_t length) {
     hole = std::min(::lseek(fd, data, SEEK_HOLE), end);
     if (hole <= data) break;
     const off_t start = data - data % page;
+    // Linux retries an unreadable block forever under MAP_POPULATE.
+    if (!read_into_cache(file, mapped, static_cast<std::uint64_t>(start),
+                         static_cast<std::uint64_t>(hole)))
+      continue;
     if (::mmap(mapped + start, static_cast<std::size_t>(hole - start), PROT_READ,
                MAP_SHARED | MAP_FIXED | MAP_POPULATE, fd, start) == MAP_FAILED) {
       return false;
@@ -86,29 +113,11 @@ bool end_direct(int fd) {
   return false;
 }
 
-constexpr int kPopulateRead = 22;  // MADV_POPULATE_READ, which older headers lack
-constexpr std::uint64_t kProbeBytes = 16 << 20;
-
-bool is_resident(char* start, std::uint64_t bytes) {
-  std::array<unsigned char, kProbeBytes / 4096> pages{};
-  if (::mincore(start, bytes, pages.data()) != 0) return false;
-  const auto page_size = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  return std::ranges::all_of(std::span(pages).first((bytes + page_size - 1) / page_size),
-                             [](unsigned char page) { return (page & 1) != 0; });
-}
-
 }  // namespace
 
-bool is_readable(const Mapping& mapping, std::uint64_t bytes) {
-  for (std::uint64_t at = 0; at < bytes; at += kProbeBytes) {
-    char* start = const_cast<char*>(mapping.data()) + at;  // The system calls only read.
-    const std::uint64_t length = std::min(kProbeBytes, bytes - at);
-    if (is_resident(start, length)) continue;
-    if (::madvise(start, length, kPopulateRead) != 0 && (errno == EFAULT || errno == EHWPOISON))
-      return false;
-    mapping.drop_resident();
-  }
-  return true;
+bool is_readable(File& file, const Mapping& mapping, std::uint64_t bytes) {
+  const bool can_fault = dynamic_cast<const PosixMapping*>(&mapping) != nullptr;
+  return !can_fault || read_into_cache(file, mapping.data(), 0, bytes);
 }
 
 PosixFile::~PosixFile() { ::close(fd_); }
@@ -241,7 +250,8 @@ Result<std::unique_ptr<Mapping>> PosixFile::map(std::uint64_t length, MapOptions
   void* data = ::mmap(nullptr, length, PROT_READ, MAP_SHARED, fd_, 0);
   if (data == MAP_FAILED) return failed("mmap");
   auto mapping = std::make_unique<PosixMapping>(data, length);
-  if (options.populate && !populate(fd_, static_cast<char*>(data), length)) return failed("mmap");
+  if (options.populate && !populate(*this, fd_, static_cast<char*>(data), length))
+    return failed("mmap");
   if (options.lock && ::mlock(data, length) != 0) return failed("mlock");
   return mapping;
 }

@@ -4,7 +4,7 @@ import os
 import pytest
 
 from harness import TRUSS, GatewayError, boltctl, etcd, snapctl, truss, wait_for, walctl
-from harness.faults import flip_bit
+from harness.faults import FaultyDisk, flip_bit
 from harness.plugin import EVERY_RELEASE
 
 KEYS = 300
@@ -96,3 +96,16 @@ def test_a_truncated_database_ends_the_member_with_a_line_that_names_it(lab):
     member.ctl("--command-timeout=1s", "get", "key/7", code=None)
     wait_for(lambda: not member.running, "the member to exit")
     assert f"cannot read {member.db}" in member.log
+
+
+@pytest.mark.isolated
+def test_a_start_on_an_unreadable_page_names_the_file_and_does_not_hang(lab):
+    disk = FaultyDisk(lab, lab.unique_path("disk"))
+    member = lab.member(TRUSS, "--auto-repair=false", data=disk.path / "data")
+    fill(member)
+    commit_twice(member)
+    member.stop()
+    disk.fail_reads(member.db.read_bytes().index(value_of(150).encode()), suffix="db")
+    member.launch()
+    assert member.wait() == 1
+    assert str(member.db) in member.last_line and "Input/output error" in member.last_line
