@@ -35,7 +35,10 @@ struct ServingRig {
     monitor.on_change([this](ServingState state) { states.push_back(state); });
     world.run_for(1s);
   }
-  ~ServingRig() { executor->stop(); }
+  ~ServingRig() {
+    executor->stop();
+    queries.stop();
+  }
   ServingRig(const ServingRig&) = delete;
   ServingRig& operator=(const ServingRig&) = delete;
 

@@ -33,9 +33,9 @@ class Load:
 
 
 @functools.cache
-def build_go_load(release="3.7"):
-    """Returns the path of the Go program, built with the client of an etcd release. This needs the network on first use."""
-    version = ETCD_VERSIONS[release]
+def build_go_load():
+    """Returns the path of the Go program, built with the client of etcd 3.7. This needs the network on first use."""
+    version = ETCD_VERSIONS["3.7"]
     with tempfile.TemporaryDirectory() as module:
         shutil.copy(SOURCES / "main.go", module)
         Path(module, "go.mod").write_text(f"module steady_load\n\ngo 1.19\n\nrequire go.etcd.io/etcd/client/v3 v{version}\n")

@@ -12,9 +12,8 @@ PHASE_SECONDS = 3
 
 
 # The first two tests fetch what the isolated tests need, because those have no network.
-@pytest.mark.parametrize("release", ["3.7", "3.5"])
-def test_the_go_program_builds(release):
-    assert build_go_load(release).exists()
+def test_the_go_program_builds():
+    assert build_go_load().exists()
 
 
 def test_jetcd_can_be_fetched():
@@ -52,17 +51,17 @@ class SickCluster:
 
 
 @pytest.mark.isolated
-@pytest.mark.parametrize("release, fault", [("3.7", "full"), ("3.7", "hung"), ("3.5", "hung")])
-def test_the_go_client_moves(lab, release, fault):
+@pytest.mark.parametrize("fault", ["full", "hung"])
+def test_the_go_client_moves(lab, fault):
     rig = SickCluster(lab, fault)
-    rig.check(Load(lab, build_go_load(release), "--endpoints", rig.cluster.endpoints, "--rate=100"))
+    rig.check(Load(lab, build_go_load(), "--endpoints", rig.cluster.endpoints, "--rate=100"))
 
 
 @pytest.mark.isolated
 def test_the_go_client_moves_over_tls_while_http2_scrapes_work(lab):
     rig = SickCluster(lab, "full", tls=lab.mutual_tls)
     files = rig.sick.client_tls.flags
-    rig.check(Load(lab, build_go_load("3.7"), "--endpoints", rig.cluster.endpoints, "--rate=100", *files))
+    rig.check(Load(lab, build_go_load(), "--endpoints", rig.cluster.endpoints, "--rate=100", *files))
     rig.spoil()
     rig.wait_for_state("not_serving")
     options = [word for flag in files for word in str(flag).split("=", 1)]

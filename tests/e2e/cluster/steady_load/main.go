@@ -7,7 +7,7 @@
 // moment. At the end of the input, it prints one JSON object with the results of each phase. A request belongs to the
 // phase in which it began.
 //
-// It has no go.mod, because load.py builds it with the client of a chosen etcd release.
+// It has no go.mod, because load.py builds it with the client of the etcd release that the tests use.
 package main
 
 import (
