@@ -31,6 +31,7 @@ SimCluster::SimCluster(std::uint64_t seed, Tune tune,
 }
 
 SimCluster::~SimCluster() {
+  wire.tap = nullptr;  // The variables that it refers to may be gone already.
   for (auto& [name, m] : members_) {
     if (m.server) kill(name);
   }

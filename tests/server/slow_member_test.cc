@@ -283,6 +283,11 @@ TEST_CASE("slow member: a member with a fault lets the others campaign first") {
   c[slow].hang_database(true);
   c.load(c.all, 3s);
   c.world.run_for(200ms);
+  const auto campaigns = std::make_shared<int>(0);
+  c.wire.tap = [campaigns, id = c.id(slow)](const raft::Message& message) {
+    using enum raft::MessageType;
+    if (message.from == id && (message.type == kVote || message.type == kPreVote)) ++*campaigns;
+  };
   for (int round = 0; round < 8; ++round) {
     const std::string leader = c.leader();
     REQUIRE(leader != slow);
@@ -290,7 +295,7 @@ TEST_CASE("slow member: a member with a fault lets the others campaign first") {
     c.world.run_for(2500ms);
     REQUIRE(c.start(leader));
   }
-  CHECK(!c.logged(slow, "starts an election"));
+  CHECK(*campaigns == 0);
 }
 
 TEST_CASE("slow member: a leader whose appends do not arrive is replaced") {

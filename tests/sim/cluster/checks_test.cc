@@ -1,7 +1,9 @@
 #include <doctest/doctest.h>
 
+#include "durability_check.h"
 #include "history.h"
 #include "raft_check.h"
+#include "server/sim_member.h"
 
 using namespace truss;
 using namespace truss::simulator;
@@ -131,4 +133,21 @@ TEST_CASE("a vote request may leave after an acknowledgement of its own term") {
   CHECK_FALSE(check.observe(message(kApp, 1, 2, 2, 10)));
   CHECK_FALSE(check.observe(message(kAppResp, 2, 1, 2, 10)));
   CHECK_FALSE(check.observe(message(kVote, 2, 1, 2, 9)));
+}
+
+TEST_CASE("the durability check finds a database that is ahead of its WAL") {
+  truss::testing::SimRuntime world(1);
+  truss::testing::SimFileSystem disk;
+  server::testing::SimServer member(world, disk, server::testing::small_config());
+  REQUIRE(member.run_until_ready());
+  world.run_for(1s);
+  const auto earlier = disk.clone();
+  REQUIRE(member.put("k", "v").value());
+  world.run_for(1s);
+  CHECK(!check_database_behind_wal(*disk.clone(), "/data"));
+
+  const std::string path = "/data/member/snap/db";
+  const std::string newer = read_file(disk, path).value();
+  REQUIRE(earlier->open(path, {.write = true}).value()->pwrite(newer, 0));
+  CHECK(check_database_behind_wal(*earlier, "/data"));
 }

@@ -81,7 +81,11 @@ void Handover::lead(raft::RawNode& node, bool link_is_broken) {
   if (now_ - last_handover_ > kTimeoutsToForget * election_ticks_) recent_handovers_ = 0;
   // If leading is what makes a member slow, leadership must not circle through the cluster.
   const bool repeated = urgency_ == Urgency::kSlow && recent_handovers_ > 1;
-  const Ticks wait = repeated ? doubled(election_ticks_, recent_handovers_) : kSettleTicks;
+  // Clients do not notice a slow WAL, so there is time to see whether the peers' disks are slow
+  // too.
+  const bool unhurried = urgency_ == Urgency::kSlow && member_.health.has(Fault::kSlowWal);
+  const Ticks settle = unhurried ? std::max(election_ticks_ * 3 / 5, kSettleTicks) : kSettleTicks;
+  const Ticks wait = repeated ? doubled(election_ticks_, recent_handovers_) : settle;
   if (leading_for_ <= wait || now_ < next_attempt_) return;
   if (status.leader_transferee != raft::kNoNode || !others_form_quorum(status)) return;
   link_is_broken ? abdicate(node, status) : begin_attempt(node, status);
