@@ -104,7 +104,8 @@ void FaultDetector::check_backlog(const Sample& sample) {
   const raft::Index committed = member_.status.committed_index();
   const raft::Index applied = member_.status.applied_index();
   const raft::Index target = std::max(committed, sample.cluster_commit);
-  if (!sample.hears_leader) apply_ = {};
+  // A partition is no local fault. A backlog that has become one does not end with the heartbeats.
+  if (!sample.hears_leader && apply_.age() < 2 * election_ticks_) apply_ = {};
   const bool marked = apply_.mark() != raft::Index{};
   apply_.sample(target, applied);
   if (marked && apply_.age() == 0) caught_up_ = true;
