@@ -5,8 +5,8 @@ from http.client import HTTPConnection, IncompleteRead
 import pytest
 
 from e2e.proxy.proxies import start_proxy
-from harness import TIMEOUT, TRUSS, b64, etcd_program, etcdctl, run, wait_for
-from harness.faults import SmallDisk
+from harness import TIMEOUT, TRUSS, NoResponse, b64, etcd_program, etcdctl, run, wait_for
+from harness.faults import FaultyDisk, SmallDisk
 from harness.plugin import Scenario
 
 pytestmark = pytest.mark.isolated
@@ -112,3 +112,23 @@ def test_a_member_whose_log_output_hangs_still_turns_clients_away(lab):
     wait_until_not_serving(cluster[0])
     disk.free()
     wait_for(lambda: cluster[0].put("k"), "the member to return")
+
+
+def test_members_that_share_a_hung_disk_all_keep_their_clients(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    disk = FaultyDisk(lab, lab.dir / "disk")
+    for member in cluster:
+        member.data = disk.path / member.name
+    leader = cluster.start().leader()
+    disk.hang_syncs()
+    try:
+        with pytest.raises(NoResponse):
+            leader.call("kv/put", key=b"k", timeout=3)
+        for member in cluster:
+            wait_for(lambda member=member: member.metrics()['truss_local_fault{fault="slow_wal"}'] == 2, f"{member} to report its disk")
+            assert member.http("/livez").status == 200
+    finally:
+        disk.heal()  # A process cannot be killed while it waits for a sync.
+    for member in cluster:
+        member.wait_for_log("a local fault of this member has ended")
+        assert "turning clients away" not in member.log
