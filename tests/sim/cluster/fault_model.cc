@@ -40,7 +40,7 @@ constexpr FaultClass kClasses[] = {
     {Fault::kReplacement, "replacement", Timing::kOther, kSurvived},
     {Fault::kPlannedRejoin, "planned-rejoin", Timing::kOther, kSurvived},
     {Fault::kOrphanedAlarm, "orphaned-alarm", Timing::kOther, kNotYet},
-    {Fault::kPassiveClients, "passive-clients", Timing::kOther, kNotYet},
+    {Fault::kPassiveClients, "passive-clients", Timing::kOther, kSurvived},
     {Fault::kLastingOutage, "lasting-outage", Timing::kLasting, kSurvived},
     {Fault::kLastingPause, "lasting-pause", Timing::kLasting, kSurvived},
     {Fault::kLastingPartition, "lasting-partition", Timing::kLasting, kSurvived},
