@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 
-from harness import ETCD, TRUSS
+from harness import ETCD, TRUSS, truss
 from harness.faults import flip_bit
 from harness.polling import wait_for
 
@@ -58,7 +58,8 @@ def test_a_running_leader_fetches_only_the_corrupt_page(lab):
     fill(leader, 8)
     commit(cluster)
     corrupt(leader, MARKERS[0])
-    assert "<first" not in leader.ctl("get", "marked0", "--command-timeout=1s", code=None).out
+    # The read fails, unless etcdctl retries it after the repair.
+    assert leader.ctl("get", "marked0", "--command-timeout=1s", code=None).lines in ([], ["marked0", value_of(MARKERS[0])])
     wait_for(lambda: "repaired the database" in leader.log, "the repair")
     leader.wait_serving()
     assert 0 < leader.metrics()["truss_storage_repair_fetched_bytes_total"] < 64 << 10
@@ -79,7 +80,7 @@ def test_three_members_that_cannot_start_repair_each_other(lab):
 
 
 def member_among_etcd(lab):
-    cluster = lab.cluster(ETCD, ETCD, TRUSS, flags=["--snapshot-count=5"])
+    cluster = lab.cluster(ETCD, ETCD, truss("3.4"), flags=["--snapshot-count=5"])
     member = cluster[2]
     fill(member, 1)
     commit(cluster)
