@@ -3,6 +3,7 @@
 #include <set>
 
 #include "truss/bolt/meta_pages.h"
+#include "truss/schema/readable.h"
 
 namespace truss::server {
 namespace {
@@ -37,7 +38,7 @@ DatabaseDamage damage_of(std::vector<bolt::Corruption> pages) {
   if (pages.size() > kMaxNamedPages) {
     summary += "; " + std::to_string(pages.size() - kMaxNamedPages) + " more pages are corrupt";
   }
-  return {std::move(summary), std::move(pages)};
+  return {schema::with_revisions(summary), std::move(pages)};
 }
 
 Result<std::string> keep_corrupt_pages(Quarantine& quarantine, FileSystem& files,

@@ -43,12 +43,13 @@ void OnlineRepair::note(const bolt::Corruption& corruption) {
   if (known || corrupt_.size() >= kMaxNotedPages || !persists(corruption)) return;
   corrupt_.push_back(corruption);
   if (corrupt_.size() > 1) return;
-  member_.health.report(Fault::kCorruption, Condition::kFailing, {.detail = corruption.message});
+  const std::string summary = damage_of(corrupt_).summary;
+  member_.health.report(Fault::kCorruption, Condition::kFailing, {.detail = summary});
   if (!member_.config.auto_repair) {
     member_.logger().error(
         "the database is corrupt and --auto-repair is off; restart the member without that flag, "
         "or see docs/guides/repair.md",
-        {{"error", corruption.message}});
+        {{"error", summary}});
   } else if (const Result<> admitted = quarantine_.admit(); !admitted) {
     return give_up(admitted.error().message);
   }
