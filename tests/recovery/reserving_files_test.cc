@@ -5,6 +5,8 @@
 #include <cerrno>
 
 #include "sim_volume.h"
+#include "truss/common/testing/sim_runtime.h"
+#include "truss/wal/wal.h"
 
 using namespace truss;
 using namespace truss::recovery;
@@ -113,6 +115,28 @@ TEST_CASE_FIXTURE(ReservedVolume, "the next WAL segment gets as many blocks as c
   REQUIRE(segment->truncate(0));
   CHECK_FALSE(segment->allocate(8 * kMiB));
   CHECK(usage(GrowingFile::kWal).held_bytes == kMiB);
+}
+
+TEST_CASE_FIXTURE(ReservedVolume, "after a restart, a full WAL continues in its leftover segment") {
+  truss::testing::SimRuntime world(1);
+  truss::testing::SimMember member(world, "m");
+  const auto allocator = member.make_executor("allocator");
+  const wal::Options options{.segment_bytes = 2 * kMiB, .limits = {}, .allocator = allocator.get()};
+  const auto write = [&](wal::Wal& log, std::uint64_t index) {
+    const raft::Entry entry{raft::Term(1), raft::Index(index), raft::EntryType::kNormal,
+                            SharedBytes::copy(std::string(kMiB + kMiB / 2, 'x'))};
+    log.save({raft::Term(1), raft::kNoNode, entry.index}, {&entry, 1});
+    world.run_for(std::chrono::seconds(1));
+  };
+  files->hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
+  write(*wal::Wal::create(*files, member.process(), "/wal", "metadata", options).value(), 1);
+  volume.fill(true);
+  start();
+  files->hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
+  write(*wal::open_and_read(*files, member.process(), "/wal", {}, options).value().wal, 2);
+  CHECK(wal::open_and_read(*files, member.process(), "/wal", {}, options)
+            .value()
+            .contents.entries.size() == 2);
 }
 
 TEST_CASE_FIXTURE(ReservedVolume, "the reserve never fills the disk itself") {

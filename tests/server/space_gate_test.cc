@@ -107,7 +107,7 @@ TEST_CASE("the WAL and the database compete for free space only on one volume") 
   const DiskUsage database = volume_with(1, 308, 16);
   const SpacePlan shared(Config(), database, volume_with(1, 308, 4), {});
   const SpacePlan separate(Config(), database, volume_with(2, 308, 4), {});
-  CHECK(shared.budget(false).own_puts == 100 << 20);
+  CHECK(shared.budget(false).own_puts == ((300 << 20) - 64'000'000) / 3);
   CHECK(separate.budget(false).own_puts == 150 << 20);
   CHECK_FALSE(separate.is_full(true));
 }

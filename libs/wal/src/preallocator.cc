@@ -1,11 +1,32 @@
 #include "preallocator.h"
 
+#include <algorithm>
 #include <mutex>
 #include <optional>
 #include <utility>
 
+#include "segment_files.h"
+#include "truss/common/space_claims.h"
+
 namespace truss::wal {
 namespace {
+
+/// Whether the files' blocks are a disk reserve, which a restart must not give away.
+bool keeps_blocks(FileSystem& fs) { return dynamic_cast<SpaceClaims*>(&fs) != nullptr; }
+
+/// Overwrites a leftover file's first records with zeros. A file gets entries only after it has
+/// been renamed, so there are no others. Returns false if the file cannot be reused in this way.
+Result<bool> clear_in_place(File& file, std::uint64_t bytes) {
+  constexpr std::uint64_t kCheckedBytes = 4 * kDirectAlign;
+  TRUSS_ASSIGN(const std::uint64_t size, file.size());
+  if (size != bytes) return false;
+  std::string head(std::min(size, kCheckedBytes), '\0');
+  TRUSS_TRY(file.pread(head, 0));
+  const std::size_t used = head.find_last_not_of('\0') + 1;
+  if (used > kDirectAlign) return false;
+  TRUSS_TRY(write_zeros(file, 0, used));
+  return true;
+}
 
 /// Creates, locks and preallocates a file. Emptied first: a predecessor that died while it cut may
 /// have left records in it.
@@ -13,7 +34,9 @@ Result<Preallocator::Ready> make_file(FileSystem& fs, const std::string& path,
                                       std::uint64_t bytes) {
   TRUSS_ASSIGN(auto file, fs.open(path, {.write = true, .create = true, .mode = 0600}));
   TRUSS_TRY(file->try_lock(LockKind::kOfd, true));
-  TRUSS_TRY(file->truncate(0));
+  TRUSS_ASSIGN(const bool reused,
+               keeps_blocks(fs) ? clear_in_place(*file, bytes) : Result<bool>(false));
+  if (!reused) TRUSS_TRY(file->truncate(0));
   TRUSS_TRY(file->allocate(bytes));
   return Preallocator::Ready{path, std::move(file)};
 }
@@ -34,7 +57,11 @@ Preallocator::Preallocator(FileSystem& fs, std::string dir, std::uint64_t bytes,
       dir_(std::move(dir)),
       bytes_(bytes),
       executor_(executor),
-      shared_(std::make_shared<Shared>()) {}
+      shared_(std::make_shared<Shared>()) {
+  // Begin with the file that a predecessor left.
+  if (keeps_blocks(fs_) && fs_.stat(join_path(dir_, "1.tmp")).value_or(FileInfo()).size == bytes_)
+    count_ = 1;
+}
 
 Preallocator::~Preallocator() {
   const std::lock_guard lock(shared_->mutex);

@@ -13,6 +13,7 @@ namespace {
 constexpr std::uint64_t kFlushBytes = 1 << 20;
 /// Zeros written ahead of the records.
 constexpr std::uint64_t kAheadBytes = 128 << 10;
+constexpr std::uint64_t kRoomAfterClose = 2 << 20;
 
 }  // namespace
 
@@ -202,7 +203,10 @@ void Wal::release_to(raft::Index index) {
 void Wal::close() {
   if (impl_->closed) return;
   if (!impl_->readable) sync();
-  impl_->next.discard();
+  // On a full disk, the next start needs either space in the tail or the next segment.
+  if (claim_space(impl_->fs, impl_->tail().path, impl_->offset + kRoomAfterClose)) {
+    impl_->next.discard();
+  }
   impl_->direct.reset();
   impl_->recorder.stop();
   impl_->held.clear();

@@ -152,15 +152,16 @@ def test_root_may_use_the_blocks_that_ext4_reserves(lab):
         put_megabyte(member)
 
 
+@pytest.mark.long
 def test_the_wal_is_purged_as_soon_as_space_is_short(lab):
     member, _ = member_on_small_disk(lab, 100)
-    for count in range(250):  # The WAL passes through the volume more than once.
+    for count in range(210):  # The WAL passes through the volume more than once.
         wait_for(lambda: member.put("k", "v" * 500_000), "a put", timeout=20)  # The periodic purge comes every 30 seconds.
         if count % 10 == 0:
             member.call("kv/compaction", revision=member.revision())
 
 
-@pytest.mark.parametrize("kept_megabytes", [0, pytest.param(30, marks=pytest.mark.long)])
+@pytest.mark.parametrize("kept_megabytes", [0, pytest.param(22, marks=pytest.mark.long)])
 def test_a_member_that_is_far_behind_recovers_when_the_cluster_deletes_its_data(lab, kept_megabytes):
     """With data that is kept, the leader's database does not fit beside the old one."""
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
@@ -205,7 +206,7 @@ class TestAutomaticAlarm:
 
     def test_it_ends_although_its_member_is_gone(self, alarmed):
         cluster, disks, _ = alarmed
-        cluster[2].wipe()
+        cluster[2].kill()
         disks[0].free()
         wait_until_accepting(cluster[0])
 

@@ -76,12 +76,12 @@ class TestSingleMember(Scenario):
     def test_puts_are_accepted_again_after_the_compaction(self):
         wait_until_accepting(self.member)
 
-    def test_a_start_without_space_for_the_next_segment_accepts_puts(self):
+    def test_a_start_with_little_space_and_no_next_segment_accepts_puts(self):
         self.disk.free()
         self.member.kill()
         for segment in self.member.data.glob("member/wal/*.tmp"):
             segment.unlink()
-        self.disk.fill(leave=20 << 20)
+        self.disk.fill(leave=40 << 20)
         wait_until_accepting(self.member.launch())
 
 

@@ -121,6 +121,20 @@ Result<> GrowthReserve::allocate_segment(File& file, const std::string& path, st
   return {};
 }
 
+Result<> GrowthReserve::adopt_segment(const std::string& path) {
+  TRUSS_ASSIGN(const auto blocks, volumes_.open_blocks(path));
+  TRUSS_ASSIGN(std::uint64_t allocated, blocks->allocated_bytes());
+  const std::lock_guard lock(mutex_);
+  // The earlier process may have died before it allocated them.
+  if (allocated < target_.held_bytes / 2) {
+    Result<> added = blocks->allocate(0, target_.held_bytes);
+    if (!added && is_out_of_space(added.error())) return added;
+    allocated = target_.held_bytes;
+  }
+  next_segments_[path] = allocated;
+  return {};
+}
+
 /// Gives the file `size` bytes, and blocks for the first `bytes`. A failure leaves it empty.
 Result<> GrowthReserve::allocate_blocks(File& file, const std::string& path, std::uint64_t size,
                                         std::uint64_t bytes) {

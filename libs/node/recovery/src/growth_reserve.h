@@ -25,6 +25,8 @@ class GrowthReserve {
   /// Preallocates the empty file that will be the next WAL segment. If space is short, only its
   /// beginning gets blocks. Errors: is_out_of_space() if not even that fits.
   Result<> allocate_segment(File& file, const std::string& path, std::uint64_t bytes);
+  /// Counts the blocks of a next segment that an earlier process preallocated.
+  Result<> adopt_segment(const std::string& path);
 
   /// Must be called after a truncation that did not extend the file, because that frees blocks.
   void truncated(const std::string& path);

@@ -63,9 +63,11 @@ class ReservingFiles::ReservingFile final : public File {
     return {};
   }
   Result<> allocate(std::uint64_t bytes) override {
+    if (kind_ != Kind::kSegment) return file_->allocate(bytes);
     TRUSS_ASSIGN(const std::uint64_t present, file_->size());
-    if (kind_ != Kind::kSegment || present != 0) return file_->allocate(bytes);
-    return owner_.wal_->allocate_segment(*file_, path_, bytes);
+    if (present == 0) return owner_.wal_->allocate_segment(*file_, path_, bytes);
+    if (present == bytes && path_.ends_with(".tmp")) return owner_.wal_->adopt_segment(path_);
+    return file_->allocate(bytes);
   }
 
   Result<std::size_t> pread(std::span<char> dst, std::uint64_t offset) override {

@@ -76,7 +76,9 @@ ReserveTarget SpacePlan::target(GrowingFile file) const {
           margin / 2, 2 * margin};
 }
 
-/// Each file first uses its own blocks, and then the free space, which the two may share.
+/// Each file first uses its own blocks, and then the free space, which the two may share. In that
+/// case the database must leave the space of one segment, or each cut would change the member's
+/// state.
 std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
   const auto part = static_cast<std::uint64_t>(quarters);
   const std::int64_t database = held_beyond(database_, database_reserve_bytes_ / 4 * part);
@@ -84,7 +86,9 @@ std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
   const std::int64_t alone = std::min(
       (database + free_for_puts(database_)) / kDatabaseGrowthPerByte, wal + free_for_puts(wal_));
   if (database_.volume != wal_.volume) return alone;
-  return std::min(alone, (database + wal + free_for_puts(wal_)) / (kDatabaseGrowthPerByte + 1));
+  const auto segment = static_cast<std::int64_t>(wal_.over_quota ? 0 : segment_bytes_);
+  const std::int64_t shared = database + wal + free_for_puts(wal_) - segment;
+  return std::min(alone, shared / (kDatabaseGrowthPerByte + 1));
 }
 
 /// Deletions depend only on the WAL, because a database commit that does not fit can wait. The last
@@ -127,8 +131,12 @@ GrowingFile SpacePlan::tighter_file() const {
 }
 
 std::uint64_t SpacePlan::largest_replacement(std::uint64_t present_bytes) const {
-  const std::uint64_t all = present_bytes + database_.held_bytes + usable_free_bytes(database_);
-  const std::uint64_t needed = database_reserve_bytes_ + burst_bytes_ + 2 * margin_of(database_);
+  std::uint64_t all = present_bytes + database_.held_bytes + usable_free_bytes(database_);
+  std::uint64_t needed = database_reserve_bytes_ + burst_bytes_ + 2 * margin_of(database_);
+  if (database_.volume == wal_.volume) {
+    all += wal_.held_bytes;
+    needed += segment_bytes_ + wal_reserve_bytes_;
+  }
   return std::min(all - std::min(all, needed), present_bytes);
 }
 
