@@ -96,6 +96,7 @@ TEST_CASE("a follower that is far behind gets its log in portions, as it answers
   };
   cluster.wire.heal();
   REQUIRE(cluster.run_until_same());
+  cluster.wire.tap = nullptr;  // The members outlive the variables that it refers to.
   CHECK(most > 4 << 20);
   CHECK(most < 10 << 20);
 }

@@ -212,6 +212,17 @@ TEST_CASE_FIXTURE(WalCluster, "a power failure at any point of the repair forget
   }
 }
 
+TEST_CASE("a member that lost its whole log before its first database commit finds its peers") {
+  PeerCluster cluster(3, [](Config& config) { config.backend_batch_interval = 1h; });
+  const std::string name = cluster.follower();
+  REQUIRE(cluster[name].run_until_ready());
+  REQUIRE(*cluster[name].put("key", "value"));
+  cluster.kill(name);
+  REQUIRE(cluster.disk(name).remove(tail_segment(cluster.disk(name))));
+  REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
+  CHECK(cluster.run_until([&] { return cluster[name].get("key") == "value"; }));
+}
+
 TEST_CASE_FIXTURE(LoneMember, "entries that the database covers are repaired without a peer") {
   cluster.config("a").snapshot_count = 2;
   cluster.stop("a");

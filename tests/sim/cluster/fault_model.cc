@@ -30,12 +30,12 @@ constexpr FaultClass kClasses[] = {
     {Fault::kIoError, "io-error", Timing::kRandom, kSurvived},
     {Fault::kFullDisk, "full-disk", Timing::kRandom, kSurvived},
     {Fault::kStartOnFullDisk, "start-on-full-disk", Timing::kRandom, kSurvived},
-    {Fault::kWalCorruption, "wal-corruption", Timing::kRandom, kNotYet},
+    {Fault::kWalCorruption, "wal-corruption", Timing::kRandom, kSurvived},
     {Fault::kDatabaseCorruption, "database-corruption", Timing::kRandom, kSurvived},
     {Fault::kLostWrite, "lost-write", Timing::kRandom, kSurvived},
     {Fault::kMisdirectedWrite, "misdirected-write", Timing::kRandom, kSurvived},
-    {Fault::kWipe, "wipe", Timing::kRandom, kNotYet},
-    {Fault::kWipeWithRejoin, "wipe-with-rejoin", Timing::kRandom, kNotYet},
+    {Fault::kWipe, "wipe", Timing::kRandom, kSurvived},
+    {Fault::kWipeWithRejoin, "wipe-with-rejoin", Timing::kRandom, kSurvived},
     {Fault::kOlderCopy, "older-copy", Timing::kRandom, kNotYet},
     {Fault::kReplacement, "replacement", Timing::kOther, kSurvived},
     {Fault::kPlannedRejoin, "planned-rejoin", Timing::kOther, kSurvived},
@@ -51,8 +51,8 @@ constexpr FaultClass kClasses[] = {
     {Fault::kLastingHungWal, "lasting-hung-wal", Timing::kLasting, kSurvived},
     {Fault::kLastingHungDatabase, "lasting-hung-database", Timing::kLasting, kSurvived},
     {Fault::kLastingFullDisk, "lasting-full-disk", Timing::kLasting, kSurvived},
-    {Fault::kFaultyBootstrap, "faulty-bootstrap", Timing::kOther, kNotYet},
-    {Fault::kOlderCopySameLeader, "older-copy-same-leader", Timing::kOther, kNotYet},
+    {Fault::kFaultyBootstrap, "faulty-bootstrap", Timing::kOther, kSurvived},
+    {Fault::kOlderCopySameLeader, "older-copy-same-leader", Timing::kOther, kSurvived},
 };
 static_assert(std::size(kClasses) == kFaultCount);
 static_assert(std::ranges::is_sorted(kClasses, {}, &FaultClass::fault));

@@ -4,6 +4,8 @@
 #include <cerrno>
 
 #include "administrator.h"
+#include "snapshots/db_summary.h"
+#include "truss/server/lost_data.h"
 
 namespace truss::simulator {
 namespace {
@@ -26,6 +28,24 @@ std::function<void()> together(std::vector<std::function<void()>> undos) {
 
 bool damages_storage(Fault fault) {
   return fault >= Fault::kWalCorruption && fault <= Fault::kOlderCopy;
+}
+
+bool knows_voter_has_run(Host& peer, raft::NodeId id) {
+  const auto db = server::read_db_summary(*peer.disk.files().clone(), "/data/member/snap/db");
+  return db && std::ranges::any_of(db->membership.members, [id](const server::Member& member) {
+           return member.id == id && !member.is_learner && server::has_run(member);
+         });
+}
+
+/// A wipe can be detected only if the peers know that the member has run. The member can return
+/// only if a learner slot is free and no other member is on its way back.
+bool may_wipe(Cluster& cluster, Host& host) {
+  const auto member = cluster.member_on(host);
+  if (!member || cluster.configuration.learners > 0) return false;
+  if (std::ranges::any_of(cluster.members(), &server::Member::is_learner)) return false;
+  return std::ranges::all_of(cluster.active_hosts(), [&](Host* peer) {
+    return (!peer->lost_data || peer->serving()) && knows_voter_has_run(*peer, member->id);
+  });
 }
 
 }  // namespace
@@ -336,6 +356,8 @@ bool Faults::may_damage(Host& host, Fault fault) {
     return other->leaving || !other->has_served;
   });
   if (changing) return false;
+  const bool wipes = fault == Fault::kWipe || fault == Fault::kWipeWithRejoin;
+  if (wipes && !may_wipe(cluster_, host)) return false;
   if (fault == Fault::kOlderCopy && !copies_.contains(host.name)) {
     copies_[host.name] = host.disk.files().clone();
     return false;

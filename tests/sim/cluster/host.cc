@@ -45,12 +45,13 @@ void Host::kill() {
 
 /// A new member fails to join while its peers are unreachable or have not yet heard of it.
 bool Host::may_fail() const {
+  if (wal_corrupt && disk.is_full()) return true;  // A repair needs space.
   return exit_excused_ || corrupt || lost_data || leaving || (!config.new_cluster && !has_served);
 }
 
 /// Examines what a power failure at this moment would leave on the disk.
 void Host::check_durability() {
-  if (corrupt || lost_data) return;
+  if (is_damaged()) return;
   Dice power = cluster_.dice("durability of " + name + " " + std::to_string(incarnation_));
   const auto files = disk.files().crashed(power);
   if (const auto violation = check_database_behind_wal(*files, config.data_dir)) {

@@ -148,10 +148,11 @@ void CatchUp::confirm(raft::NodeId leader, raft::Term term, raft::Index commit) 
 void CatchUp::request_another_leader(const raft::Message& heartbeat) {
   const MonoTime now = member_.clock().now();
   if (now < next_transfer_) return;
-  std::vector<Member> successors = member_.other_members();
+  std::vector<Member> successors = peers_after_loss(member_);
+  const bool knows_peers = successors.size() == member_.other_members().size();
   std::erase_if(successors, [&](const Member& other) {
     return other.id == heartbeat.from || other.is_learner ||
-           member_.env.transport.active_since(other.id) == MonoTime{};
+           (knows_peers && member_.env.transport.active_since(other.id) == MonoTime{});
   });
   if (successors.empty()) return;
   next_transfer_ = now + kTimeoutsBetweenTransfers * member_.config.election_timeout;

@@ -69,13 +69,24 @@ std::vector<raft::Entry> entries_for(const raft::Message& request, const raft::M
   return out;
 }
 
+std::vector<Member> peers_after_loss(const ThisMember& member) {
+  std::vector<Member> peers = member.other_members();
+  if (std::ranges::any_of(*member.members(), has_run)) return peers;
+  for (const auto& [name, urls] : member.config.initial_cluster) {
+    const raft::NodeId id = compute_member_id(urls, member.config.initial_cluster_token);
+    if (name == member.config.name || std::ranges::count(peers, id, &Member::id) > 0) continue;
+    peers.push_back({.id = id, .peer_urls = urls});
+  }
+  return peers;
+}
+
 LostEntries::LostEntries(const ThisMember& member, RaftLoop& loop, raft::SnapshotMark end,
                          raft::SnapshotMark floor, std::vector<raft::Entry> stranded)
     : member_(member), loop_(loop), end_(end), floor_(floor), stranded_(std::move(stranded)) {}
 
 void LostEntries::tick() {
   restore({});
-  for (const Member& other : member_.other_members()) {
+  for (const Member& other : peers_after_loss(member_)) {
     if (member_.clock().now() >= peers_[other.id].next_request) ask(other);
   }
 }

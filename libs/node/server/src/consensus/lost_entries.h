@@ -30,6 +30,9 @@ std::vector<raft::Entry> entries_for(const raft::Message& request, const raft::M
                                      std::span<const raft::Entry> stranded,
                                      raft::SnapshotMark floor);
 
+/// Returns the other members. If the log has lost its first entries, they come from the flags.
+std::vector<Member> peers_after_loss(const ThisMember& member);
+
 /// Restores the log that a member had before its WAL was corrupted, from the logs of its peers.
 /// This needs no leader, so it also works if several members are corrupt in different places.
 /// Lives on: raft executor.
