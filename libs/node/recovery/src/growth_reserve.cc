@@ -32,6 +32,8 @@ void GrowthReserve::follow(const std::string& path, std::uint64_t end) {
 /// Other errors than a full disk are left for the write itself to report.
 Result<> GrowthReserve::extend_to(std::uint64_t end) {
   if (!blocks_) return {};
+  // Whole blocks are allocated, because a failure on tmpfs frees every block that it touched.
+  end = (end + kDirectAlign - 1) / kDirectAlign * kDirectAlign;
   Result<> allocated = blocks_->allocate(blocks_end_, end - blocks_end_);
   if (allocated) {
     blocks_end_ = end;
@@ -76,8 +78,8 @@ bool GrowthReserve::grow() {
   const auto space = volumes_.space(parent_path(path_));
   if (!space) return false;
   if (space->free_bytes < target_.leave_free_bytes + kDirectAlign) return false;
-  const std::uint64_t step = std::min(
-      {wanted_end - blocks_end_, space->free_bytes - target_.leave_free_bytes, kGrowthStepBytes});
+  const std::uint64_t spare = (space->free_bytes - target_.leave_free_bytes) & -kDirectAlign;
+  const std::uint64_t step = std::min({wanted_end - blocks_end_, spare, kGrowthStepBytes});
   over_quota_ = !extend_to(blocks_end_ + step);
   return !over_quota_;
 }

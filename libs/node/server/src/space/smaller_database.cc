@@ -47,7 +47,11 @@ void SmallerDatabase::respond(const std::string& request, RepairDesk::Reply repl
   }
   const std::uint64_t size = p_.backend.size_bytes();
   const bool fits = size <= asked->second;
-  if (fits) p_.raft.offer_snapshot(peer);
+  if (fits) {
+    p_.raft.offer_snapshot(peer);
+  } else {  // A snapshot includes the free pages.
+    p_.executor.post([this] { p_.reclaimer.shrink_database(); });
+  }
   reply(encode_pair({size, fits ? 1 : 0}));
 }
 

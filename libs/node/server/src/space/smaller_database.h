@@ -7,6 +7,7 @@
 #include "consensus/raft_loop.h"
 #include "repair/repair_desk.h"
 #include "space/space_plan.h"
+#include "space/space_reclaimer.h"
 #include "truss/mvcc/backend.h"
 
 namespace truss::server {
@@ -27,6 +28,7 @@ class SmallerDatabase {
     RaftLoop& raft;
     RepairDesk& desk;
     const mvcc::Backend& backend;
+    SpaceReclaimer& reclaimer;
   };
   /// Also starts to respond to the requests of other members.
   explicit SmallerDatabase(Parts parts);

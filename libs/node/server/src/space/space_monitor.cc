@@ -57,7 +57,7 @@ SpaceMonitor::SpaceMonitor(Parts parts)
       gate_(p_.raft.space_gate()),
       alarm_({member_, p_.executor, p_.proposer, p_.alarms, p_.quota}),
       reclaimer_({member_, p_.executor, p_.purge_executor, p_.backend, p_.machine}),
-      smaller_database_({member_, p_.executor, p_.raft, p_.desk, p_.backend}) {
+      smaller_database_({member_, p_.executor, p_.raft, p_.desk, p_.backend, reclaimer_}) {
   if (const auto plan = measure()) {
     const raft::Index stored(p_.backend.committed_consistent_index());
     p_.raft.enable_space_gate(stored, [this] { p_.executor.post([this] { poll(); }); });
