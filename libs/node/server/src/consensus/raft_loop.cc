@@ -154,6 +154,7 @@ bool RaftLoop::reaches_leader() const {
 /// could not be applied any sooner, and each batch costs a sync.
 void RaftLoop::propose_entries() {
   if (is_resuming()) return proposals_.park();
+  propose_changes();
   if (status_.alone) {
     pump();
     if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;
@@ -165,7 +166,7 @@ void RaftLoop::propose_entries() {
 /// Until a leader has applied the first entry of its term, it would replace a membership change by
 /// an empty entry, and the client would get no answer.
 void RaftLoop::propose_changes() {
-  if (!proposals_.has_changes() || soft_.leader == raft::kNoNode) return;
+  if (!proposals_.has_changes() || !reaches_leader()) return;
   if (node_->term_at(applied_).value() == status_.term) proposals_.propose_changes(*node_);
 }
 
