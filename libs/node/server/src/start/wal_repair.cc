@@ -223,6 +223,7 @@ class WalRepair {
 
   std::string replace_advice() const {
     return "if the rest of the cluster is healthy, move " + config_.data_dir +
+           (config_.wal_dir.empty() ? "" : " and " + config_.wal_dir) +
            " aside and start the member with --rejoin; otherwise run `" + fsck_command() + "`";
   }
 
