@@ -32,7 +32,7 @@ def test_a_leader_whose_disk_hangs_hands_over_to_etcd(lab, suffix):
     write_until_another_member_leads(cluster)
     cluster[1].put("after", "v")
     disk.heal()
-    assert cluster[0].wait_serving().get("after") == "v"
+    wait_for(lambda: cluster[0].get("after") == "v", "the old leader to serve again")
     cluster.assert_same_hashes()
 
 
