@@ -50,8 +50,8 @@ Handover::Urgency Handover::urgency() const {
 }
 
 /// A member that can still serve accepts a transfer, because a refusal would stall the writes. It
-/// also campaigns at once if it has to reject a candidate, unless its links are the problem: its
-/// log is then longer only because it could not replicate.
+/// also campaigns at once if it has to reject a candidate that needs its vote, unless its links are
+/// the problem: its log is then longer only because it could not replicate.
 void Handover::on_election_message(const raft::RawNode& node, const raft::Message& message) {
   if (!holds_back_) return;
   if (message.type == raft::MessageType::kTimeoutNow) {
@@ -61,7 +61,10 @@ void Handover::on_election_message(const raft::RawNode& node, const raft::Messag
   const raft::Index last = node.basic_status().last_index;
   const bool behind =
       std::tuple(message.log_term, message.index) < std::tuple(node.term_at(last), last);
-  needed_ = behind && !member_.health.has(Fault::kSlowLink);
+  std::vector<raft::NodeId> healthier = member_.health.healthier_voters();
+  std::erase(healthier, raft::NodeId(member_.status.leader.load()));  // It may have just failed.
+  const bool others_suffice = healthier.size() > node.conf_state().voters.size() / 2;
+  needed_ = behind && !others_suffice && !member_.health.has(Fault::kSlowLink);
   holds_back_ = !needed_;
 }
 
