@@ -4,9 +4,11 @@
 #include "peer_cluster.h"
 #include "repair/database_protocol.h"
 #include "repair/quarantine.h"
+#include "repair/unreadable_pages.h"
 #include "repair/wal_survey.h"
 #include "snapshots/received_snapshot.h"
 #include "truss/bolt/verify.h"
+#include "truss/bolt/walk.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
@@ -394,6 +396,26 @@ TEST_CASE("database repair: a received database is verified before it is install
   const Result<> checked = check_received(lab.disk("a"), kDb, snapshot, kDefaultLevel);
   REQUIRE_FALSE(checked);
   CHECK(checked.error().code == Code::kCorruption);
+}
+
+TEST_CASE("database repair: no records stay at the place of an unreadable page") {
+  Lab lab(1);
+  lab.stop("a");
+  const auto in_use = [&](std::uint64_t page) {
+    const auto db = bolt::DB::open(lab.disk("a"), kDb, {.read_only = true}).value();
+    const bolt::Tx tx = db->begin_read().value();
+    return bolt::reachable_pages(tx.view(), tx.meta()).value().contains(page);
+  };
+  const std::string bytes = read_file(lab.disk("a"), kDb).value();
+  std::size_t at = bytes.find(marker_of(40));
+  while (at != std::string::npos && !in_use(at / kPage)) at = bytes.find(marker_of(40), at + 1);
+  REQUIRE(at != std::string::npos);
+  truss::testing::SimProcess process;
+  REQUIRE(vacate_pages(lab.disk("a"), process, kDb, {at / kPage}));
+  CHECK_FALSE(in_use(at / kPage));
+  lab.restart("a");
+  CHECK(lab.counters("a").database_repairs == 0);
+  lab.check_intact();
 }
 
 TEST_CASE("database repair: the quarantine keeps a bounded number of files") {

@@ -57,6 +57,7 @@ truss_library(server
     src/repair/repair_desk.cc
     src/repair/record_sources.cc
     src/repair/startup_repair.cc
+    src/repair/unreadable_pages.cc
     src/repair/wal_survey.cc
     src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc

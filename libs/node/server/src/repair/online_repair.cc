@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "repair/unreadable_pages.h"
 #include "truss/bolt/verify.h"
 
 namespace truss::server {
@@ -109,8 +110,12 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
 
 void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable) {
   release_peers(peers());
-  const auto kept = outcome.status.and_then([this] {
-    return keep_corrupt_pages(quarantine_, member_.env.files, member_.dir.db, damage_of(corrupt_));
+  const auto kept = outcome.status.and_then([this]() -> Result<std::string> {
+    FileSystem& files = member_.env.files;
+    const DatabaseDamage damage = damage_of(corrupt_);
+    TRUSS_TRY(vacate_pages(files, member_.env.process, rebuilt_db_path(member_.dir.snap),
+                           unreadable_pages(files, member_.dir.db, damage)));
+    return keep_corrupt_pages(quarantine_, files, member_.dir.db, damage);
   });
   if (kept) return install(outcome.suppliers, *kept);
   (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));

@@ -9,6 +9,7 @@
 #include "repair/known_peers.h"
 #include "repair/log_fit.h"
 #include "repair/peer_download.h"
+#include "repair/unreadable_pages.h"
 #include "snapshots/received_snapshot.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/await.h"
@@ -225,6 +226,8 @@ class StartupRepair {
 
   Result<> put_in_place(std::string path, std::optional<raft::SnapshotMark> snapshot,
                         const std::string& suppliers) {
+    TRUSS_TRY(vacate_pages(env_.files, env_.process, path,
+                           unreadable_pages(env_.files, dir_.db, damage_)));
     if (snapshot) {
       // Once the WAL has the snapshot, this file must survive a crash.
       const std::string received = received_db_path(dir_.snap, snapshot->index);
