@@ -129,7 +129,8 @@ def test_a_name_resolves_as_for_etcd(lab, zone, files, member, kind, title):
     files["hosts"].write_text(case.hosts)
     files["nsswitch.conf"].write_text(f"hosts: {case.nsswitch}\n")
     # The releases of etcd are linked statically, so they use Go's own resolver.
-    lab.spawn(kind.program, "gateway", "start", f"--listen-addr=127.0.0.1:{port}", f"--endpoints={case.host}:{member.client_port}", env={"GODEBUG": "netdns=go"})
-    wait_for(lambda: is_listening(port), "the gateway to listen")
+    gateway = lab.spawn(kind.program, "gateway", "start", f"--listen-addr=127.0.0.1:{port}", f"--endpoints={case.host}:{member.client_port}",
+                        env={"GODEBUG": "netdns=go"})
+    wait_for(lambda: is_listening(port) or not gateway.running, "the gateway to listen or, in the case of etcd, to reject the name")
     with contextlib.nullcontext() if case.resolves else pytest.raises(NoResponse):
         assert http(f"http://127.0.0.1:{port}/version").status == 200

@@ -86,8 +86,8 @@ void HttpReply::holds(std::size_t bytes) { state_->held_by_handler.store(bytes);
 
 bool HttpReply::closed() const { return state_->closed.load(); }
 
-std::shared_ptr<const std::atomic<bool>> HttpReply::closed_flag() const {
-  return {state_, &state_->closed};
+std::shared_ptr<const std::atomic<bool>> HttpReply::hung_up_flag() const {
+  return {state_, &state_->hung_up};
 }
 
 void HttpReply::on_disconnect(std::function<void()> gone) {
