@@ -108,7 +108,7 @@ class SingleResponse final : public StreamPort {
 CallInfo info_of(const net::HttpRequest& request, const net::HttpReply& reply, MonoTime deadline,
                  CompatLevel level) {
   CallInfo info;
-  info.requester = {reply.hung_up_flag(), deadline};
+  info.requester = {reply.closed_flag(), deadline};
   for (const std::string_view field : {"grpc-metadata-token", "authorization"}) {
     for (const auto& [name, value] : request.headers) {
       if (name == field && !info.token) info.token = bare_token(value, level);

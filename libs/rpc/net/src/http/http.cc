@@ -49,6 +49,7 @@ void HttpReply::send(int status, Metadata headers, std::string body) {
 }
 
 void HttpReply::begin(int status, Metadata headers) {
+  if (closed()) return abort();  // The chunks would be dropped, so the body must not look complete.
   if (state_->answered.exchange(true)) return;
   auto extra = std::make_unique<CommandExtra>();
   extra->http_status = status;
@@ -86,8 +87,8 @@ void HttpReply::holds(std::size_t bytes) { state_->held_by_handler.store(bytes);
 
 bool HttpReply::closed() const { return state_->closed.load(); }
 
-std::shared_ptr<const std::atomic<bool>> HttpReply::hung_up_flag() const {
-  return {state_, &state_->hung_up};
+std::shared_ptr<const std::atomic<bool>> HttpReply::closed_flag() const {
+  return {state_, &state_->closed};
 }
 
 void HttpReply::on_disconnect(std::function<void()> gone) {

@@ -261,7 +261,8 @@ void Http1ServerSession::next_request() {
 bool Http1ServerSession::receive_end() {
   // A client that has said all may still wait for a short answer, but nobody reads a stream on.
   if (current_ == nullptr || !request_done_ || current_->gone) return false;
-  current_->hung_up.store(true, std::memory_order_relaxed);
+  // A client that has given up looks the same, so the handler may skip work that has not begun.
+  if (!current_->answered.load()) current_->closed.store(true);
   keep_alive_ = false;
   return true;
 }

@@ -61,7 +61,6 @@ void HttpState::close(bool client_left) {
       shared_from_this();  // the callbacks may hold the last reference
   carrier = nullptr;
   closed.store(true);
-  hung_up.store(true, std::memory_order_relaxed);
   body = nullptr;
   stall = nullptr;
   writable = nullptr;

@@ -51,7 +51,6 @@ struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> 
 
   // Shared between threads.
   std::atomic<bool> closed{false};    ///< the client disconnected, or the response is complete
-  std::atomic<bool> hung_up{false};   ///< see HttpReply::hung_up_flag
   std::atomic<bool> answered{false};  ///< send() or begin() was called
   std::atomic<bool> above_high{false};
   std::atomic<std::size_t> queued{0};

@@ -72,9 +72,8 @@ class HttpReply {
   std::size_t queued_bytes() const;
   /// True once the client has gone or the answer is complete.
   bool closed() const;
-  /// Returns a flag that becomes true with closed(), and also when the client closes its sending
-  /// side, which is how an HTTP/1 client that gives up usually appears. Allocates nothing.
-  std::shared_ptr<const std::atomic<bool>> hung_up_flag() const;
+  /// Returns the flag behind closed(), without an allocation. It keeps the exchange's state alive.
+  std::shared_ptr<const std::atomic<bool>> closed_flag() const;
 
   /// Calls `gone` on the net thread once, if the client leaves before the answer is complete (at
   /// once if it already has).
