@@ -117,7 +117,7 @@ struct Ui::Impl {
                         "Too many requests for this page are pending; try again in a second.\n");
     }
     thread->post([this, reply, who = std::move(visit)]() mutable {
-      if (!reply.closed()) answer(who, reply);
+      reply.closed() ? reply.abort() : answer(who, reply);
       --waiting;
     });
   }

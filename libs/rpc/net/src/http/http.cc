@@ -49,7 +49,6 @@ void HttpReply::send(int status, Metadata headers, std::string body) {
 }
 
 void HttpReply::begin(int status, Metadata headers) {
-  if (closed()) return abort();  // The chunks would be dropped, so the body must not look complete.
   if (state_->answered.exchange(true)) return;
   auto extra = std::make_unique<CommandExtra>();
   extra->http_status = status;
@@ -58,11 +57,11 @@ void HttpReply::begin(int status, Metadata headers) {
 }
 
 std::size_t HttpReply::write(ByteView chunk) {
-  if (closed()) return 0;
+  // The chunk is queued even if closed(), because a client may have closed only its sending side.
   const std::size_t queued = state_->queued.fetch_add(chunk.size()) + chunk.size();
   if (queued >= state_->high_water_bytes) state_->above_high.store(true);
   state_->push(CommandKind::kSend, SharedBytes::copy(chunk), nullptr);
-  return queued;
+  return closed() ? 0 : queued;
 }
 
 void HttpReply::end(Metadata trailers) {
