@@ -309,6 +309,15 @@ TEST_CASE("a drill fails while the newest timeline has no base") {
   CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has no base"));
 }
 
+TEST_CASE("a drill fails if the only base is lost") {
+  SmallArchive small;
+  small.close_segment();
+  REQUIRE(small.store->remove(small.open().catalog.spans.at(0).base.id.name()));
+  SystemProcess process;
+  testing::MemoryLogger log;
+  CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has no base"));
+}
+
 TEST_CASE("the heads of an encrypted archive do not depend on keys or values") {
   const auto heads_for = [](const std::string& name, const std::string& value) {
     SmallArchive small(test_key());

@@ -110,6 +110,9 @@ class ScratchMember {
 
 Result<DrillResult> drill(const Archive& archive, Process& process, Logger& log,
                           const std::string& program, const snaptool::Progress& progress) {
+  if (archive.catalog.spans.empty() && archive.catalog.problems.empty())
+    return fail(Code::kDataLoss,
+                "the archive has no base backup, so nothing can be restored from it");
   TRUSS_ASSIGN(const Location location, locate(*archive.store, archive.catalog, {}));
   const Span& span = location.spans.front();
   for (const Problem& problem : archive.catalog.problems) {

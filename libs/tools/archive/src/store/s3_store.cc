@@ -37,12 +37,14 @@ class S3Store final : public Store {
   S3Bucket& bucket() { return *bucket_; }
 
   Result<> list(const std::string& directory, const NameSink& sink) override {
-    const std::string prefix = directory.empty() ? prefix_ : prefix_ + directory + "/";
-    std::string token;
-    do {
-      TRUSS_ASSIGN(token, list_page(prefix, token, sink));
-    } while (!token.empty());
-    return {};
+    return list_pages(directory, "", sink);
+  }
+
+  Result<> list_after(const std::string& directory, const std::string& start,
+                      const NameSink& sink) override {
+    auto listed = list_pages(directory, start, sink);
+    if (listed || listed.error().code == Code::kDeadlineExceeded) return listed;
+    return list(directory, sink);  // S3's directory buckets do not support start-after.
   }
 
   Result<std::string> read(const std::string& name, std::uint64_t offset,
@@ -133,10 +135,12 @@ class S3Store final : public Store {
   }
 
   /// Returns the token of the next page, or "" after the last page.
-  Result<std::string> list_page(const std::string& prefix, const std::string& token,
-                                const NameSink& sink) {
+  Result<std::string> list_page(const std::string& prefix, const std::string& start,
+                                const std::string& token, const NameSink& sink) {
     S3Call call{.query = (token.empty() ? "" : "continuation-token=" + uri_encoded(token) + "&") +
                          "delimiter=%2F&list-type=2&prefix=" + uri_encoded(prefix)};
+    if (token.empty() && !start.empty())
+      call.query += "&start-after=" + uri_encoded(prefix_ + start);
     call.check = [](HttpResponse& response) -> Result<> {
       const bool interrupted = response.body.find("<ListBucketResult") != std::string::npos &&
                                response.body.find("</ListBucketResult>") == std::string::npos &&
@@ -154,6 +158,16 @@ class S3Store final : public Store {
       if (name.starts_with(prefix)) sink(name.substr(prefix.size()));
     }
     return page->next_token;
+  }
+
+  Result<> list_pages(const std::string& directory, const std::string& start,
+                      const NameSink& sink) {
+    const std::string prefix = directory.empty() ? prefix_ : prefix_ + directory + "/";
+    std::string token;
+    do {
+      TRUSS_ASSIGN(token, list_page(prefix, start, token, sink));
+    } while (!token.empty());
+    return {};
   }
 
   const std::string address_;

@@ -2,6 +2,7 @@
 
 #include <absl/strings/str_split.h>
 
+#include <set>
 #include <utility>
 
 #include "write/rejections.h"
@@ -70,10 +71,10 @@ class Archiver {
           connection && connection->diverged && connection->position.revision == 1;
       if (const auto allowed = connection ? rejections_.check(*connection) : Result<>(); !allowed)
         connection = Unexpected(allowed.error());
+      if (!connection && needs_operator(connection.error())) unusable_.insert(address);
       if (connection && connection->stream) {
-        for (const Error& error : errors) context_.warn("skipped an endpoint: " + error.message);
         others.clear();
-        return finish_round(use(*connection));
+        return finish_round(address, use(*connection, errors));
       }
       if (connection) {
         others.push_back(*std::move(connection));
@@ -91,17 +92,22 @@ class Archiver {
         errors.push_back({Code::kUnavailable, other.address + ": " + other.obstacle});
         continue;
       }
-      const auto used = use(other);
+      const auto used = use(other, errors);
       if (used || committed_ || used.error().code == Code::kAlreadyExists)
-        return finish_round(used);
+        return finish_round(other.address, used);
       errors.push_back(used.error());
     }
-    if (options_.stop()) return {};
+    return options_.stop() ? Result<>() : fail_round(errors);
+  }
+
+  /// Ends a round in which no endpoint could be used.
+  Result<> fail_round(const std::vector<Error>& errors) {
     ++next_address_;
     fatal_ = std::ranges::all_of(errors, is_permanent);
     Error all{errors.back().code, ""};
     for (const Error& error : errors)
       all.message += (all.message.empty() ? "" : "; ") + error.message;
+    if (fatal_) TRUSS_TRY(raise_alert(all.message));
     return Unexpected(all);
   }
 
@@ -110,9 +116,16 @@ class Archiver {
                                      error.message.find("--new-timeline") != std::string::npos);
   }
 
-  Result<> finish_round(Result<> ended) {
+  /// Ends a round that used `address`. The next round begins with the endpoint after it.
+  Result<> finish_round(const std::string& address, Result<> ended) {
     diverged_since_.reset();
-    fatal_ = !ended && is_permanent(ended.error()) && ++permanent_failures_ >= addresses_.size();
+    const auto used = std::ranges::find(addresses_, address);
+    next_address_ = static_cast<std::size_t>(used - addresses_.begin()) + 1;
+    if (ended || !is_permanent(ended.error())) return ended;
+    unusable_.insert(address);
+    fatal_ =
+        std::ranges::all_of(addresses_, [&](const auto& one) { return unusable_.contains(one); });
+    if (fatal_) TRUSS_TRY(raise_alert(ended.error().message));
     return ended;
   }
 
@@ -124,7 +137,8 @@ class Archiver {
 
   /// Records in the archive that it no longer follows the cluster, for status, restore and drill.
   Result<> raise_alert(const std::string& reason) {
-    if (!appender_.is_writer() || !end_.defect.empty() || !appender_.tip()->head.alert.empty())
+    if (!appender_.is_writer() || !end_.defect.empty() || !appender_.tip()->head.alert.empty() ||
+        appender_.tip()->head.writer_state == WriterState::kClosed)
       return {};
     context_.warn(reason);
     // The marker releases the archive, in case another archiver can still reach the right cluster.
@@ -134,7 +148,9 @@ class Archiver {
     return {};
   }
 
-  Result<> use(Connection& connection) {
+  /// \param skipped  the errors of the endpoints that this round has already tried
+  Result<> use(Connection& connection, const std::vector<Error>& skipped) {
+    for (const Error& error : skipped) context_.warn("skipped an endpoint: " + error.message);
     succession_.at_known_endpoints |= connection.stream != nullptr;
     const bool continues = connection.stream != nullptr;
     committed_ = false;
@@ -190,6 +206,7 @@ class Archiver {
     TRUSS_ASSIGN(auto snapshot, SnapshotDownload::run(context_, source));
     TRUSS_TRY(snapshot->check_key_space(source));
     TRUSS_TRY(succession_.admit(connection, *snapshot));
+    TRUSS_TRY(source.check_serves_polls());
     const bool surplus = succession_.base_is_surplus();
     TRUSS_ASSIGN(const bool snapshot_usable, succession_.open_stream(connection, *snapshot));
     TRUSS_TRY(succession_.close_timeline(connection.obstacle));
@@ -198,8 +215,13 @@ class Archiver {
     state_.bases.reset(std::nullopt);
     context_.monitor.count(&Monitor::Counters::timelines);
     Follower follower(context_, state_, source, *connection.stream);
-    if (snapshot_usable)
-      TRUSS_TRY(follower.begin_with(std::move(snapshot), asked, connection.obstacle, surplus));
+    if (snapshot_usable) {
+      auto begun = follower.begin_with(std::move(snapshot), asked, connection.obstacle, surplus);
+      if (!begun) {
+        appender_.reset(appender_.tip());  // The tip is closed, so the archive is read again.
+        return begun;
+      }
+    }
     snapshot.reset();
     return follow(connection, follower);
   }
@@ -215,6 +237,7 @@ class Archiver {
     const bool in_timeline = tip && tip->head.timeline_uid == head.timeline_uid;
     lost_segment_ = !appender_.is_writer();
     succession_.at_known_endpoints |= in_timeline;
+    if (in_timeline && tip->head.alert.empty()) unusable_.erase(connection.address);
     if (!in_timeline)
       appender_.reset(tip);  // The new timeline has no segment, so the archive is read again.
     if (!ended) connector_.note_break(ended.error());
@@ -241,7 +264,7 @@ class Archiver {
       false;  ///< This round has closed the old timeline, so no other endpoint is tried.
   bool lost_segment_ = false;  ///< This round ended with a segment that could not be stored.
   bool outlived_ = false;      ///< This round has seen the archive advance without its cluster.
-  std::size_t permanent_failures_ = 0;
+  std::set<std::string> unusable_;  ///< The endpoints that have failed with a permanent error.
 };
 
 }  // namespace

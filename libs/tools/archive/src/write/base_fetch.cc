@@ -5,7 +5,9 @@
 namespace truss::archive {
 namespace {
 
-constexpr int kPeriodsBetweenHashes = 12;
+/// Before an anchor is renewed, the member rests for this multiple of the last hash's duration.
+constexpr int kRestPerHash = 10;
+constexpr int kLongestRestPeriods = 12;
 
 }  // namespace
 
@@ -29,12 +31,23 @@ void BaseFetch::on_stored() {
     download_ = *std::move(download);
   } else if (context_.now() >= state_.next_hash) {
     request_hash(true);
-  } else if (anchor_is_stale()) {
-    request_hash(false);
   } else if (context_.now() >= state_.next_audit ||
              (unobserved_ && context_.now() >= state_.next_early_audit)) {
     request_hash(true);
   }
+}
+
+void BaseFetch::on_probed() {
+  state_.bases.check_if_due(writer_.last().id);
+  if (download_ || snapshot_ || hash_call_ || audit_ || context_.now() < next_renewal_) return;
+  if (anchor_is_stale()) request_hash(false);
+}
+
+void BaseFetch::before_stop(Duration timeout) {
+  if (!anchor_is_stale()) return;
+  request_hash(false);
+  hash_call_->wait(timeout);
+  (void)take_hash();  // Without a new hash, the next archiver begins a new timeline.
 }
 
 Result<bool> BaseFetch::step() {
@@ -54,10 +67,13 @@ Result<bool> BaseFetch::step() {
     context_.warn("failed to record the cluster's hash (HashKV) for `snapctl drill`: " +
                   received.error().message);
   state_.next_hash = context_.now() + context_.options.hash_every / (received ? 1 : 10);
+  const Duration longest = kLongestRestPeriods * context_.options.every;
+  const Duration rest = kRestPerHash * (context_.now() - hash_requested_);
+  next_renewal_ = context_.now() + (received ? std::min(rest, longest) : longest);
   hash_call_.reset();
   if (audit_wanted_ || hashes_ == 1) state_.next_audit = state_.next_hash;
   if (received && audit_wanted_) begin_audit();
-  return snapshot_ != nullptr;
+  return received || snapshot_ != nullptr;
 }
 
 void BaseFetch::prepare_head(const Head& end, std::uint64_t number, std::string reason) {
@@ -98,12 +114,11 @@ void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
 bool BaseFetch::anchor_is_stale() {
   const std::optional<Anchor>& anchor = writer_.anchor();
   const std::int64_t revision = writer_.head().revision;
-  if (!anchor || revision < hashed_revision_ ||
-      context_.now() < hash_requested_ + kPeriodsBetweenHashes * context_.options.every)
-    return false;
+  // A new hash replaces the anchor only when a stored segment has reached its revision.
+  if (!anchor || writer_.last().revision < hashed_revision_) return false;
   const std::int64_t compacted = anchor->hash.compact_revision;
-  return revision - anchor->after > kMaxAnchorRevisions / 2 ||
-         (anchor->after <= compacted && revision > compacted) ||
+  return revision - anchor->after > kMaxAnchorRevisions / 2 || anchor->after < compacted ||
+         (anchor->after == compacted && revision > compacted) ||
          !source_.has(std::max<std::int64_t>(compacted, 1)).value_or(true);
 }
 

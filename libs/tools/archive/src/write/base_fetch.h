@@ -45,9 +45,14 @@ class BaseFetch {
   void adopt(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus);
   /// Call this when the writer has nothing left to store. Uploads a base or requests what is due.
   void on_stored();
+  /// Call this about once a second. Renews the anchor if a compaction has made it useless, and
+  /// looks for lost objects when that is due.
+  void on_probed();
+  /// Renews a useless anchor, so that the next archiver can continue the timeline.
+  void before_stop(Duration timeout);
   /// Asks for an early audit, because the archiver did not observe the cluster for a while.
   void on_unobserved() { unobserved_ = true; }
-  /// Processes responses. Returns: true if a base now waits only for the next segment.
+  /// Processes responses. Returns: true if a base or a hash now waits for the next segment.
   /// *Errors:* those that show that this endpoint cannot provide bases; kDataLoss if an audit
   /// has failed, after the revisions in doubt have been withdrawn.
   Result<bool> step();
@@ -74,6 +79,7 @@ class BaseFetch {
   std::unique_ptr<SnapshotDownload> download_;
   std::unique_ptr<Inbox> hash_call_;
   MonoTime hash_requested_;
+  MonoTime next_renewal_;
   std::uint64_t hashes_ = 0;  ///< The number of hashes requested.
   bool unobserved_ = false;
   bool audit_wanted_ = false;  ///< An audit follows the response to hash_call_.

@@ -7,8 +7,8 @@
 namespace truss::archive {
 namespace {
 
-constexpr std::uint64_t kTicksPerPresenceCheck = 24;
-constexpr std::uint64_t kTicksPerListingCheck = 120;
+constexpr int kPeriodsPerPresenceCheck = 24;
+constexpr Duration kLongestUnchecked = std::chrono::seconds(30);
 constexpr std::uint64_t kTicksPerRequestCheck = 3;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
@@ -51,7 +51,6 @@ void BaseUploader::set_newest(std::optional<Head> base) {
 
 std::string BaseUploader::reason_for_base(const Head& end) {
   if (busy_ || context_.now() < not_before_) return "";
-  if (++ticks_ % kTicksPerPresenceCheck == 0) check_newest_present();
   if (!newest_) return missing_reason_;
   if (newest_->access != end.access) return "users or roles changed";
   // The wall clock also counts the time in which no archiver ran.
@@ -62,36 +61,50 @@ std::string BaseUploader::reason_for_base(const Head& end) {
   const std::uint64_t changed = end.changed_bytes - newest_->changed_bytes;
   if (changed > most_changed_bytes(*newest_))
     return binary_size_text(changed) + " were written since the previous base";
-  if (ticks_ % kTicksPerRequestCheck == 0 && is_requested()) return "an operator requested it";
-  if (ticks_ % kTicksPerListingCheck == 0) begin_listing_check(end.id);
+  if (++ticks_ % kTicksPerRequestCheck == 0 && is_requested()) return "an operator requested it";
   return "";
 }
 
-/// A lost segment breaks every later restore. Listing a bucket is slow, so segments do not wait.
-void BaseUploader::begin_listing_check(const ObjectId& end) {
+void BaseUploader::check_if_due(const ObjectId& end) {
+  if (busy_ || !newest_ || context_.now() < next_check_) return;
   thread_.join();
   busy_ = true;
+  // Listing a bucket is slow, so segments do not wait for it.
   thread_ = Thread("listing", [this, end] {
-    const auto catalog = read_catalog(context_.store);
-    if (!catalog) context_.warn("failed to check the archive: " + catalog.error().message);
-    if (std::string reason = catalog ? why_not_restorable(*catalog, end) : ""; !reason.empty()) {
-      missing_reason_ = std::move(reason);
+    const auto loss = find_loss(end);
+    if (!loss) context_.warn("failed to check the archive: " + loss.error().message);
+    if (loss && !loss->empty()) {
+      missing_reason_ = *loss;
       context_.warn(missing_reason_);
       set_newest(std::nullopt);
     }
+    next_check_ =
+        context_.now() +
+        std::min<Duration>(kPeriodsPerPresenceCheck * context_.options.every, kLongestUnchecked);
     busy_ = false;
   });
 }
 
-/// A lifecycle rule or an operator may have deleted the base, or moved it to cold storage.
-void BaseUploader::check_newest_present() {
-  if (!newest_) return;
-  const auto head = read_head(context_.store, newest_->id);
-  if (head || (head.error().code != Code::kCorruption && head.error().code != Code::kUnavailable))
-    return;
-  missing_reason_ = head.error().message;
-  context_.warn(missing_reason_);
-  set_newest(std::nullopt);
+/// A lifecycle rule or an operator may have deleted an object, or moved the base to cold storage.
+/// Returns: why the newest base no longer leads to `end`, or "" if it does.
+Result<std::string> BaseUploader::find_loss(const ObjectId& end) const {
+  const ObjectId& base = newest_->id;
+  if (const auto head = read_head(context_.store, base); !head) {
+    const Code code = head.error().code;
+    if (code == Code::kCorruption || code == Code::kUnavailable) return head.error().message;
+    return Unexpected(head.error());
+  }
+  std::uint64_t present = 0;
+  TRUSS_TRY(context_.store.list_after(timeline_directory(base.timeline), base.name(),
+                                      [&](const std::string& name) {
+                                        const auto id = parse_object_name(base.timeline, name);
+                                        if (id && id->kind == ObjectKind::kSegment &&
+                                            id->number >= base.number && id->number <= end.number)
+                                          ++present;
+                                      }));
+  if (base.number + present == end.number + 1) return "";
+  TRUSS_ASSIGN(const Catalog catalog, read_catalog(context_.store));
+  return why_not_restorable(catalog, end);
 }
 
 bool BaseUploader::is_requested() const {

@@ -25,6 +25,9 @@ class BaseUploader {
   void reset(std::optional<Head> newest);
   /// Returns why a base should be taken after the segment `end`, or "" if none is due.
   std::string reason_for_base(const Head& end);
+  /// Checks in the background, at most 30 seconds after the last check, that the newest base and
+  /// the segments up to the stored segment `end` still exist. If not, a base becomes due.
+  void check_if_due(const ObjectId& end);
   /// Starts the upload of a base.
   void upload(std::unique_ptr<Snapshot> snapshot, Head head);
   /// Reports a failed attempt. Each failure doubles the delay, because snapshots load the cluster.
@@ -35,8 +38,7 @@ class BaseUploader {
   bool canceled() const { return canceled_ || context_.options.stop(); }
   Result<> store_with_retries(Head& head);
   Result<> check_timeline_present(const Head& base) const;
-  void check_newest_present();
-  void begin_listing_check(const ObjectId& end);
+  Result<std::string> find_loss(const ObjectId& end) const;
   bool is_requested() const;
   void set_newest(std::optional<Head> base);
 
@@ -51,6 +53,7 @@ class BaseUploader {
   std::optional<Head> newest_;
   Duration backoff_{};
   MonoTime not_before_;
+  MonoTime next_check_;
   Thread thread_;
 };
 

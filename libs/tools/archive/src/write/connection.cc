@@ -39,18 +39,32 @@ Result<> Connector::resume(Connection& connection) {
   if (repeated_break_) return Unexpected(*std::exchange(repeated_break_, std::nullopt));
   auto stream =
       std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, tip.head, tip.digest)});
-  TRUSS_ASSIGN(stream->feed, Feed::resume(context_.host.clock, *connection.source, tip,
-                                          context_.options.key, [&](const Change& change) {
-                                            stream->writer.add_witness(change.records);
-                                            stream->continuity.add(change);
-                                            stream->key_space_checked = true;
-                                          }));
-  if (!tip.head.key_id.empty())
-    stream->writer.note(Tag::kOverlap, ByteView(stream->writer.witnesses()));
-  connection.reproduces_end = true;
+  auto feed = Feed::resume(context_.host.clock, *connection.source, tip, context_.options.key,
+                           [&](const Change& change) {
+                             stream->writer.add_witness(change.records);
+                             stream->continuity.add(change);
+                             stream->key_space_checked = true;
+                           });
   // The proof makes the member read its whole database, so a standby waits until it takes over.
-  if (end_.defect.empty() && (appender_.is_writer() || standby_.is_vacant(tip.head)))
-    TRUSS_TRY(prove(connection, *stream));
+  const bool proves =
+      end_.defect.empty() && (appender_.is_writer() || standby_.is_vacant(tip.head));
+  if (feed) {
+    stream->feed = *std::move(feed);
+    if (!tip.head.key_id.empty())
+      stream->writer.note(Tag::kOverlap, ByteView(stream->writer.witnesses()));
+    connection.reproduces_end = true;
+    if (proves) TRUSS_TRY(prove(connection, *stream));
+  } else {
+    // An idle cluster may be compacted at the last archived revision. No revision can then be
+    // fetched again, but a hash of that revision covers the whole state.
+    if (!proves || feed.error().code != Code::kOutOfRange || !tip.anchor ||
+        tip.anchor->hash.compact_revision != tip.head.revision)
+      return Unexpected(feed.error());
+    const auto proven = prove(connection, *stream);
+    if (!proven)
+      return Unexpected(proven.error().code == Code::kOutOfRange ? feed.error() : proven.error());
+    stream->writer.keep_witnesses(tip.head.key_id.empty() ? tip.head.witnesses : tip.witnesses);
+  }
   connection.stream = std::move(stream);
   return {};
 }

@@ -16,6 +16,7 @@ constexpr Duration kTimeoutAtStop = std::chrono::seconds(5);
 constexpr Duration kPromptResponse = std::chrono::milliseconds(250);
 
 constexpr Duration kLongestUnobserved = std::chrono::seconds(1);
+constexpr Duration kLongestQuietLag = std::chrono::seconds(10);
 
 /// Leaves a tenth of --every for storing the segment.
 Duration tick_interval(const ArchiverOptions& options) { return options.every / 10 * 9; }
@@ -61,8 +62,7 @@ Result<> Follower::run() {
   TRUSS_TRY(poll_settings());
   auto followed = follow();
   if (followed || store_failed_ || followed.error().code == Code::kDataLoss ||
-      !stream_.key_space_checked || source_.sentinel().refused() ||
-      followed.error().code == Code::kAlreadyExists)
+      !stream_.key_space_checked || followed.error().code == Code::kAlreadyExists)
     return followed;
   // If the cluster has just died, these revisions matter most. They cannot be read back, so only
   // those that arrived before the failure are stored.
@@ -80,12 +80,13 @@ Result<> Follower::follow() {
   const Duration period = tick_interval(context_.options);
   for (MonoTime next_tick = context_.now(), next_probe = next_tick; !context_.options.stop();) {
     TRUSS_TRY(check_clock());
-    TRUSS_ASSIGN(const bool base_waits, fetch_.step());
-    const bool tick_due = base_waits || context_.now() >= next_tick;
+    TRUSS_ASSIGN(const bool hash_waits, fetch_.step());
+    const bool tick_due = hash_waits || context_.now() >= next_tick;
     if (tick_due || context_.now() >= next_probe) {
       next_probe = context_.now() + probe_interval_;
       if (tick_due) next_tick = context_.now() + period;
       TRUSS_TRY(tick_due ? tick(false) : probe(false, {}));
+      fetch_.on_probed();
     }
     const Duration timeout = std::min(kBatchTime, std::min(next_tick, next_probe) - context_.now());
     if (SnapshotDownload* download = fetch_.download()) {
@@ -95,6 +96,7 @@ Result<> Follower::follow() {
     }
     TRUSS_TRY(take_changes(context_.now() + probe_interval_ / 4));
   }
+  fetch_.before_stop(kTimeoutAtStop);
   return tick(true);
 }
 
@@ -133,21 +135,17 @@ Result<> Follower::probe(bool with_raft_state, Duration timeout) {
     feed_.wait(std::chrono::milliseconds(2));
     TRUSS_TRY(take_changes(until));
   }
-  return barriers_.empty() ? Result<>() : feed_.check_moving(barriers_.front().answered);
+  if (barriers_.empty()) return {};
+  if (context_.now() - barriers_.front().answered > kLongestQuietLag)
+    context_.warn("the archive is falling behind, because the watch on " +
+                  source_.member().endpoint() + " is not delivering the cluster's latest changes");
+  return feed_.check_moving(barriers_.front().answered);
 }
 
-/// Fails if the cluster may have been replaced since the watch began. Without a sentinel, that is
-/// possible in any period without a probe, and only the proof at the next connection rules it out.
+/// Fails if the cluster may have been replaced since the watch began.
 Result<> Follower::check_observed() {
-  TRUSS_TRY(feed_.check_unbroken());
-  const bool observed = context_.now() - last_probe_ <= probe_interval_ + kLongestUnobserved;
-  if (!observed) fetch_.on_unobserved();
-  if (!source_.sentinel().refused()) return {};
-  context_.warn(source_.member().endpoint() +
-                " refuses Election/Observe calls, so a fast restore behind it may be noticed late; "
-                "set --endpoints to the members' own addresses");
-  if (observed) return {};
-  return fail(Code::kUnavailable, "the archiver did not observe the cluster for a while");
+  if (context_.now() - last_probe_ > probe_interval_ + kLongestUnobserved) fetch_.on_unobserved();
+  return feed_.check_unbroken();
 }
 
 void Follower::pass_barriers() {
@@ -271,7 +269,9 @@ Result<> Follower::poll_settings() {
 Result<> Follower::verify_and_store() {
   last_request_ = context_.now();
   // The key space of an empty cluster cannot be checked, so its first change triggers the check.
-  if (!stream_.key_space_checked && writer_.head().revision > writer_.last().revision) {
+  // A barrier also reveals a change that the endpoint hides from the watch.
+  if (!stream_.key_space_checked &&
+      (writer_.head().revision > writer_.last().revision || !barriers_.empty())) {
     TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, source_));
     TRUSS_TRY(snapshot->check_key_space(source_));
     stream_.key_space_checked = true;

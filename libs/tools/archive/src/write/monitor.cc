@@ -56,7 +56,7 @@ Duration Monitor::stall_limit() const { return silence_timeout(every_); }
 
 std::string Monitor::health_problem_locked() const {
   const MonoTime now = clock_.now();
-  if (!end_.alert.empty()) return "the cluster no longer continues the archived history";
+  if (!end_.alert.empty()) return "the archiver cannot continue the archive";
   if (!complete_at_) return "nothing has been archived since this process started";
   if (now - *complete_at_ > stall_limit())
     return "the archive's last update is " + age_of(now - *complete_at_) + " old";

@@ -73,8 +73,11 @@ Result<> Proof::request_hash() {
   TRUSS_ASSIGN(const bool compacted_earlier,
                unchanged ? Result<bool>(false) : source_.has(hash.revision - 1));
   if (compacted_earlier) return unproven(kCompactedSinceHash);
+  // etcd hashes the compacted revision only if it is the current one and the request omits it.
+  TRUSS_ASSIGN(const Position now, source_.revision());
+  hashes_current_ = hash.revision == hash.compact_revision && hash.revision == now.revision;
   std::string request;
-  PbWriter(request).put_varint(1, static_cast<std::uint64_t>(hash.revision));
+  if (!hashes_current_) PbWriter(request).put_varint(1, static_cast<std::uint64_t>(hash.revision));
   hash_call_ = std::make_unique<Inbox>(clock_, source_.member(), "/etcdserverpb.Maintenance/HashKV",
                                        request);
   hash_requested_ = clock_.now();
@@ -91,6 +94,8 @@ Result<bool> Proof::compare_hash() {
     return unproven("the member did not respond to a HashKV request");
   }
   TRUSS_ASSIGN(const ClusterHash found, hash_in((*message)->bytes.view()));
+  if (hashes_current_ && found.revision != archived_.hash.revision)
+    return fail(Code::kUnavailable, "the cluster changed while it was compared with the archive");
   if (found.compact_revision != archived_.hash.compact_revision)
     return unproven(kCompactedSinceHash);
   if (found.hash != archived_.hash.hash) return refute(archived_.hash.revision);

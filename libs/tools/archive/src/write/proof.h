@@ -47,6 +47,7 @@ class Proof {
   std::unique_ptr<Feed> feed_;
   std::unique_ptr<Inbox> hash_call_;
   MonoTime hash_requested_;
+  bool hashes_current_ = false;  ///< hash_call_ names no revision.
   bool refuted_ = false;
 };
 

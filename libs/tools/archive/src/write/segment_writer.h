@@ -38,6 +38,11 @@ class SegmentWriter {
   Result<> add(const Change& change, Time seen);
   /// Records an already archived revision as a witness. Call it in order, before add().
   void add_witness(ByteView records);
+  /// Takes over the witnesses of last(), instead of add_witness().
+  void keep_witnesses(std::string witnesses) {
+    witnesses_ = std::move(witnesses);
+    shapes_ = last_.shapes;
+  }
   /// Records that the following records were seen at `time`.
   void stamp(Time time);
   template <class Value>

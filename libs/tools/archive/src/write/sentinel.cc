@@ -21,15 +21,15 @@ Sentinel::Sentinel(const Clock& clock, client::Client& member)
 
 // Any status can be a refusal. For example, etcd's proxy does not pass on the user's token for this
 // call, so the member ends it with OK, which the proxy reports as an unknown error.
-void Sentinel::await_refusal() {
+bool Sentinel::is_refused() {
   call_.wait(kRefusalWait);
   const auto status = call_.status();
-  refused_ = status && status->code != Code::kUnavailable;
+  return status && status->code != Code::kUnavailable;
 }
 
 Result<> Sentinel::check(MonoTime arrived) const {
   const auto ended = call_.ended_at();
-  if (!ended || arrived < *ended || refused()) return {};
+  if (!ended || arrived < *ended) return {};
   const std::string reason = call_.status()->message;
   return fail(Code::kUnavailable, "the connection to the member was interrupted" +
                                       (reason.empty() ? "" : ": " + reason));

@@ -15,18 +15,15 @@ class Sentinel {
  public:
   Sentinel(const Clock& clock, client::Client& member);
 
-  /// Gives the endpoint a moment to refuse the call. Call it once, after some round trips and
-  /// before comparing the cluster with the archive. Any later end of the call is an interruption.
-  void await_refusal();
-  /// Returns whether the endpoint refuses the call, so that check() proves nothing.
-  bool refused() const { return refused_; }
+  /// Gives the endpoint a moment to refuse the call, and returns whether it did. This only improves
+  /// the error message, because check() fails after any end of the call.
+  bool is_refused();
   /// Checks that a response that arrived at `arrived` is from the history in which the call began.
   /// *Errors:* kUnavailable.
   Result<> check(MonoTime arrived = MonoTime::max()) const;
 
  private:
   Inbox call_;
-  bool refused_ = false;
 };
 
 }  // namespace truss::archive

@@ -94,12 +94,18 @@ Result<Position> Source::position() {
 }
 
 Result<> Source::open_sentinel() {
-  TRUSS_TRY(revision());  // This waits for the connection, which a stream does not.
-  sentinel_.emplace(clock_, *member_);
-  // A refusal takes about as long as one linearizable read, however slow the cluster is.
-  for (int read = 0; read < 2; ++read) TRUSS_TRY(revision());
-  sentinel_->await_refusal();
-  return {};
+  // One refusal can be an accident, such as a token that has just expired.
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    TRUSS_TRY(revision());  // This waits for the connection, which a stream does not.
+    sentinel_.emplace(clock_, *member_);
+    // A refusal takes about as long as one linearizable read, however slow the cluster is.
+    for (int read = 0; read < 2; ++read) TRUSS_TRY(revision());
+    if (!sentinel_->is_refused()) return sentinel_->check();
+  }
+  return fail(Code::kInvalidArgument,
+              "the endpoint refuses Election/Observe calls, as etcd's gRPC proxy does when "
+              "authentication is enabled, so a restore behind it could go unnoticed; set "
+              "--endpoints to the members' own addresses");
 }
 
 Result<Position> Source::revision() {
@@ -179,11 +185,25 @@ Result<std::string> Source::members() {
   return text;
 }
 
+Result<> Source::check_serves_polls() {
+  TRUSS_TRY(access());
+  TRUSS_TRY(members());
+  TRUSS_TRY(lease_ids());
+  return {};
+}
+
 Result<Source::Access> Source::access() {
   // AuthStatus goes through the raft log, and crashes an etcd 3.4 member that applies it. Only a
   // member of 3.6 or later proves that the cluster has no such member.
   if (release_ >= Release{3, 6, 0}) {
-    TRUSS_ASSIGN(const SharedBytes response, member_->call("/etcdserverpb.Auth/AuthStatus", {}));
+    auto called = member_->call("/etcdserverpb.Auth/AuthStatus", {});
+    if (!called && called.error().code == Code::kUnimplemented) {
+      return fail(Code::kUnimplemented,
+                  member_->endpoint() +
+                      " does not serve AuthStatus, so it may be a proxy that is older than the "
+                      "cluster; set --endpoints to the members' own addresses");
+    }
+    TRUSS_ASSIGN(const SharedBytes response, std::move(called));
     TRUSS_ASSIGN(const std::int64_t enabled, number_in(response.view(), 2));
     TRUSS_ASSIGN(const std::int64_t revision, number_in(response.view(), 3));
     const std::string counters = std::to_string(enabled) + " " + std::to_string(revision);

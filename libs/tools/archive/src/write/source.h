@@ -45,6 +45,7 @@ class Source {
   client::Client& member() { return *member_; }
 
   /// Call this first, because it also finds out the member's release and opens the sentinel.
+  /// *Errors:* kInvalidArgument if the endpoint refuses the sentinel.
   Result<Position> position();
   /// Requires a successful position().
   const Sentinel& sentinel() const { return *sentinel_; }
@@ -72,6 +73,8 @@ class Source {
     std::string shape;    ///< Usually changes too, but reveals no names.
   };
   Result<Access> access();
+  /// Checks that the endpoint serves access(), members() and lease_ids().
+  Result<> check_serves_polls();
 
  private:
   using Release = std::array<int, 3>;

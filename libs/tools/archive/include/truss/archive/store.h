@@ -37,6 +37,11 @@ class Store {
   /// Passes the names directly in `directory` to `sink`, usually in ascending order. "" is the top
   /// level. A directory that does not exist is treated as empty.
   virtual Result<> list(const std::string& directory, const NameSink& sink) = 0;
+  /// Like list(), but may leave out the objects up to `start`, which is an object's full name.
+  virtual Result<> list_after(const std::string& directory, const std::string& /*start*/,
+                              const NameSink& sink) {
+    return list(directory, sink);
+  }
   /// Reads `size` > 0 bytes at `offset`, or fewer at the end of the object.
   /// *Errors:* kNotFound; kUnavailable if the object is in cold storage.
   virtual Result<std::string> read(const std::string& name, std::uint64_t offset,
