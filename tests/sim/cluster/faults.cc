@@ -38,10 +38,12 @@ bool knows_voter_has_run(Host& peer, raft::NodeId id) {
 }
 
 /// A wipe can be detected only if the peers know that the member has run. The member can return
-/// only if a learner slot is free and no other member is on its way back.
+/// only if a learner slot is free and no other member is joining or on its way back.
 bool may_wipe(Cluster& cluster, Host& host) {
   const auto member = cluster.member_on(host);
-  if (!member || cluster.configuration.learners > 0) return false;
+  const Configuration& planned = cluster.configuration;
+  if (!member || planned.learners + planned.membership_changes > 0) return false;
+  if (planned.uses(Fault::kReplacement)) return false;
   if (std::ranges::any_of(cluster.members(), &server::Member::is_learner)) return false;
   return std::ranges::all_of(cluster.active_hosts(), [&](Host* peer) {
     return (!peer->lost_data || peer->serving()) && knows_voter_has_run(*peer, member->id);
