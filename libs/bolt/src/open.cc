@@ -7,6 +7,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/check.h"
+#include "truss/common/mapping_faults.h"
 #include "truss/common/space_claims.h"
 
 namespace truss::bolt {
@@ -91,10 +92,12 @@ Result<> Database::load_state() {
 
 /// What only the root before the newest has, ascending.
 std::vector<Run> Database::pages_of_older(const PageSet& used) const {
-  if (!older_) return {};
+  if (!older_ || used.contains(older_->root)) return {};
   State state = state_;
   state.meta = *older_;
   const View view = view_of(std::move(state));
+  // Touching an unreadable page would end the process, so the older root counts as damaged.
+  if (!is_readable(*file_, *view.map, view.page_limit * view.page_size)) return {};
   std::vector<Run> runs;
   const auto note = [&](const PageRef& page) {
     const Run run{page.id(), std::uint64_t{page.overflow()} + 1};

@@ -42,9 +42,12 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
   TRUSS_ASSIGN(out.map, out.file->map(std::max<std::uint64_t>(bytes, 1), {.populate = populate}));
   TRUSS_ASSIGN(const std::string head, read_head(*out.file));
   TRUSS_ASSIGN(const MetaChoice choice, choose_meta(head, path));
-  if (!is_readable(*out.file, *out.map,
-                   std::min(bytes, choice.meta.high_water * choice.meta.page_size))) {
-    // Touching an unreadable page would end the process. It is harmless only if the page is free.
+  const std::uint64_t high_water = std::max(choice.meta.high_water, choice.other.high_water);
+  const bool readable =
+      is_readable(*out.file, *out.map, std::min(bytes, high_water * choice.meta.page_size));
+  if (!readable) {
+    // Touching an unreadable page would end the process. The page is harmless if the newest root
+    // does not use it, provided that the older root is then left alone.
     TRUSS_ASSIGN(const std::vector<Corruption> corrupt, verify_file(fs, path));
     if (!corrupt.empty()) return fail(Code::kCorruption, corrupt.front().message);
   }
@@ -56,7 +59,7 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
     return ByteView(head).substr(static_cast<std::uint64_t>(slot) * page_size, page_size);
   };
   out.checksums = has_checksum_mark(meta_page(choice.slot));
-  if (choice.other_valid) out.older = choice.other;
+  if (choice.other_valid && readable) out.older = choice.other;
   return out;
 }
 
