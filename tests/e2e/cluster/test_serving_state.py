@@ -48,12 +48,9 @@ class TestFullFollower(Scenario):
             self.watch.read()
         wait_for(lambda: self.sick.metrics()["etcd_debugging_mvcc_watcher_total"] == 0, "the watches to end")
 
-    def test_a_gateway_client_gets_the_reason_and_a_broken_connection(self):
-        response = post(self.sick, "/v3/kv/put", '{"key": "aw=="}')
-        assert response.status == 503
-        with pytest.raises(IncompleteRead) as cut:
-            response.read()
-        assert b"this member is not serving clients: full disk" in cut.value.partial
+    def test_a_gateway_client_gets_a_connection_error_as_from_a_dead_member(self):
+        with pytest.raises(ConnectionError):
+            post(self.sick, "/v3/kv/put", '{"key": "aw=="}')
 
     def test_no_put_of_a_client_with_all_endpoints_fails(self):
         for _ in range(12):

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "gateway/gateway_json.h"
 #include "truss/api/not_serving.h"
 
 namespace truss::api {
@@ -31,16 +30,6 @@ net::Dismissal make_dismissal(const Context& context) {
           .interruption = "this member has stopped serving clients: " + cause +
                           "; the request may or may not have been applied",
           .grace = context.server.config().election_timeout / 2};
-}
-
-/// Some gateway clients, such as Patroni, try another member only after a connection error, and
-/// others also after a status of 503. The response therefore has that status and the reason, and is
-/// then cut off before its end.
-void dismiss_request(const Context& context, net::HttpReply& reply) {
-  const Error error{Code::kUnavailable, make_dismissal(context).refusal};
-  reply.begin(503, {{"Content-Type", "application/json"}, {"Connection", "close"}});
-  reply.write(error_body(error, context.level()) + "\n");
-  reply.abort();
 }
 
 }  // namespace truss::api

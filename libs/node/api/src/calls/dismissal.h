@@ -5,7 +5,6 @@
 
 #include "calls/context.h"
 #include "truss/net/dismissal.h"
-#include "truss/net/http.h"
 
 /// What clients are told while the member is in ServingState::kNotServing.
 namespace truss::api {
@@ -18,8 +17,5 @@ bool is_dismissed_path(std::string_view path);
 std::string not_serving_text(const server::ServingStatus& status);
 
 net::Dismissal make_dismissal(const Context& context);
-
-/// Responds to a gateway request that is turned away.
-void dismiss_request(const Context& context, net::HttpReply& reply);
 
 }  // namespace truss::api

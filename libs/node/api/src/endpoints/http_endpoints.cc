@@ -150,7 +150,8 @@ bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& repl
     extra.emplace_back("Access-Control-Allow-Origin", origin);
   }
   if (request.dismissed) {
-    dismiss_request(context_, reply);
+    // Some gateway clients try another member only after a connection error, not after a 503.
+    reply.abort();
     return true;
   }
   if (request.method != "OPTIONS") return false;
