@@ -58,13 +58,13 @@ TEST_CASE("an error is one header block, percent-encoded") {
                                 {"raw-bin", "AP8"}});
 }
 
-TEST_CASE("corruption never goes out as a code that gRPC doesn't have") {
+TEST_CASE("corruption goes out as Unavailable, so that clients try another member") {
   Echo net;
   const Answer& answer = net.client.call(kHold, "x");
   net.pump();
   net.held[0].finish(fail(Code::kCorruption, "damaged"));
   net.pump();
-  CHECK(answer.status() == "15 damaged");
+  CHECK(answer.status() == "14 damaged");
 }
 
 TEST_CASE("a dropped reply does not leave the client waiting") {
