@@ -210,6 +210,8 @@ void Administrator::recover_members() {
   for (Host* host : cluster_.active_hosts()) {
     if (host->failures_in_a_row < 2 || host->serving() || host->disk.is_full()) continue;
     if (host->corrupt && cluster_.configuration.attended) {
+      // A member repairs itself at its next start, and I/O errors can delay that a few times.
+      if (host->failures_in_a_row < 6) continue;
       host->kill();
       host->failures_in_a_row = 0;
       host->corrupt = false;
