@@ -16,7 +16,8 @@ def value_of(number, turn=0):
 
 def fill(member, turn=0):
     for first in range(0, KEYS, 100):
-        member.call("kv/txn", success=[{"request_put": {"key": b"key/%d" % n, "value": value_of(n, turn).encode()}} for n in range(first, first + 100)])
+        member.call("kv/txn", success=[{"request_put": {"key": b"key/%d" % n, "value": value_of(n, turn).encode()}}
+                                       for n in range(first, first + 100)])
 
 
 def commit_twice(member):
