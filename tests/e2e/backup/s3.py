@@ -80,7 +80,7 @@ class Mock:
             if headers["If-None-Match"] and key in self.objects:
                 return error(412, "PreconditionFailed")
             if not key:
-                return self.listing(query["prefix"], query.get("continuation-token", ""))
+                return self.listing(query["prefix"], query.get("continuation-token", query.get("start-after", "")))
             return self.multipart(method, key, query, body) if query else self.single(method, key, headers, body)
 
     def single(self, method, key, headers, body):

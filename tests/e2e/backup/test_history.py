@@ -6,13 +6,14 @@ import pytest
 
 from e2e.backup.archive import Archive, against_etcd, compact, leases, new_member, records, transact, twin_of
 from e2e.backup.relay import SentinelDropper
-from harness import BIN, b64, etcd, is_listening, wait_for
+from harness import BIN, TRUSS, b64, etcd, is_listening, wait_for
 
 
-def start_proxy(lab, member, *flags):
+def start_proxy(lab, member, *flags, kind=None):
     port = lab.port()
     address = f"127.0.0.1:{port}"
-    program = BIN / "member" if member.kind.is_truss else member.kind.program
+    kind = kind or member.kind
+    program = BIN / "member" if kind.is_truss else kind.program
     lab.spawn(program, "grpc-proxy", "start", "--listen-addr", address, "--advertise-client-url", address, "--endpoints", member.client_url,
               "--data-dir", lab.unique_path("proxy"), *flags)
     wait_for(lambda: is_listening(port), "the proxy to listen")
@@ -287,19 +288,90 @@ def test_revisions_are_withdrawn_if_a_proxy_hides_every_sign_of_a_restore(lab, m
         assert found == records(member) and "has withdrawn" in result.err
 
 
-@pytest.mark.parametrize("kind", [etcd("3.4")], ids=str)
-def test_without_a_sentinel_an_unobserved_period_needs_a_proof(lab, member, archive):
+@pytest.mark.parametrize("kind", [etcd("3.4"), pytest.param(etcd("3.7"), marks=pytest.mark.long)], ids=str)
+def test_an_endpoint_that_refuses_the_sentinel_is_not_used(lab, member, archive):
     member.put("a", "1")
-    member.enable_auth()  # The proxy does not pass on the token for the sentinel.
-    archiver = archive.follow(start_proxy(lab, member), "--user=root:secret")
-    archiver.wait_for_log("refuses Election/Observe")
-    archiver.pause()
-    member.put("a", "2")
-    time.sleep(1.1)
-    archiver.resume()
-    archiver.wait_for_log("did not observe the cluster")
+    member.enable_auth()  # etcd's proxy does not pass on the token for the sentinel.
+    proxy = start_proxy(lab, member)
+    assert "refuses Election/Observe" in archive.snapctl(*archive.archiver_words([proxy], "--user=root:secret"), code=2).err
+    assert not list(archive.address.glob("*/*"))
+    archiver = archive.follow(f"{proxy},{member.endpoint}", "--user=root:secret")
+    archive.finish(archiver)
+    assert f"following {proxy}" not in archiver.log
+    assert (len(archive.reasons()), archive.records()) == (1, records(member))
+
+
+def test_the_proxy_of_truss_serves_an_archiver_that_logs_in(lab, member, archive):
+    member.put("a", "1")
+    member.enable_auth()
+    archive.finish(archive.follow(start_proxy(lab, member), "--user=root:secret"))
+    assert archive.records() == records(member)
+
+
+def test_a_proxy_that_is_older_than_the_cluster_is_skipped(lab, member, archive):
+    proxy = start_proxy(lab, member, kind=etcd("3.4"))
+    for number in range(2):
+        member.put("a", str(number))
+        archiver = archive.follow(f"{proxy},{member.endpoint}")
+        archive.finish(archiver)
+        assert f"{proxy} does not serve AuthStatus" in archiver.log
+    assert (len(archive.reasons()), archive.records()) == (1, records(member))
+
+
+@against_etcd()
+@pytest.mark.parametrize("retained", [2, 0], ids=["busy", "idle"])
+def test_a_restart_after_a_compaction_continues_the_timeline(member, archive, retained):
+    archiver = archive.follow(member)
+    for _ in range(2):
+        last = [member.put("a", str(number)) for number in range(4)][-1]
+        archive.reaches(last)
+        compact(member, last - retained)
+        assert archiver.stop() == 0
+        member.kill()
+        member.start()
+        archiver = archive.follow(member)
     archive.finish(archiver)
     assert (len(archive.reasons()), archive.records()) == (1, records(member))
+    archive.drill(member)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", [TRUSS, etcd("3.4")], ids=str)
+@pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])
+@pytest.mark.parametrize("retained", [2, 0], ids=["busy", "idle"])
+def test_a_crash_after_a_compaction_continues_the_timeline(member, archive, encrypted, retained):
+    encrypt, decrypt = archive.keygen() if encrypted else ((), ())
+    archiver = archive.follow(member, *encrypt, every="1s")
+    for _ in range(2):
+        last = [member.put("a", str(number)) for number in range(4)][-1]
+        archive.reaches(last)
+        compact(member, last - retained)
+        for _ in range(2):  # The archiver renews its hash meanwhile.
+            archive.caught_up()
+        member.kill()
+        member.start()
+        archive.caught_up()
+    member.put("b", "1")
+    archive.finish(archiver)
+    assert (len(archive.reasons()), archive.records(*decrypt)) == (1, records(member))
+    archive.drill(member, *decrypt)
+
+
+@against_etcd(everyday=False)
+def test_a_hash_alone_tells_two_compacted_histories_apart(member, archive):
+    member.put("kept", "1")
+    snapshot = archive.save(member)
+    archiver = archive.follow(member)
+    compact(member, archive.reaches(member.put("a", "old"))["revision"])
+    archive.finish(archiver)
+    index = int(member.call("maintenance/status")["raftIndex"])
+    compact(member, archive.replace(member, snapshot).put("a", "new"))
+    while int(member.call("maintenance/status")["raftIndex"]) < index + 10:
+        member.call("auth/user/list")
+    archiver = archive.follow(member)
+    archive.finish(archiver)
+    assert "is not the one archived" in archiver.log
+    assert (len(archive.reasons()), archive.records()) == (2, records(member))
 
 
 def test_restarts_with_encryption_do_not_push_out_older_bases(member, archive):
@@ -325,13 +397,17 @@ def test_stalls_and_compactions_do_not_end_a_timeline(lab, member, archive):
 
 
 @against_etcd(everyday=False)
-def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive):
+@pytest.mark.parametrize("key", ["tenant/a", "elsewhere"])
+def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
     proxy = start_proxy(lab, member, "--namespace=tenant/")
     archiver = archive.follow(proxy)
-    member.put("tenant/a", "1")
-    archiver.wait_for_log("serves keys that do not match its snapshot")
+    member.put(key, "1")
+    wait_for(lambda: "--namespace" in archive.command("status", code=None).out, "the archive to record the rejection")
     archiver.kill()
-    assert archive.records() == {}
+    archive.command("status", code=1)
+    assert "--namespace" in archive.drill(member, code=1)["error"]
+    result, found = archive.extract()
+    assert found == {} and "--namespace" in result.err
     assert "do not match its snapshot" in archive.snapctl(*Archive(lab).archiver_words([proxy]), code=2).err
     archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
     assert archive.records() == records(member)

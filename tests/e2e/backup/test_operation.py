@@ -92,6 +92,23 @@ def test_an_operator_requests_bases_and_prunes(member, archive):
     assert "check that `snapctl archive` is running" in archive.command("base", "--timeout=100ms", code=3).err
 
 
+@pytest.mark.parametrize("suffix", [".base", ".seg"])
+def test_a_lost_object_is_replaced_by_a_new_base(member, bucket, bucket_archive, suffix):
+    archive, objects = bucket_archive, bucket.backend.objects
+    archiver = archive.follow(member)
+    for _ in range(2):
+        archive.reaches(member.put("a", "1"))
+        archive.caught_up()
+        lost = max(name for name in list(objects) if name.endswith(".base")).removesuffix(".base") + suffix
+        with bucket.backend.lock:
+            del objects[lost]
+        archiver.wait_for_log(f"taking a base backup: .*{lost.rpartition('/')[2]}")
+        archive.caught_up()
+    archive.finish(archiver)
+    assert archive.records() == records(member)
+    archive.drill(member)
+
+
 def test_a_full_store_is_pruned(member, bucket, bucket_archive):
     archive, objects = bucket_archive, bucket.backend.objects
     archiver = archive.follow(member, "--base-every=100ms")
