@@ -60,7 +60,8 @@ TEST_CASE("a pause of the whole cluster does not count toward a TTL") {
 
 TEST_CASE("leases expire on a leader that is permanently starved, unless they are renewed") {
   for (const auto& [stopped, rounds] : {std::pair{450ms, 12}, {900ms, 7}, {2000ms, 7}}) {
-    CAPTURE(stopped.count());
+    const auto stopped_ms = stopped.count();
+    CAPTURE(stopped_ms);
     LeasedCluster cluster(1);
     for (int round = 0; round < rounds; ++round) {
       cluster.pause_all(stopped);

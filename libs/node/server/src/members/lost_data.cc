@@ -134,7 +134,8 @@ Result<> record_lost_entries(FileSystem& files, const Config& config, raft::Snap
     std::ranges::move(load_stranded_entries(files, config, loss.floor),
                       std::back_inserter(stranded));
     std::ranges::sort(stranded, {}, &raft::Entry::index);
-    stranded.erase(std::ranges::unique(stranded, {}, &raft::Entry::index).begin(), stranded.end());
+    const auto same_index = [](const auto& a, const auto& b) { return a.index == b.index; };
+    stranded.erase(std::unique(stranded.begin(), stranded.end(), same_index), stranded.end());
     TRUSS_TRY(save_stranded_entries(files, config, loss.floor, std::move(stranded)));
   }
   return save_lost_data(files, config, loss);

@@ -187,13 +187,14 @@ class StartupRepair {
     if (std::exchange(has_downloaded_, true)) return false;
     const std::string path = join_path(dir_.snap, "db.tmp.peer");
     auto source = download_peer_database(peers, env_, path);
+    bool repaired = false;
     if (source) {
       offered.push_back(*std::move(source));
+      repaired = try_all_targets(offered);
     } else {
       env_.logger.warn("failed to download the database of another member",
                        {{"error", source.error().message}});
     }
-    const bool repaired = source && try_all_targets(offered);
     (void)env_.files.remove(path);
     return repaired;
   }
