@@ -304,6 +304,25 @@ TEST_CASE("an outdated member of a cluster of two votes for the leader that has 
   two.check_catches_up("acknowledged");
 }
 
+TEST_CASE("an outdated member catches up although it has forgotten the only possible successor") {
+  PeerCluster cluster(1);
+  REQUIRE(cluster["a"].run_until_ready());
+  grow(cluster, "b");
+  cluster.settle();
+  cluster.stop("b");
+  Backup backup(cluster, "b");
+  start_until_ready(cluster, "b");
+  grow(cluster, "c");
+  REQUIRE(cluster.leader() == "a");
+  REQUIRE(*cluster["b"].put("late", "yes"));
+  cluster.kill("b");
+  backup.put_back();
+  REQUIRE(cluster.start("b"));
+  REQUIRE(cluster.run_until([&] { return marker(cluster, "b").has_value(); }));
+  REQUIRE(cluster.run_until([&] { return !marker(cluster, "b"); }));
+  CHECK(cluster["b"].get("late") == "yes");
+}
+
 TEST_CASE_FIXTURE(Grown, "a wiped first member that lists only itself exits") {
   SUBCASE("after it was the leader") {}
   SUBCASE("after it was a follower") {

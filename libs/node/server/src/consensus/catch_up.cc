@@ -1,8 +1,11 @@
 #include "consensus/catch_up.h"
 
 #include <algorithm>
+#include <functional>
+#include <set>
 
 #include "consensus/raft_loop.h"
+#include "members/peer_poll.h"
 #include "truss/common/coding.h"
 #include "truss/wal/sync_record.h"
 
@@ -14,6 +17,46 @@ constexpr int kTimeoutsBetweenTransfers = 10;
 /// The number of election timeouts for which no peer must have a lost entry before the member
 /// exits.
 constexpr int kTimeoutsWithoutCopy = 10;
+
+/// Asks the peers for the voters that this member does not know as voters, because it has lost the
+/// entries that added or promoted them. `done` must only post.
+void find_forgotten_voters(const ThisMember& member,
+                           std::function<void(std::vector<Member>)> done) {
+  using Poll = PeerPoll<PeerMembers>;
+  std::set<raft::NodeId> known{member.id};
+  for (const Member& other : member.other_members()) {
+    if (!other.is_learner) known.insert(other.id);
+  }
+  Poll::begin(
+      peers_after_loss(member),
+      [&member](const std::string& url, Poll::Answer answer) {
+        member.env.queries.members(url, member.poll_timeout(), std::move(answer));
+      },
+      [cluster = member.cluster, known = std::move(known),
+       done = std::move(done)](const std::vector<Result<PeerMembers>>& lists) mutable {
+        std::vector<Member> voters;
+        for (const Result<PeerMembers>& list : lists) {
+          if (!list || list->cluster != cluster) continue;
+          for (const Member& other : list->members) {
+            if (!other.is_learner && known.insert(other.id).second) voters.push_back(other);
+          }
+        }
+        done(std::move(voters));
+      });
+}
+
+void send_transfer_request(const ThisMember& member, raft::NodeId leader, raft::Term term,
+                           raft::NodeId successor) {
+  std::vector<raft::Message> request(1);
+  request[0].type = raft::MessageType::kTransferLeader;
+  request[0].from = successor;
+  request[0].to = leader;
+  request[0].term = term;
+  member.logger().warn(
+      "requesting a leadership transfer, because only a new leader resends the lost entries",
+      {{"leader", id_text(leader)}, {"to", id_text(successor)}});
+  member.env.transport.send(std::move(request));
+}
 
 }  // namespace
 
@@ -148,23 +191,26 @@ void CatchUp::confirm(raft::NodeId leader, raft::Term term, raft::Index commit) 
 void CatchUp::request_another_leader(const raft::Message& heartbeat) {
   const MonoTime now = member_.clock().now();
   if (now < next_transfer_) return;
+  const auto request = [this, leader = heartbeat.from,
+                        term = heartbeat.term](std::vector<Member> voters) {
+    std::erase_if(voters, [&](const Member& other) { return other.id == leader; });
+    const MonoTime sent = member_.clock().now();
+    if (voters.empty() || !loss_ || member_.stopping || sent < next_transfer_) return;
+    next_transfer_ = sent + kTimeoutsBetweenTransfers * member_.config.election_timeout;
+    send_transfer_request(member_, leader, term, voters[transfers_++ % voters.size()].id);
+  };
   std::vector<Member> successors = peers_after_loss(member_);
   const bool knows_peers = successors.size() == member_.other_members().size();
   std::erase_if(successors, [&](const Member& other) {
     return other.id == heartbeat.from || other.is_learner ||
            (knows_peers && member_.env.transport.active_since(other.id) == MonoTime{});
   });
-  if (successors.empty()) return;
-  next_transfer_ = now + kTimeoutsBetweenTransfers * member_.config.election_timeout;
-  std::vector<raft::Message> request(1);
-  request[0].type = raft::MessageType::kTransferLeader;
-  request[0].from = successors[transfers_++ % successors.size()].id;
-  request[0].to = heartbeat.from;
-  request[0].term = heartbeat.term;
-  member_.logger().warn(
-      "requesting a leadership transfer, because only a new leader resends the lost entries",
-      {{"leader", id_text(heartbeat.from)}, {"to", id_text(request[0].from)}});
-  member_.env.transport.send(std::move(request));
+  if (!successors.empty()) return request(std::move(successors));
+  if (now < next_probe_) return;
+  next_probe_ = now + member_.config.election_timeout;
+  find_forgotten_voters(member_, [&loop = loop_, request](std::vector<Member> voters) {
+    loop.run([request, found = std::move(voters)] { request(found); });
+  });
 }
 
 /// Once a leader has changed the log, the entries of the former log may no longer fit.
