@@ -11,7 +11,6 @@ server::Config draw_member_settings(Dice& dice) {
   using enum server::CompatLevel;
   server::Config config;
   config.data_dir = "/data";
-  config.max_repairs = 1000;  // a seed has the faults of many years
   config.repair_patience = 15s;
   config.map_populate = false;
   config.max_repairs = 1000;  // A run corrupts a disk more often than a member would tolerate.

@@ -72,13 +72,10 @@ class Simulation {
     check_corruption_has_not_spread();
   }
 
-  /// Only then may a member stay down. It must have said so.
-  bool last_copy_is_gone() {
+  /// Only then may the cluster stay down. A member that is still down must have said so.
+  bool last_copy_is_gone() const {
     return faults_.beyond_redundancy() &&
-           std::ranges::any_of(cluster_.hosts(), [](const Host& host) {
-             return host.last_error().find("the data directory was not changed") !=
-                    std::string::npos;
-           });
+           stuck_.find("the data directory was not changed") != std::string::npos;
   }
 
   void check_corruption_has_not_spread() {
