@@ -204,6 +204,22 @@ TEST_CASE("database repair: a starting member repairs any part of its file from 
   lab.check_intact();
 }
 
+TEST_CASE("database repair: the start of the WAL, which has the member's ID, is corrupt too") {
+  Lab lab;
+  const std::string name = lab.follower();
+  lab.stop(name);
+  lab.corrupt(name, "consistent_index");
+  const std::string dir = "/data/member/wal";
+  const std::string oldest = wal::list_segments(lab.disk(name), dir).value().front().file_name();
+  const auto segment = lab.disk(name).open(join_path(dir, oldest), {.write = true}).value();
+  REQUIRE(segment->pwrite(std::string(kPage, '\0'), 0));
+  REQUIRE(segment->sync());
+  lab.write_padding(5);
+  lab.restart(name);
+  CHECK(lab.counters(name).database_repairs >= 1);
+  lab.check_intact();
+}
+
 TEST_CASE("database repair: the peers have compacted further") {
   Lab lab;
   lab.erase(key_of(1));

@@ -143,6 +143,9 @@ WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir) {
   const Result<> read = survey_segments(files, wal_dir, survey);
   survey.intact = survey.identity && (read || wal::is_torn(read.error())) &&
                   !(synced && synced->identity == survey.identity && lacks_synced(survey, *synced));
+  // The start of the oldest segment is corrupt. A repair of the database needs the IDs.
+  if (!survey.identity && synced && wal::has_wal(files, wal_dir))
+    survey.identity = synced->identity;
   return survey;
 }
 
