@@ -343,6 +343,7 @@ void Faults::arm_bad_write(Host& host, bool misdirected) {
     if (op.kind != OpKind::kWrite || --countdown != 0) return std::nullopt;
     cluster_.trace.note(host.name, (misdirected ? "misdirects " : "loses ") + op.label());
     host.corrupt = true;
+    if (op.path.ends_with(".wal")) host.wal_corrupt = true;
     if (!misdirected) return SimFault::skip();
     write = op;
     old_bytes = host.disk.read(op.path, op.offset, op.length);

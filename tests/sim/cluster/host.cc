@@ -4,8 +4,21 @@
 
 #include "cluster.h"
 #include "durability_check.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::simulator {
+namespace {
+
+/// Writes the WAL's sync record back, as the kernel does within half a minute.
+void write_back_sync_record(Disk& disk) {
+  const std::string dir = "/data/member/wal";
+  auto trap = std::exchange(disk.trap, nullptr);
+  const auto file = disk.files().open(join_path(dir, wal::kSyncRecordName), {.write = true});
+  if (file && (*file)->sync_data()) (void)disk.files().sync_dir(dir);
+  disk.trap = std::move(trap);
+}
+
+}  // namespace
 
 Host::Host(Cluster& cluster, const std::string& host_name)
     : name(host_name),
@@ -81,6 +94,8 @@ void Host::reap() {
   }
   if (std::exchange(power_fails_, false)) {
     cluster_.trace.note(name, "loses power");
+    // Without its sync record, a lost or misdirected WAL write cannot be told from a torn write.
+    if (corrupt && wal_corrupt) write_back_sync_record(disk);
     disk.lose_power(dice);
   }
 }
