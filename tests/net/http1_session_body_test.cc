@@ -103,6 +103,25 @@ TEST_CASE("a silent client is dropped: in its header, in its body, and between r
   CHECK(silent_after("GET /tree/ HTTP/1.1\r\nHost: x\r\n\r\n"));
 }
 
+TEST_CASE("a client that half-closes counts as gone only after it has waited") {
+  Web web;
+  web.say("GET /body HTTP/1.1\r\nHost: x\r\n\r\n");
+  SUBCASE("it half-closes right after its request") {
+    REQUIRE(web.server().receive_end());
+    CHECK_FALSE(web.held.closed());
+    CHECK(web.server().next_time() == web.clock.now() + 1s);
+    web.clock.advance(1s);
+    web.server().on_time(web.clock.now());
+  }
+  SUBCASE("it half-closes later") {
+    web.clock.advance(200ms);
+    REQUIRE(web.server().receive_end());
+  }
+  CHECK(web.held.closed());
+  web.held.send(200, {}, "late");
+  CHECK(web.hear().ends_with("late"));
+}
+
 TEST_CASE("a long answer and a held body are no silence of the client's") {
   Web web;
   web.options.http_read_timeout = 5s;

@@ -11,6 +11,12 @@
 namespace truss::net {
 namespace {
 
+/// A client that closes its sending side this soon after its request has not waited for a response,
+/// so it cannot have given up on one.
+constexpr Duration kPromptHalfClose = std::chrono::milliseconds(100);
+/// Such a client may also have closed the whole connection, so it counts as gone after this time.
+constexpr Duration kHalfCloseGrace = std::chrono::seconds(1);
+
 /// A CR or LF in a value would start a field of somebody else's making.
 void append_field(std::string& out, std::string_view name, std::string_view value) {
   out.append(name).append(": ");
@@ -262,7 +268,11 @@ bool Http1ServerSession::receive_end() {
   // A client that has said all may still wait for a short answer, but nobody reads a stream on.
   if (current_ == nullptr || !request_done_ || current_->gone) return false;
   // A client that has given up looks the same, so the handler may skip work that has not begun.
-  if (!current_->answered.load()) current_->closed.store(true);
+  if (clock_.now() - last_heard_ < kPromptHalfClose) {
+    read_deadline_ = last_heard_ + kHalfCloseGrace;
+  } else if (!current_->answered.load()) {
+    current_->closed.store(true);
+  }
   keep_alive_ = false;
   return true;
 }
@@ -313,6 +323,10 @@ void Http1ServerSession::on_time(MonoTime now) {
   const std::optional<MonoTime> next = input_deadline();
   if (!next || now < *next) return;
   read_deadline_.reset();
+  if (request_done_ && current_ != nullptr) {  // The grace of receive_end() is over.
+    if (!current_->answered.load()) current_->closed.store(true);
+    return;
+  }
   if (let_answer_stall()) return;
   lost({Code::kDeadlineExceeded, "http: request timed out"});
   closing_ = true;
