@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/fault_detector.h"
 #include "sim_member.h"
 #include "upkeep/serving_monitor.h"
 #include "wire_queries.h"
@@ -178,6 +179,43 @@ TEST_CASE("serving: an intermittent fault does not make the member flap") {
   CHECK(rig.state_after(1min) == ServingState::kServing);
 }
 
+/// Three stalls, each of which first degrades the member. The last one has just ended.
+void stall_three_times(ServingRig& rig) {
+  for (const Duration pause : {0s, 4s, 7s}) {
+    REQUIRE(rig.state_after(pause) == ServingState::kServing);
+    rig.health.report(Fault::kSlowWal, Condition::kDegraded, {.delay = 500ms});
+    rig.world.run_for(100ms);
+    rig.hang();
+    rig.world.run_for(1s);
+    rig.health.clear(Fault::kSlowWal);
+  }
+}
+
+TEST_CASE("serving: a fault that returns and then gets worse doubles its hold once") {
+  ServingRig rig;
+  stall_three_times(rig);
+  CHECK(rig.state_after(11s) == ServingState::kNotServing);
+  CHECK(rig.state_after(2s) == ServingState::kServing);
+}
+
+TEST_CASE("serving: an extended hold ends when a failing peer needs this member for a majority") {
+  ServingRig rig;
+  stall_three_times(rig);
+  rig.set_peer(2, Condition::kFailing, {}, true);
+  rig.world.run_for(2s);
+  CHECK(rig.health.condition() == Condition::kFailing);
+  CHECK(rig.state_after(2s) == ServingState::kServing);
+  CHECK(rig.health.condition() == Condition::kHealthy);
+  CHECK(rig.health.delay() == Duration{});
+}
+
+TEST_CASE("serving: an extended hold stays while the others are a majority without this member") {
+  ServingRig rig(5);
+  stall_three_times(rig);
+  rig.set_peer(2, Condition::kFailing, {}, true);
+  CHECK(rig.state_after(11s) == ServingState::kNotServing);
+}
+
 TEST_CASE("serving: the log names a fault once when it begins and once when it ends") {
   ServingRig rig;
   for (int i = 0; i < 100; ++i) {
@@ -189,6 +227,33 @@ TEST_CASE("serving: the log names a fault once when it begins and once when it e
   CHECK(rig.state_after(4s) == ServingState::kServing);
   CHECK(rig.logger.lines().size() == 2);
   CHECK(rig.lines_with("slow link to member ab (delay of 700ms)") == 2);
+}
+
+TEST_CASE("serving: entries that a full disk has kept out are not blamed on the network") {
+  for (const bool was_full : {false, true}) {
+    ServingRig rig;
+    const mvcc::BackendMetrics metrics{};
+    const UnsyncedAppends unsynced{};
+    FaultDetector detector(rig.member, {*rig.executor, metrics});
+    const auto run = [&](int ticks, std::uint64_t cluster_commit) {
+      for (int i = 0; i < ticks; ++i) {
+        detector.tick({Duration{}, unsynced, raft::Index(cluster_commit), true});
+        rig.world.run_for(100ms);
+      }
+    };
+    run(1, 1);
+    rig.member.status.committed = 1;
+    rig.member.status.applied = 1;
+    run(1, 1);
+    if (was_full) rig.health.report(Fault::kDiskFull, Condition::kFailing);
+    rig.member.status.appends_paused = was_full;
+    run(50, 9);
+    rig.health.clear(Fault::kDiskFull);
+    rig.member.status.appends_paused = false;
+    run(50, 9);
+    CHECK((detector.missing_entries_for() == 0) == was_full);
+    CHECK(rig.health.has(Fault::kApplyBacklog) == was_full);
+  }
 }
 
 TEST_CASE("serving: a full member learns whether a majority has space") {

@@ -111,7 +111,10 @@ void FaultDetector::check_backlog(const Sample& sample) {
   if (marked && apply_.age() == 0) caught_up_ = true;
   const Ticks age = caught_up_ ? apply_.age() : 0;
   const bool disk_fault = wal_.is_slow() || backend_.is_slow() || member_.status.appends_paused;
-  entries_missing_ = age > 0 && committed < apply_.mark() && !disk_fault;
+  // A member that catches up after a local fault lacks entries too, but not because of its links.
+  entries_missing_ = age > 0 && committed < apply_.mark() && !disk_fault &&
+                     !member_.health.has(Fault::kDiskFull) &&
+                     !member_.health.has(Fault::kApplyBacklog);
   const Ticks limit = disk_fault ? ticks_to_fault(election_ticks_) : 3 * election_ticks_;
   const bool failing = age >= limit && !entries_missing_;
   Evidence evidence{.delay = age * tick_};

@@ -16,6 +16,14 @@ constexpr int kClearlyShorterFactor = 4;
 /// Whether the fault is a matter of degree, which the peers can share to a lesser extent.
 bool is_delay_fault(Fault fault) { return fault >= Fault::kSlowWal; }
 
+bool is_failing_peer(const PeerHealth& peer) {
+  return peer.reachable && peer.condition == Condition::kFailing;
+}
+
+bool can_serve(const PeerHealth& peer) {
+  return peer.reachable && peer.condition != Condition::kFailing;
+}
+
 }  // namespace
 
 Condition Health::Record::held(MonoTime now) const {
@@ -53,7 +61,8 @@ void Health::begin(Record& record, Condition condition, MonoTime now) const {
   const bool relapse = ended != MonoTime{} && now - ended < kHoldsOfRelapse * record.hold;
   const bool is_new = record.held(now) == Condition::kHealthy;
   if (is_new) record.since = now;
-  if (relapse) {
+  // A fault that begins as degraded and then gets worse has returned only once.
+  if (relapse && (is_new || ended > record.since)) {
     record.hold = std::min(2 * record.hold, kLongestHoldFactor * least_hold_);
   } else if (is_new) {
     record.hold = least_hold_;
@@ -158,9 +167,6 @@ bool Health::majority_serves_better() const {
 
 bool Health::majority_can_serve() const {
   const std::lock_guard lock(mutex_);
-  const auto can_serve = [](const PeerHealth& peer) {
-    return peer.reachable && peer.condition != Condition::kFailing;
-  };
   return majority_of(can_serve).value_or(false);
 }
 
@@ -175,6 +181,20 @@ void Health::set_peers(std::vector<PeerHealth> peers, std::size_t voters,
   peers_ = std::move(peers);
   voters_ = voters;
   other_voters_ = other_voters;
+  // A failing peer can turn its clients away only if a majority can serve them. If that majority
+  // needs this member, a hold that relapses have extended does more harm than flapping would.
+  if (std::ranges::none_of(peers_, is_failing_peer) || majority_of(can_serve).value_or(true)) {
+    return;
+  }
+  const MonoTime now = clock_.now();
+  for (Record& record : records_) {
+    const auto shorten = [&](MonoTime& until) {
+      const MonoTime last_observed = until - record.hold;
+      if (now < until && now - last_observed >= least_hold_) until = now;
+    };
+    shorten(record.failing_until);
+    shorten(record.degraded_until);
+  }
 }
 
 }  // namespace truss::server
