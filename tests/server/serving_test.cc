@@ -232,7 +232,7 @@ TEST_CASE("serving: the log names a fault once when it begins and once when it e
 TEST_CASE("serving: entries that a full disk has kept out are not blamed on the network") {
   for (const bool was_full : {false, true}) {
     ServingRig rig;
-    const mvcc::BackendMetrics metrics{};
+    const mvcc::BackendMetrics metrics;
     const UnsyncedAppends unsynced{};
     FaultDetector detector(rig.member, {*rig.executor, metrics});
     const auto run = [&](int ticks, std::uint64_t cluster_commit) {
