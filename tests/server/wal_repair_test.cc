@@ -39,6 +39,17 @@ void corrupt_entry(FileSystem& disk, const std::string& key, bool to_end = false
   overwrite_durably(disk, path, std::string(to_end ? bytes.size() - at : 1, '\0'), at);
 }
 
+/// Changes one byte of every copy of the value of `key` in the database.
+void corrupt_stored_value(FileSystem& disk, const std::string& key) {
+  const std::string path = "/data/member/snap/db";
+  const std::string bytes = read_file(disk, path).value();
+  const std::string text = "<" + key + ">";
+  REQUIRE(bytes.find(text) != std::string::npos);
+  for (auto at = bytes.find(text); at != std::string::npos; at = bytes.find(text, at + 1)) {
+    overwrite_durably(disk, path, "?", at);
+  }
+}
+
 /// Members whose databases commit only at a clean stop, so that later entries are only in the WAL.
 struct WalCluster {
   explicit WalCluster(std::size_t size = 3)
@@ -61,6 +72,16 @@ struct WalCluster {
   }
   void kill_all() {
     for (const auto& name : names) cluster.kill(name);
+  }
+  /// Stops all members with "applied" in a leaf that their last commits did not write.
+  void fill_and_stop() {
+    for (int round = 0; round < 3; ++round) {
+      if (round > 0) start(names);
+      for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
+      for (int i = 0; i < 8; ++i) put(names[0], "k" + std::to_string(round * 8 + i));
+      cluster.settle();
+      for (const auto& name : names) cluster.stop(name);
+    }
   }
   bool has_marker(const std::string& name) {
     return load_lost_data(cluster.disk(name), cluster.config(name))->has_value();
@@ -272,4 +293,54 @@ TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and change
   cluster.config("a").force_new_cluster = true;
   start({"a"});
   check_serves("a", {"applied", "kept"});
+}
+
+TEST_CASE_FIXTURE(LoneMember, "a WAL is not replaced on the strength of a corrupt database") {
+  fill_and_stop();
+  corrupt_stored_value(cluster.disk("a"), "applied");
+  corrupt_entry(cluster.disk("a"), "k12");
+  const auto before = fingerprint(cluster.disk("a"), "/data");
+  REQUIRE_FALSE(cluster.start("a"));
+  CHECK(fingerprint(cluster.disk("a"), "/data") == before);
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a member repairs its database first, and then its WAL") {
+  fill_and_stop();
+  FileSystem& disk = cluster.disk(names[1]);
+  corrupt_stored_value(disk, "applied");
+  SUBCASE("an entry") { corrupt_entry(disk, "k12"); }
+  SUBCASE("the first records") {
+    overwrite_durably(disk, tail_segment(disk), std::string(512, 0), 0);
+  }
+  start({names[0], names[2], names[1]});
+  check_serves(names[1], {"applied", "k12", "k23"});
+}
+
+TEST_CASE_FIXTURE(LoneMember, "the only member starts on an intact WAL with a newer sync record") {
+  put("a", "kept");
+  SimFileSystem& disk = cluster.disk("a");
+  const std::string copy = read_file(disk, tail_segment(disk)).value();
+  put("a", "last");
+  const std::string index = std::to_string(cluster["a"]->maintenance().status().applied.value());
+  cluster.kill("a");
+  overwrite_durably(disk, tail_segment(disk), copy + std::string(4096, '\0'), 0);
+  start({"a"});
+  CHECK(cluster["a"].logger().contains("older than its sync record"));
+  CHECK(cluster["a"].logger().contains("entry " + index + " is lost"));
+  check_serves("a", {"applied", "kept"});
+  cluster.kill("a");
+  start({"a"});
+  CHECK_FALSE(cluster["a"].logger().contains("older than its sync record"));
+}
+
+TEST_CASE_FIXTURE(WalCluster, "in a cluster, an intact WAL with a newer sync record is lost data") {
+  SimFileSystem& disk = cluster.disk(names[1]);
+  const std::string copy = read_file(disk, tail_segment(disk)).value();
+  put(names[1], "last");
+  kill_all();
+  overwrite_durably(disk, tail_segment(disk), copy + std::string(4096, '\0'), 0);
+  start({names[1]});
+  CHECK(has_marker(names[1]));
+  start({names[0], names[2]});
+  check_serves(names[1], {"applied", "last"});
 }

@@ -1,4 +1,6 @@
 """A member repairs its own WAL, with Truss or etcd as its peers, and etcd reads the result."""
+import shutil
+
 import pytest
 
 from harness import ETCD, truss, walctl
@@ -47,3 +49,17 @@ def test_a_member_starts_on_the_database_of_a_failed_first_start_of_etcd(lab):
     assert member.launch().wait() != 0 and member.db.exists()
     member.kind, member.initial_cluster = truss("3.4"), initial_cluster
     member.start().put("key", "value")
+
+
+def test_the_only_member_starts_on_a_backup_that_was_copied_over_its_directory(lab):
+    member = lab.member(truss("3.4"))
+    member.put("first", "value")
+    member.stop()
+    backup = member.data.with_name("backup")
+    shutil.copytree(member.data, backup, ignore=shutil.ignore_patterns("last-sync", "*.tmp"))
+    member.start().put("second", "value")
+    member.stop()
+    shutil.copytree(backup, member.data, dirs_exist_ok=True)
+    assert "older than its sync record" in walctl("fsck", member.data).out
+    member.start().wait_for_log("older than its sync record")
+    assert member.count() == 1

@@ -106,8 +106,9 @@ class Folder {
     if (out_.identity && out_.identity != record.identity) return;
     if (end < record.end && out_.entries.last() <= record.log.last_index) {
       const std::size_t segment = out_.segments.size() - 1;
-      if (out_.faults.empty() || out_.faults.back().segment != segment ||
-          out_.faults.back().resumed) {
+      const bool has_fault = !out_.faults.empty() && out_.faults.back().segment == segment &&
+                             !out_.faults.back().resumed;
+      if (!has_fault && !is_older_copy_of_only_member()) {
         out_.faults.push_back({FaultKind::kCutShort, segment, end.offset, end.offset,
                                "the WAL ends before the position of its last sync"});
       }
@@ -121,6 +122,17 @@ class Folder {
   }
 
  private:
+  /// A member without peers starts on an intact WAL that agrees with its database, even if the sync
+  /// record is newer.
+  bool is_older_copy_of_only_member() const {
+    if (!out_.faults.empty() || !out_.db || !out_.identity) return false;
+    const Index applied(out_.db->consistent_index);
+    return out_.db->members.size() == 1 &&
+           out_.db->members.contains(out_.identity->node_id.value()) &&
+           applied <= out_.entries.last() &&
+           (out_.conf_changes.empty() || out_.conf_changes.back().index <= applied);
+  }
+
   void open_hole(const Fault& fault) {
     if (hole_) {
       hole_->one_frame = false;

@@ -194,6 +194,11 @@ class Judge {
           "checked");
     if (e_.faults.empty() && !out_.refusal.empty())
       out_.why.push_back("etcd cannot start on this directory: " + out_.refusal);
+    if (e_.faults.empty() && e_.ends_before_sync)
+      out_.why.push_back(
+          "the WAL is older than its sync record, as in a copy or a restored backup; "
+          "the member starts without any entries after " +
+          number(e_.entries.last()) + ", and logs an error");
     for (const SnapFacts& snap : e_.snaps)
       if (!snap.readable) out_.why.push_back(snap.name + " is unusable: " + snap.error);
     if (out_.committed > Index(0))

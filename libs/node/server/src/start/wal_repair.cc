@@ -2,33 +2,77 @@
 
 #include <algorithm>
 
+#include "repair/corrupt_pages.h"
 #include "repair/quarantine.h"
+#include "truss/bolt/verify.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/salvage.h"
+#include "truss/wal/scan.h"
 
 namespace truss::server {
 namespace {
 
 constexpr std::uint64_t kMaxRepairedSnapBytes = std::uint64_t{512} << 20;
 
-Result<DbSummary> read_sound_db(const DataDir& dir, const Config& config, FileSystem& files) {
-  if (!exists(files, dir.db)) return DbSummary();
+/// The state of the database that a start would use. Most of its leaves are not verified yet.
+struct StartingDb {
+  DbSummary summary;
+  std::optional<std::uint64_t> txid;  ///< nullopt if there is no database
+};
+
+Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, FileSystem& files) {
+  if (!exists(files, dir.db)) return StartingDb();
   TRUSS_ASSIGN(const auto root,
                bolt::find_sound_root(files, dir.db, config.processors, config.map_populate));
-  return read_db_summary(files, dir.db, root.meta.txid);
+  TRUSS_ASSIGN(DbSummary summary, read_db_summary(files, dir.db, root.meta.txid));
+  return StartingDb{std::move(summary), root.meta.txid};
 }
 
-/// One attempt to repair a WAL, given an intact database.
+/// Verifies every page of one state of the database at `path`.
+Result<> verify_db_state(FileSystem& files, const std::string& path, std::uint64_t txid) {
+  bolt::Options options;
+  options.read_only = true;
+  options.txid = txid;
+  TRUSS_ASSIGN(const auto file, files.open(path, {}));
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(files, path, options));
+  TRUSS_ASSIGN(const bolt::Tx tx, db->begin_read());
+  std::vector<bolt::Corruption> corrupt = bolt::verify(tx, file.get());
+  if (corrupt.empty()) return {};
+  return fail(Code::kCorruption, damage_of(std::move(corrupt)).summary);
+}
+
+/// Returns the last entry of a WAL that has no corrupt or torn record, but ends before `synced`.
+std::optional<raft::Index> clean_end_before(FileSystem& files, const std::string& dir,
+                                            wal::Position synced) {
+  const auto names = wal::inspect::segments_of(files, dir);
+  if (!names) return std::nullopt;
+  bool clean = true;
+  const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {},
+                                    [&](const wal::inspect::Fault&) { clean = false; },
+                                    {}};
+  const auto segments = wal::inspect::scan(files, dir, *names, sink);
+  if (!segments || !clean) return std::nullopt;
+  wal::Position end;
+  raft::Index last{};
+  for (const wal::inspect::SegmentFacts& segment : *segments) {
+    end = {segment.name.sequence, segment.used_bytes};
+    if (segment.last_entry != raft::Index()) last = segment.last_entry;
+  }
+  return end < synced ? std::optional(last) : std::nullopt;
+}
+
+/// One attempt to repair a WAL from the database.
 class WalRepair {
  public:
-  WalRepair(const DataDir& dir, const Config& config, const Environment& env, DbSummary db)
+  WalRepair(const DataDir& dir, const Config& config, const Environment& env, StartingDb db)
       : dir_(dir),
         config_(config),
         env_(env),
-        db_(std::move(db)),
+        db_(std::move(db.summary)),
+        db_txid_(db.txid),
         applied_(db_.meta.consistent_index) {}
 
   /// Reads the files. Returns false if this class finds nothing that it could repair.
@@ -46,6 +90,25 @@ class WalRepair {
     return !log_.corruption.empty();
   }
 
+  /// A sync record that is newer than an intact WAL is usual in a copy of a running member, or
+  /// after a backup was copied over the directory. Without peers, that WAL is the best state that
+  /// exists. Returns true, and logs what is missing, if the member should start on the WAL as it
+  /// is.
+  bool accept_older_copy() const {
+    if (!log_.record || config_.force_new_cluster || !is_only_member()) return false;
+    const auto clean_end = clean_end_before(env_.files, dir_.wal, log_.record->end);
+    if (!clean_end) return false;
+    const raft::Index end = std::max(*clean_end, applied_);
+    const raft::Index synced = log_.record->log.last_index;
+    env_.logger.error(
+        "the WAL is intact but older than its sync record, and no other member has a copy; "
+        "starting without the later writes. This is expected if the data directory was copied or "
+        "restored from a backup; otherwise the disk has lost acknowledged writes",
+        {{"path", std::string_view(dir_.wal)},
+         {"lost", end < synced ? lost_entries_text(end, {}, synced) : "no entries"}});
+    return true;
+  }
+
   Result<> run() {
     if (!config_.auto_repair && !config_.force_new_cluster) {
       return refuse("--auto-repair is off; turn it on, or run `" + fsck_command() + "`");
@@ -56,6 +119,10 @@ class WalRepair {
     if (has_lost() && is_alone() && !config_.force_new_cluster) {
       return refuse(lost_text() + ", and no other member has a copy; " + give_up_advice(config_));
     }
+    // The old WAL may have the only good copy of a record, so the database is repaired first.
+    const Result<> verified =
+        db_txid_ ? verify_db_state(env_.files, dir_.db, *db_txid_) : Result<>();
+    if (!verified) return refuse("the database is unusable too: " + verified.error().message);
     Quarantine quarantine(env_.files, env_.runtime.clock(), config_);
     TRUSS_TRY(quarantine.admit());
     TRUSS_TRY(write());
@@ -176,6 +243,16 @@ class WalRepair {
     });
   }
 
+  /// Whether the database lists no other member, and no entry in the WAL is about to add one.
+  bool is_only_member() const {
+    const std::vector<Member>& members = db_.membership.members;
+    const auto changes_members = [this](const raft::Entry& entry) {
+      return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
+    };
+    return members.size() == 1 && members.front().id == log_.identity->node_id &&
+           std::ranges::none_of(log_.entries, changes_members);
+  }
+
   raft::HardState hard_state() const {
     raft::HardState state = log_.state;
     if (base().term > state.term) state = {base().term, raft::kNoNode, state.commit};
@@ -235,6 +312,7 @@ class WalRepair {
   const Config& config_;
   const Environment& env_;
   const DbSummary db_;
+  const std::optional<std::uint64_t> db_txid_;
   const raft::Index applied_;
   wal::Salvage log_;
   raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
@@ -250,14 +328,14 @@ Result<Verdict> examine_and_repair_wal(const DataDir& dir, const Config& config,
   Result<Verdict> verdict = examine(dir, config, env.files, helper);
   if (verdict && !verdict->wal_in_doubt) return verdict;
   // This also fails if another process uses the directory.
-  auto db = read_sound_db(dir, config, env.files);
+  auto db = read_starting_db(dir, config, env.files);
   if (!db || !exists(env.files, dir.wal)) return verdict;
   TRUSS_ASSIGN(const bool interrupted, wal::finish_rewrite(env.files, dir.wal));
   if (interrupted) return examine_and_repair_wal(dir, config, env, helper);
   WalRepair repair(dir, config, env, *std::move(db));
   const Result<bool> corrupt = repair.diagnose();
   if (!corrupt && verdict) return Unexpected(corrupt.error());
-  if (corrupt != true) return verdict;
+  if (corrupt != true || (verdict && repair.accept_older_copy())) return verdict;
   TRUSS_TRY(repair.run());
   verdict = examine(dir, config, env.files, helper);
   if (verdict) verdict->wal_repaired = true;
