@@ -126,7 +126,7 @@ TEST_CASE("half a directory is refused") {
   SUBCASE("no log") {
     make_directory(disk, small_config());
     REQUIRE(remove_all(disk, "/data/member/wal"));
-    check_refused(disk, small_config(), {"/data/member/wal", "no log"});
+    check_refused(disk, small_config(), {"/data/member/wal", "no log", "--rejoin"});
   }
   SUBCASE("a file where a folder should be") {
     REQUIRE(disk.make_dir("/data"));

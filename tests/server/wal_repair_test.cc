@@ -6,6 +6,7 @@
 #include "disk_tools.h"
 #include "peer_cluster.h"
 #include "truss/server/lost_data.h"
+#include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/sync_record.h"
 
@@ -343,4 +344,38 @@ TEST_CASE_FIXTURE(WalCluster, "in a cluster, an intact WAL with a newer sync rec
   CHECK(has_marker(names[1]));
   start({names[0], names[2]});
   check_serves(names[1], {"applied", "last"});
+}
+
+TEST_CASE_FIXTURE(LoneMember, "a repaired WAL begins at a snapshot, as earlier releases require") {
+  cluster.stop("a");
+  SimFileSystem& disk = cluster.disk("a");
+  const auto has_snapshot = [&] {
+    return wal::valid_snapshots(disk, kWalDir)->back().mark.index > raft::Index();
+  };
+  REQUIRE_FALSE(has_snapshot());
+  overwrite_durably(disk, tail_segment(disk), "?", 40);
+  start({"a"});
+  CHECK(cluster["a"].logger().contains("repaired a corrupt WAL"));
+  check_serves("a", {"applied"});
+  cluster.stop("a");
+  CHECK(has_snapshot());
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker was truncated") {
+  put(names[1], "last");
+  kill_all();
+  FileSystem& disk = cluster.disk(names[1]);
+  const Config& config = cluster.config(names[1]);
+  corrupt_entry(disk, "last", true);
+  start({names[1]});
+  cluster.kill(names[1]);
+  REQUIRE(disk.open(lost_data_mark(config), {.write = true, .truncate = true}));
+  SUBCASE("it keeps its ID") {
+    start(names);
+    check_serves(names[1], {"applied", "last"});
+  }
+  SUBCASE("a wiped directory is still recognized") {
+    REQUIRE(save_lost_data(disk, config, {}));
+    CHECK(load_lost_data(disk, config).value().value().kind == LostData::Kind::kWiped);
+  }
 }

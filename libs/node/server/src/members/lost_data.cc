@@ -95,7 +95,8 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& 
   const auto text = read_file(files, lost_data_mark(config), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;
   if (!text) return Unexpected(text.error());
-  if (text->empty()) return LostData{};
+  // A wiped directory has no stranded entries, so an empty marker next to them was truncated.
+  if (text->empty() && !exists(files, stranded_path(config))) return LostData{};
   // An unreadable marker must not make --rejoin discard the directory, so it also means "behind".
   std::istringstream fields(*text);
   std::string kind;
@@ -116,6 +117,9 @@ Result<> save_lost_data(FileSystem& files, const Config& config, const LostData&
     text = (loss.kind == LostData::Kind::kBehind ? "behind " : "contested ") +
            id_text(loss.leader) + " " + id_text(loss.index.value()) + " " +
            id_text(loss.floor.index.value()) + " " + id_text(loss.floor.term.value()) + "\n";
+  } else if (const std::string stranded = stranded_path(config); exists(files, stranded)) {
+    TRUSS_TRY(files.remove(stranded));
+    TRUSS_TRY(files.sync_dir(parent_path(stranded)));
   }
   return replace_durably(files, lost_data_mark(config), text);
 }

@@ -174,7 +174,10 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
   if (!wal::has_wal(files, dir.wal)) {
     return refuse(dir.wal,
                   "there is no log, but " + dir.db +
-                      " exists; set --wal-dir to the directory that holds the write-ahead log, or "
+                      " exists; set --wal-dir to the directory that holds the write-ahead log. If "
+                      "the log is lost and the rest of the cluster is healthy, run `mv " +
+                      dir.member + " " + dir.member +
+                      ".old` and start this member with --rejoin; otherwise "
                       "restore from a snapshot. If this member has never started successfully, you "
                       "can move the data directory aside and start the member again");
   }

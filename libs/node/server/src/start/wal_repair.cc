@@ -191,8 +191,12 @@ class WalRepair {
       if (term) log_.entries.clear();  // The lost records have replaced them.
       term = db_term;
     }
-    if (snapshot_leads_to_database()) return {};
-    if (!term || !database_knows_members()) {
+    const bool can_snapshot = term && database_knows_members();
+    // Releases before 0.4.0 need a snapshot if the first segment does not have the sequence number
+    // 0.
+    const bool needs_first = snapshot_.empty() && applied_ > raft::Index() && can_snapshot;
+    if (snapshot_leads_to_database() && !needs_first) return {};
+    if (!can_snapshot) {
       return refuse("the term or the member list at entry " + std::to_string(applied_.value()) +
                     " is lost; " + replace_advice());
     }
