@@ -211,10 +211,12 @@ def test_p4g4_a_wal_record_that_claims_2_to_the_56_bytes_is_rejected(lab):
     overwrite(wal, offset, b"\xff" * 7 + b"\0")
     forged = hash(wal.read_bytes())
     assert f'"offset":{offset}' in walctl("verify", "-o", "json", member.data, code=None).output
-    assert member.launch("--log-level=error").wait() == 1
+    assert member.launch("--log-level=error", "--auto-repair=false").wait() == 1
     [line] = member.log.splitlines()
-    assert wal.name in line and f"offsets {offset} " in line
+    assert wal.name in line and f"offset {offset};" in line
     assert hash(wal.read_bytes()) == forged
+    member.start()  # By default the member repairs the WAL, because its database holds the entry.
+    assert member.get("k") == "19"
 
 
 @pytest.mark.parametrize("listener", ["grpc", "peer"])
