@@ -1,11 +1,32 @@
 #include "truss/bolt/intact_reader.h"
 
 #include "page_source.h"
+#include "truss/common/crc32c.h"
 
 namespace truss::bolt {
 namespace {
 
-/// Visits the pairs of one tree in order, and stops at the first corrupt page.
+/// Whether a leaf would have the checksum `expected` if each record had the checksum that the table
+/// lists for it. Everything outside the corrupt records is then intact, and is not the remains of
+/// an older page. A CRC is linear, so a corrupt record changes the running checksum of the page by
+/// as much as it changes its own.
+bool differs_only_in_records(const PageRef& page, std::uint32_t expected) {
+  if (!page.leaf || !page.has_trailer()) return false;
+  std::uint32_t crc = 0;
+  const char* covered = page.data;
+  for (std::uint32_t i = 0; i < page.count; ++i) {
+    KeyValue pair;
+    if (!page.pair(i, pair) || pair.key.data() < covered) return false;
+    const ByteView record(pair.key.data(), pair.key.size() + pair.value.size());
+    const std::uint32_t own = crc32c(record, static_cast<std::uint32_t>(pair.key.size()));
+    const char* end = record.data() + record.size();
+    crc = crc32c(ByteView(covered, end), crc) ^ own ^ page.checksum(i);
+    covered = end;
+  }
+  return crc32c(ByteView(covered, page.data + page.bytes), crc) == expected;
+}
+
+/// Visits the pairs of one tree in order, and stops at the first corrupt page or record.
 class IntactWalk {
  public:
   /// The flag tells whether the page that holds the pair has a checksum.
@@ -48,8 +69,36 @@ class IntactWalk {
     if (at.depth > kMaxWalkDepth || ++pages_ > view_.page_limit) return malformed(at);
     std::string storage;
     const auto loaded = source_.load(at.id, at.checksum, 1, storage);
-    if (!loaded) return report(at, loaded.error());
-    return loaded->leaf ? leaf(*loaded, at) : branch(*loaded, at);
+    if (loaded) return loaded->leaf ? leaf(*loaded, at) : branch(*loaded, at);
+    // `storage` holds whatever could be read of the page.
+    PageRef damaged;
+    if (at.checksum && damaged.read_header(storage.data(), storage.size()) &&
+        differs_only_in_records(damaged, *at.checksum)) {
+      return intact_records(damaged, at, loaded.error());
+    }
+    return report(at, loaded.error());
+  }
+
+  /// Reports only the keys between the intact neighbors of corrupt records as affected.
+  bool intact_records(const PageRef& pairs, const Place& at, const Error& error) {
+    std::string first(at.first);
+    bool in_hole = false;
+    const auto hole_until = [&](std::optional<ByteView> end) {
+      return report({at.id, at.checksum, first, end, at.depth}, error);
+    };
+    for (std::uint32_t i = only_last_ && pairs.count > 0 ? pairs.count - 1 : 0; i < pairs.count;
+         ++i) {
+      KeyValue pair;
+      if (!pairs.pair(i, pair) || !pairs.record_matches(i, pair)) {
+        in_hole = true;
+        continue;
+      }
+      if (in_hole && pair.key > from_) return hole_until(pair.key);
+      in_hole = false;
+      if (pair.key >= from_ && !visit_(pair, true)) return false;
+      first = std::string(pair.key) + '\0';
+    }
+    return !in_hole || hole_until(at.end);
   }
 
   bool branch(const PageRef& parent, const Place& at) {

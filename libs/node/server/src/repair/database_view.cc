@@ -13,7 +13,17 @@ constexpr std::size_t kRecordChunkBytes = 1 << 20;
 constexpr ByteView kKeyBucket = schema::bucket_name(schema::BucketId::kKey);
 
 BucketPosition start_of(const bolt::Corruption& hole) {
-  return {false, hole.bucket.empty() ? "" : hole.first};
+  if (hole.bucket.empty()) return {};
+  // A hole inside a leaf starts just after an intact key. No record precedes the next revision.
+  if (hole.bucket == kKeyBucket && hole.first.ends_with('\0')) {
+    const auto intact =
+        schema::decode_revision(ByteView(hole.first).substr(0, hole.first.size() - 1));
+    if (intact) {
+      const schema::RevisionKey next({intact->revision.main, intact->revision.sub + 1});
+      return {false, std::string(next.view())};
+    }
+  }
+  return {false, hole.first};
 }
 
 BucketPosition end_of(const bolt::Corruption& hole) {

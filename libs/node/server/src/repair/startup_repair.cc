@@ -9,6 +9,7 @@
 #include "repair/known_peers.h"
 #include "repair/log_fit.h"
 #include "repair/peer_download.h"
+#include "repair/record_matching.h"
 #include "repair/unreadable_pages.h"
 #include "snapshots/received_snapshot.h"
 #include "truss/bolt/verify.h"
@@ -211,8 +212,12 @@ class StartupRepair {
       target.revision = std::max(target.revision, source.state.revision);
     }
     const std::string path = rebuilt_db_path(dir_.snap);
-    const auto outcome = wait_for<DatabaseRebuild::Outcome>(
-        [&](auto done) { DatabaseRebuild::begin(env_, path, target, sources_, std::move(done)); });
+    std::vector<RecordSource> sources = sources_;
+    auto matching = matching_source(desk_, env_.files, dir_.db, target, sources_);
+    if (matching && trusts_own_file_) sources.push_back(*std::move(matching));
+    const auto outcome = wait_for<DatabaseRebuild::Outcome>([&](auto done) {
+      DatabaseRebuild::begin(env_, path, target, std::move(sources), std::move(done));
+    });
     return note(outcome.status) && note(put_in_place(path, snapshot, outcome.suppliers));
   }
 

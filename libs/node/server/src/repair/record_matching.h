@@ -1,0 +1,21 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "repair/record_sources.h"
+
+namespace truss::server {
+
+/// Returns a source of last resort for `target`, or nullopt unless that is the newest state of the
+/// file at `path`, to which nobody may write.
+///
+/// A donor in another state cannot tell which of its records the target has. A corrupt leaf still
+/// holds the checksum of each record, however. This source replaces a corrupt record, in memory,
+/// with a donor's record that has this checksum, and then verifies the leaf against its parent.
+std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
+                                            const std::string& path, const DatabaseState& target,
+                                            std::vector<RecordSource> donors);
+
+}  // namespace truss::server
