@@ -374,6 +374,13 @@ TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker
     start(names);
     check_serves(names[1], {"applied", "last"});
   }
+  SUBCASE("also if it does not know what it has lost") {
+    REQUIRE(clear_lost_data(disk, config));
+    REQUIRE(save_lost_data(disk, config, {LostData::Kind::kBehind}));
+    REQUIRE(disk.open(lost_data_mark(config), {.write = true, .truncate = true}));
+    start(names);
+    check_serves(names[1], {"applied", "last"});
+  }
   SUBCASE("a wiped directory is still recognized") {
     REQUIRE(save_lost_data(disk, config, {}));
     CHECK(load_lost_data(disk, config).value().value().kind == LostData::Kind::kWiped);

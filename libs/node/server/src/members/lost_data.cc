@@ -112,12 +112,15 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& 
 }
 
 Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss) {
+  const std::string stranded = stranded_path(config);
   std::string text;
   if (loss.kind != LostData::Kind::kWiped) {
+    // This file tells a marker that has lost its contents from that of a wiped directory.
+    if (!exists(files, stranded)) TRUSS_TRY(replace_durably(files, stranded, {}));
     text = (loss.kind == LostData::Kind::kBehind ? "behind " : "contested ") +
            id_text(loss.leader) + " " + id_text(loss.index.value()) + " " +
            id_text(loss.floor.index.value()) + " " + id_text(loss.floor.term.value()) + "\n";
-  } else if (const std::string stranded = stranded_path(config); exists(files, stranded)) {
+  } else if (exists(files, stranded)) {
     TRUSS_TRY(files.remove(stranded));
     TRUSS_TRY(files.sync_dir(parent_path(stranded)));
   }
