@@ -63,3 +63,16 @@ def test_the_only_member_starts_on_a_backup_that_was_copied_over_its_directory(l
     assert "older than its sync record" in walctl("fsck", member.data).out
     member.start().wait_for_log("older than its sync record")
     assert member.count() == 1
+
+
+def test_the_advice_for_a_lost_wal_directory_leads_back_into_the_cluster(lab):
+    member = lab.cluster(*[truss("3.6")] * 3)[2]
+    member.put("key", "value")
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    assert "--rejoin" in walctl("fsck", member.data, code=None).err
+    assert member.launch().wait() != 0
+    member.wait_for_log("start this member with --rejoin")
+    (member.data / "member").rename(member.data / "member.old")
+    member.start("--rejoin").wait_for_log("is a voting member again")
+    assert member.count() == 1

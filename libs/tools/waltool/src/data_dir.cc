@@ -60,6 +60,9 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
                                      tool::next_line({"walctl", "fsck", inner}));
   // What the db holds can be had without one.
   if (!out.db.empty()) {
+    what +=
+        "; if the rest of the cluster is healthy, move the directory aside and start the member "
+        "with --rejoin; otherwise restore its database as a new cluster";
     what += tool::next_line({"snapctl", "restore", out.db, "--skip-hash-check", "--data-dir",
                              tool::beside(dir, ".restored")});
   }

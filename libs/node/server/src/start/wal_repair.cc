@@ -192,8 +192,7 @@ class WalRepair {
       term = db_term;
     }
     const bool can_snapshot = term && database_knows_members();
-    // Releases before 0.4.0 need a snapshot if the first segment does not have the sequence number
-    // 0.
+    // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
     const bool needs_first = snapshot_.empty() && applied_ > raft::Index() && can_snapshot;
     if (snapshot_leads_to_database() && !needs_first) return {};
     if (!can_snapshot) {
