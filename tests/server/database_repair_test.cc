@@ -7,6 +7,8 @@
 #include "repair/unreadable_pages.h"
 #include "repair/wal_survey.h"
 #include "snapshots/received_snapshot.h"
+#include "truss/bolt/intact_reader.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/bolt/verify.h"
 #include "truss/bolt/walk.h"
 #include "truss/snap/v2_store.h"
@@ -276,6 +278,72 @@ TEST_CASE("database repair: three members that cannot start repair each other") 
   SUBCASE("in different records") {}
   SUBCASE("one has lost its file") { REQUIRE(lab.disk("c").remove(kDb)); }
   lab.start_together();
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: a leaf supplies records only if nothing but records is corrupt") {
+  Lab lab(1);
+  lab.stop("a");
+  const auto intact_values = [&] {
+    const auto file = lab.disk("a").open(kDb, {}).value();
+    const auto choice = bolt::choose_meta(bolt::read_head(*file).value(), kDb).value();
+    const bolt::IntactReader reader(*file, kDb, choice.meta);
+    int count = 0;
+    const auto note = [&](ByteView, ByteView value) {
+      count += value.find(std::string(900, 'x')) != ByteView::npos ? 1 : 0;
+      return true;
+    };
+    for (std::optional<std::string> from = ""; from;) {
+      const auto hole = reader.scan("key", *from, note);
+      from = hole ? hole->end : std::nullopt;
+    }
+    return count;
+  };
+  const std::string bytes = read_file(lab.disk("a"), kDb).value();
+  const std::string marker = marker_of(40);
+  lab.corrupt("a", marker);
+  CHECK(intact_values() == kKeys - 1);
+  // An unused flag of the first element belongs to no record.
+  for (auto at = bytes.find(marker); at != std::string::npos; at = bytes.find(marker, at + 1)) {
+    lab.overwrite("a", at / kPage * kPage + bolt::kHeaderBytes + 3, "#");
+  }
+  CHECK(intact_values() < kKeys - 1);
+}
+
+TEST_CASE("database repair: members combine the intact records of one page") {
+  Lab lab;
+  for (const std::string& name : lab.names) lab.stop(name);
+  lab.corrupt("a", marker_of(40));
+  lab.corrupt("b", marker_of(41));
+  SUBCASE("three neighbors") { lab.corrupt("c", marker_of(42)); }
+  SUBCASE("each record has one good copy") {
+    lab.corrupt("a", marker_of(42));
+    lab.corrupt("b", marker_of(42));
+    lab.corrupt("c", marker_of(40));
+    lab.corrupt("c", marker_of(41));
+  }
+  lab.start_together();
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: the only good copy is on a member that is behind the compaction") {
+  Lab lab;
+  lab.stop("c");
+  lab.write_padding(1);
+  lab.erase(key_of(5));
+  lab.write_padding(60);
+  lab.compact(lab.revision());
+  lab.write_padding(30);
+  lab.world.run_for(5s);
+  for (const char* name : {"a", "b"}) lab.stop(name);
+  for (const char* name : {"a", "b"}) lab.corrupt(name, marker_of(4));
+  lab.restart("c");
+  for (const char* name : {"a", "b"}) {
+    lab.restart(name);
+    CHECK(lab[name].get(key_of(4)) == value_of(4));
+    CHECK(lab[name].get(key_of(5)) == std::nullopt);
+  }
+  CHECK(lab["a"].logger().contains("matched by checksum"));
   lab.check_intact();
 }
 
