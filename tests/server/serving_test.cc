@@ -201,12 +201,20 @@ TEST_CASE("serving: a fault that returns and then gets worse doubles its hold on
 TEST_CASE("serving: an extended hold ends when a failing peer needs this member for a majority") {
   ServingRig rig;
   stall_three_times(rig);
-  rig.set_peer(2, Condition::kFailing, {}, true);
+  rig.set_peer(2, Condition::kFailing, 1s);
   rig.world.run_for(2s);
   CHECK(rig.health.condition() == Condition::kFailing);
   CHECK(rig.state_after(2s) == ServingState::kServing);
   CHECK(rig.health.condition() == Condition::kHealthy);
   CHECK(rig.health.delay() == Duration{});
+}
+
+TEST_CASE("serving: a member that was slow returns sooner if a full peer needs it") {
+  ServingRig rig;
+  stall_three_times(rig);
+  rig.set_peer(2, Condition::kFailing, {}, true);
+  CHECK(rig.state_after(900ms) == ServingState::kNotServing);
+  CHECK(rig.state_after(700ms) == ServingState::kServing);
 }
 
 TEST_CASE("serving: an extended hold stays while the others are a majority without this member") {

@@ -182,15 +182,20 @@ void Health::set_peers(std::vector<PeerHealth> peers, std::size_t voters,
   voters_ = voters;
   other_voters_ = other_voters;
   // A failing peer can turn its clients away only if a majority can serve them. If that majority
-  // needs this member, a hold that relapses have extended does more harm than flapping would.
+  // needs this member, a long hold does more harm than flapping would.
   if (std::ranges::none_of(peers_, is_failing_peer) || majority_of(can_serve).value_or(true)) {
     return;
   }
   const MonoTime now = clock_.now();
-  for (Record& record : records_) {
+  // A full peer rejects every write, so even a member that was slow a moment ago serves better.
+  const bool peer_is_full = std::ranges::any_of(peers_, &PeerHealth::disk_full);
+  for (const Fault fault : kFaults) {
+    Record& record = records_.at(static_cast<std::size_t>(fault));
+    const Duration quiet =
+        peer_is_full && is_delay_fault(fault) ? least_hold_ / kHoldTimeouts : least_hold_;
     const auto shorten = [&](MonoTime& until) {
       const MonoTime last_observed = until - record.hold;
-      if (now < until && now - last_observed >= least_hold_) until = now;
+      if (now < until && now - last_observed >= quiet) until = now;
     };
     shorten(record.failing_until);
     shorten(record.degraded_until);
