@@ -36,6 +36,11 @@ inline bool eventually(const std::function<bool()>& condition) {
 class RecordingSink final : public TransportSink {
  public:
   void receive(raft::Message message) override {
+    // The transport reports a dial from an unknown member as a heartbeat without a term.
+    if (message.type == raft::MessageType::kHeartbeat && message.term == raft::Term{}) {
+      ++unknown_dials;
+      return;
+    }
     const std::lock_guard lock(mutex_);
     messages_.push_back(std::move(message));
   }
@@ -54,6 +59,7 @@ class RecordingSink final : public TransportSink {
 
   std::atomic<int> unreachable{0};
   std::atomic<int> down{0};
+  std::atomic<int> unknown_dials{0};
   std::atomic<int> delivered_snapshots{0};
   std::atomic<int> failed_snapshots{0};
   std::atomic<int> removals{0};

@@ -100,6 +100,7 @@ TEST_CASE("until streams are there messages go by POST /raft") {
   REQUIRE(eventually([&] { return b.sink.size() == 1; }));
   CHECK(b.sink.messages()[0] == message(MessageType::kVote, 1, 2, 7));
   CHECK(a.transport.counters().streams_attached == 0);
+  CHECK(eventually([&] { return b.sink.unknown_dials > 0; }));
 
   // ... and the stranger gets its answer where its request said.
   b.transport.send({message(MessageType::kVoteResp, 2, 1, 7)});

@@ -250,6 +250,7 @@ std::unique_ptr<SimFileSystem> fresh_disk() {
 server::Config config_of_life(const ServerWorkload& spec, int life) {
   server::Config config = config_of(spec);
   config.sabotage = spec.sabotage;
+  config.auto_repair = false;  // A crash alone must never make a repair necessary.
   if (spec.raise_level) {
     const int level = static_cast<int>(spec.level) + life;
     config.compat = std::min(server::CompatLevel(level), server::CompatLevel::k36);

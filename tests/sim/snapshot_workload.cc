@@ -16,6 +16,7 @@ using Disks = std::map<std::string, std::unique_ptr<SimFileSystem>>;
 SimCluster::Tune tune_of(const SnapshotWorkload& spec) {
   return [spec](server::Config& config) {
     config.compat = spec.level;
+    config.auto_repair = false;  // A crash alone must never make a repair necessary.
     config.snapshot_count = 20;
     config.snapshot_catchup_entries = 5;
     config.wal_segment_bytes = 8 << 10;
