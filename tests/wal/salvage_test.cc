@@ -39,8 +39,8 @@ struct RecordedLog : TestLog {
   }
 
   /// The remains must tell exactly what the log was.
-  Salvage check_exact(FileSystem& disk) const {
-    Salvage found = salvage(disk, dir, {}).value();
+  Salvage check_exact(FileSystem& copy) const {
+    Salvage found = salvage(copy, dir, {}).value();
     REQUIRE(found.end_known);
     REQUIRE(found.last == last());
     REQUIRE(found.state == state);
@@ -57,9 +57,9 @@ struct RecordedLog : TestLog {
       for (std::size_t at = 0; at < bytes.find_last_not_of('\0'); at += step) {
         CAPTURE(name.file_name());
         CAPTURE(at);
-        const auto disk = fs.clone();
-        damage(*disk->open(path(name.file_name()), {.write = true}).value(), bytes, at);
-        check(*disk);
+        const auto copy = fs.clone();
+        damage(*copy->open(path(name.file_name()), {.write = true}).value(), bytes, at);
+        check(*copy);
       }
     }
   }
@@ -93,8 +93,8 @@ TEST_CASE_FIXTURE(RecordedLog, "the sync record describes the last sync") {
 }
 
 TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the end known") {
-  const auto exact = [&](FileSystem& disk) {
-    const Salvage found = check_exact(disk);
+  const auto exact = [&](FileSystem& copy) {
+    const Salvage found = check_exact(copy);
     if (found.entries.size() < truth.size()) REQUIRE_FALSE(found.corruption.empty());
   };
   SUBCASE("a flipped bit") { sweep(13, flip_one_bit, exact); }
@@ -113,8 +113,8 @@ TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the 
 
 TEST_CASE_FIXTURE(RecordedLog, "without the sync record, no replaced entry is salvaged") {
   REQUIRE(fs.remove(path(kSyncRecordName)));
-  sweep(512, zero_one_sector, [&](FileSystem& disk) {
-    const Salvage found = salvage(disk, dir, {}).value();
+  sweep(512, zero_one_sector, [&](FileSystem& copy) {
+    const Salvage found = salvage(copy, dir, {}).value();
     if (found.last.term == last().term) check_entries(found);
   });
 }
@@ -148,9 +148,9 @@ TEST_CASE_FIXTURE(RecordedLog, "a power failure or another writer raises no alar
   SeededRandom random(3);
   fs.observe([&](const testing::SimOp&) {
     for (int i = 0; i < 4; ++i) {
-      const auto disk = fs.crashed(random);
-      const auto record = read_sync_record(*disk, dir);
-      const auto log = read_log(*disk, dir, {}).value();
+      const auto copy = fs.crashed(random);
+      const auto record = read_sync_record(*copy, dir);
+      const auto log = read_log(*copy, dir, {}).value();
       if (record) CHECK_FALSE(may_lack(log, *record));
     }
   });
@@ -177,11 +177,11 @@ TEST_CASE_FIXTURE(RecordedLog, "a crash during a rewrite leaves the old WAL or t
   SeededRandom random(5);
   int rewritten = 0;
   const auto check = [&](const testing::SimOp&) {
-    const auto disk = fs.crashed(random);
-    REQUIRE(finish_rewrite(*disk, dir));
-    const bool is_new = list_segments(*disk, dir)->size() == 1;
+    const auto copy = fs.crashed(random);
+    REQUIRE(finish_rewrite(*copy, dir));
+    const bool is_new = list_segments(*copy, dir)->size() == 1;
     rewritten += is_new;
-    const ReadResult log = read_log(*disk, dir, mark(30, 4)).value();
+    const ReadResult log = read_log(*copy, dir, mark(30, 4)).value();
     CHECK(log.hard_state == (is_new ? contents.state : state));
     CHECK(log.entries.size() == (is_new ? 2 : last().index.value() - 30));
     CHECK(log.report.findings.empty());
