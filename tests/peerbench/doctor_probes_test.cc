@@ -120,8 +120,9 @@ TEST_CASE("the doctor ends as soon as it is told to") {
 
 TEST_CASE("the processor's test sees a wake-up for every turn") {
   SystemClock clock;
-  const ProcessorFindings found = probe_processor(clock, 300ms);
-  CHECK(found.wake_up.count() >= 3);
+  int turns = 0;
+  const ProcessorFindings found = probe_processor(clock, 1h, [&](double) { return ++turns <= 3; });
+  CHECK(found.wake_up.count() == 3);
   CHECK(found.stolen >= 0);
   CHECK(found.stolen <= 1);
 }
