@@ -6,7 +6,8 @@
 namespace truss::server {
 namespace {
 
-constexpr Duration kIdlePollInterval = std::chrono::seconds(1);
+/// With this interval, a member turns clients away within a second after its disk has filled up.
+constexpr Duration kIdlePollInterval = std::chrono::milliseconds(500);
 constexpr Duration kBusyPollInterval = std::chrono::milliseconds(100);
 constexpr Duration kReviewInterval = std::chrono::seconds(1);
 

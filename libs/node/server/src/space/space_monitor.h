@@ -11,7 +11,7 @@
 namespace truss::server {
 
 /// Measures the member's disks, keeps their reserves allocated, and gives the SpaceGate its budget.
-/// It measures once a second while the member is idle, and more often while entries arrive.
+/// It measures twice a second while the member is idle, and more often while entries arrive.
 ///
 /// Invariant: the state of the disks affects only what enters the log and when, never how an entry
 /// is applied.
