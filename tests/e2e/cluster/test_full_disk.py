@@ -19,6 +19,11 @@ def rejects_puts(member):
     return "database space exceeded" in error_of(member.put, "k")
 
 
+def is_filled(member):
+    """Adds a megabyte if it fits. A restart can leave a little room, which small puts alone would take very long to use up."""
+    return error_of(put_megabyte, member) and rejects_puts(member)
+
+
 def wait_until_rejecting(member):
     wait_for(lambda: rejects_puts(member), f"{member} to reject puts")
 
@@ -51,7 +56,7 @@ class TestSingleMember(Scenario):
 
     def test_puts_are_rejected_when_the_data_fills_the_disk(self):
         def stays_full():  # The member rejects puts early while it has others to store.
-            return error_of(put_megabyte, self.member) and rejects_puts(self.member.restart())
+            return error_of(put_megabyte, self.member) and is_filled(self.member.restart())
         wait_for(stays_full, "the data to fill the disk")
 
     def test_health_fails_unless_nospace_is_excluded(self):
@@ -60,12 +65,14 @@ class TestSingleMember(Scenario):
         assert health(self.member, "?exclude=NOSPACE")[0] == 200
 
     def test_the_member_restarts_on_the_full_disk(self):
-        self.allocated = self.member.db.stat().st_blocks * 512
+        blocks = self.member.db.stat().st_blocks
         self.member.kill()
-        wait_until_rejecting(self.member.start())
+        self.member.start()
+        self.allocated_by_restart = (self.member.db.stat().st_blocks - blocks) * 512
+        wait_for(lambda: is_filled(self.member), "the member to reject puts again")
 
     def test_the_restart_allocates_no_space_for_the_unwritten_end_of_the_database(self):
-        assert self.member.db.stat().st_blocks * 512 < self.allocated + (8 << 20)
+        assert self.allocated_by_restart < 8 << 20
 
     def test_reads_deletes_and_compactions_work_without_a_free_byte(self):
         self.disk.fill()
