@@ -44,6 +44,7 @@ class Relay {
   std::string url;
   std::atomic<std::uint64_t> carried{0};  ///< bytes received from clients
   std::atomic<int> broken{0};
+  std::atomic<int> accepted{0};
 
  private:
   static int port_of(const std::string& url) { return std::stoi(url.substr(url.rfind(':') + 1)); }
@@ -61,7 +62,9 @@ class Relay {
       pollfd waiting{listener_, POLLIN, 0};
       if (::poll(&waiting, 1, 50) <= 0) continue;
       const int client = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
-      if (client >= 0) connections_.emplace_back([this, client] { carry(client); });
+      if (client < 0) continue;
+      ++accepted;
+      connections_.emplace_back([this, client] { carry(client); });
     }
   }
 

@@ -1,5 +1,8 @@
 // Two and three transports talking over loopback sockets.
+#include <numeric>
+
 #include "loopback.h"
+#include "relay.h"
 
 using namespace truss;
 using namespace truss::peer;
@@ -227,4 +230,27 @@ TEST_CASE("stopping under load ends at once, with nothing handed over afterwards
   done = true;
   sender.join();
   CHECK(pair->b.sink.size() == size);
+}
+
+TEST_CASE("probes reuse their connections") {
+  Options options;
+  options.probe_interval = std::chrono::milliseconds(200);
+  Station b(2);
+  const Relay relay(b.url, 0, 0);
+  Station a(1, options);
+  a.knows(2, relay.url);
+  b.knows(1, a.url);
+  b.start();
+  a.start();
+  const auto probes = [&] {
+    const auto counts = a.transport.peer_metrics().at(0).round_trips.counts;
+    return std::accumulate(counts.begin(), counts.end(), std::uint64_t{0});
+  };
+  int connections = -1;
+  std::uint64_t probes_at_last_connection = 0;
+  CHECK(eventually([&] {
+    const int accepted = relay.accepted;
+    if (std::exchange(connections, accepted) != accepted) probes_at_last_connection = probes();
+    return probes() >= probes_at_last_connection + 6;
+  }));
 }

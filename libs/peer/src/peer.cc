@@ -22,7 +22,7 @@ Peer::Peer(std::shared_ptr<Context> context, raft::NodeId id, std::vector<std::s
       pipeline_(std::make_shared<Pipeline>(context_, id, urls_, activity_)),
       readers_{std::make_shared<StreamReader>(context_, id, StreamKind::kMessage, urls_, activity_),
                std::make_shared<StreamReader>(context_, id, StreamKind::kMsgApp, urls_, activity_)},
-      probers_{std::make_shared<Prober>(context_, id, "ROUND_TRIPPER_SNAPSHOT", *context_->streams,
+      probers_{std::make_shared<Prober>(context_, id, "ROUND_TRIPPER_SNAPSHOT", *context_->requests,
                                         urls_, activity_),
                std::make_shared<Prober>(context_, id, "ROUND_TRIPPER_RAFT_MESSAGE",
                                         *context_->requests, urls_, activity_)} {}
