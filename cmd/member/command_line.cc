@@ -95,11 +95,10 @@ std::optional<std::string> bad_phase(const std::string& phase, server::CompatLev
   return "invalid value " + truss::quoted(phase);
 }
 
-/// The one that the flags name, or a new directory's.
-server::CompatLevel release_of(const GoArgs& args) {
-  server::CompatLevel out = server::kDefaultLevel;
+/// The one that the flags name, or else `out`.
+server::CompatLevel release_of(const GoArgs& args, server::CompatLevel out) {
   for (const auto& [name, value] : args.flags) {
-    if (name == "compat") out = server::parse_compat_level(value).value_or(server::kDefaultLevel);
+    if (name == "compat") out = server::parse_compat_level(value).value_or(out);
   }
   return out;
 }
@@ -131,7 +130,7 @@ std::optional<Exit> add_variables(Settings& settings, const std::vector<std::str
           {"unrecognized environment variable", "environment-variable", name});
       continue;
     }
-    if (settings.given(flag->name)) {
+    if (settings.on_command_line.contains(flag->name)) {
       return refusal("conflicting environment variable \"" + name +
                      "\" is shadowed by corresponding command-line flag (either unset environment "
                      "variable or disable flag)");
@@ -168,8 +167,8 @@ std::string config_file_of(const Settings& settings, const std::vector<std::stri
 std::string set_aside(const Settings& flags, const std::vector<std::string>& environment) {
   std::string names;
   const auto add = [&](const std::string& name) { names += (names.empty() ? "" : " ") + name; };
-  for (const auto& given : flags.all()) {
-    if (given.first != "config-file") add("--" + given.first);
+  for (const std::string& name : flags.on_command_line) {
+    if (name != "config-file") add("--" + name);
   }
   for (const std::string& line : environment) {
     const auto variable = etcd_variable(line);
@@ -179,9 +178,16 @@ std::string set_aside(const Settings& flags, const std::vector<std::string>& env
   return names;
 }
 
+void default_level_to(std::optional<server::CompatLevel> level, Settings& settings) {
+  if (!level || !settings.text("compat").empty()) return;
+  settings.set("compat", std::string(server::level_name(*level)));
+}
+
 std::variant<Settings, Exit> settings_of_file(FileSystem& files, const std::string& path,
-                                              const std::string& ignored) {
+                                              const std::string& ignored,
+                                              std::optional<server::CompatLevel> built_in) {
   Settings settings;
+  default_level_to(built_in, settings);
   if (!ignored.empty()) {
     settings.warnings.push_back(
         {"ignored flags and environment variables because a config file is used; move these "
@@ -217,13 +223,16 @@ std::optional<Exit> check_release(const Settings& settings) {
 
 std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words,
                                            const std::vector<std::string>& environment,
-                                           FileSystem& files) {
+                                           FileSystem& files,
+                                           std::optional<server::CompatLevel> built_in) {
   const auto args = read_go_args(words, kind_of);
   if (!args) return usage_error(args.error().message);
   if (args->help) return Exit{0, tool::help_text(description()), ""};
   Settings settings;
   OptionParser options;
-  const server::CompatLevel presented = release_of(*args);
+  // ETCD_COMPAT replaces the built-in level, which must then not decide which flags exist.
+  const auto implied = variable_value(environment, "ETCD_COMPAT").empty() ? built_in : std::nullopt;
+  const server::CompatLevel presented = release_of(*args, implied.value_or(server::kDefaultLevel));
   for (const auto& [name, value] : args->flags) {
     if (is_legacy_flag(name)) {
       settings.warnings.push_back({"ignored an obsolete etcd flag; remove it", "flag", name});
@@ -244,12 +253,12 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
   }
   if (!args->rest.empty()) return refusal("'" + args->rest.front() + "' is not a valid flag");
   if (settings.flag("version")) {
-    const auto level = server::parse_compat_level(settings.text("compat"));
-    return Exit{0, version_text(level.value_or(server::kDefaultLevel)), ""};
+    return Exit{0, version_text(release_of(*args, built_in.value_or(server::kDefaultLevel))), ""};
   }
   if (const std::string file = config_file_of(settings, environment); !file.empty()) {
-    return settings_of_file(files, file, set_aside(settings, environment));
+    return settings_of_file(files, file, set_aside(settings, environment), built_in);
   }
+  default_level_to(implied, settings);
   if (auto exit = check_release(settings)) return *std::move(exit);
   if (auto exit = add_variables(settings, environment)) return *std::move(exit);
   if (auto settled = settle(settings); !settled) return member::refusal(settled.error());

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -11,10 +12,12 @@ namespace truss::member {
 
 /// Reads the command line, then `ETCD_*` variables or the config file, by etcd's rules: a variable
 /// fills in where no flag is given and conflicts with one that is; a config file replaces both.
-/// `environment`: lines `NAME=value`.
+/// `environment`: lines `NAME=value`. `built_in`: the level that applies if none of them sets
+/// `compat`.
 std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words,
                                            const std::vector<std::string>& environment,
-                                           FileSystem& files);
+                                           FileSystem& files,
+                                           std::optional<server::CompatLevel> built_in = {});
 
 /// Four lines as etcd prints them, for the release that `level` names, then our own.
 std::string version_text(server::CompatLevel level);

@@ -364,7 +364,8 @@ Result<> read_config_file(FileSystem& files, const std::string& path, Settings& 
     if (!root.IsMap())
       return bad_file(path, "not a YAML map; write one `key: value` pair per line");
     const YAML::Node compat = root["compat"];
-    const std::string release = compat && compat.IsScalar() ? compat.Scalar() : "";
+    std::string release = compat && compat.IsScalar() ? compat.Scalar() : "";
+    if (release.empty()) release = settings.text("compat");  // The program's built-in level.
     return Reader(path, settings, server::parse_compat_level(release)).read(root);
   } catch (const YAML::Exception& error) {
     return bad_file(path, trouble(*text, error));

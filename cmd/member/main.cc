@@ -11,6 +11,7 @@
 #include "command_line.h"
 #include "descriptors.h"
 #include "discover.h"
+#include "level_stamp.h"
 #include "member.h"
 #include "options.h"
 #include "options/discovery.h"
@@ -137,7 +138,7 @@ int main(int argc, char** argv) {
   member::forbid_cores();
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
-  auto read = member::read_settings(words, environment(), files);
+  auto read = member::read_settings(words, environment(), files, member::stamped_level());
   if (auto* exit = std::get_if<member::Exit>(&read)) return leave(of_settings(*exit));
   auto& settings = std::get<member::Settings>(read);
   settings.default_host = member::default_host();

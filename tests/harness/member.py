@@ -66,7 +66,7 @@ class Member(Process):
         if self.kind.is_truss:
             words.append(f"--client-threads={CLIENT_THREADS}")
             # Truss is told its compatibility level only for a new cluster. Otherwise it must find the level itself.
-            if self.kind.release and self.initial_state == "new" and not (self.data / "member").exists():
+            if self.kind.name == "truss" and self.kind.release and self.initial_state == "new" and not (self.data / "member").exists():
                 words.append(f"--compat={self.kind.release}")
         return [*words, *self.flags, *flags]
 

@@ -1,9 +1,12 @@
 """Finds the programs under test, and the releases of etcd that they are compared with."""
+import atexit
 import dataclasses
 import fcntl
+import functools
 import os
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
@@ -20,7 +23,10 @@ class Unavailable(Exception):
 
 @dataclasses.dataclass(frozen=True)
 class Kind:
-    """A server implementation. For Truss, `release` is the compatibility level of a new cluster, or None for the default."""
+    """A server implementation. For Truss, `release` is the compatibility level of a new cluster, or None for the default.
+
+    For an artifact, which is Truss as `scripts/archive --as-etcd` packs it, `release` is the level that is built into the program.
+    """
 
     name: str
     release: str | None = None
@@ -30,15 +36,21 @@ class Kind:
 
     @property
     def is_truss(self):
-        return self.name == "truss"
+        return self.name in ("truss", "artifact")
 
     @property
     def program(self):
+        if self.name == "artifact":
+            return _stamped_member(self.release)
         return BIN / "member" if self.is_truss else etcd_program("etcd", self.release)
 
 
 def truss(level):
     return Kind("truss", level)
+
+
+def artifact(release):
+    return Kind("artifact", release)
 
 
 def etcd(release):
@@ -56,6 +68,15 @@ def etcd_program(name, release="3.4"):
     if not (ORACLE / name).exists():
         raise Unavailable(f"etcd 3.4 is not unpacked in {ORACLE}")
     return ORACLE / name
+
+
+@functools.cache
+def _stamped_member(release):
+    """Returns a copy of `member` with a built-in level. The copy is next to BIN, so that it finds the same shared libraries."""
+    directory = tempfile.mkdtemp(prefix="stamped-", dir=BIN.parent)
+    atexit.register(shutil.rmtree, directory)
+    subprocess.run([SOURCE / "packaging/stamp-level", release, BIN / "member", f"{directory}/etcd"], check=True)
+    return Path(directory, "etcd")
 
 
 def go_tool(name, package, version):

@@ -253,3 +253,19 @@ TEST_CASE("config file: it replaces flags and variables") {
   REQUIRE(std::holds_alternative<Exit>(absent));
   CHECK(std::get<Exit>(absent).code == 1);
 }
+
+TEST_CASE("config file: a built-in level applies unless the file sets one") {
+  PosixFileSystem files;
+  const auto read35 = [&](const std::string& text) {
+    const TempFile file(text);
+    return std::get<Settings>(
+        read_settings({"--config-file", file.path()}, {}, files, server::CompatLevel::k35));
+  };
+  CHECK(read35("").text("compat") == "3.5");
+  CHECK(read35("compat: ''\n").text("compat") == "3.5");
+  CHECK(read35("name: a\n").warnings.empty());
+  const std::string gates = "feature-gates: InitialCorruptCheck=true\n";
+  CHECK_FALSE(read35(gates).given("feature-gates"));
+  CHECK(read35(gates + "compat: '3.6'\n").given("feature-gates"));
+  CHECK(read35("compat: '3.6'\n").text("compat") == "3.6");
+}

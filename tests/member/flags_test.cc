@@ -259,3 +259,23 @@ TEST_CASE("flags: the table is sound") {
     if (!flag.default_value.empty()) CHECK(Settings::check(flag, flag.default_value));
   }
 }
+
+TEST_CASE("flags: a built-in level counts like --compat unless a level is given") {
+  PosixFileSystem files;
+  const auto read35 = [&](const Words& words, const Words& environment = {}) {
+    return read_settings(words, environment, files, server::CompatLevel::k35);
+  };
+  const auto level = [&](const Words& words, const Words& environment = {}) {
+    return std::get<Settings>(read35(words, environment)).text("compat");
+  };
+  CHECK(settings_of({}).text("compat").empty());
+  CHECK(level({}) == "3.5");
+  CHECK(level({"--compat="}) == "3.5");
+  CHECK(level({}, {"ETCD_COMPAT="}) == "3.5");
+  CHECK(level({"--v2-deprecation=not-yet"}) == "3.5");
+  CHECK(level({"--compat=3.6", "--feature-gates=InitialCorruptCheck=true"}) == "3.6");
+  CHECK(level({"--feature-gates=InitialCorruptCheck=true"}, {"ETCD_COMPAT=3.6"}) == "3.6");
+  CHECK(std::get<Exit>(read35({"--feature-gates=InitialCorruptCheck=true"})).code == 2);
+  CHECK(std::get<Exit>(read35({"--compat=3.6"}, {"ETCD_COMPAT=3.6"})).code == 1);
+  CHECK(std::get<Exit>(read35({"--version"})).out.starts_with("etcd Version: 3.5."));
+}

@@ -21,7 +21,8 @@ constexpr Flag kMemberFlags[] = {
     {"compat", kString, "", kHonoured,
      "Compatibility level: the etcd release (3.4, 3.5, 3.6 or 3.7) that this member behaves as. "
      "The default is the level of the data directory or of the cluster being joined, and 3.6 for a "
-     "new cluster."},
+     "new cluster. In an archive or image that is built for one etcd release, the default is "
+     "always that release."},
     {"snapshot-count", kUint, "", kHonoured,
      "Number of applied log entries between two raft snapshots on disk. The default is 10000 at "
      "compatibility level 3.6 and later, and 100000 at earlier levels."},

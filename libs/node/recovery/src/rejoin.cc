@@ -260,7 +260,8 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
   const cluster::CompatLevel highest = config_.compat.value_or(cluster::CompatLevel::k37);
   if (*agreed > cluster::version_of(highest).minor_only()) {
     return refuse("the cluster's version is newer than this member's compatibility level " +
-                  std::string(cluster::level_name(highest)) + "; check --compat");
+                  std::string(cluster::level_name(highest)) +
+                  "; run the archive or image for that version, or check --compat");
   }
   const auto downgrades = query_all<bool>(env_.executor, urls, [this](const auto& url, auto done) {
     env_.queries.downgrade_enabled(url, kRejoinQueryTimeout, std::move(done));

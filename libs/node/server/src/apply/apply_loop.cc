@@ -330,7 +330,8 @@ void ApplyLoop::set_version(const std::string& version) {
     member_.env.process.fatal(
         "invalid downgrade; server version is lower than determined cluster version (" +
         std::string(server_version(level_)) + ", " + version +
-        "): start this member with a higher --compat");
+        "): start this member from the archive or image for that version, or with a higher "
+        "--compat");
   }
   const auto before = parse_version(membership_.version());
   if (membership_.version() != version) {

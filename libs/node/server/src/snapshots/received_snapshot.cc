@@ -75,7 +75,8 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
   if (version && *version > version_of(level)) {
     return refuse("the cluster version is " + document.version +
                   ", but this member runs at compatibility level " +
-                  std::string(level_name(level)) + "; raise --compat");
+                  std::string(level_name(level)) +
+                  "; run the archive or image for that version, or raise --compat");
   }
   return {};
 }

@@ -22,9 +22,13 @@ Result<std::optional<CompatLevel>> level_at(const std::string& text,
   if (version->minor < 4) return std::nullopt;
   const auto own = CompatLevel{static_cast<std::uint8_t>(version->minor - 4)};
   if (wanted && *wanted < own) {
-    return fail(Code::kFailedPrecondition, where + ": the data is from version " + text +
-                                               ", so --compat " + std::string(level_name(*wanted)) +
-                                               " would be a downgrade; omit --compat or raise it");
+    return fail(Code::kFailedPrecondition,
+                where +
+                    ": invalid downgrade; server version is lower than determined cluster version: "
+                    "the data is from version " +
+                    text + ", so compatibility level " + std::string(level_name(*wanted)) +
+                    " would be a downgrade; run the archive or image for etcd " +
+                    std::string(level_name(own)) + ", or omit or raise --compat");
   }
   return own;
 }
