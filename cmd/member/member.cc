@@ -157,10 +157,11 @@ Result<> Member::start_server() {
     discards_database = true;
     raise_stop_signal();
   };
-  TRUSS_ASSIGN(server, server::Server::start(options.server,
-                                             {runtime, data_files, random, logger, process, peers,
-                                              queries, *tokens, &data_files, free_bytes_in,
-                                              &early_peer_port, download, discard_database}));
+  TRUSS_ASSIGN(server,
+               server::Server::start(
+                   options.server, {runtime, data_files, random, logger, process, peers, queries,
+                                    *tokens, &data_files, free_bytes_in, &early_peer_port, download,
+                                    discard_database, identify_file}));
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

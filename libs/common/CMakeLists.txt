@@ -10,6 +10,7 @@ truss_library(common
     src/crc32c_combine.cc
     src/error.cc
     src/executor.cc
+    src/file_identity.cc
     src/file_system.cc
     src/go_duration.cc
     src/go_sort.cc
@@ -20,6 +21,7 @@ truss_library(common
     src/log_queue.cc
     src/log_rotation.cc
     src/log_text.cc
+    src/mapped_file.cc
     src/memory_ceiling.cc
     src/posix_file.cc
     src/posix_file_system.cc

@@ -17,6 +17,7 @@
 
 #include "truss/common/crash_log.h"
 #include "truss/common/last_words.h"
+#include "truss/common/mapped_file.h"
 
 namespace truss {
 namespace {
@@ -124,34 +125,6 @@ void log_end(std::string_view message, std::string_view signal, std::string_view
 
 void on_fatal(std::string_view why) {
   log_end("the member is exiting after a fatal error", {}, why);
-}
-
-/// Parses one line of /proc/self/maps: `START-END PERMISSIONS OFFSET DEVICE INODE PATH`.
-std::string_view path_if_mapped_at(std::string_view line, std::uintptr_t address) {
-  const char* last = line.data() + line.size();
-  std::uintptr_t start = 0, end = 0;
-  const char* dash = std::from_chars(line.data(), last, start, 16).ptr;
-  if (dash != last) std::from_chars(dash + 1, last, end, 16);
-  if (address < start || address >= end) return {};
-  return line.substr(std::min(line.find('/'), line.size()));
-}
-
-/// Returns the path of the file that is mapped at `address`, in `buffer`, or an empty string.
-std::string_view file_mapped_at(const void* address, std::span<char> buffer) {
-  const int fd = ::open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return {};
-  std::string_view path;
-  std::size_t size = 0;
-  for (char c = 0; path.empty() && ::read(fd, &c, 1) == 1;) {
-    if (c == '\n') {
-      path = path_if_mapped_at({buffer.data(), size}, reinterpret_cast<std::uintptr_t>(address));
-      size = 0;
-    } else if (size < buffer.size()) {
-      buffer[size++] = c;
-    }
-  }
-  ::close(fd);
-  return path;
 }
 
 /// A read error in a memory-mapped file is a fault of the disk, not a crash.

@@ -9,6 +9,7 @@
 #include "truss/auth/store.h"
 #include "truss/common/error.h"
 #include "truss/common/executor.h"
+#include "truss/common/file_identity.h"
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
 #include "truss/common/process.h"
@@ -43,6 +44,9 @@ struct Environment {
       download_database{};
   /// Asks the owner to stop the server, delete its database and start it again. It must only post.
   std::function<void()> discard_database = nullptr;
+  /// Identifies a path in `files`. If it is null, no directory is recognized as a copy, and a
+  /// missing WAL is never replaced.
+  IdentifyFile identify_file = nullptr;
 };
 
 /// One node of the cluster: proposes, agrees, makes durable, applies, answers. What it can be asked
