@@ -98,5 +98,6 @@ truss_library(server
     src/requests/v2_keys.cc
     src/requests/waiters.cc
     src/repair/record_matching.cc
+    src/snapshots/database_membership.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

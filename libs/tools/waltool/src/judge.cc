@@ -24,7 +24,7 @@ class Judge {
 
   Judgement run() {
     if (has_state()) applied_ = Index(e_.db->consistent_index);
-    const Start start = start_of(e_, Bootstrap::kSnapFiles);
+    const Start start = start_of(e_, bootstrap_of(e_));
     if (start.received_db) received_ = start.snapshot;
     applied_ = std::max(applied_, received_.index);
     out_.refusal = refusal_of(e_);
@@ -53,13 +53,18 @@ class Judge {
   /// The newest snapshot that a start could build on.
   void choose_snapshot() {
     for (const SnapFacts& snap : e_.snaps) {
-      if (!snap.readable || snap.mark.index > applied_) continue;
+      if (!snap.readable || snap.bare || snap.mark.index > applied_) continue;
       snap_ = &snap;
-      return;
+      base_ = snap.mark.index;
+      break;
     }
+    if (bootstrap_of(e_) != Bootstrap::kRecords) return;
+    for (const SnapshotMark& mark : e_.marks)
+      if (mark.index <= applied_) base_ = std::max(base_, mark.index);
+    if (snap_ && snap_->mark.index < base_) snap_ = nullptr;
   }
 
-  Index snapshot_index() const { return snap_ ? snap_->mark.index : Index(0); }
+  Index snapshot_index() const { return base_; }
   /// Last entry that the log need not have, its first segment beginning behind it.
   Index purged() const { return std::max(e_.segments.front().name.first_index, Index(1)) - 1; }
 
@@ -282,8 +287,8 @@ class Judge {
   }
 
   bool has_snap(const SnapshotMark& mark) const {
-    return std::ranges::any_of(e_.snaps,
-                               [&](const SnapFacts& s) { return s.readable && s.mark == mark; });
+    return std::ranges::any_of(
+        e_.snaps, [&](const SnapFacts& s) { return s.readable && !s.bare && s.mark == mark; });
   }
 
   /// The newest place from which every needed entry is there.
@@ -293,7 +298,8 @@ class Judge {
     };
     if (snap_ && whole_from(snapshot_index())) return snap_->mark;
     // A log from 0 on would no longer tell that the cluster began with a snapshot's keys.
-    if (!snap_ && (!has_state() || founded_through(e_) == Index(0)) && whole_from(Index(0)))
+    if (base_ == Index(0) && !snap_ && (!has_state() || founded_through(e_) == Index(0)) &&
+        whole_from(Index(0)))
       return SnapshotMark{};
     if (!e_.has_snap_dir) {
       for (auto it = e_.marks.rbegin(); it != e_.marks.rend(); ++it)
@@ -356,9 +362,10 @@ class Judge {
 
   const Evidence& e_;
   Judgement out_;
-  const SnapFacts* snap_ = nullptr;
-  Index applied_{};          ///< by the db, or the one that a start goes over to
-  SnapshotMark received_{};  ///< of that one
+  const SnapFacts* snap_ = nullptr;  ///< the `.snap` file at `base_`, if there is one
+  Index base_{};                     ///< of the snapshot that a start builds on
+  Index applied_{};                  ///< by the db, or the one that a start goes over to
+  SnapshotMark received_{};          ///< of that one
 };
 
 }  // namespace

@@ -16,6 +16,8 @@ Result<> read_into(FileSystem& fs, const std::string& path, SnapFacts& facts) {
   if (metadata.index != facts.mark.index || metadata.term != facts.mark.term)
     return fail(Code::kCorruption, "the snapshot's index or term does not match its file name");
   facts.conf_state = metadata.conf_state;
+  facts.bare = snapshot.data.empty();
+  if (facts.bare) return {};
   TRUSS_ASSIGN(const auto membership, snap::parse_v2_store(snapshot.data.view()));
   for (const auto& member : membership.members)
     facts.members[member.id.value()] = member.is_learner;

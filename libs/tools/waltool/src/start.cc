@@ -103,12 +103,27 @@ Start start_of(const Evidence& e, Bootstrap bootstrap) {
                     std::ranges::find(e.received_dbs, out.snapshot.index) != e.received_dbs.end();
   out.refusal = db_refusal(e, out);
   if (out.refusal.empty()) out.refusal = log_refusal(e, out.snapshot.index);
+  const auto file = std::ranges::find(e.snaps, out.snapshot, &SnapFacts::mark);
+  if (out.refusal.empty() && bootstrap == Bootstrap::kSnapFiles && file != e.snaps.end() &&
+      file->bare) {
+    out.refusal = "failed to recover v2 store from snapshot: " + file->name + " has no v2 data";
+  }
   return out;
+}
+
+Bootstrap bootstrap_of(const Evidence& e) {
+  if (!e.has_snap_dir || e.segments.empty()) return Bootstrap::kSnapFiles;
+  if (e.db && e.db->storage_version >= "3.7") return Bootstrap::kRecords;
+  // The database of a new member has no version until the received one replaces it.
+  const Start start = start_of(e, Bootstrap::kRecords);
+  const auto file = std::ranges::find(e.snaps, start.snapshot, &SnapFacts::mark);
+  const bool from_3_8 = start.received_db && (file == e.snaps.end() || file->bare);
+  return from_3_8 ? Bootstrap::kRecords : Bootstrap::kSnapFiles;
 }
 
 std::string refusal_of(const Evidence& evidence) {
   if (!evidence.has_snap_dir) return {};
-  std::string out = start_of(evidence, Bootstrap::kSnapFiles).refusal;
+  std::string out = start_of(evidence, bootstrap_of(evidence)).refusal;
   return out.empty() ? start_of(evidence, Bootstrap::kRecords).refusal : out;
 }
 

@@ -47,11 +47,14 @@ raft::SnapshotMark newest_committed_snapshot(const WalSurvey& wal) {
 
 LogFit::LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files) : wal_(wal) {
   if (wal.is_complete()) starts_.emplace_back();
+  // From 3.6 on, the database has the membership, so a snapshot record needs no `.snap` file.
+  const auto db = read_db_summary(files, dir.db);
+  const bool by_record = db && db->meta.storage_version && !db->membership.members.empty();
   for (const raft::SnapshotMark& mark : wal.snapshots) {
     if (mark.index > wal.hard_state.commit) continue;
     if (wal.term_of(mark.index) != mark.term) superseded_ = std::max(superseded_, mark.index);
     const auto bytes = read_file(files, join_path(dir.snap, snap::snap_file_name(mark)));
-    if (bytes && snap::decode_snap_file(*bytes)) starts_.push_back(mark.index);
+    if (by_record || (bytes && snap::decode_snap_file(*bytes))) starts_.push_back(mark.index);
   }
 }
 

@@ -1,5 +1,6 @@
 #include "snapshots/received_snapshot.h"
 
+#include "snapshots/database_membership.h"
 #include "snapshots/db_summary.h"
 #include "truss/bolt/meta.h"
 #include "truss/bolt/verify.h"
@@ -55,6 +56,18 @@ Result<> verify_received(FileSystem& files, const std::string& path) {
 
 std::string received_db_path(const std::string& snap_dir, raft::Index index) {
   return join_path(snap_dir, snap::snap_db_file_name(index));
+}
+
+Result<> add_missing_v2_data(FileSystem& files, const std::string& path, raft::Snapshot& snapshot) {
+  if (!snapshot.data.empty()) return {};
+  TRUSS_ASSIGN(const DbSummary db, read_db_summary(files, path));
+  const snap::V2Membership membership = membership_at(snapshot.metadata, db);
+  if (membership.members.empty()) {
+    return fail(Code::kFailedPrecondition,
+                path + ": neither the received database nor its snapshot lists the members");
+  }
+  snapshot.data = SharedBytes::copy(snap::write_v2_store(membership));
+  return {};
 }
 
 Result<> check_received(FileSystem& files, const std::string& path, const raft::Snapshot& snapshot,

@@ -16,6 +16,11 @@ std::string received_db_path(const std::string& snap_dir, raft::Index index);
 /// Errors: kCorruption; I/O. Thread: one that may block.
 Result<> verify_received(FileSystem& files, const std::string& path);
 
+/// Gives a snapshot without v2 data, as etcd 3.8 sends it, the membership from the database at
+/// `path`. Errors: kFailedPrecondition if that lists no members; kCorruption; I/O.
+/// Thread: one that may block.
+Result<> add_missing_v2_data(FileSystem& files, const std::string& path, raft::Snapshot& snapshot);
+
 /// Whether a member at `level` can go over to the received `snapshot` and the database at `path`.
 /// Reads both, changes nothing. Errors: kCorruption for a damaged one; kFailedPrecondition if the
 /// database is older than the snapshot, or the cluster's version is above ours.

@@ -78,9 +78,11 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
                     done = OnceCallback<void>(std::move(done))]() mutable {
     const bool ignored_by_raft =
         message.snapshot.metadata.index <= member_.status.committed_index();
-    const auto fit = ignored_by_raft
-                         ? Result<>()
-                         : check_received(member_.env.files, path, message.snapshot, member_.level);
+    const auto check = [&]() -> Result<> {
+      TRUSS_TRY(add_missing_v2_data(member_.env.files, path, message.snapshot));
+      return check_received(member_.env.files, path, message.snapshot, member_.level);
+    };
+    const auto fit = ignored_by_raft ? Result<>() : check();
     if (fit) {
       p_.raft.step_snapshot(std::move(message));
     } else {

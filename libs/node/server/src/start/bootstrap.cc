@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "snapshots/database_membership.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
 #include "start/wal_repair.h"
@@ -220,6 +221,29 @@ void raise_commit(std::uint64_t applied, raft::HardState& state, Logger& logger)
   state.commit = raft::Index(applied);
 }
 
+/// Loads the membership at the snapshot. Without v2 data, the membership is known only at the
+/// database's consistent index, so the snapshot moves there. examine() has checked that the WAL
+/// reaches that index.
+Result<> load_membership(const DbSummary& db, Opened& opened, Logger& logger) {
+  if (!opened.snapshot) return {};
+  if (!opened.snapshot->data.empty()) {
+    TRUSS_ASSIGN(opened.membership, snap::parse_v2_store(opened.snapshot->data.view()));
+    return {};
+  }
+  raft::SnapshotMetadata& snapshot = opened.snapshot->metadata;
+  logger.info(
+      "the newest snapshot has no usable .snap file; reading the members from the database",
+      {{"snapshot-index", snapshot.index.value()}, {"consistent-index", db.meta.consistent_index}});
+  opened.membership = membership_of(db);
+  snapshot.conf_state = conf_state_of(opened.membership);
+  snapshot.index = raft::Index(db.meta.consistent_index);
+  std::vector<raft::Entry>& entries = opened.entries;
+  const auto unapplied = std::ranges::upper_bound(entries, snapshot.index, {}, &raft::Entry::index);
+  if (unapplied != entries.begin()) snapshot.term = std::prev(unapplied)->term;
+  entries.erase(entries.begin(), unapplied);
+  return {};
+}
+
 /// Renames a received database to `db`, if a crash came just before that.
 Result<> put_in_place(const std::string& received, const DataDir& dir, FileSystem& files,
                       Logger& logger) {
@@ -279,7 +303,6 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   raft::SnapshotMark from;
   if (verdict.snapshot) {
     from = {verdict.snapshot->metadata.index, verdict.snapshot->metadata.term};
-    TRUSS_ASSIGN(opened.membership, snap::parse_v2_store(verdict.snapshot->data.view()));
     opened.snapshot = std::move(verdict.snapshot);
   }
   TRUSS_ASSIGN(wal::OpenedWal log,
@@ -295,6 +318,7 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   opened.entries = std::move(log.contents.entries);
   drop_overtaken(opened.entries, opened.snapshot);
   raise_commit(verdict.db.meta.consistent_index, opened.hard_state, logger);
+  TRUSS_TRY(load_membership(verdict.db, opened, logger));
   if (!verdict.db_exists && !opened.entries.empty()) {
     logger.warn("the database is missing; rebuilding it from the WAL",
                 {{"path", std::string_view(dir.db)}});

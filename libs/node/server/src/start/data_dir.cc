@@ -4,11 +4,11 @@
 
 #include "requests/log_request.h"
 #include "requests/v2_keys.h"
+#include "snapshots/database_membership.h"
 #include "snapshots/received_snapshot.h"
 #include "start/level.h"
 #include "truss/bolt/bolt.h"
 #include "truss/snap/snap_file.h"
-#include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/salvage.h"
@@ -44,33 +44,42 @@ Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, 
   return {};
 }
 
-/// Newest snapshot that the log vouches for, the db (or one received with it) covers and that can
-/// be read.
-Result<> choose_snapshot(const DataDir& dir, FileSystem& files, Logger& logger, Verdict& verdict) {
-  TRUSS_ASSIGN(const auto valid, wal::valid_snapshots(files, dir.wal));
-  if (!exists(files, dir.snap)) return {};
-  snap::Snapshotter snapshotter(files, logger, dir.snap);
-  TRUSS_ASSIGN(const auto marks, snapshotter.list());
-  for (const raft::SnapshotMark& mark : marks) {
-    const bool known = std::any_of(valid.begin(), valid.end(),
-                                   [&](const auto& record) { return record.mark == mark; });
-    if (!known) continue;
-    const std::string received = received_db_path(dir.snap, mark.index);
-    const bool covered = mark.index.value() <= verdict.db.meta.consistent_index;
-    if (!covered && !exists(files, received)) {
-      verdict.unreached = std::max(verdict.unreached, mark);
-      continue;
-    }
-    const std::string path = join_path(dir.snap, snap::snap_file_name(mark));
+/// Returns the snapshot of `record` from its `.snap` file. If that file is missing, is corrupt or
+/// has no v2 data, the result has no data, provided that `db` can supply the membership.
+Result<std::optional<raft::Snapshot>> recorded_snapshot(const DataDir& dir, FileSystem& files,
+                                                        const wal::SnapshotRecord& record,
+                                                        const DbSummary& db) {
+  const std::string path = join_path(dir.snap, snap::snap_file_name(record.mark));
+  if (exists(files, path)) {
     TRUSS_ASSIGN(const std::string bytes, read_file(files, path, kMaxSnapBytes));
     auto snapshot = snap::decode_snap_file(bytes);
-    if (!snapshot) {
-      if (!covered) verdict.unreached = std::max(verdict.unreached, mark);
-      continue;
+    if (snapshot && !snapshot->data.empty()) return std::optional(*std::move(snapshot));
+  }
+  if (!replaces_snap_file(db, record)) return std::optional<raft::Snapshot>();
+  return std::optional(
+      raft::Snapshot{.metadata = {*record.conf_state, record.mark.index, record.mark.term}});
+}
+
+/// Chooses the newest usable snapshot that the WAL records and that the database, or one received
+/// with the snapshot, covers.
+Result<> choose_snapshot(const DataDir& dir, FileSystem& files, Verdict& verdict) {
+  TRUSS_ASSIGN(auto records, wal::valid_snapshots(files, dir.wal));
+  if (!exists(files, dir.snap)) return {};
+  std::ranges::sort(records, [](const auto& a, const auto& b) { return a.mark > b.mark; });
+  for (const wal::SnapshotRecord& record : records) {
+    const raft::SnapshotMark& mark = record.mark;
+    if (mark.index == raft::Index{}) continue;
+    const std::string received = received_db_path(dir.snap, mark.index);
+    const bool covered = mark.index.value() <= verdict.db.meta.consistent_index;
+    if (covered || exists(files, received)) {
+      const DbSummary db =
+          covered ? verdict.db : read_db_summary(files, received).value_or(DbSummary());
+      TRUSS_ASSIGN(verdict.snapshot, recorded_snapshot(dir, files, record, db));
     }
-    if (!covered) TRUSS_TRY(take_received(received, *snapshot, files, verdict));
-    verdict.snapshot = *std::move(snapshot);
-    return {};
+    if (verdict.snapshot) {
+      return covered ? Result<>() : take_received(received, *verdict.snapshot, files, verdict);
+    }
+    if (!covered) verdict.unreached = std::max(verdict.unreached, mark);
   }
   return {};
 }
@@ -215,12 +224,11 @@ namespace {
 /// Looks at all but the db, whose facts `verdict` has.
 Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& files, Executor& helper,
                       Verdict& verdict) {
-  NullLogger quiet;
-  TRUSS_TRY(choose_snapshot(dir, files, quiet, verdict));
+  TRUSS_TRY(choose_snapshot(dir, files, verdict));
   TRUSS_TRY(check_rebuildable(dir, files, verdict));
   TRUSS_TRY(check_reach(dir, files, verdict));
   std::string version;
-  if (verdict.snapshot) {
+  if (verdict.snapshot && !verdict.snapshot->data.empty()) {
     TRUSS_ASSIGN(const auto document, snap::parse_v2_store(verdict.snapshot->data.view()));
     version = document.version;
   }

@@ -23,7 +23,10 @@ struct Verdict {
   CompatLevel level = kDefaultLevel;
   bool level_known = false;  ///< the directory or `--compat` says so: not just the default
   wal::Identity identity;
-  std::optional<raft::Snapshot> snapshot;  ///< to start from; nullopt: from the first entry
+  /// The snapshot to start from, or nullopt for the first entry. If it has no data, it has no
+  /// usable
+  /// `.snap` file, and the membership is in `db`.
+  std::optional<raft::Snapshot> snapshot;
   /// Path of the database received with that snapshot, if a crash came before it was renamed to
   /// `db`: the start has to do that, and `db` above is what it holds. Empty: there is none.
   std::string received_db;

@@ -84,7 +84,7 @@ class WalRepair {
     if (applied_ == raft::Index() && std::ranges::any_of(log_.snapshots, is_real)) return false;
     if (applied_ > log_.last.index) note_database_ahead();
     if (log_.corruption.empty() && applied_ <= log_.last.index && !snapshot_leads_to_database() &&
-        consecutive_end(applied_) == log_.last.index) {
+        !record_leads_to_database() && consecutive_end(applied_) == log_.last.index) {
       log_.corruption = dir_.snap + ": no intact .snap file matches the start of the WAL";
     }
     return !log_.corruption.empty();
@@ -181,6 +181,15 @@ class WalRepair {
     const bool recorded = base().index == raft::Index() ||
                           std::ranges::find(log_.snapshots, base()) != log_.snapshots.end();
     return recorded && consecutive_end(base().index) >= applied_;
+  }
+
+  /// From 3.6 on, the database has the membership, so a snapshot record needs no `.snap` file.
+  bool record_leads_to_database() const {
+    const auto leads = [this](raft::SnapshotMark mark) {
+      return mark.index <= std::min(applied_, log_.state.commit) &&
+             consecutive_end(mark.index) >= applied_;
+    };
+    return db_.meta.storage_version && std::ranges::any_of(log_.snapshots, leads);
   }
 
   /// Keeps the existing snapshot if possible, because older entries can rebuild a corrupt database.

@@ -33,6 +33,8 @@ struct SnapFacts {
   raft::ConfState conf_state{};
   MemberIds members{};
   std::vector<cluster::Member> described{};  ///< the same, with names and addresses
+  /// The file has no v2 data and so lists no members. etcd 3.7 saves a snapshot from 3.8 this way.
+  bool bare = false;
 };
 
 /// How others reach a member.

@@ -26,8 +26,13 @@ struct Start {
 /// wal ValidSnapshotEntries.
 Start start_of(const Evidence& evidence, Bootstrap bootstrap);
 
-/// Returns the reason why at least one etcd release cannot start on these files. The result is
-/// empty if all releases can start, or if the input is a WAL without a `snap` directory.
+/// Returns kRecords if only etcd 3.7 and later can have to start on these files, which then need no
+/// `.snap` file.
+Bootstrap bootstrap_of(const Evidence& evidence);
+
+/// Returns the reason why at least one etcd release that suits the database cannot start on these
+/// files. The result is empty if all can start, or if the input is a WAL without a `snap`
+/// directory.
 std::string refusal_of(const Evidence& evidence);
 
 /// Returns the steps that are needed before etcd 3.7 can start on files that earlier releases
