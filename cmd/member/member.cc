@@ -175,6 +175,7 @@ Result<> Member::start_server() {
   }
   options.api.watch_threads = (client_threads(options) + 1) / 2;
   options.api.peer_metrics = [this] { return peers.peer_metrics(); };
+  options.api.certificates = [this] { return tls.certificates(); };
   api = std::make_unique<api::Api>(*server, runtime, logger, options.api);
   peers.install(*peer_listeners);
   api->guard_peer_port(*peer_listeners);
@@ -193,7 +194,8 @@ Result<> Member::start_server() {
 
 void Member::install_ui() {
   if (options.listen_metrics_urls.empty() && !options.enable_ui) return;
-  ui = std::make_unique<ui::Ui>(*server, runtime, ui::Options{options.api.peer_metrics, &logger});
+  ui = std::make_unique<ui::Ui>(
+      *server, runtime, ui::Options{options.api.peer_metrics, &logger, options.api.certificates});
   ui->install(*metrics_listeners);
   if (options.enable_ui) ui->install(*client_listeners, ui::Visitors::kClients);
 }

@@ -25,12 +25,15 @@ Result<> MemberTls::load(const Options& options) {
     settings.peer_calls.skip_verify = true;
   }
   if (!clients.cert_file.empty()) {
-    TRUSS_ASSIGN(clients_, renewal_.add(clients));
+    TRUSS_ASSIGN(clients_, renewal_.add(clients, {"client", "client_ca"}));
   }
   if (!settings.peers.cert_file.empty()) {
-    TRUSS_ASSIGN(peers_, renewal_.add(settings.peers));
+    TRUSS_ASSIGN(peers_, renewal_.add(settings.peers, {"peer", ""}));
   }
-  TRUSS_ASSIGN(peer_calls_, renewal_.add(settings.peer_calls));
+  // Both peer contexts have the same CA file, and usually the same certificate.
+  const bool separate = settings.peer_calls.cert_file != settings.peers.cert_file;
+  TRUSS_ASSIGN(peer_calls_,
+               renewal_.add(settings.peer_calls, {separate ? "peer_client" : "", "peer_ca"}));
   renewal_.start();
   return {};
 }

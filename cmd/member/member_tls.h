@@ -27,6 +27,8 @@ class MemberTls {
   std::shared_ptr<const net::TlsContext> peers() const { return current(peers_); }
   /// The context for connecting to other members. It exists even if this member has no certificate.
   std::shared_ptr<const net::TlsContext> peer_calls() const { return current(peer_calls_); }
+  /// The certificates in the files that were last loaded. Thread: any.
+  std::vector<net::LoadedCertificate> certificates() const { return renewal_.certificates(); }
 
  private:
   static std::shared_ptr<const net::TlsContext> current(RenewedTls* tls) {

@@ -8,11 +8,18 @@ namespace truss::member {
 namespace {
 
 constexpr Duration kReloadInterval = std::chrono::seconds(1);
+constexpr Duration kExpiryCheckInterval = std::chrono::minutes(1);
 
 }  // namespace
 
-RenewedTls::RenewedTls(FileSystem& files, Logger& logger, net::TlsOptions options, Check check)
-    : files_(files), logger_(logger), options_(std::move(options)), check_(std::move(check)) {}
+RenewedTls::RenewedTls(FileSystem& files, Logger& logger, CertificateExpiry& expiry,
+                       net::TlsOptions options, CertificateUses uses, Check check)
+    : files_(files),
+      logger_(logger),
+      expiry_(expiry),
+      options_(std::move(options)),
+      uses_(std::move(uses)),
+      check_(std::move(check)) {}
 
 Result<> RenewedTls::load() {
   if (options_.empty()) return {};  // the context is created on first use
@@ -45,11 +52,18 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
         {{"cert-file", std::string_view(options_.cert_file)},
          {"digest", std::string_view(digest)}});
   }
+  list(uses_.certificate, options_.cert_file, fresh.certificate);
+  // A CA that is no longer in the file has been retired, so its expiry needs no warning.
+  list(uses_.authorities, options_.ca_file, fresh.authorities);
   seen_ = fresh;
   used_ = std::move(next);
   const std::lock_guard lock(mutex_);
   context_ = std::move(context);
   return {};
+}
+
+void RenewedTls::list(const std::string& use, const std::string& file, const std::string& pem) {
+  if (!use.empty() && !file.empty()) expiry_.replace(use, net::list_certificates(use, file, pem));
 }
 
 void RenewedTls::reload_if_changed() {
@@ -80,17 +94,30 @@ TlsRenewal::TlsRenewal(FileSystem& files, Runtime& runtime, Logger& logger)
 
 TlsRenewal::~TlsRenewal() { loop_->stop(); }
 
-Result<RenewedTls*> TlsRenewal::add(net::TlsOptions options, RenewedTls::Check check) {
-  contexts_.push_back(
-      std::make_unique<RenewedTls>(files_, logger_, std::move(options), std::move(check)));
+Result<RenewedTls*> TlsRenewal::add(net::TlsOptions options, CertificateUses uses,
+                                    RenewedTls::Check check) {
+  contexts_.push_back(std::make_unique<RenewedTls>(files_, logger_, expiry_, std::move(options),
+                                                   std::move(uses), std::move(check)));
   TRUSS_TRY(contexts_.back()->load());
   return contexts_.back().get();
 }
 
 void TlsRenewal::start() {
+  schedule_reload();
+  if (!expiry_.certificates().empty()) schedule_expiry_check();
+}
+
+void TlsRenewal::schedule_expiry_check() {
+  loop_->post_at(clock_.now() + kExpiryCheckInterval, [this] {
+    expiry_.warn();
+    schedule_expiry_check();
+  });
+}
+
+void TlsRenewal::schedule_reload() {
   loop_->post_at(clock_.now() + kReloadInterval, [this] {
     for (const auto& context : contexts_) context->reload_if_changed();
-    start();
+    schedule_reload();
   });
 }
 

@@ -48,6 +48,29 @@ TEST_CASE("a disk that fills up is reported before puts are rejected") {
   CHECK(findings(now).at(0).severity == Finding::Severity::kStopped);
 }
 
+TEST_CASE("each file with expiring certificates has one finding, whatever its uses") {
+  using std::chrono::days;
+  const truss::net::CertificateTime issued{days(20'000)};
+  Overview now = calm();
+  for (const char* use : {"client_ca", "peer_ca"}) {
+    for (const int lifetime : {365, 366, 3650}) {
+      now.certificates.push_back(
+          {use, "<b>ca.pem", "CN=<i>", "01", issued, issued + days(lifetime)});
+    }
+  }
+  now.wall_time = issued + days(300);
+  CHECK(findings(now).empty());
+  now.wall_time = issued + days(345);
+  REQUIRE(findings(now).size() == 1);
+  CHECK(findings(now)[0].severity == Finding::Severity::kNotice);
+  CHECK(contains(page(now), "A certificate expires in 20 days: &lt;b&gt;ca.pem"));
+  CHECK(contains(page(now), "CN=&lt;i&gt;"));
+  CHECK(contains(page(now), "The file has 1 more certificate to replace."));
+  now.wall_time = issued + days(365);
+  CHECK(findings(now).at(0).severity == Finding::Severity::kDanger);
+  CHECK(contains(page(now), "A certificate has expired"));
+}
+
 TEST_CASE("without a leader the page says why, and how many must run") {
   Overview now = calm();
   now.no_leader_reason = "It waits for votes.";

@@ -33,7 +33,8 @@ Result<> ProxyTls::load(const GrpcProxySettings& settings) {
   const auto no_common_name = [tls = settings.members](const net::TlsFiles& texts) {
     return check_no_common_name(texts, tls);
   };
-  TRUSS_ASSIGN(members_, renewal_.add(settings.members, no_common_name));
+  TRUSS_ASSIGN(members_,
+               renewal_.add(settings.members, {"member_client", "member_ca"}, no_common_name));
   net::TlsOptions clients = settings.clients;
   if (settings.auto_tls) {
     TRUSS_ASSIGN(const auto own,
@@ -44,7 +45,7 @@ Result<> ProxyTls::load(const GrpcProxySettings& settings) {
     clients.key_file = own.key;
   }
   if (!clients.cert_file.empty()) {
-    TRUSS_ASSIGN(clients_, renewal_.add(clients));
+    TRUSS_ASSIGN(clients_, renewal_.add(clients, {"client", "client_ca"}));
   }
   renewal_.start();
   return {};

@@ -36,6 +36,7 @@ truss_library(api
     src/calls/permit.cc
     src/endpoints/probes.cc
     src/endpoints/serving_metrics.cc
+    src/endpoints/truss_metrics.cc
     src/endpoints/process_metrics.cc
     src/endpoints/process_stats.cc
     src/services/range_stream.cc

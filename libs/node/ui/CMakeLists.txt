@@ -2,6 +2,7 @@ truss_library(ui
   SOURCES
     src/addresses.cc
     src/admission.cc
+    src/certificate_findings.cc
     src/charts.cc
     src/findings.cc
     src/history.cc

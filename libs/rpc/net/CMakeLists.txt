@@ -12,6 +12,7 @@ truss_library(net
     src/grpc/call_state.cc
     src/tls/certificate.cc
     src/tls/certificate_subject.cc
+    src/tls/certificate_validity.cc
     src/tls/chain_check.cc
     src/grpc/channel.cc
     src/tls/cipher_suites.cc

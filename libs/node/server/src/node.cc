@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "repair/quarantine.h"
 #include "repair/startup_repair.h"
 #include "start/initial_check.h"
 #include "truss/raft/codec.h"
@@ -246,6 +247,8 @@ Result<> Node::make_loops(Opened opened) {
                      alarms_, *quota_, *raft_, *snapshots_, *removal_, *upkeep_, snapshot}));
   raft_->apply_to(*apply_);
   if (opened.wal_repaired) ++repair_desk_.counts().wal_repairs;
+  repair_desk_.counts().last_unix_seconds =
+      Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
   repair_desk_.handle(kLostEntriesTopic, [this](std::string request, RepairDesk::Reply reply) {
     raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
       reply(raft_->lost_data().respond(request));

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "addresses.h"
+#include "certificate_findings.h"
 #include "truss/common/log_text.h"
 #include "truss/ui/overview.h"
 #include "units.h"
@@ -268,6 +269,7 @@ std::vector<Finding> findings(const Overview& now) {
   add_disk_space(now, out);
   add_serving_state(now, out);
   add_alarms(now, out);
+  add_expiring_certificates(now, out);
   add_lost_members(now, out);
   add_leader_changes(now, out);
   add_disk(now, out);

@@ -267,6 +267,8 @@ Overview Ui::Impl::overview() const {
   out.slow_watches = watches.slow_watchers;
   out.pending_events = watches.pending_events;
   out.leases = server.lessor().leases().size();
+  out.wall_time = runtime.clock().wall();
+  if (options.certificates) out.certificates = options.certificates();
   return out;
 }
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "endpoints/peer_metrics_text.h"
-#include "endpoints/serving_metrics.h"
+#include "endpoints/truss_metrics.h"
 #include "truss/api/metrics_text.h"
 #include "truss/api/process_metrics.h"
 #include "truss/mvcc/store.h"
@@ -139,16 +139,6 @@ void add_disk(MetricsText& out, const server::Counters& c, server::CompatLevel l
   out.gauge("etcd_disk_defrag_inflight",
             "Whether or not defrag is active on the member. 1 means active, 0 means not.",
             c.defragmenting);
-  out.counter("truss_db_corrupt_pages_total",
-              "Number of corrupt database pages found. A page that stays corrupt is counted again "
-              "in each scrub pass.",
-              num(c.db_corrupt_pages));
-  out.counter("truss_db_scrub_bytes_total",
-              "Number of database bytes that the background scrub has verified.",
-              num(c.db_scrub_bytes));
-  out.counter("truss_db_scrub_passes_total",
-              "Number of times that the background scrub has verified the whole database.",
-              num(c.db_scrub_passes));
   out.histogram("etcd_disk_backend_snapshot_duration_seconds",
                 "The latency distribution of backend snapshots.", c.backend_snapshot_durations);
   out.histogram("etcd_snap_fsync_duration_seconds",
@@ -265,26 +255,6 @@ void add_alarms(MetricsText& out, const Context& context) {
               1,
               {{"alarm_type", alarm.alarm == server::AlarmType::kNoSpace ? "NOSPACE" : "CORRUPT"},
                {"server_id", server::id_text(alarm.member)}});
-  }
-}
-
-void add_repairs(MetricsText& out, const server::Counters& c) {
-  constexpr std::string_view kName = "truss_storage_repairs_total";
-  constexpr std::string_view kHelp = "Number of automatic repairs of this member's corrupt files.";
-  out.counter(kName, kHelp, num(c.database_repairs), {{"file", "database"}});
-  out.counter(kName, kHelp, num(c.wal_repairs), {{"file", "wal"}});
-  out.counter("truss_storage_repair_fetched_bytes_total",
-              "Number of bytes that this member fetched from its peers for repairs.",
-              num(c.repair_fetched_bytes));
-}
-
-void add_divergence(MetricsText& out, const server::Counters& c) {
-  for (const server::DivergingKeys& d : c.diverging_keys) {
-    out.gauge(
-        "truss_diverging_keys",
-        "Number of keys for which member 'server_id' stores different data than the majority. "
-        "'server_id' 0 counts keys on which no majority agrees. Reported only by the leader.",
-        num(d.keys), {{"server_id", server::id_text(d.member)}});
   }
 }
 
@@ -493,9 +463,7 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
   add_operations(out, store, context.level());
   add_leases(out, context.server.lessor().counters(), counters.leases_expired);
   add_alarms(out, context);
-  add_divergence(out, counters);
-  add_serving(out, status);
-  add_repairs(out, counters);
+  add_truss_metrics(out, context, status, counters);
   add_v2_store(out, counters.membership_writes, context.level());
   add_process(out, context.level() >= server::CompatLevel::k36);
   if (context.options.peer_metrics) {

@@ -29,6 +29,8 @@ void add_local_faults(MetricsText& out, const std::vector<server::ActiveFault>& 
 void add_free_space(MetricsText& out, const server::Status& status) {
   out.gauge("truss_disk_full", "1 if only the disk reserve is left, so that puts are rejected.",
             status.disk_space == server::DiskSpace::kFull ? 1 : 0);
+  out.gauge("truss_disk_low", "1 if the disk is nearly full or full.",
+            status.disk_space == server::DiskSpace::kAmple ? 0 : 1);
   out.gauge("truss_disk_free_bytes",
             "Free space on the fuller of the WAL and database disks, excluding the reserve.",
             static_cast<double>(status.disk_free_bytes));

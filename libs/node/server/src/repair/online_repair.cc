@@ -132,6 +132,7 @@ void OnlineRepair::install(const std::string& suppliers, const std::string& kept
   p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, kept] {
     p_.resume(true);
     executor_.post([this, suppliers, kept] {
+      p_.desk.counts().last_unix_seconds = quarantine_.last_repair_seconds();
       ++p_.desk.counts().database_repairs;
       member_.logger().warn(
           "repaired the database",

@@ -32,6 +32,11 @@ std::vector<Quarantine::Kept> Quarantine::list() const {
   return out;
 }
 
+std::int64_t Quarantine::last_repair_seconds() const {
+  const std::vector<Kept> kept = list();
+  return kept.empty() ? 0 : kept.back().seconds;
+}
+
 Result<> Quarantine::admit() const {
   const std::int64_t now = now_seconds();
   const auto recent = std::ranges::count_if(list(), [now](const Kept& kept) {

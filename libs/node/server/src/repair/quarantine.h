@@ -26,6 +26,8 @@ class Quarantine {
   /// emptied or removed so that at most kMaxBytes are kept.
   /// Errors: I/O. Durability: the file and its name are on disk.
   Result<std::string> keep(const std::string& label, ByteView bytes);
+  /// Returns the Unix time of the last recorded repair, or 0 if there is none.
+  std::int64_t last_repair_seconds() const;
 
  private:
   struct Kept {

@@ -20,6 +20,8 @@ struct RepairCounts {
   std::atomic<std::uint64_t> database_repairs{0};
   std::atomic<std::uint64_t> wal_repairs{0};
   std::atomic<std::uint64_t> fetched_bytes{0};  ///< the responses of peers to repair requests
+  /// The time of the last repair, which an earlier process may have made. 0 if there was none.
+  std::atomic<std::int64_t> last_unix_seconds{0};
 };
 
 /// Responds to the repair requests of peers, and sends this member's requests. It exists before the

@@ -100,6 +100,7 @@ Counters MaintenanceRequests::counters() const {
   c.database_repairs = p_.repairs.database_repairs;
   c.wal_repairs = p_.repairs.wal_repairs;
   c.repair_fetched_bytes = p_.repairs.fetched_bytes;
+  c.last_repair_unix_seconds = p_.repairs.last_unix_seconds;
   count_backend(p_.backend, c);
   return c;
 }

@@ -11,6 +11,7 @@
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
+#include "truss/net/certificate_validity.h"
 #include "truss/net/server.h"
 #include "truss/server/server.h"
 
@@ -63,6 +64,8 @@ struct Options {
   std::vector<std::string> command_line;      ///< shown by /debug/vars
   /// Asked at each scrape of /metrics, on a net thread; empty: there are no peers.
   std::function<std::vector<PeerMetrics>()> peer_metrics;
+  /// Returns the loaded certificates at each scrape of /metrics, on a net thread. May be empty.
+  std::function<std::vector<net::LoadedCertificate>()> certificates;
 };
 
 /// The client services of one member: KV, Watch, Lease, Cluster, Maintenance, Auth, Health, the

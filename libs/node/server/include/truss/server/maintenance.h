@@ -110,6 +110,8 @@ struct Counters {
   std::uint64_t database_repairs = 0;
   std::uint64_t wal_repairs = 0;
   std::uint64_t repair_fetched_bytes = 0;
+  /// The time of the last repair, even if an earlier process made it. 0 if there was none.
+  std::int64_t last_repair_unix_seconds = 0;
 };
 
 /// Status and maintenance operations of one member. Thread: any.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "truss/common/clock.h"
+#include "truss/net/certificate_validity.h"
 
 /// The data that the /ui page shows, as plain values. Names and keys come from users and may
 /// contain any bytes.
@@ -104,6 +105,10 @@ struct Overview {
   std::uint64_t leases_expired = 0;  ///< in the last 30 minutes
 
   std::string log_dir{};  ///< directory that holds the WAL
+
+  WallTime wall_time{};
+  /// The loaded certificates. Within each use, the first to expire comes first.
+  std::vector<net::LoadedCertificate> certificates{};
 };
 
 /// A problem that the operator should know about, with its cause and what to do.

@@ -9,6 +9,7 @@
 #include "truss/cluster/peer_metrics.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
+#include "truss/net/certificate_validity.h"
 #include "truss/net/server.h"
 #include "truss/server/server.h"
 
@@ -19,6 +20,8 @@ struct Options {
   /// if there are no peers.
   std::function<std::vector<cluster::PeerMetrics>()> peer_metrics;
   Logger* logger = nullptr;  ///< logs failed logins; may be null
+  /// Returns the loaded certificates. It is called on the page's thread, and may be empty.
+  std::function<std::vector<net::LoadedCertificate>()> certificates{};
 };
 
 /// The kind of visitor that can reach a listener.

@@ -1,0 +1,114 @@
+#include "endpoints/truss_metrics.h"
+
+#include <algorithm>
+
+#include "endpoints/serving_metrics.h"
+#include "truss/common/text.h"
+#include "truss/common/version.h"
+
+namespace truss::api {
+namespace {
+
+/// Prometheus rejects the whole scrape if a label is not valid UTF-8.
+std::string utf8_label(const std::string& bytes) {
+  if (valid_utf8(bytes)) return bytes;
+  std::string out;
+  append_printable(out, bytes);
+  return out;
+}
+
+void add_member_info(MetricsText& out, const server::Server& server) {
+  out.gauge("truss_member_info",
+            "Always 1. The labels identify the member, its cluster and the Truss release.", 1,
+            {{"cluster_id", server::id_text(server.cluster_id())},
+             {"member_id", server::id_text(server.member_id())},
+             {"member_name", utf8_label(server.config().name)},
+             {"truss_version", release_version()}});
+}
+
+void add_active_alarms(MetricsText& out, const std::vector<server::AlarmMember>& alarms) {
+  using enum server::AlarmType;
+  for (const server::AlarmType type : {kCorrupt, kNoSpace}) {
+    const bool active = std::ranges::count(alarms, type, &server::AlarmMember::alarm) > 0;
+    out.gauge("truss_alarm_active", "1 if an alarm of this type is active for any member.", active,
+              {{"type", type == kNoSpace ? "NOSPACE" : "CORRUPT"}});
+  }
+}
+
+void add_corruption(MetricsText& out, const server::Counters& c) {
+  out.counter("truss_db_corrupt_pages_total",
+              "Number of corrupt database pages found. A page that stays corrupt is counted again "
+              "in each scrub pass.",
+              static_cast<double>(c.db_corrupt_pages));
+  out.counter("truss_db_scrub_bytes_total",
+              "Number of database bytes that the background scrub has verified.",
+              static_cast<double>(c.db_scrub_bytes));
+  out.counter("truss_db_scrub_passes_total",
+              "Number of times that the background scrub has verified the whole database.",
+              static_cast<double>(c.db_scrub_passes));
+}
+
+void add_repairs(MetricsText& out, const server::Counters& c) {
+  constexpr std::string_view kName = "truss_storage_repairs_total";
+  constexpr std::string_view kHelp = "Number of automatic repairs of this member's corrupt files.";
+  out.counter(kName, kHelp, static_cast<double>(c.database_repairs), {{"file", "database"}});
+  out.counter(kName, kHelp, static_cast<double>(c.wal_repairs), {{"file", "wal"}});
+  out.counter("truss_storage_repair_fetched_bytes_total",
+              "Number of bytes that this member fetched from its peers for repairs.",
+              static_cast<double>(c.repair_fetched_bytes));
+  out.gauge("truss_storage_last_repair_timestamp_seconds",
+            "Unix time of the last automatic repair of this member's files, or 0 if there was "
+            "none. A restart does not reset it.",
+            static_cast<double>(c.last_repair_unix_seconds));
+}
+
+void add_divergence(MetricsText& out, const server::Counters& c) {
+  for (const server::DivergingKeys& d : c.diverging_keys) {
+    out.gauge(
+        "truss_diverging_keys",
+        "Number of keys for which member 'server_id' stores different data than the majority. "
+        "'server_id' 0 counts keys on which no majority agrees. Reported only by the leader.",
+        static_cast<double>(d.keys), {{"server_id", server::id_text(d.member)}});
+  }
+}
+
+void add_memory_limit(MetricsText& out, const Context& context) {
+  out.gauge("truss_memory_limit_bytes", "The memory limit in force, or 0 if there is none.",
+            static_cast<double>(context.options.memory_limit));
+  out.gauge("truss_memory_used_bytes",
+            "Memory that counts toward the limit. It excludes the mapped database file.",
+            static_cast<double>(anonymous_memory()));
+}
+
+void add_certificate(MetricsText& out, const net::LoadedCertificate& certificate) {
+  const std::string file = utf8_label(certificate.file);
+  const std::string subject = utf8_label(certificate.subject);
+  const auto add = [&](std::string_view name, std::string_view help, net::CertificateTime time) {
+    out.gauge(name, help, static_cast<double>(time.time_since_epoch().count()),
+              {{"file", file},
+               {"serial", certificate.serial},
+               {"subject", subject},
+               {"use", certificate.use}});
+  };
+  add("truss_certificate_expiry_timestamp_seconds",
+      "Unix time at which a loaded certificate expires.", certificate.not_after);
+  add("truss_certificate_start_timestamp_seconds",
+      "Unix time from which a loaded certificate is valid.", certificate.not_before);
+}
+
+}  // namespace
+
+void add_truss_metrics(MetricsText& out, const Context& context, const server::Status& status,
+                       const server::Counters& counters) {
+  add_member_info(out, context.server);
+  add_serving(out, status);
+  add_active_alarms(out, context.server.maintenance().alarms());
+  add_corruption(out, counters);
+  add_repairs(out, counters);
+  add_divergence(out, counters);
+  add_memory_limit(out, context);
+  if (!context.options.certificates) return;
+  for (const auto& certificate : context.options.certificates()) add_certificate(out, certificate);
+}
+
+}  // namespace truss::api
