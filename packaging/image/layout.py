@@ -1,4 +1,4 @@
-"""layout.py FILE VERSION UNIX_TIME ARCH=LAYER.tar...: writes an OCI image layout as one tar file.
+"""layout.py FILE NAME VERSION UNIX_TIME ARCH=LAYER.tar...: writes an OCI image layout as one tar file.
 
 Each layer is the complete root file system for one CPU architecture. A single index lists all the images.
 """
@@ -48,7 +48,7 @@ def add_image(tar, arch, layer, version, created):
     config = {
         **platform,
         "created": created,
-        "config": {**CONFIG, "Labels": {"org.opencontainers.image.version": version}},
+        "config": {**CONFIG, "Labels": {"org.opencontainers.image.title": "Truss", "org.opencontainers.image.version": version}},
         "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
         "history": [{"created": created, "created_by": "scripts/image"}],
     }
@@ -60,9 +60,8 @@ def add_image(tar, arch, layer, version, created):
     return {**add_blob(tar, "manifest.v1+json", manifest), "platform": platform}
 
 
-def main(file, version, seconds, *layers):
+def main(file, name, version, seconds, *layers):
     created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(int(seconds)))
-    name = f"localhost/truss:{version}"
     with tarfile.open(file, "w") as tar:
         images = [
             add_image(tar, arch, pathlib.Path(path).read_bytes(), version, created)
