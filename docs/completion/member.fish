@@ -70,7 +70,7 @@ complete -c member -l rejoin-user -x -d 'User with the root role that --rejoin l
 complete -c member -l rejoin-password-file -r -F -d 'File that contains the password of --rejoin-user. The password gives root access, so make the file readable only by the member. No default.'
 complete -c member -l rejoin-cert-file -r -F -d 'Client certificate (PEM) that --rejoin presents to the client URLs of other members. By default, the peer certificate is used.'
 complete -c member -l rejoin-key-file -r -F -d 'Private key (PEM) for --rejoin-cert-file. No default.'
-complete -c member -l pre-vote -d 'Check that a majority would vote for this member before starting an election, so that a reconnecting member does not disrupt the leader. By default, on at compatibility level 3.5 and later, and off at 3.4.'
+complete -c member -l pre-vote -d 'Check that a majority would vote for this member before starting an election, so that a reconnecting member does not disrupt the leader. On by default.'
 complete -c member -l auto-compaction-retention -x -d 'How much key history automatic compaction keeps: a duration (30m) or a number of hours with --auto-compaction-mode=periodic, or a number of revisions with --auto-compaction-mode=revision. 0 disables automatic compaction.'
 complete -c member -l auto-compaction-mode -x -a 'periodic revision' -d 'Whether --auto-compaction-retention is a length of time (periodic) or a number of revisions (revision).'
 complete -c member -l v2-deprecation -x -d 'Phase of etcd\'s removal of the v2 store. Truss has no v2 store, so it validates the value and then ignores it. No default. (etcd 3.5 and later)'

@@ -51,8 +51,7 @@ TEST_CASE("a slow call is logged without the values of its keys") {
   CHECK(log.find("hidden") == std::string::npos);
 }
 
-TEST_CASE(
-    "of many slow calls in a second, the first hundred are logged and then one in a hundred") {
+TEST_CASE("of many slow calls, five are logged at once and then one in ten seconds") {
   Options options;
   options.slow_call = Duration(-1);
   SimApi api(k36, options);
@@ -67,9 +66,10 @@ TEST_CASE(
       ++lines;
     return lines;
   };
-  CHECK(lines_after(350) == 102);
-  api.world.run_for(std::chrono::seconds(1));
-  CHECK(lines_after(5) == 107);
+  CHECK(lines_after(350) == 5);
+  api.world.run_for(std::chrono::seconds(10));
+  CHECK(lines_after(5) == 6);
+  CHECK(api.server.logger().contains("suppressed=345"));
 }
 
 TEST_CASE("a slow range is logged as a slow apply, with the limit that it passed") {

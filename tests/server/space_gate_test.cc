@@ -44,7 +44,7 @@ struct TightGate {
     }
     return message;
   }
-  bool admits(raft::Message message) { return gate.admit_message(message, kGateLeader, false); }
+  bool admits(raft::Message message) { return gate.admit_message(message, kGateLeader); }
 
   truss::testing::SimRuntime world{1};
   SpaceGate gate{world.clock(), 1s};
@@ -83,7 +83,7 @@ TEST_CASE_FIXTURE(TightGate, "entries that a new leader overwrites no longer cou
 
 TEST_CASE_FIXTURE(TightGate, "an append is cut before the first put that does not fit") {
   raft::Message message = append_of({put, put, put, deletion, put, deletion});
-  CHECK(gate.admit_message(message, kGateLeader, false));
+  CHECK(gate.admit_message(message, kGateLeader));
   CHECK(message.entries.size() == 4);
   CHECK(gate.take_activity().refused_append);
 }

@@ -102,8 +102,7 @@ constexpr Flag kClusteringFlags[] = {
      "Private key (PEM) for --rejoin-cert-file. No default."},
     {"pre-vote", kBool, "", kHonoured,
      "Check that a majority would vote for this member before starting an election, so that a "
-     "reconnecting member does not disrupt the leader. By default, on at compatibility level 3.5 "
-     "and later, and off at 3.4."},
+     "reconnecting member does not disrupt the leader. On by default."},
     {"auto-compaction-retention", kString, "0", kHonoured,
      "How much key history automatic compaction keeps: a duration (30m) or a number of hours with "
      "--auto-compaction-mode=periodic, or a number of revisions with "

@@ -68,6 +68,7 @@ truss_library(server
     src/consensus/explainer.cc
     src/consensus/fault_detector.cc
     src/consensus/handover.cc
+    src/consensus/lease_handover.cc
     src/consensus/link_watch.cc
     src/consensus/catch_up.cc
     src/consensus/lost_data_guard.cc

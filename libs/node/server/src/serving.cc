@@ -1,5 +1,7 @@
 #include "truss/server/serving.h"
 
+#include <algorithm>
+
 #include "truss/cluster/member.h"
 #include "truss/common/log_text.h"
 
@@ -28,6 +30,12 @@ const FaultWords& words_of(Fault fault) { return kFaultWords.at(static_cast<std:
 }  // namespace
 
 std::string_view fault_name(Fault fault) { return words_of(fault).name; }
+
+bool is_merely_late(const ServingStatus& status) {
+  return std::ranges::all_of(status.faults, [](const ActiveFault& active) {
+    return is_delay_fault(active.fault) || active.condition != Condition::kFailing;
+  });
+}
 
 std::string_view state_name(ServingState state) {
   if (state == ServingState::kServing) return "serving";

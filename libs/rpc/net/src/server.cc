@@ -1,5 +1,6 @@
 #include "truss/net/server.h"
 
+#include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -69,14 +70,20 @@ WebRequests web_requests(Protocols served, bool secure) {
   return secure ? WebRequests::kAll : WebRequests::kOfRoutes;
 }
 
+std::shared_ptr<const Dismissal> unless_spared(const std::shared_ptr<const Dismissal>& dismissal,
+                                               bool on_loopback) {
+  return dismissal != nullptr && dismissal->spares_loopback && on_loopback ? nullptr : dismissal;
+}
+
 /// One net thread and the connections that live on it.
 struct Worker {
   Worker(const std::string& name, Clock& clock, Turns* turns)
       : own(std::make_unique<IoThread>(name, clock, turns)), thread(*own) {}
   explicit Worker(IoThread& shared) : thread(shared) {}
   absl::flat_hash_set<std::shared_ptr<Connection>> connections;  ///< net thread only
-  absl::flat_hash_set<Connection*> dismissible;                  ///< net thread only
-  std::shared_ptr<const Dismissal> dismissal;                    ///< net thread only
+  /// Net thread only. The value says whether Dismissal::spares_loopback applies.
+  absl::flat_hash_map<Connection*, bool> dismissible;
+  std::shared_ptr<const Dismissal> dismissal;  ///< net thread only
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
 };
@@ -123,6 +130,7 @@ struct Server::Impl {
   std::vector<Port> ports;
   std::vector<std::unique_ptr<Worker>> workers;
   std::size_t next_worker = 0;  ///< first worker's thread
+  bool on_network = false;  ///< other hosts can reach one of the ports; constant from start() on
   bool started = false;
   bool stopped = false;
 
@@ -205,8 +213,9 @@ void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
   connection->set_hooks(std::move(hooks));
   worker.connections.insert(connection);
   if (!port->keeps_clients) {
-    worker.dismissible.insert(connection.get());
-    connection->set_dismissal(worker.dismissal);
+    const bool on_loopback = on_network && is_on_loopback(fd);
+    worker.dismissible.emplace(connection.get(), on_loopback);
+    connection->set_dismissal(unless_spared(worker.dismissal, on_loopback));
   }
   connection->start(nullptr);
 }
@@ -239,7 +248,9 @@ void Server::Impl::spread_dismissal() {
   for (const auto& worker : workers) {
     worker->thread.post([&one = *worker, current = dismissal] {
       one.dismissal = current;
-      for (Connection* connection : one.dismissible) connection->set_dismissal(current);
+      for (const auto& [connection, on_loopback] : one.dismissible) {
+        connection->set_dismissal(unless_spared(current, on_loopback));
+      }
     });
   }
 }
@@ -310,6 +321,7 @@ Result<std::string> Server::listen(const ListenAddress& address) {
   }
   TRUSS_ASSIGN(BoundSocket bound, bind_and_listen(address.address, address.shares_port));
   std::string text = bound.address;
+  impl_->on_network |= is_on_network(bound.fd);
   impl_->ports.push_back({std::move(bound), address, nullptr});
   return text;
 }

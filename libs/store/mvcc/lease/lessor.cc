@@ -4,6 +4,7 @@
 #include <map>
 #include <mutex>
 #include <set>
+#include <utility>
 
 #include "lease_queue.h"
 #include "truss/schema/records.h"
@@ -27,6 +28,7 @@ struct Lease {
   std::int64_t ttl = 0;            // seconds, as granted
   std::int64_t remaining_ttl = 0;  // seconds, of the last checkpoint, 0 if none
   MonoTime expiry = kNever;
+  MonoTime renewed_at;    // when this member last granted, loaded or renewed it
   bool revoking = false;  // take_expired() has returned it, so it can no longer be renewed
   std::set<std::string, std::less<>> keys;
   std::vector<Task> gone;  // waiting for its revoke
@@ -107,6 +109,7 @@ Result<> Lessor::Impl::load() {
     Lease& lease = leases[LeaseId{record.id}];
     lease.ttl = std::max(record.ttl, options.min_ttl);
     lease.remaining_ttl = record.remaining_ttl;
+    lease.renewed_at = clock.now();
     if (primary) start(LeaseId{record.id}, lease, clock.now());
     return {};
   });
@@ -132,6 +135,7 @@ Result<std::int64_t> Lessor::grant(LeaseId id, std::int64_t ttl) {
   if (!fresh) return Unexpected(mvcc::errors::lease_exists());
   Lease& lease = it->second;
   lease.ttl = std::max(ttl, impl_->options.min_ttl);
+  lease.renewed_at = impl_->clock.now();
   if (impl_->primary) {
     impl_->start(id, lease, impl_->clock.now());
     impl_->schedule_checkpoint(id, lease);
@@ -188,6 +192,7 @@ Result<Renewal> Lessor::renew(LeaseId id) {
     return fail(Code::kAborted, "the lease has expired and is about to be revoked");
   Renewal renewal{lease->ttl, lease->remaining_ttl > 0};
   lease->remaining_ttl = 0;
+  lease->renewed_at = impl_->clock.now();
   impl_->start(id, *lease, impl_->clock.now());
   ++impl_->counters.renewed;
   return renewal;
@@ -199,6 +204,7 @@ std::optional<std::int64_t> Lessor::renew_simply(LeaseId id) {
   Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
   const MonoTime now = impl_->clock.now();
   if (!lease || lease->remaining_ttl > 0 || lease->revoking) return std::nullopt;
+  lease->renewed_at = now;
   impl_->start(id, *lease, now);
   ++impl_->counters.renewed;
   return lease->ttl;
@@ -207,7 +213,9 @@ std::optional<std::int64_t> Lessor::renew_simply(LeaseId id) {
 void Lessor::note_renewal(LeaseId id) {
   const std::unique_lock lock(impl_->mutex, std::try_to_lock);
   Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
-  if (lease && !lease->revoking) impl_->postpone(*lease, Duration::max());
+  if (!lease || lease->revoking) return;
+  lease->renewed_at = impl_->clock.now();
+  impl_->postpone(*lease, Duration::max());
 }
 
 /// Delays the expiry by up to `time`, but not beyond what a renewal would give.
@@ -292,6 +300,37 @@ void Lessor::demote() {
     }
   }
   for (Task& task : gone) task();
+}
+
+std::vector<TimeLeft> Lessor::hand_over() {
+  std::vector<TimeLeft> times;
+  {
+    std::lock_guard lock(impl_->mutex);
+    // No renewal may succeed after its lease's time has been read.
+    if (!std::exchange(impl_->primary, false)) return times;
+    const MonoTime now = impl_->clock.now();
+    for (const auto& [id, lease] : impl_->leases) {
+      times.push_back({id, std::max(lease.expiry - now, Duration{})});
+    }
+  }
+  demote();
+  return times;
+}
+
+/// `renewed_at` also protects a new lease that has the ID of one that the previous primary knew.
+void Lessor::shorten(std::span<const TimeLeft> times, Duration least) {
+  std::lock_guard lock(impl_->mutex);
+  if (!impl_->primary) return;
+  const MonoTime now = impl_->clock.now();
+  for (const TimeLeft& left : times) {
+    Lease* lease = impl_->find(left.id);
+    if (!lease) continue;
+    const Duration promised = seconds(lease->ttl) - (now - lease->renewed_at);
+    const Duration time = std::max({left.time, least, promised});
+    if (time >= lease->expiry - now) continue;
+    lease->expiry = now + time;
+    impl_->expiries.set_at_latest(left.id, lease->expiry);
+  }
 }
 
 bool Lessor::is_primary() const {

@@ -4,8 +4,21 @@
 #include <array>
 
 #include "truss/api/not_serving.h"
+#include "truss/common/url.h"
 
 namespace truss::api {
+namespace {
+
+/// Whether clients that know all members may reach this one through the loopback interface.
+bool advertises_loopback(const server::Config& config) {
+  return std::ranges::any_of(config.advertise_client_urls, [](const std::string& url) {
+    const std::string_view host = split_url(url).host_port().host;
+    return host == "localhost" || host.starts_with("127.") || host == "::1" || host == "::" ||
+           host == "0.0.0.0" || host.empty();
+  });
+}
+
+}  // namespace
 
 bool is_dismissed_path(std::string_view path) {
   // The prefix `/v3` covers the gateway and the gRPC packages v3lockpb and v3electionpb.
@@ -29,7 +42,10 @@ net::Dismissal make_dismissal(const Context& context) {
           .refusal = std::string(kNotServing) + ": " + cause + "; use another member",
           .interruption = "this member has stopped serving clients: " + cause +
                           "; the request may or may not have been applied",
-          .grace = context.server.config().election_timeout / 2};
+          .grace = context.server.config().election_timeout / 2,
+          // Such a client has no other member to go to, so a late response is better than none.
+          .spares_loopback =
+              server::is_merely_late(status) && !advertises_loopback(context.server.config())};
 }
 
 }  // namespace truss::api

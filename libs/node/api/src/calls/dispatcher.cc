@@ -252,15 +252,17 @@ void Dispatcher::note_answer(const Method& method, const std::optional<net::Call
   }
   // The log already names a local fault as the cause, so single slow calls would only bury it.
   if (context_.server.serving_state() != server::ServingState::kServing) return;
-  const bool slow_range = took > context_.options.slow_range && method.name == "Range" &&
-                          slow_ranges_.takes(start + took);
-  const bool slow_call = took > context_.options.slow_call && slow_calls_.takes(start + took);
+  const bool is_slow_range = took > context_.options.slow_range && method.name == "Range";
+  const auto slow_range = is_slow_range ? slow_ranges_.admit(start + took) : std::nullopt;
+  const auto slow_call =
+      took > context_.options.slow_call ? slow_calls_.admit(start + took) : std::nullopt;
   if (!slow_call && !slow_range) return;
   const std::string_view remote = call ? call->peer() : std::string_view();
   const FinishedCall finished{method, remote,  context_.clock.wall() - took,
                               took,   request, answer ? answer->size() : 0};
-  if (slow_range) log_slow_range(context_.logger, finished, context_.options.slow_range);
-  if (slow_call) log_slow_call(context_.logger, finished);
+  if (slow_range)
+    log_slow_range(context_.logger, finished, context_.options.slow_range, *slow_range);
+  if (slow_call) log_slow_call(context_.logger, finished, *slow_call);
 }
 
 std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, const CallInfo& info,

@@ -10,6 +10,7 @@
 #include "calls/context.h"
 #include "calls/method.h"
 #include "calls/slow_calls.h"
+#include "truss/common/log_rate_limit.h"
 
 namespace truss::api {
 
@@ -43,8 +44,8 @@ class Dispatcher {
 
   Context& context_;
   const MethodTable& methods_;
-  LogSampler slow_calls_;
-  LogSampler slow_ranges_;
+  LogRateLimit slow_calls_;
+  LogRateLimit slow_ranges_;
   /// The client version that was counted last, as the next one most often is.
   struct LastClient {
     std::string version;

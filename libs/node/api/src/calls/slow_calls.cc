@@ -61,18 +61,7 @@ std::string time_text(WallTime time) {
 
 }  // namespace
 
-bool LogSampler::takes(MonoTime now) {
-  constexpr std::uint64_t kFirst = 100;
-  constexpr std::uint64_t kThereafter = 100;
-  const std::lock_guard lock(mutex_);
-  if (now >= until_) {
-    until_ = now + std::chrono::seconds(1);
-    lines_ = 0;
-  }
-  return ++lines_ <= kFirst || lines_ % kThereafter == 0;
-}
-
-void log_slow_call(Logger& logger, const FinishedCall& call) {
+void log_slow_call(Logger& logger, const FinishedCall& call, std::uint64_t suppressed) {
   const std::string start = time_text(call.start);
   const std::string took = duration_text(call.took);
   const std::string path = call.method.path();
@@ -84,10 +73,12 @@ void log_slow_call(Logger& logger, const FinishedCall& call) {
                {"response type", std::string_view(path)},
                {"request size", std::uint64_t{call.request.size()}},
                {"response size", std::uint64_t{call.answer_bytes}},
-               {"request content", std::string_view(content)}});
+               {"request content", std::string_view(content)},
+               {"suppressed", suppressed}});
 }
 
-void log_slow_range(Logger& logger, const FinishedCall& call, Duration expected) {
+void log_slow_range(Logger& logger, const FinishedCall& call, Duration expected,
+                    std::uint64_t suppressed) {
   const std::string took = duration_text(call.took);
   const std::string limit = duration_text(expected);
   const std::string content = content_of(call.method, call.request);
@@ -96,7 +87,8 @@ void log_slow_range(Logger& logger, const FinishedCall& call, Duration expected)
                                               {"expected-duration", std::string_view(limit)},
                                               {"prefix", "read-only range "},
                                               {"request", std::string_view(content)},
-                                              {"response", std::string_view(answer)}});
+                                              {"response", std::string_view(answer)},
+                                              {"suppressed", suppressed}});
 }
 
 }  // namespace truss::api

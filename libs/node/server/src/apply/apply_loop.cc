@@ -250,12 +250,15 @@ void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, D
   const std::size_t op = op_of(request);
   status_.slow_applies.fetch_add(1, std::memory_order_relaxed);
   if (member_.health.explains_delays()) return;
+  const auto suppressed = slow_applies_.admit(member_.clock().now());
+  if (!suppressed) return;
   logger_.warn("apply request took too long",
                {{"took", duration_text(took)},
                 {"expected-duration", duration_text(member_.config.warning_apply_duration)},
                 {"request", op < ApplyTimes::kOps.size() ? ApplyTimes::kOps[op] : "other"},
                 {"index", entry.index.value()},
-                {"size", std::uint64_t{entry.data.size()}}});
+                {"size", std::uint64_t{entry.data.size()}},
+                {"suppressed", *suppressed}});
 }
 
 /// Returns whether the request succeeded.

@@ -11,6 +11,7 @@
 #include "consensus/raft_loop.h"
 #include "requests/waiters.h"
 #include "snapshots/snapshots.h"
+#include "truss/common/log_rate_limit.h"
 
 namespace truss::server {
 
@@ -122,6 +123,7 @@ class ApplyLoop final : public StateMachine {
   LiveStatus& status_;
   const CompatLevel level_;
   Applier applier_;
+  LogRateLimit slow_applies_;
   std::vector<Result<LogRequest>> requests_;  // reused by apply_entries()
   /// Responses to membership changes, by request ID. They are sent after raft has been told the
   /// applied index, because until then raft would silently drop the client's next change.

@@ -57,8 +57,12 @@ void FaultDetector::check_cpu(Duration lateness) {
   time_lost_ += late ? std::min(lateness, limit * 3 / 5) : -elapsed;
   time_lost_ = std::clamp(time_lost_, Duration{}, 2 * limit);
   const bool starved = time_lost_ >= limit;
-  const bool stalls_clients = starved && lateness >= member_.config.election_timeout;
-  member_.health.report(Fault::kCpuStarved, condition_of(starved, stalls_clients),
+  // The member has recovered once it has run for as long as it was last paused.
+  const Duration timeout = member_.config.election_timeout;
+  if (starved && late && lateness >= timeout / 5) {
+    stalls_clients_until_ = now + std::min(lateness, timeout);
+  }
+  member_.health.report(Fault::kCpuStarved, condition_of(starved, now < stalls_clients_until_),
                         {.delay = lateness});
 }
 

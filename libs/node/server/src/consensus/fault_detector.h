@@ -54,6 +54,7 @@ class FaultDetector {
 
   Duration time_lost_{};  ///< the excess of time without CPU over time with it
   MonoTime last_tick_{};
+  MonoTime stalls_clients_until_{};
 
   StallGauge wal_;
   StallGauge backend_;

@@ -37,8 +37,7 @@ class StallGauge {
   /// One operation can consist of several syncs, so a disk that is known to be slow gets more time.
   bool is_hung() const {
     constexpr Ticks kSyncsPerOperation = 4;
-    const Ticks usual = last_slow_ < sustained_ ? last_slow_ : 0;
-    return stalled_ >= sustained_ + kSyncsPerOperation * usual;
+    return stalled_ >= sustained_ + kSyncsPerOperation * std::min(last_slow_, sustained_);
   }
 
  private:

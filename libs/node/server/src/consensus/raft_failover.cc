@@ -18,6 +18,18 @@ void RaftLoop::confirm_leader(ReadIndexRounds::Callback done) {
   });
 }
 
+/// The read completes when this member has applied an entry of its own term, which starts the time
+/// of the leases.
+void RaftLoop::take_over_leases(ByteView message, cluster::RepairReply reply) {
+  auto times = decode_lease_times(message);
+  if (!times) return reply(fail(Code::kInvalidArgument, "malformed times of leases"));
+  read([this, all = *std::move(times), reply = std::move(reply)](const Result<>& current) mutable {
+    if (!current) return reply(Unexpected(current.error()));
+    leases_.take_over(all);
+    reply(std::string());
+  });
+}
+
 /// A previous leader that is still running gets an election timeout to pass on the proposals that
 /// it holds.
 void RaftLoop::note_new_leader() {

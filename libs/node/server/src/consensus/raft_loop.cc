@@ -85,8 +85,7 @@ void RaftLoop::turn() {
     if (message.from == soft_.leader) heard_leader_ = true;
     step(std::move(message));
   }
-  reject_without_space(in.proposals);
-  proposals_.add(std::move(in.proposals));
+  admit_proposals(std::move(in.proposals));
   propose_entries();
   heard_leader_ = false;
   if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
@@ -104,6 +103,7 @@ void RaftLoop::tick() {
   stand_if_alone();
   reads_.tick(*node_, now);
   check_transfers();
+  tick_space(now);
   propose_entries();
   tick_failover(now);
   compact_log();
@@ -134,8 +134,10 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 void RaftLoop::step(raft::Message message) {
   if (LostDataGuard::examines(message) && lost_data_.intercepts(message, position())) return;
   observe(message);
-  if (message.type == raft::MessageType::kProp && withholds_proposal(message)) return;
-  if (!space_gate_.admit_message(message, soft_.leader, soft_.leader == self_)) return;
+  if (message.type == raft::MessageType::kProp &&
+      (withholds_proposal(message) || !admit_forwarded(message)))
+    return;
+  if (!space_gate_.admit_message(message, soft_.leader)) return;
   const auto taken = node_->step(std::move(message));
   if (taken) return;
   logger_.debug("rejected a raft message",
@@ -226,6 +228,7 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
       divert_snapshot(std::move(m));
     } else {
       if (m.type == raft::MessageType::kHeartbeat) note_heartbeat(m.to);
+      if (m.type == raft::MessageType::kTimeoutNow) leases_.note_transfer(m.term);
       outgoing.push_back(std::move(m));
     }
   }
@@ -283,7 +286,7 @@ void RaftLoop::note_soft_state(const raft::SoftState& state) {
                  {{"leader", id_text(state.leader)}, {"term", status_.term.load()}});
     note_new_leader();
   }
-  if (!leads) lessor_.demote();
+  if (!leads) leases_.follow(state.leader, node_->basic_status().hard_state.term);
   check_transfers();
 }
 
@@ -333,6 +336,8 @@ void RaftLoop::check_transfers(bool give_up_all) {
     const bool gone = transport_.active_since(t.target) == MonoTime{};
     const bool late = now - t.since >= (gone ? election_timeout_ : request_timeout_);
     if (soft_.leader == t.target) {
+      // A member that is shutting down must first pass on the times of the leases.
+      if (leases_.is_sending() && !give_up_all) return false;
       t.done({});
     } else if (changed) {
       t.done(Unexpected(errors::leader_changed()));

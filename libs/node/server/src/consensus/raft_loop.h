@@ -12,6 +12,7 @@
 #include "consensus/fault_detector.h"
 #include "consensus/forwarded_proposals.h"
 #include "consensus/handover.h"
+#include "consensus/lease_handover.h"
 #include "consensus/link_watch.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
@@ -103,6 +104,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   /// or after the request timeout.
   /// Thread: any.
   void transfer_leader(raft::NodeId target, ReadIndexRounds::Callback done);
+  /// Handles the previous leader's LeaseTimes message. Thread: any.
+  void take_over_leases(ByteView message, cluster::RepairReply reply);
   /// Lets all but two ticks of an election time-out pass, unless there is a leader. Thread: any.
   void advance_election();
   /// See FaultDetector::disk_is_slow(). Thread: any.
@@ -198,7 +201,10 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void step_forwarded();
 
   // raft_space.cc
-  void reject_without_space(std::vector<ProposalQueue::Proposal>& proposals);
+  void admit_proposals(std::vector<ProposalQueue::Proposal> proposals);
+  bool admit_forwarded(raft::Message& message);
+  bool awaits_failover();
+  void tick_space(MonoTime now);
 
   // raft_snapshots.cc
   void divert_snapshot(raft::Message message);
@@ -206,6 +212,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void note_memory_snapshot();
   void compact_log();
 
+  const ThisMember& member_;
   Executor& executor_;
   Clock& clock_;
   Logger& logger_;
@@ -214,7 +221,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Waiters& waiters_;
   ProposalQueue proposals_;
   WalThread& wal_;
-  lease::Lessor& lessor_;
+  LeaseHandover leases_;
   Removal& removal_;
   StateMachine* machine_ = nullptr;  // set before anything comes in
   const raft::NodeId self_;
@@ -253,6 +260,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index cluster_commit_;  // as the leader last mentioned it
 
   SpaceGate space_gate_{clock_, election_timeout_};
+  std::vector<ProposalQueue::Proposal> without_space_;  // held until the clients have moved
+  std::optional<MonoTime> without_space_since_;
   const Retention retention_;
   SnapshotSends snapshot_sends_;
   raft::Index compact_to_;       // what snapshots allow to forget

@@ -29,7 +29,7 @@ raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   config.max_inflight_bytes = kMaxInflightBytes;
   config.check_quorum = true;
   config.brisk_elections = true;
-  config.pre_vote = member.config.pre_vote.value_or(member.level >= CompatLevel::k35);
+  config.pre_vote = member.config.pre_vote.value_or(true);
   return config;
 }
 
@@ -54,7 +54,8 @@ Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
 }
 
 RaftLoop::RaftLoop(Parts parts)
-    : executor_(parts.executor),
+    : member_(parts.member),
+      executor_(parts.executor),
       clock_(parts.member.clock()),
       logger_(parts.member.logger()),
       transport_(parts.member.env.transport),
@@ -62,7 +63,7 @@ RaftLoop::RaftLoop(Parts parts)
       waiters_(parts.waiters),
       proposals_(parts.waiters, clock_),
       wal_(parts.wal),
-      lessor_(parts.lessor),
+      leases_(parts.member, executor_, parts.lessor, [this] { check_transfers(); }),
       removal_(parts.removal),
       self_(parts.member.id),
       tick_(parts.member.config.heartbeat_interval),

@@ -117,10 +117,12 @@ void WalThread::sync() {
   wal_->sync();
   const Duration took = clock_.now() - start;
   status_.wal_sync_durations.add(took);
-  if (took <= kSlowSync) return;
+  const auto suppressed = took > kSlowSync ? slow_syncs_.admit(start + took) : std::nullopt;
+  if (!suppressed) return;
   logger_.warn("slow fdatasync",
                {{"took", std::chrono::duration<double>(took).count()},
-                {"expected-duration", std::chrono::duration<double>(kSlowSync).count()}});
+                {"expected-duration", std::chrono::duration<double>(kSlowSync).count()},
+                {"suppressed", *suppressed}});
 }
 
 void WalThread::write(Job& job) {

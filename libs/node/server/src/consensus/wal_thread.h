@@ -8,6 +8,7 @@
 #include "members/this_member.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
+#include "truss/common/log_rate_limit.h"
 #include "truss/common/process.h"
 #include "truss/mvcc/backend.h"
 #include "truss/raft/types.h"
@@ -101,6 +102,7 @@ class WalThread final : public mvcc::WalGate {
   const bool answer_before_sync_;  // see Sabotage
   Listener* listener_ = nullptr;
   std::vector<Gate> gates_;
+  LogRateLimit slow_syncs_;
 
   std::mutex mutex_;       // guards the mailbox below
   raft::HardState noted_;  // before jobs_; empty: none

@@ -13,9 +13,6 @@ constexpr int kHoldsOfRelapse = 4;
 /// disk cross a threshold at different moments, but their delays are similar.
 constexpr int kClearlyShorterFactor = 4;
 
-/// Whether the fault is a matter of degree, which the peers can share to a lesser extent.
-bool is_delay_fault(Fault fault) { return fault >= Fault::kSlowWal; }
-
 bool is_failing_peer(const PeerHealth& peer) {
   return peer.reachable && peer.condition == Condition::kFailing;
 }
@@ -39,7 +36,11 @@ void Health::report(Fault fault, Condition condition, Evidence evidence) {
   const MonoTime now = clock_.now();
   Record& record = records_.at(static_cast<std::size_t>(fault));
   if (record.reported >= Condition::kDegraded) record.degraded_until = now + record.hold;
-  if (record.reported == Condition::kFailing) record.failing_until = now + record.hold;
+  if (record.reported == Condition::kFailing) {
+    // A broken link is observed only now and then, so its first occurrence is held too.
+    const bool held = record.hold > least_hold_ || fault == Fault::kSlowLink;
+    record.failing_until = held ? now + record.hold : now;
+  }
   const Condition before = record.held(now);
   if (condition > before) begin(record, condition, now);
   record.reported = condition;

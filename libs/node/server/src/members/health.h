@@ -26,7 +26,8 @@ struct PeerHealth {
 /// report what they measure, and ServingMonitor derives the serving state from it.
 ///
 /// A fault counts from its first report until some time after its last. That time doubles whenever
-/// the fault comes back soon, so that an intermittent fault does not make the member flap.
+/// the fault comes back soon, so that an intermittent fault does not make the member flap. After a
+/// first occurrence, the member is only degraded for that time, so its clients can return at once.
 ///
 /// Thread: any. No method does I/O, logs, or waits for a thread that does.
 class Health {

@@ -38,6 +38,11 @@ std::vector<Member> ThisMember::other_members() const {
   return others;
 }
 
+bool ThisMember::others_may_have_space() const {
+  if (const auto known = health.majority_has_space()) return *known;
+  return std::ranges::count(*members(), false, &Member::is_learner) > 2;
+}
+
 bool ThisMember::awake() const {
   const MonoTime now = clock().now();
   const MonoTime ticked{Duration(status.ticked_at.load(std::memory_order_relaxed))};

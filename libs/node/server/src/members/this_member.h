@@ -30,6 +30,8 @@ struct ThisMember {
   Duration poll_timeout() const { return std::chrono::seconds(1) + config.election_timeout; }
   /// Whether raft has ticked without interruption for the last two election timeouts.
   bool awake() const;
+  /// Whether the other voters with disk space form a majority, or may yet turn out to.
+  bool others_may_have_space() const;
 
   const Config config;
   const DataDir dir;

@@ -25,7 +25,8 @@ bool takes_space(Op op, ByteView body, CompatLevel level) {
 void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
                        const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
-  if (member_.status.disk_full && takes_space(op, body, kDefaultLevel)) {
+  if (member_.status.disk_full && takes_space(op, body, kDefaultLevel) &&
+      !member_.others_may_have_space()) {
     return done(Unexpected(errors::no_space()));
   }
   if (!has_space(op, body)) {

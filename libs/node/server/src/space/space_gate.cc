@@ -115,16 +115,28 @@ bool SpaceGate::admit_proposal(ByteView data) {
   return !remeasure_ || admit(data, true, allowance_.budget.own_puts);
 }
 
-bool SpaceGate::admit_message(raft::Message& message, raft::NodeId leader, bool leads) {
+bool SpaceGate::admit_as_replicated(ByteView data) {
+  return !remeasure_ || admit(data, true, allowance_.budget.replicated_puts);
+}
+
+std::vector<raft::Entry> SpaceGate::remove_refused(std::vector<raft::Entry>& entries) {
+  std::vector<raft::Entry> refused;
+  if (!remeasure_) return refused;
+  std::erase_if(entries, [&](const raft::Entry& entry) {
+    if (admit(entry.data.view(), holds_request(entry), allowance_.budget.replicated_puts)) {
+      return false;
+    }
+    refused.push_back(entry);
+    return true;
+  });
+  return refused;
+}
+
+bool SpaceGate::admit_message(raft::Message& message, raft::NodeId leader) {
   if (!remeasure_) return true;
   if (ignores(message, leader)) return false;
-  if (message.entries.empty()) return true;
-  if (message.type == raft::MessageType::kApp) return admit_append(message);
-  if (message.type != raft::MessageType::kProp || !leads) return true;
-  std::erase_if(message.entries, [this](const raft::Entry& entry) {
-    return !admit(entry.data.view(), holds_request(entry), allowance_.budget.replicated_puts);
-  });
-  return !message.entries.empty();
+  return message.type != raft::MessageType::kApp || message.entries.empty() ||
+         admit_append(message);
 }
 
 /// Raft may be given any prefix of an append. The leader sends the rest again.

@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "truss/common/clock.h"
 #include "truss/raft/types.h"
@@ -49,8 +50,12 @@ class SpaceGate {
 
   /// Whether to propose this request of a local client.
   bool admit_proposal(ByteView data);
-  /// Whether to give a message to raft. Removes the entries that do not fit from the message.
-  bool admit_message(raft::Message& message, raft::NodeId leader, bool leads);
+  /// Whether the request fits into the larger budget for the puts of other members.
+  bool admit_as_replicated(ByteView data);
+  /// Removes the entries that do not fit from a proposal of another member, and returns them.
+  std::vector<raft::Entry> remove_refused(std::vector<raft::Entry>& entries);
+  /// Whether to give a message to raft. Removes the entries that do not fit from an append.
+  bool admit_message(raft::Message& message, raft::NodeId leader);
   /// Counts entries that raft has added to the log.
   void appended(std::span<const raft::Entry> entries);
   /// Everything that was admitted has been appended, forwarded or dropped.

@@ -66,7 +66,7 @@ void ServingMonitor::review() {
   const bool away = before == ServingState::kNotServing ? should_stay_away(failing, now)
                                                         : should_turn_away(failing, now);
   const ServingState present = faults.empty() ? ServingState::kServing : ServingState::kDegraded;
-  change_to(away ? ServingState::kNotServing : present);
+  change_to(away ? ServingState::kNotServing : present, is_merely_late({before, faults}));
   log_faults(faults, now);
   log_change(before, failing);
 }
@@ -111,8 +111,12 @@ void ServingMonitor::check_progress() {
   });
 }
 
-void ServingMonitor::change_to(ServingState state) {
-  if (state == health_.state()) return;
+void ServingMonitor::change_to(ServingState state, bool merely_late) {
+  const bool other_cause = std::exchange(merely_late_, merely_late) != merely_late;
+  if (state == health_.state()) {
+    if (other_cause && state == ServingState::kNotServing && changed_) changed_(state);
+    return;
+  }
   if (health_.state() == ServingState::kNotServing) dispensable_since_.reset();
   caught_up_ = false;
   health_.set_state(state);

@@ -23,7 +23,8 @@ class ServingMonitor {
   ServingMonitor(const ServingMonitor&) = delete;
   ServingMonitor& operator=(const ServingMonitor&) = delete;
 
-  /// Runs `changed` with the current state, and then with each new state.
+  /// Runs `changed` with the current state, and then with each new state. While the member is not
+  /// serving, it also runs whenever is_merely_late() changes.
   void on_change(std::function<void(ServingState)> changed);
 
  private:
@@ -33,7 +34,7 @@ class ServingMonitor {
   bool should_turn_away(bool failing, MonoTime now);
   bool should_stay_away(bool failing, MonoTime now);
   void check_progress();
-  void change_to(ServingState state);
+  void change_to(ServingState state, bool merely_late);
   void log_faults(const std::vector<ActiveFault>& faults, MonoTime now);
   void log_change(ServingState before, bool failing);
 
@@ -49,6 +50,7 @@ class ServingMonitor {
   MonoTime majority_seen_at_;                  ///< when a majority could last serve
   bool reading_ = false;                       ///< a read of check_progress() is in flight
   bool caught_up_ = false;
+  bool merely_late_ = true;
 };
 
 }  // namespace truss::server

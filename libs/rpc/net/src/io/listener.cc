@@ -211,6 +211,21 @@ std::string peer_name(int fd) {
   return address_text(peer);
 }
 
+bool is_on_loopback(int fd) {
+  SocketAddress own;
+  own.size = sizeof(own.storage);
+  if (::getsockname(fd, own.get(), &own.size) != 0) return false;
+  const std::string text = address_text(own);
+  return text.starts_with("127.0.0.1:") || text.starts_with("[::1]:");
+}
+
+bool is_on_network(int fd) {
+  SocketAddress own;
+  own.size = sizeof(own.storage);
+  if (::getsockname(fd, own.get(), &own.size) != 0 || own.get()->sa_family == AF_UNIX) return false;
+  return !is_on_loopback(fd) && !address_text(own).starts_with("127.");
+}
+
 void tune_socket(int fd, Duration keepalive) {
   const int on = 1;
   const auto seconds = static_cast<int>(std::max<std::int64_t>(

@@ -27,6 +27,11 @@ Result<int> start_connect(const std::string& address);
 /// `127.0.0.1:40112`, `[::1]:40112`, `@` for a unix peer.
 std::string peer_name(int fd);
 
+/// Whether the socket's own address is 127.0.0.1 or ::1.
+bool is_on_loopback(int fd);
+/// Whether the socket is a TCP socket that other hosts may be able to reach.
+bool is_on_network(int fd);
+
 /// No delay, and probes by the kernel after `keepalive` of silence, as etcd's ends have it.
 void tune_socket(int fd, Duration keepalive = std::chrono::seconds(30));
 

@@ -41,7 +41,7 @@ struct Config {
 
   Duration heartbeat_interval = std::chrono::milliseconds(100);  ///< one raft tick
   Duration election_timeout = std::chrono::milliseconds(1000);
-  std::optional<bool> pre_vote;  ///< nullopt: off at 3.4, on from 3.5
+  std::optional<bool> pre_vote;  ///< nullopt: on
   bool initial_election_tick_advance = true;
 
   std::uint64_t snapshot_count = 0;  ///< entries between .snap files; 0: 100000, from 3.6 10000

@@ -31,6 +31,9 @@ inline constexpr std::array kFaults = {Fault::kCorruption, Fault::kRecovery,    
                                        Fault::kSlowWal,    Fault::kSlowDatabase, Fault::kCpuStarved,
                                        Fault::kSlowLink,   Fault::kApplyBacklog};
 
+/// Whether the fault is a matter of degree, which the peers can share to a lesser extent.
+constexpr bool is_delay_fault(Fault fault) { return fault >= Fault::kSlowWal; }
+
 /// The figures behind a report of a fault.
 struct Evidence {
   Duration delay{};                   ///< how long the operation took, or has waited so far
@@ -59,6 +62,9 @@ struct ServingStatus {
   std::vector<ActiveFault> faults;  ///< in the order of `Fault`
 };
 
+/// Whether the member can still respond correctly, although late: all its failing faults are
+/// delays.
+bool is_merely_late(const ServingStatus& status);
 /// The name of a fault in metrics and log fields, such as `slow_wal`.
 std::string_view fault_name(Fault fault);
 /// The name of a state in metrics and log fields, such as `not_serving`.

@@ -26,6 +26,9 @@ struct Dismissal {
   /// The status message of the calls that are ended after they began.
   std::string interruption;
   Duration grace{};
+  /// Whether connections to 127.0.0.1 and ::1 are unaffected. It is ignored if the server listens
+  /// only on loopback addresses, because all its clients then come through a local proxy.
+  bool spares_loopback = false;
 };
 
 }  // namespace truss::net

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,12 @@ struct Checkpoint {
   std::int64_t remaining_ttl = 0;  ///< seconds
 };
 
+/// The time until a lease expires, unless it is renewed.
+struct TimeLeft {
+  LeaseId id = kNoLease;
+  Duration time{};
+};
+
 /// Counts since start, for metrics.
 struct LeaseCounters {
   std::uint64_t granted = 0;
@@ -106,6 +113,11 @@ class Lessor final : public mvcc::LeaseLinks {
   /// `expiries_per_second` are spread out.
   void promote(Duration extend);
   void demote();
+  /// Like demote(), but also returns the time that each lease had left. Empty unless primary.
+  std::vector<TimeLeft> hand_over();
+  /// Shortens leases to the times that the previous primary had left, but not below `least`, and
+  /// not below the TTL since their last grant or renewal here. Does nothing unless primary.
+  void shorten(std::span<const TimeLeft> times, Duration least);
   bool is_primary() const;
 
   /// Whether take_expired() would return a lease for `cutoff`, which must not be in the future.

@@ -1,0 +1,111 @@
+#include "consensus/lease_handover.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "members/peer_poll.h"
+#include "truss/common/coding.h"
+
+namespace truss::server {
+namespace {
+
+/// A message is the term, followed by the ID and the nanoseconds of each lease.
+constexpr std::size_t kLeaseTermBytes = 8;
+constexpr std::size_t kLeaseTimeBytes = 16;
+constexpr std::size_t kLeasesPerMessage =
+    (cluster::kMaxRepairRequestBytes - kLeaseTermBytes) / kLeaseTimeBytes;
+
+}  // namespace
+
+std::string encode_lease_times(raft::Term term, std::span<const lease::TimeLeft> leases) {
+  std::string message(kLeaseTermBytes + leases.size() * kLeaseTimeBytes, '\0');
+  store_le<std::uint64_t>(message.data(), term.value());
+  char* next = message.data() + kLeaseTermBytes;
+  for (const lease::TimeLeft& left : leases) {
+    store_le<std::int64_t>(next, static_cast<std::int64_t>(left.id));
+    store_le<std::int64_t>(next + sizeof(std::int64_t), left.time.count());
+    next += kLeaseTimeBytes;
+  }
+  return message;
+}
+
+std::optional<LeaseTimes> decode_lease_times(ByteView message) {
+  if (message.size() % kLeaseTimeBytes != kLeaseTermBytes) return std::nullopt;
+  LeaseTimes times{raft::Term(load_le<std::uint64_t>(message.data())), {}};
+  for (std::size_t at = kLeaseTermBytes; at < message.size(); at += kLeaseTimeBytes) {
+    const Duration time(load_le<std::int64_t>(message.data() + at + sizeof(std::int64_t)));
+    if (time < Duration{}) return std::nullopt;
+    times.leases.push_back({lease::LeaseId{load_le<std::int64_t>(message.data() + at)}, time});
+  }
+  return times;
+}
+
+LeaseHandover::LeaseHandover(const ThisMember& member, Executor& executor, lease::Lessor& lessor,
+                             std::function<void()> sent)
+    : member_(member), executor_(executor), lessor_(lessor), sent_(std::move(sent)) {}
+
+void LeaseHandover::note_transfer(raft::Term term) {
+  transfer_term_ = term;
+  transfer_at_ = member_.clock().now();
+}
+
+void LeaseHandover::follow(raft::NodeId leader, raft::Term term) {
+  if (term != unsent_.term) unsent_ = {};
+  if (was_planned(term) && !sending_) unsent_ = {term, lessor_.hand_over()};
+  transfer_term_ = {};
+  lessor_.demote();
+  if (sending_ || unsent_.leases.empty()) return;
+  const auto members = member_.members();
+  const auto successor = std::ranges::find(*members, leader, &Member::id);
+  if (successor == members->end()) return;
+  send_page(*successor, member_.clock().now() + member_.config.election_timeout);
+}
+
+/// A leader of a term in between could have renewed leases. After a stall, the leases may not have
+/// been credited with it yet.
+bool LeaseHandover::was_planned(raft::Term next_term) const {
+  if (transfer_term_ == raft::Term{} || transfer_term_ + 1 != next_term) return false;
+  const MonoTime now = member_.clock().now();
+  const Duration timeout = member_.config.election_timeout;
+  const MonoTime ticked{Duration(member_.status.ticked_at.load())};
+  const MonoTime stalled = member_.status.stalls.summary().last_ended;
+  return now - transfer_at_ <= 2 * timeout && now - ticked <= timeout &&
+         (stalled == MonoTime{} || now - stalled > 2 * timeout);
+}
+
+void LeaseHandover::send_page(const Member& successor, MonoTime deadline) {
+  sending_ = true;
+  const std::size_t count = std::min(unsent_.leases.size(), kLeasesPerMessage);
+  cluster::RepairRequest request{
+      member_.cluster, kLeaseTimesTopic,
+      encode_lease_times(unsent_.term, std::span(unsent_.leases).last(count))};
+  unsent_.leases.resize(unsent_.leases.size() - count);
+  PeerPoll<std::string>::begin(
+      {successor},
+      [this, request = std::move(request)](const std::string& url, auto reply) {
+        member_.env.queries.repair(url, request, member_.config.election_timeout / 2,
+                                   std::move(reply));
+      },
+      [this, successor, deadline](const std::vector<Result<std::string>>& responses) {
+        executor_.post([this, successor, deadline, accepted = responses.front().has_value()] {
+          continue_sending(successor, deadline, accepted);
+        });
+      });
+}
+
+void LeaseHandover::continue_sending(const Member& successor, MonoTime deadline, bool accepted) {
+  if (accepted && !unsent_.leases.empty() && member_.clock().now() < deadline) {
+    return send_page(successor, deadline);
+  }
+  unsent_ = {};
+  sending_ = false;
+  sent_();
+}
+
+/// Every lease keeps an election timeout, so that a renewal that the transfer delayed is in time.
+void LeaseHandover::take_over(const LeaseTimes& times) {
+  if (!member_.status.is_leader || member_.status.term != times.term.value()) return;
+  lessor_.shorten(times.leases, member_.config.election_timeout);
+}
+
+}  // namespace truss::server
