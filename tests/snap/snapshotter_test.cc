@@ -145,3 +145,10 @@ TEST_CASE("purge keeps the newest, and one at or below the older root") {
   CHECK(purged(1, 1000) == 5);  // four snapshots and one database
   CHECK(dir.names() == Names{"0000000000000001-0000000000000320.snap", "0000000000000002.snap.db"});
 }
+
+TEST_CASE("purge keeps the received databases that may still be installed") {
+  Dir dir;
+  for (const std::uint64_t index : {10, 26, 38}) dir.put(snap_db_file_name(raft::Index(index)));
+  REQUIRE(dir.snapshotter.purge(1, raft::Index(14)).has_value());
+  CHECK(dir.names() == Names{"000000000000001a.snap.db", "0000000000000026.snap.db"});
+}

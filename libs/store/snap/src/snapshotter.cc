@@ -131,8 +131,10 @@ Result<std::vector<std::string>> Snapshotter::purge(std::uint32_t max_files,
   TRUSS_ASSIGN(auto names, fs_.list(dir_));
   std::erase_if(names, [](const std::string& name) { return !parse_snap_db_file_name(name); });
   const std::size_t databases = names.size() - std::min<std::size_t>(names.size(), max_files);
-  removed.insert(removed.end(), names.begin(),
-                 names.begin() + static_cast<std::ptrdiff_t>(databases));
+  for (std::size_t i = 0; i < databases; ++i) {
+    // A database that is ahead of the member's own may be about to be installed.
+    if (*parse_snap_db_file_name(names[i]) <= older_root) removed.push_back(names[i]);
+  }
   for (const std::string& name : removed) TRUSS_TRY(fs_.remove(join_path(dir_, name)));
   return removed;
 }

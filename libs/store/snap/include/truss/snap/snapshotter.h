@@ -55,7 +55,7 @@ class Snapshotter {
   /// Deletes the oldest `.snap` files beyond `max_files`, and likewise `.snap.db`; 0 keeps all. The
   /// newest `.snap` at or below `older_root`, the consistent index of the older of the db's two
   /// roots, stays: a member that falls back to that root replays from there.
-  /// Returns the names removed.
+  /// A `.snap.db` above `older_root` stays too. Returns the names removed.
   Result<std::vector<std::string>> purge(std::uint32_t max_files, raft::Index older_root);
 
  private:
