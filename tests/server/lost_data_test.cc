@@ -535,3 +535,19 @@ TEST_CASE("an initial member that merely starts late votes") {
   REQUIRE(cluster.start("a"));
   CHECK(cluster.run_until([&] { return cluster["c"].get("early") == "yes"; }));
 }
+
+TEST_CASE("a wiped initial member whose ID has been removed does not campaign") {
+  PeerCluster cluster(3, [](Config& config) { config.pre_vote = false; });
+  for (const char* name : {"a", "b", "c"}) REQUIRE(cluster[name].run_until_ready());
+  cluster.settle();
+  const raft::NodeId id = cluster.id("c");
+  cluster.kill("c");
+  cluster.wipe("c");
+  cluster.settle();
+  REQUIRE(cluster.remove("a", id));
+  cluster.settle();
+  REQUIRE(cluster.start("c"));
+  REQUIRE(cluster.run_until([&] { return marker(cluster, "c").has_value(); }));
+  CHECK(marker(cluster, "c")->kind == LostData::Kind::kWiped);
+  CHECK(cluster["c"]->term() == raft::Term(1));
+}

@@ -24,6 +24,14 @@ bool starts_at_restore(const raft::MemoryStorage& log) {
   return log.first_index() > raft::Index{1} && log.term(log.first_index() - 1) == kBootstrapTerm;
 }
 
+/// A peer that knows of a member's run has applied all bootstrap entries, so its list lacks an
+/// initial member only after that member's removal.
+bool shows_removal(const Result<PeerMembers>& response, const ThisMember& member) {
+  return response && response->cluster == member.cluster &&
+         std::ranges::any_of(response->members, has_run) &&
+         std::ranges::count(response->members, member.id, &Member::id) == 0;
+}
+
 }  // namespace
 
 LostDataGuard::LostDataGuard(const ThisMember& member, RaftLoop& loop,
@@ -128,6 +136,8 @@ void LostDataGuard::check_before_electing(const Responses& responses) {
     return catch_up_.begin(raft::kNoNode, raft::Index());
   }
   const std::vector<Member> others = member_.other_members();
+  const auto removed = [this](const auto& response) { return shows_removal(response, member_); };
+  if (std::ranges::any_of(responses, removed)) return loop_.removed();
   const auto is_quorum = [&](std::size_t peers) { return 2 * (peers + 1) > others.size() + 1; };
   const auto connected = std::ranges::count_if(others, [this](const Member& other) {
     return member_.env.transport.active_since(other.id) != MonoTime{};
