@@ -217,7 +217,8 @@ TEST_CASE("a joiner refuses with etcd's words, and leaves no directory behind") 
         "couldn't find local name \"x\" in the initial cluster configuration");
   CHECK(try_to_join(fake_cluster(), [](Config& c) { c.initial_cluster["b"] = {"http://a:1"}; }) ==
         "initial cluster a=http://a:1,b=http://a:1,d=http://d:1 has duplicate url");
-  CHECK(try_to_join(fake_cluster(), [](Config& c) { c.initial_cluster["b"] = {"http://b:1"}; }) ==
+  const auto never_added = [](Config& c) { c.initial_cluster[c.name = "b"] = {"http://b:1"}; };
+  CHECK(try_to_join(fake_cluster(), never_added) ==
         "error validating peerURLs " + listing + ": member count is unequal");
   CHECK(try_to_join(fake_cluster(), [](Config& c) { c.initial_cluster["d"] = {"http://x:1"}; }) ==
         "error validating peerURLs " + listing +
@@ -282,4 +283,24 @@ TEST_CASE("a founder's peer URLs must be those that it advertises") {
         "--initial-advertise-peer-urls has http://a:3 but missing from "
         "--initial-cluster=a=http://a:1,a=http://a:2");
   CHECK(error({"http://a:2", "http://a:1"}).empty());
+}
+
+TEST_CASE("a new member joins although the membership has changed since it was added") {
+  PeerCluster cluster(0);
+  FakePeer first = fake_cluster();
+  InitialCluster flag{{"a", {"http://a:1"}}, {"d", {"http://d:1"}}};
+  const Member other{.id = raft::NodeId(3), .peer_urls = {"http://b:1"}};
+  SUBCASE("a member has left") { flag["b"] = other.peer_urls; }
+  SUBCASE("a member has arrived") { first.members.members.push_back(other); }
+  SUBCASE("the first member to respond has not applied the addition") {
+    flag["b"] = other.peer_urls;
+    FakePeer second = first;
+    second.members.members.push_back(other);
+    cluster.wire.fake("http://b:1", second);
+    first.members.members.back() = other;
+  }
+  cluster.wire.fake("http://a:1", first);
+  REQUIRE_MESSAGE(cluster.join("d", [&](Config& c) { c.initial_cluster = flag; }),
+                  cluster.error("d"));
+  CHECK(cluster.id("d") == raft::NodeId(2));
 }

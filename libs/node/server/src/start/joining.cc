@@ -60,27 +60,46 @@ std::string text_of(const PeerMembers& cluster) {
   return out + "] RemovedMemberIDs:[]}";
 }
 
-/// Finds a member of the cluster for every configured one, by peer URLs, and this one among them.
+/// Finds this member in the cluster's list by its peer URLs. The other members need not be those of
+/// --initial-cluster, because the membership may have changed since this member was added. Refusing
+/// to start could then leave the cluster without a quorum.
 Result<raft::NodeId> match_members(const Config& config, const PeerMembers& cluster,
                                    ClusterInquiry& inquiry) {
+  const Member* unmatched = nullptr;
+  for (const Member& member : cluster.members) {
+    const auto partner = inquiry.find_by_urls(config.initial_cluster, member.peer_urls);
+    if (partner == config.initial_cluster.end()) {
+      if (unmatched == nullptr) unmatched = &member;
+    } else if (partner->first == config.name) {
+      return member.id;
+    }
+  }
   const auto mismatch = [&](const std::string& why) {
     return invalid("error validating peerURLs " + text_of(cluster) + ": " + why);
   };
   if (cluster.members.size() != config.initial_cluster.size()) {
     return mismatch("member count is unequal");
   }
-  raft::NodeId self = raft::kNoNode;
-  for (const Member& member : cluster.members) {
-    const auto partner = inquiry.find_by_urls(config.initial_cluster, member.peer_urls);
-    if (partner == config.initial_cluster.end()) {
-      return mismatch("PeerURLs: no match found for existing member (" + id_text(member.id) + ", " +
-                      list_text(member.peer_urls) + ")");
-    }
-    if (partner->first == config.name) self = member.id;
+  if (unmatched != nullptr) {
+    return mismatch("PeerURLs: no match found for existing member (" + id_text(unmatched->id) +
+                    ", " + list_text(unmatched->peer_urls) + ")");
   }
-  if (self == raft::kNoNode) {
-    return mismatch("no match found for this member (" +
-                    list_text(config.initial_cluster.at(config.name)) + ")");
+  return mismatch("no match found for this member (" +
+                  list_text(config.initial_cluster.at(config.name)) + ")");
+}
+
+/// The first member to respond may not have applied this member's addition, and may be unable to
+/// until this member runs. In that case, `fetched` is replaced by the list of another member.
+Result<raft::NodeId> find_own_id(const Config& config, PeerMembers& fetched,
+                                 ClusterInquiry& inquiry) {
+  Result<raft::NodeId> self = match_members(config, fetched, inquiry);
+  if (self) return self;
+  for (auto& list : inquiry.member_lists(fetched.members, kBootstrapTimeout)) {
+    if (!list || list->cluster != fetched.cluster) continue;
+    if (const auto listed = match_members(config, *list, inquiry)) {
+      fetched = *std::move(list);
+      return listed;
+    }
   }
   return self;
 }
@@ -161,7 +180,7 @@ Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry) {
   auto fetched =
       inquiry.members(urls_of_others(config.initial_cluster, config.name), kFetchTimeout);
   if (!fetched) return fail("cannot fetch cluster info from peer urls", fetched.error());
-  TRUSS_ASSIGN(const raft::NodeId self, match_members(config, *fetched, inquiry));
+  TRUSS_ASSIGN(const raft::NodeId self, find_own_id(config, *fetched, inquiry));
   TRUSS_TRY(check_never_ran(config, self, *fetched));
   // The first member to respond may be lagging.
   for (const auto& list :

@@ -20,7 +20,7 @@ struct Joining {
 /// version. Nothing is written. The level is the cluster's, unless `--compat` is higher.
 ///
 /// Errors, with etcd's texts: this member isn't in `--initial-cluster`; a URL twice; nobody
-/// answers; the cluster's members aren't those configured; its version is outside of what this
+/// answers; the cluster lacks this member's peer URLs; its version is outside of what this
 /// member can present; it has run before (lost_data_advice). Source: etcdserver.NewServer, first
 /// case.
 Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry);
