@@ -29,11 +29,11 @@ class SimMembershipClient final : public MembershipClient {
     }
     return out;
   }
-  Result<> add_learner(const std::vector<std::string>& peer_urls) override {
+  Result<> add(const std::vector<std::string>& peer_urls, bool learner) override {
     TRUSS_TRY(admit());
     return cluster_
         .await<server::ApplyResponse>(
-            [&](auto done) { cluster_["a"]->cluster().add(peer_urls, true, std::move(done)); })
+            [&](auto done) { cluster_["a"]->cluster().add(peer_urls, learner, std::move(done)); })
         .map([](const auto&) {});
   }
   Result<> remove(std::uint64_t id) override {
@@ -108,16 +108,16 @@ struct WipedMember {
                                         *executor, connect, sleep});
   }
 
-  void check_rejoins() {
+  void check_rejoins(std::size_t added_members = 0) {
     const Result<> prepared = prepare();
     REQUIRE_MESSAGE(prepared, (prepared ? "" : prepared.error().message));
     REQUIRE_MESSAGE(cluster.start("c"), cluster.error("c"));
     CHECK(make_rejoin().finish(*cluster["c"]));
     const auto members = cluster["a"]->members();
-    CHECK(members->size() == 3);
+    CHECK(members->size() == 3 + added_members);
     for (const cluster::Member& member : *members) {
       CHECK(member.id != old_id);
-      CHECK_FALSE(member.is_learner);
+      CHECK(member.is_learner == (member.peer_urls.front() == PeerCluster::url("standby")));
     }
     CHECK(cluster.run_until([&] { return cluster["c"].get("kept") == "value"; }));
   }
@@ -272,13 +272,33 @@ TEST_CASE("an initial member that has never run joins a running cluster with an 
   CHECK(cluster.run_until([&] { return cluster["c"].get("kept") == "value"; }));
 }
 
-TEST_CASE("the old identity stays if no learner slot is free") {
-  WipedMember wiped;
-  wiped.check_rejoins();
-  wiped.cluster.settle();
-  REQUIRE(wiped.cluster.add("a", "standby", true));
-  wiped.wipe();
-  wiped.check_refused("no free learner slot");
+TEST_CASE_FIXTURE(WipedMember, "a voter rejoins although another member has the learner slot") {
+  cluster.settle();
+  SUBCASE("from the start") {}
+  SUBCASE("since the old identity was removed") {
+    requests_left = 2;
+    REQUIRE_FALSE(prepare());
+    REQUIRE(cluster["a"]->members()->size() == 2);
+    requests_left = 1000;
+  }
+  REQUIRE(cluster.add("a", "standby", true));
+  check_rejoins(1);
+}
+
+TEST_CASE_FIXTURE(WipedMember, "a rejoin and the addition of a voter do not block each other") {
+  requests_left = 2;
+  cluster.settle();
+  REQUIRE_FALSE(prepare());
+  REQUIRE(cluster["a"]->members()->size() == 2);
+  cluster.settle();
+  REQUIRE(cluster.add("a", "d"));
+  const auto outdated_flag = [&](server::Config& config) {
+    config.initial_cluster = flags.initial_cluster;
+    config.initial_cluster["d"] = {PeerCluster::url("d")};
+  };
+  REQUIRE_MESSAGE(cluster.join("d", outdated_flag), cluster.error("d"));
+  requests_left = 1000;
+  check_rejoins(1);
 }
 
 TEST_CASE("at level 3.4, the old identity stays while another voter is down") {

@@ -13,8 +13,10 @@ add_library(truss_simulator STATIC
   host.cc
   kv_client.cc
   member_process.cc
+  membership_check.cc
   model.cc
   network.cc
+  promises.cc
   raft_check.cc
   scheduler.cc
   simulation.cc
@@ -29,6 +31,9 @@ target_compile_options(truss_simulator PRIVATE $<$<CONFIG:Release>:-O1>)
 set_target_properties(truss_simulator PROPERTIES TRUSS_SPARED ON)
 
 truss_command(simulate SOURCES campaign.cc main.cc LINK simulator)
+if(NOT TRUSS_SANITIZE)
+  target_link_libraries(simulate PRIVATE ${JEMALLOC_LIBRARY})
+endif()
 truss_test(sim_cluster
   SOURCES checks_test.cc simulation_test.cc
   LINK simulator test_support)

@@ -8,6 +8,8 @@
 namespace truss::simulator {
 namespace {
 
+constexpr Duration kAdminTimeout = 3s;
+
 Result<bool> run_walctl_repair(testing::SimFileSystem& files, const std::string& data_dir) {
   TRUSS_ASSIGN(const auto dir, waltool::locate(files, data_dir));
   TRUSS_ASSIGN(auto evidence, waltool::gather(files, dir));
@@ -29,7 +31,27 @@ bool same_membership(const std::vector<server::Member>& a, const std::vector<ser
   });
 }
 
+/// A member without data finds its cluster only through another member in its --initial-cluster.
+/// If there is none, the operator lists the current members, as the member's error message advises.
+void update_useless_flags(Cluster& cluster, Host& host) {
+  std::vector<Host*> peers = cluster.active_hosts();
+  std::erase_if(peers, [&](const Host* peer) { return peer == &host || !peer->has_served; });
+  server::InitialCluster& flag = host.config.initial_cluster;
+  if (std::ranges::any_of(peers, [&](const Host* peer) { return flag.contains(peer->name); })) {
+    return;
+  }
+  host.config.new_cluster = false;
+  for (const Host* peer : peers) flag[peer->name] = {peer->url};
+}
+
 }  // namespace
+
+void wipe(Cluster& cluster, Host& host) {
+  host.must_vote = host.must_vote || std::ranges::count(cluster.voters(), &host) > 0;
+  host.lost_data = true;
+  host.disk.wipe();
+  update_useless_flags(cluster, host);
+}
 
 bool repair_offline(Cluster& cluster, Host& host) {
   host.disk.trap = nullptr;
@@ -46,11 +68,10 @@ void Administrator::begin(const std::string& task) {
   cluster_.trace.note("admin", task);
 }
 
-void Administrator::retry(const Scheduler::Condition& done,
-                          const Cluster::Call<server::ApplyResponse>& request) {
+void Administrator::retry(const Scheduler::Condition& done, const Request& request) {
   while (!done()) {
     if (const auto voters = cluster_.voters(); !voters.empty()) {
-      const auto response = cluster_.call(Connection(*dice_.pick(voters)), 3s, request);
+      const auto response = request(Connection(*dice_.pick(voters)));
       cluster_.trace.note("admin", response ? "ok" : response.error().message);
       if (response) continue;
     }
@@ -74,40 +95,46 @@ void Administrator::add(bool learner, bool promoted) {
   host.config.new_cluster = false;
   ++host.held_down;
   begin("adds " + host.name + (learner ? " as a learner" : " as a voter"));
-  retry(
-      [&] { return cluster_.member_on(host).has_value(); },
-      [&](server::Server& s, auto done) { s.cluster().add({host.url}, learner, std::move(done)); });
+  retry([&] { return cluster_.member_on(host).has_value(); },
+        [&](const Connection& connection) {
+          const bool as_learner = learner && (!promoted || has_learner_slot());
+          return cluster_.add_member(connection, kAdminTimeout, {host.url}, as_learner);
+        });
   for (const Host* other : cluster_.active_hosts()) {
-    host.config.initial_cluster[other->name] = {other->url};
+    if (cluster_.member_on(*other)) host.config.initial_cluster[other->name] = {other->url};
   }
   --host.held_down;
   begin("waits for " + host.name + " to start");
   cluster_.scheduler.poll([&] { return host.has_served; });
-  if (learner && promoted) {
-    begin("promotes " + host.name);
-    retry([&] { return !cluster_.member_on(host).value_or(server::Member()).is_learner; },
-          [&](server::Server& s, auto done) {
-            const auto member = cluster_.member_on(host).value_or(server::Member());
-            s.cluster().promote(member.id, std::move(done));
-          });
-    cluster_.trace.reach("learner promoted");
-  }
+  if (learner && promoted) promote(host);
   wait_for_agreement();
 }
 
-void Administrator::add_voter() {
-  const auto learners = std::ranges::count_if(cluster_.members(), &server::Member::is_learner);
-  add(learners < cluster_.configuration.member.max_learners && !dice_.one_in(3), true);
+/// The member's ID changes if it loses its data and rejoins meanwhile.
+void Administrator::promote(Host& host) {
+  begin("promotes " + host.name);
+  const auto member = [&] {
+    return cluster_.member_on(host).value_or(server::Member{.id = {}, .is_learner = true});
+  };
+  retry([&] { return !member().is_learner; },
+        [&](const Connection& connection) {
+          return cluster_.promote_member(connection, kAdminTimeout, member().id);
+        });
+  cluster_.trace.reach("learner promoted");
 }
 
-/// Only initial members are removed. A delayed copy of the request that added another member could
-/// add that member again.
+bool Administrator::has_learner_slot() {
+  const auto learners = std::ranges::count_if(cluster_.members(), &server::Member::is_learner);
+  return learners < cluster_.configuration.member.max_learners;
+}
+
+void Administrator::add_voter() { add(has_learner_slot() && !dice_.one_in(3), true); }
+
+/// Only members with their initial ID are removed. A delayed copy of the request that added another
+/// member could add that member again.
 void Administrator::remove(bool disk_lost) {
-  const auto voters = cluster_.voters();
-  Host& host = *dice_.pick(voters);
-  const bool others_intact =
-      std::ranges::none_of(voters, [](const Host* voter) { return voter->is_damaged(); });
-  if (voters.size() < 3 || !host.config.new_cluster || !others_intact) return;
+  Host& host = *dice_.pick(cluster_.voters());
+  if (!host.config.new_cluster || host.lost_data || !cluster_.can_do_without(host)) return;
   const raft::NodeId id = cluster_.member_on(host)->id;
   host.leaving = true;
   if (disk_lost) {
@@ -118,7 +145,9 @@ void Administrator::remove(bool disk_lost) {
   }
   begin("removes " + host.name);
   retry([&] { return !cluster_.member_on(host); },
-        [&](server::Server& s, auto done) { s.cluster().remove(id, std::move(done)); });
+        [&](const Connection& connection) {
+          return cluster_.remove_member(connection, kAdminTimeout, id);
+        });
   wait_for_agreement();
   ++host.held_down;
   host.kill();
@@ -172,21 +201,20 @@ void Administrator::change_membership() {
 }
 
 void Administrator::rejoin_one_member() {
-  const auto unchanged = [](const Host& host) {
-    return host.config.new_cluster && !host.leaving && !host.is_damaged();
-  };
-  if (cluster_.hosts().size() < 3 || !std::ranges::all_of(cluster_.hosts(), unchanged)) return;
+  if (std::ranges::any_of(cluster_.active_hosts(), &Host::is_damaged)) return;
   wait_for_agreement();
+  if (cluster_.voters().size() < 3) return;
   Host& host = *dice_.pick(cluster_.voters());
   const raft::NodeId old_id = cluster_.member_on(host)->id;
   cluster_.trace.count_fault(Fault::kPlannedRejoin, host.name);
   host.kill();
-  host.disk.wipe();
+  wipe(cluster_, host);
+  host.lost_data = false;  // The procedure must succeed without an exit.
   host.rejoin = true;
   begin("waits for " + host.name + " to rejoin as a voter");
   cluster_.scheduler.poll([&] {
     const auto member = cluster_.member_on(host);
-    return member && member->id != old_id && !member->is_learner;
+    return member && member->id != old_id && !member->is_learner && host.serving();
   });
   wait_for_agreement();
 }
@@ -218,10 +246,11 @@ void Administrator::recover_members() {
       // A repaired member must start, so it gets no second chance.
       if (repair_offline(cluster_, *host)) continue;
       cluster_.trace.note("admin", "wipes " + host->name);
-      host->disk.wipe();
-      host->lost_data = true;
+      wipe(cluster_, *host);
     }
-    if (host->lost_data) host->rejoin = true;
+    if (!host->lost_data) continue;
+    host->rejoin = true;
+    update_useless_flags(cluster_, *host);
   }
 }
 

@@ -10,6 +10,9 @@ namespace truss::simulator {
 /// repaired anything.
 bool repair_offline(Cluster& cluster, Host& host);
 
+/// Deletes the data directory of a stopped member.
+void wipe(Cluster& cluster, Host& host);
+
 /// The person who changes the membership and follows the recovery procedures of the manual. The
 /// administrator makes one change at a time, and retries each request until it has taken effect.
 /// All functions block the calling fiber.
@@ -23,7 +26,7 @@ class Administrator {
   void grow();
   /// Makes the membership changes of the configuration, at random moments of the fault phase.
   void change_membership();
-  /// Wipes one member of a healthy cluster that has never changed, and restarts it with --rejoin.
+  /// Wipes one member of a healthy cluster, and restarts it with --rejoin.
   void rejoin_one_member();
   /// Restarts a follower on an older copy of its directory, while all other members are healthy.
   void restore_older_copy();
@@ -36,12 +39,16 @@ class Administrator {
   const std::string& task() const { return task_; }
 
  private:
+  using Request = std::function<Result<>(const Connection&)>;
+
   void begin(const std::string& task);
   void add(bool learner, bool promoted);
   void add_voter();
+  void promote(Host& host);
+  bool has_learner_slot();
   void remove(bool disk_lost);
   bool is_gone(raft::NodeId id);
-  void retry(const Scheduler::Condition& done, const Cluster::Call<server::ApplyResponse>& request);
+  void retry(const Scheduler::Condition& done, const Request& request);
   void wait_for_agreement();
 
   Cluster& cluster_;

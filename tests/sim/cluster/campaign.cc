@@ -2,6 +2,7 @@
 
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,19 +17,24 @@ namespace truss::simulator {
 namespace {
 
 /// A seed takes a fraction of a second. One that takes this much CPU time is in an endless loop.
-constexpr rlim_t kCpuSecondsPerSeed = 60;
+constexpr time_t kCpuSecondsPerSeed = 60;
+/// A child runs several seeds, because a new process spends a fifth of a seed's time on page
+/// faults.
+constexpr std::uint64_t kSeedsPerChild = 25;
 
-/// The result of one seed, in memory that the child process shares with its parent.
-struct SharedOutcome {
-  std::uint64_t seed;
+/// The seeds of one child and their results, in memory that the child shares with its parent.
+struct Batch {
+  std::uint64_t seed;  ///< the seed that runs or has failed; `end` if all have passed
+  std::uint64_t end;
+  std::uint64_t passed;
   Statistics statistics;
   char failure[2048];
 };
 
 struct Unmap {
-  void operator()(SharedOutcome* outcome) const { ::munmap(outcome, sizeof *outcome); }
+  void operator()(Batch* batch) const { ::munmap(batch, sizeof *batch); }
 };
-using Children = std::map<pid_t, std::unique_ptr<SharedOutcome, Unmap>>;
+using Children = std::map<pid_t, std::unique_ptr<Batch, Unmap>>;
 
 void print_line(std::string_view line) {
   std::fwrite(line.data(), 1, line.size(), stdout);
@@ -36,56 +42,65 @@ void print_line(std::string_view line) {
   std::fflush(stdout);  // The timeline must be complete if the process crashes.
 }
 
-[[noreturn]] void run_child(const CampaignOptions& options, SharedOutcome& shared) {
-  const rlimit cpu{kCpuSecondsPerSeed, kCpuSecondsPerSeed + 1};
+/// Runs the seeds of the batch until one fails.
+[[noreturn]] void run_child(const CampaignOptions& options, Batch& batch) {
   const rlimit no_core{0, 0};
-  ::setrlimit(RLIMIT_CPU, &cpu);
   ::setrlimit(RLIMIT_CORE, &no_core);
-  const Outcome outcome =
-      simulate(shared.seed, options.faults, options.trace ? print_line : TraceSink());
-  shared.statistics = outcome.statistics;
-  outcome.failure.copy(shared.failure, sizeof shared.failure - 1);
+  for (; batch.seed != batch.end; ++batch.seed, ++batch.passed) {
+    const itimerval cpu_limit{{}, {kCpuSecondsPerSeed, 0}};
+    ::setitimer(ITIMER_PROF, &cpu_limit, nullptr);
+    const Outcome outcome =
+        simulate(batch.seed, options.faults, options.trace ? print_line : TraceSink());
+    batch.statistics.add(outcome.statistics);
+    if (outcome.failure.copy(batch.failure, sizeof batch.failure - 1) > 0) break;
+  }
   ::_exit(0);
 }
 
-Result<> start_child(const CampaignOptions& options, std::uint64_t seed, Children& children) {
-  void* const memory = ::mmap(nullptr, sizeof(SharedOutcome), PROT_READ | PROT_WRITE,
-                              MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+Result<> start_child(const CampaignOptions& options, std::uint64_t first, std::uint64_t end,
+                     Children& children) {
+  void* const memory =
+      ::mmap(nullptr, sizeof(Batch), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) return fail_errno("mmap", errno);
-  Children::mapped_type shared(new (memory) SharedOutcome{seed, {}, {}});
+  Children::mapped_type batch(new (memory) Batch{first, end, 0, {}, {}});
   const pid_t pid = ::fork();
   if (pid < 0) return fail_errno("fork", errno);
-  if (pid == 0) run_child(options, *shared);
-  children[pid] = std::move(shared);
+  if (pid == 0) run_child(options, *batch);
+  children[pid] = std::move(batch);
   return {};
 }
 
-std::string failure_of(int status, const SharedOutcome& shared) {
+std::string failure_of(int status, const Batch& batch) {
   if (WIFSIGNALED(status)) return std::string("crash: ") + ::strsignal(WTERMSIG(status));
   if (WEXITSTATUS(status) != 0) return "crash: exit code " + std::to_string(WEXITSTATUS(status));
-  return shared.failure;
+  return batch.failure;
 }
 
-Result<> collect_child(Children& children, CampaignResult& result) {
-  int status = 0;
-  rusage usage{};
-  const pid_t pid = ::wait4(-1, &status, 0, &usage);
-  if (pid < 0) return fail_errno("wait4", errno);
-  const auto child = children.extract(pid);
-  if (!child) return {};
-  const SharedOutcome& shared = *child.mapped();
-  ++result.seeds;
-  result.statistics.add(shared.statistics);
+void count_usage(const rusage& usage, CampaignResult& result) {
   for (const timeval& time : {usage.ru_utime, usage.ru_stime}) {
     result.cpu_seconds +=
         static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
   }
   result.peak_memory_bytes =
       std::max(result.peak_memory_bytes, static_cast<std::uint64_t>(usage.ru_maxrss) * 1024);
-  if (std::string failure = failure_of(status, shared); !failure.empty()) {
-    result.failures[shared.seed] = std::move(failure);
-  }
-  return {};
+}
+
+Result<> collect_child(const CampaignOptions& options, Children& children, CampaignResult& result) {
+  int status = 0;
+  rusage usage{};
+  const pid_t pid = ::wait4(-1, &status, 0, &usage);
+  if (pid < 0) return fail_errno("wait4", errno);
+  const auto child = children.extract(pid);
+  if (!child) return {};
+  const Batch& batch = *child.mapped();
+  result.seeds += batch.passed;
+  result.statistics.add(batch.statistics);
+  count_usage(usage, result);
+  if (batch.seed == batch.end) return {};
+  ++result.seeds;
+  result.failures[batch.seed] = failure_of(status, batch);
+  if (!options.keep_going) return {};
+  return start_child(options, batch.seed + 1, batch.end, children);
 }
 
 }  // namespace
@@ -96,9 +111,13 @@ Result<CampaignResult> run_campaign(const CampaignOptions& options) {
   for (std::uint64_t started = 0;;) {
     const bool more = started < options.seeds && (options.keep_going || result.failures.empty());
     if (more && children.size() < options.jobs) {
-      TRUSS_TRY(start_child(options, options.first_seed + started++, children));
+      const std::uint64_t first = options.first_seed + started;
+      const std::uint64_t count =
+          std::clamp<std::uint64_t>((options.seeds - started) / options.jobs, 1, kSeedsPerChild);
+      started += count;
+      TRUSS_TRY(start_child(options, first, first + count, children));
     } else if (!children.empty()) {
-      TRUSS_TRY(collect_child(children, result));
+      TRUSS_TRY(collect_child(options, children, result));
     } else {
       return result;
     }

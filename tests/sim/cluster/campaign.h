@@ -25,10 +25,9 @@ struct CampaignResult {
   std::uint64_t peak_memory_bytes = 0;  ///< of the largest process
 };
 
-/// Runs each seed in a child process, so that a failed assertion, a crash or an endless loop in a
-/// member is the failure of one seed. Seeds start in ascending order, and all started seeds finish,
-/// so the lowest failing seed does not depend on the number of jobs.
-/// Errors: the kernel's, if it cannot create a process.
+/// Runs the seeds in child processes, so that a failed assertion, a crash or an endless loop in a
+/// member is the failure of one seed. All seeds below a failing seed finish, so the lowest failing
+/// seed does not depend on the number of jobs. Errors: the kernel's, if it cannot create a process.
 Result<CampaignResult> run_campaign(const CampaignOptions& options);
 
 }  // namespace truss::simulator

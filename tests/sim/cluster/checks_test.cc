@@ -2,6 +2,8 @@
 
 #include "durability_check.h"
 #include "history.h"
+#include "membership_check.h"
+#include "promises.h"
 #include "raft_check.h"
 #include "server/sim_member.h"
 
@@ -150,4 +152,45 @@ TEST_CASE("the durability check finds a database that is ahead of its WAL") {
   const std::string newer = read_file(disk, path).value();
   REQUIRE(earlier->open(path, {.write = true}).value()->pwrite(newer, 0));
   CHECK(check_database_behind_wal(*earlier, "/data"));
+}
+
+TEST_CASE("the membership check finds different lists and lost changes") {
+  const cluster::Member a{.id = raft::NodeId(1), .peer_urls = {"http://a"}};
+  const cluster::Member b{.id = raft::NodeId(2), .peer_urls = {"http://b"}};
+  cluster::Member learner = b;
+  learner.is_learner = true;
+  MembershipCheck check;
+  CHECK_FALSE(check.observe(raft::Index(5), {a, learner}));
+  CHECK_FALSE(check.observe(raft::Index(6), {a, b}));
+  CHECK(check.observe(raft::Index(5), {a, b}));
+
+  check.acknowledge_member(b.id, false);
+  CHECK(check.check_current({a}));
+  CHECK_FALSE(check.check_current({a, learner}));
+  check.acknowledge_member(b.id, true);
+  CHECK(check.check_current({a, learner}));
+  check.request_removal(b.id);
+  CHECK_FALSE(check.check_current({a}));
+  CHECK_FALSE(check.check_current({a, b}));
+  check.acknowledge_removal(b.id);
+  CHECK(check.check_current({a, b}));
+}
+
+TEST_CASE("only votes and responses that contradict earlier ones break a promise") {
+  using enum raft::MessageType;
+  Promises promises;
+  promises.record(message(kAppResp, 2, 1, 3, 10));
+  CHECK_FALSE(promises.is_broken_by(message(kHeartbeatResp, 2, 1, 3)));
+  CHECK(promises.is_broken_by(message(kHeartbeatResp, 2, 3, 2)));
+  raft::Message request = message(kVote, 3, 2, 4, 9);
+  request.log_term = raft::Term(3);
+  promises.record(request);
+  CHECK(promises.is_broken_by(message(kVoteResp, 2, 3, 4)));
+  request.from = raft::NodeId(1);
+  request.index = raft::Index(10);
+  promises.record(request);
+  CHECK_FALSE(promises.is_broken_by(message(kVoteResp, 2, 1, 4)));
+  promises.record(message(kVoteResp, 2, 1, 4));
+  CHECK_FALSE(promises.is_broken_by(message(kVoteResp, 2, 1, 4)));
+  CHECK(promises.is_broken_by(message(kVoteResp, 2, 4, 4)));
 }

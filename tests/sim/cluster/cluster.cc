@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "truss/server/lost_data.h"
+
 namespace truss::simulator {
 
 Cluster::Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sink)
@@ -13,6 +15,12 @@ Cluster::Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sin
                 const auto host = std::ranges::find(hosts_, url, &Host::url);
                 return host != hosts_.end() && host->process() != nullptr && !host->paused();
               }) {
+  if (configuration.uses(Fault::kOlderCopy)) {
+    network.is_unaware_of_loss = [this](const std::string& url) {
+      Host& host = *std::ranges::find(hosts_, url, &Host::url);
+      return host.on_older_copy && !host.has_file(server::lost_data_mark(host.config));
+    };
+  }
   server::InitialCluster initial;
   for (int i = 0; i < configuration.initial_members; ++i) {
     const Host& host = add_host();
@@ -72,6 +80,57 @@ Host* Cluster::leader() {
     if (found == nullptr || host.server()->term() > found->server()->term()) found = &host;
   }
   return found;
+}
+
+bool Cluster::can_do_without(const Host& host) {
+  const std::size_t missing = std::ranges::count_if(active_hosts(), [&](const Host* other) {
+    return other == &host || other->in_minority || other->leaving;
+  });
+  return 2 * missing < voters().size();
+}
+
+Result<> Cluster::add_member(const Connection& connection, Duration timeout,
+                             const std::vector<std::string>& peer_urls, bool learner) {
+  const Call<server::ApplyResponse> request = [&](server::Server& s, auto done) {
+    s.cluster().add(peer_urls, learner, std::move(done));
+  };
+  TRUSS_ASSIGN(const auto response, call(connection, timeout, request));
+  const server::Member& added = std::get<server::MembersResult>(response.result).changed;
+  membership_check_.acknowledge_member(added.id, !learner);
+  return {};
+}
+
+Result<> Cluster::remove_member(const Connection& connection, Duration timeout, raft::NodeId id) {
+  const Call<server::ApplyResponse> request = [&](server::Server& s, auto done) {
+    s.cluster().remove(id, std::move(done));
+  };
+  membership_check_.request_removal(id);
+  TRUSS_TRY(call(connection, timeout, request));
+  membership_check_.acknowledge_removal(id);
+  return {};
+}
+
+Result<> Cluster::promote_member(const Connection& connection, Duration timeout, raft::NodeId id) {
+  const Call<server::ApplyResponse> request = [&](server::Server& s, auto done) {
+    s.cluster().promote(id, std::move(done));
+  };
+  TRUSS_TRY(call(connection, timeout, request));
+  membership_check_.acknowledge_member(id, true);
+  return {};
+}
+
+void Cluster::compare_member_lists() {
+  for (const Host& host : hosts_) {
+    if (!host.serving()) continue;
+    const raft::Index applied = host.server()->maintenance().status().applied;
+    if (const auto violation = membership_check_.observe(applied, *host.server()->members())) {
+      trace.fail("membership", *violation + ", which " + host.name + " has");
+    }
+  }
+}
+
+void Cluster::check_membership_changes() {
+  if (const auto lost = membership_check_.check_current(members())) trace.fail("membership", *lost);
 }
 
 void Cluster::record(const Host& host, std::int64_t revision, Records changes) {

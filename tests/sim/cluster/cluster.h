@@ -7,6 +7,7 @@
 #include "configuration.h"
 #include "history.h"
 #include "host.h"
+#include "membership_check.h"
 #include "network.h"
 #include "scheduler.h"
 #include "trace.h"
@@ -47,12 +48,24 @@ class Cluster {
   std::vector<Host*> voters();
   /// Returns null if no running member considers itself the leader.
   Host* leader();
+  /// Whether the damaged hosts, the leaving hosts and `host` together are a minority of the voters.
+  bool can_do_without(const Host& host);
 
   /// Sends a request and blocks the calling fiber until the response arrives, the connection
   /// closes, or the timeout passes.
   template <class T>
   Result<T> call(const Connection& connection, Duration timeout, const Call<T>& request);
   static Unexpected connection_lost() { return fail(Code::kUnavailable, "connection lost"); }
+
+  /// Request a membership change with call(), and record it for the membership check.
+  Result<> add_member(const Connection& connection, Duration timeout,
+                      const std::vector<std::string>& peer_urls, bool learner);
+  Result<> remove_member(const Connection& connection, Duration timeout, raft::NodeId id);
+  Result<> promote_member(const Connection& connection, Duration timeout, raft::NodeId id);
+  /// Compares the member lists of the serving members with those that were seen earlier.
+  void compare_member_lists();
+  /// Checks that the newest member list has all acknowledged changes.
+  void check_membership_changes();
 
   /// Adds a revision that a member applied to the history. All members must apply the same changes.
   void record(const Host& host, std::int64_t revision, Records changes);
@@ -67,6 +80,7 @@ class Cluster {
   std::deque<Host> hosts_;
   std::vector<server::Member> members_;
   raft::Index members_index_;
+  MembershipCheck membership_check_;
 };
 
 template <class T>

@@ -6,9 +6,9 @@ namespace truss::simulator {
 namespace {
 
 constexpr bool kSurvived = true;
-constexpr bool kNotYet = false;
+constexpr bool kOutside = false;
 
-/// To move a class into the fault model, change kNotYet to kSurvived.
+/// To move a class into the fault model, change kOutside to kSurvived.
 constexpr FaultClass kClasses[] = {
     {Fault::kKill, "kill", Timing::kRandom, kSurvived},
     {Fault::kPowerFailure, "power-failure", Timing::kRandom, kSurvived},
@@ -36,7 +36,7 @@ constexpr FaultClass kClasses[] = {
     {Fault::kMisdirectedWrite, "misdirected-write", Timing::kRandom, kSurvived},
     {Fault::kWipe, "wipe", Timing::kRandom, kSurvived},
     {Fault::kWipeWithRejoin, "wipe-with-rejoin", Timing::kRandom, kSurvived},
-    {Fault::kOlderCopy, "older-copy", Timing::kRandom, kNotYet},
+    {Fault::kOlderCopy, "older-copy", Timing::kRandom, kOutside},
     {Fault::kReplacement, "replacement", Timing::kOther, kSurvived},
     {Fault::kPlannedRejoin, "planned-rejoin", Timing::kOther, kSurvived},
     {Fault::kOrphanedAlarm, "orphaned-alarm", Timing::kOther, kSurvived},

@@ -30,23 +30,45 @@ bool damages_storage(Fault fault) {
   return fault >= Fault::kWalCorruption && fault <= Fault::kOlderCopy;
 }
 
-bool knows_voter_has_run(Host& peer, raft::NodeId id) {
-  const auto db = server::read_db_summary(*peer.disk.files().clone(), "/data/member/snap/db");
-  return db && std::ranges::any_of(db->membership.members, [id](const server::Member& member) {
-           return member.id == id && !member.is_learner && server::has_run(member);
-         });
+bool is_joining(const Host* host) { return !host->has_served; }
+bool is_changing(const Host* host) { return host->leaving || is_joining(host); }
+bool is_rejoining(Host* host) {
+  return host->lost_data && (!host->serving() || host->has_file("/data/member/rejoin-as-voter"));
 }
 
-/// A wipe can be detected only if the peers know that the member has run. The member can return
-/// only if a learner slot is free and no other member is joining or on its way back.
+/// On a copy from before the cluster grew, a member is the only voter and asks nobody.
+bool has_stored_peers(Host& host) {
+  const auto db = server::read_db_summary(*host.disk.files().clone(), "/data/member/snap/db");
+  return db && std::ranges::count(db->membership.members, false, &server::Member::is_learner) > 1;
+}
+
+/// A wipe of `host` can be detected only if `peer` has stored that the member has run. After a
+/// restart, the peer also needs a quorum of its stored member list, which may be outdated.
+bool is_prepared_for_wipe(Cluster& cluster, Host& peer, const Host& host) {
+  const auto db = server::read_db_summary(*peer.disk.files().clone(), "/data/member/snap/db");
+  if (!db) return false;
+  const auto& stored = db->membership.members;
+  const auto self = std::ranges::find(stored, cluster.member_on(host)->id, &server::Member::id);
+  if (self == stored.end() || !server::has_run(*self)) return false;
+  const auto intact = std::ranges::count_if(cluster.voters(), [&](const Host* voter) {
+    const auto known =
+        std::ranges::find(stored, cluster.member_on(*voter)->id, &server::Member::id);
+    return known != stored.end() && !known->is_learner && voter != &host && !voter->in_minority &&
+           !voter->leaving;
+  });
+  return 2 * intact > std::ranges::count(stored, false, &server::Member::is_learner);
+}
+
+/// See the bounds in docs/reference/fault-model.md.
 bool may_wipe(Cluster& cluster, Host& host) {
-  const auto member = cluster.member_on(host);
-  const Configuration& planned = cluster.configuration;
-  if (!member || planned.learners + planned.membership_changes > 0) return false;
-  if (planned.uses(Fault::kReplacement)) return false;
-  if (std::ranges::any_of(cluster.members(), &server::Member::is_learner)) return false;
+  if (!cluster.member_on(host) || host.leaving || is_rejoining(&host)) return false;
+  const server::Config& settings = cluster.configuration.member;
+  const bool adding_needs_all =
+      settings.compat == server::CompatLevel::k34 && settings.strict_reconfig_check;
   return std::ranges::all_of(cluster.active_hosts(), [&](Host* peer) {
-    return (!peer->lost_data || peer->serving()) && knows_voter_has_run(*peer, member->id);
+    if (is_rejoining(peer)) return !adding_needs_all;
+    if (is_changing(peer) && !host.config.initial_cluster.contains(peer->name)) return true;
+    return is_prepared_for_wipe(cluster, *peer, host);
   });
 }
 
@@ -79,7 +101,7 @@ void Faults::run_fault_phase() {
 bool Faults::break_minority() {
   auto voters = cluster_.voters();
   const std::size_t minority = voters.empty() ? 0 : (voters.size() - 1) / 2;
-  std::size_t broken = damaged_.size();
+  std::size_t broken = std::ranges::count_if(cluster_.active_hosts(), &Host::in_minority);
   for (; broken < minority; ++broken) {
     const auto fault = draw(Timing::kLasting);
     if (!fault) break;
@@ -354,22 +376,19 @@ void Faults::arm_bad_write(Host& host, bool misdirected) {
 /// A majority of the voters keeps intact files, so that no acknowledged write may be lost. Only
 /// database corruption goes further, because a member can always detect it and stop.
 bool Faults::may_damage(Host& host, Fault fault) {
-  const std::size_t voters = cluster_.voters().size();
-  const bool changing = std::ranges::any_of(cluster_.active_hosts(), [](const Host* other) {
-    return other->leaving || !other->has_served;
-  });
-  if (changing) return false;
+  const bool changing = std::ranges::any_of(cluster_.active_hosts(), is_changing);
   const bool wipes = fault == Fault::kWipe || fault == Fault::kWipeWithRejoin;
-  if (wipes && !may_wipe(cluster_, host)) return false;
+  if (wipes ? !may_wipe(cluster_, host) : changing) return false;
   if (fault == Fault::kOlderCopy && !copies_.contains(host.name)) {
-    copies_[host.name] = host.disk.files().clone();
+    if (has_stored_peers(host)) copies_[host.name] = host.disk.files().clone();
     return false;
   }
-  if (2 * (damaged_.size() + !damaged_.contains(host.name)) >= voters) {
+  if (!cluster_.can_do_without(host)) {
     if (fault != Fault::kDatabaseCorruption || cluster_.configuration.attended) return false;
     beyond_redundancy_ = true;
   }
-  damaged_.insert(host.name);
+  if (changing) cluster_.trace.reach("wipe during a membership change");
+  host.in_minority = true;
   return true;
 }
 
@@ -384,17 +403,11 @@ Faults::Undo Faults::lose_data(Host& host, Fault fault) {
   Undo undo = keep_down(host);
   host.lost_data = true;
   if (fault == Fault::kWipeWithRejoin) host.rejoin = true;
-  if (fault == Fault::kOlderCopy) {
+  host.on_older_copy = fault == Fault::kOlderCopy;
+  if (host.on_older_copy) {
     host.disk.restore(*copies_.at(host.name));
   } else {
-    // The operator has followed the advice for a first member that lists only itself.
-    if (host.config.initial_cluster.size() == 1) {
-      host.config.new_cluster = false;
-      for (const Host* other : cluster_.active_hosts()) {
-        host.config.initial_cluster[other->name] = {other->url};
-      }
-    }
-    host.disk.wipe();
+    wipe(cluster_, host);
     copies_.erase(host.name);
   }
   return undo;

@@ -3,7 +3,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 
 #include "cluster.h"
 
@@ -24,7 +23,6 @@ class Faults {
   /// Whether the files of half or more of the voters were corrupted, so that the last good copy of
   /// a record may be gone.
   bool beyond_redundancy() const { return beyond_redundancy_; }
-  bool has_damaged(const Host& host) const { return damaged_.contains(host.name); }
 
  private:
   /// Ends a fault. It is empty for a fault that has no duration.
@@ -56,7 +54,6 @@ class Faults {
   Cluster& cluster_;
   Dice dice_;
   std::multimap<MonoTime, Undo> active_;  ///< by the time at which each fault ends
-  std::set<std::string> damaged_;         ///< the hosts that were corrupted or have lost data
   std::map<std::string, std::unique_ptr<testing::SimFileSystem>> copies_;
   bool beyond_redundancy_ = false;
 };

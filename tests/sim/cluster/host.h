@@ -33,6 +33,7 @@ class Host {
   /// A member needs its disk reserve, which it allocates at its first start.
   bool survives_full_disk() const { return has_reserve && config.disk_reserve_bytes != 0; }
   bool is_damaged() const { return corrupt || wal_corrupt || lost_data; }
+  bool has_file(const std::string& path) { return exists(*disk.files().clone(), path); }
   /// Counts the member's starts.
   int incarnation() const { return incarnation_; }
   const std::string& last_error() const { return last_error_; }
@@ -64,6 +65,9 @@ class Host {
   bool corrupt = false;          ///< a fault has changed the member's files
   bool wal_corrupt = false;      ///< the same for the WAL, which is no excuse for an exit
   bool lost_data = false;        ///< the data directory was wiped or replaced by an older copy
+  bool on_older_copy = false;
+  bool in_minority = false;  ///< the host is or was a target of corruption or data loss
+  bool must_vote = false;    ///< the member was a voter when it lost its data
   int failures_in_a_row = 0;
 
  private:

@@ -85,7 +85,7 @@ Result<Arguments> parse_arguments(const std::vector<std::string>& words) {
 void print_fault_classes() {
   for (const FaultClass& c : fault_classes()) {
     std::cout << std::left << std::setw(28) << c.name
-              << (c.survived ? "default" : "not survived yet") << '\n';
+              << (c.survived ? "default" : "outside the fault model") << '\n';
   }
 }
 

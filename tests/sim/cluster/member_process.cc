@@ -26,27 +26,20 @@ class SimMembershipClient final : public recovery::MembershipClient {
     }
     return out;
   }
-  Result<> add_learner(const std::vector<std::string>& peer_urls) override {
-    return change(
-        [&](server::Server& s, auto done) { s.cluster().add(peer_urls, true, std::move(done)); });
+  Result<> add(const std::vector<std::string>& peer_urls, bool learner) override {
+    TRUSS_TRY(cluster_.add_member(connection_, kTimeout, peer_urls, learner));
+    if (!learner) cluster_.trace.reach("rejoin without a learner slot");
+    return {};
   }
   Result<> remove(std::uint64_t id) override {
-    return change([&](server::Server& s, auto done) {
-      s.cluster().remove(raft::NodeId(id), std::move(done));
-    });
+    return cluster_.remove_member(connection_, kTimeout, raft::NodeId(id));
   }
   Result<> promote(std::uint64_t id) override {
-    return change([&](server::Server& s, auto done) {
-      s.cluster().promote(raft::NodeId(id), std::move(done));
-    });
+    return cluster_.promote_member(connection_, kTimeout, raft::NodeId(id));
   }
 
  private:
   static constexpr Duration kTimeout = 10s;
-
-  Result<> change(const Cluster::Call<server::ApplyResponse>& request) {
-    return cluster_.call(connection_, kTimeout, request).map([](const auto&) {});
-  }
 
   Cluster& cluster_;
   const Connection connection_;
@@ -146,6 +139,7 @@ Result<> MemberProcess::run() {
   scheduler.wait(must_stop);
   stop_requested_ = true;
   server_->stop();
+  if (rejoins && removed_) return fail(Code::kFailedPrecondition, "this member's ID was removed");
   return {};
 }
 

@@ -47,6 +47,13 @@ void Network::dial_peers() {
 std::optional<Duration> Network::route(const std::string& from, const std::string& to,
                                        const raft::Message& message) {
   if (!is_running_(from)) return std::nullopt;
+  if (is_unaware_of_loss) {
+    if (promises_.is_broken_by(message) && is_unaware_of_loss(from)) {
+      trace_.note("network", "drops a message that breaks a forgotten promise of " + from);
+      return std::nullopt;
+    }
+    promises_.record(message);
+  }
   if (const auto broken = raft_check_.observe(message)) trace_.fail("raft", from + " " + *broken);
   Link& path = link(from, to);
   if (path.cut > 0 || (path.drops_large > 0 && is_large(message))) return std::nullopt;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "dice.h"
+#include "promises.h"
 #include "raft_check.h"
 #include "server/sim_wire.h"
 #include "trace.h"
@@ -32,6 +33,10 @@ class Network {
   /// Both arguments are peer URLs.
   Link& link(const std::string& from, const std::string& to) { return links_[from][to]; }
 
+  /// If set, tells whether the member at a URL runs on an older copy and has no evidence of that.
+  /// The network drops the messages with which such a member breaks a forgotten promise.
+  std::function<bool(const std::string& url)> is_unaware_of_loss;
+
  private:
   std::optional<Duration> route(const std::string& from, const std::string& to,
                                 const raft::Message& message);
@@ -47,6 +52,7 @@ class Network {
   Dice dice_;
   const bool firewalls_reject_;  // links that are cut both ways refuse connections
   RaftCheck raft_check_;
+  Promises promises_;
   std::map<std::string, std::map<std::string, Link>> links_;
   server::testing::Wire wire_;
 };

@@ -51,6 +51,7 @@ BUGS = [
         "entry.index.value() > p_.backend.consistent_index();",
         "entry.index.value() > p_.backend.consistent_index() + (BUG && !attached_ && applied_.value() > 20);"),
     unless_bug("apply-keeps-old-leases-after-snapshot", SERVER + "apply/apply_snapshot.cc", "TRUSS_TRY(p_.lessor.restore());", liveness=True),
+    unless_bug("apply-keeps-old-members-after-snapshot", SERVER + "apply/apply_snapshot.cc", "membership_.load(document);"),
     Bug("watch-repeats-event-after-full-queue", MVCC + "watch/watch_publish.cc",
         "watcher->next_revision = source_->current_revision() + 1;", "watcher->next_revision = source_->current_revision() + !BUG;"),
     Bug("watch-skips-event-after-snapshot", MVCC + "watch/watch_hub.cc", "told + 1);", "told + 1 + BUG);"),
@@ -68,8 +69,15 @@ BUGS = [
         "auto kept = opened.entries;\n"
         "  if (BUG) std::erase_if(kept, [&](const auto& entry) { return entry.index > opened.hard_state.commit; });\n"
         "  log->append(kept);"),
+    Bug("recovery-ignores-page-checksums", "libs/bolt/src/page_checksum.cc",
+        "if (expected) return checksum_of(*this) == *expected;", "if (expected) return BUG || checksum_of(*this) == *expected;"),
+    Bug("recovery-copies-corrupt-records", "libs/bolt/src/intact_reader.cc",
+        "!pairs.record_matches(i, pair)", "!(BUG || pairs.record_matches(i, pair))"),
+    unless_bug("recovery-forgets-loss-at-restart", SERVER + "start/bootstrap.cc", "opened.loss = loss;"),
+    Bug("recovery-votes-after-losing-data", SERVER + "consensus/catch_up.cc",
+        "return !may_vote_for(message, position);", "return !BUG && !may_vote_for(message, position);"),
     Bug("recovery-never-promotes-rejoined-member", "libs/node/recovery/src/rejoin.cc",
-        "if (!exists(env_.files, voter_marker_)) return;", "if (BUG || !exists(env_.files, voter_marker_)) return;", liveness=True),
+        "if (!was_voter()) return;", "if (BUG || !was_voter()) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
         "if (is_needed(id)) continue;", "if (BUG || is_needed(id)) continue;", liveness=True),
 ]

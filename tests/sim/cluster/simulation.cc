@@ -30,6 +30,7 @@ class Simulation {
       for (;; scheduler_.sleep(1s)) {
         administrator_.recover_members();
         administrator_.count_orphaned_alarms();
+        cluster_.compare_member_lists();
       }
     });
     const auto director = scheduler_.spawn([&] {
@@ -80,7 +81,7 @@ class Simulation {
 
   void check_corruption_has_not_spread() {
     for (Host* host : cluster_.active_hosts()) {
-      if (faults_.has_damaged(*host)) continue;
+      if (host->in_minority) continue;
       const auto corrupt = bolt::verify_file(*host->disk.files().clone(), "/data/member/snap/db");
       if (!corrupt || corrupt->empty()) continue;
       trace_.fail("corruption",
@@ -173,6 +174,7 @@ class Simulation {
       const auto member = cluster_.member_on(*host);
       if (!member) return host->name + " is not a member of the cluster";
       if (!host->serving()) return host->name + " does not accept clients";
+      if (member->is_learner && host->must_vote) return host->name + " is not a voter again";
       if (member->is_learner) continue;
       if (std::string error = probe(*host); !error.empty()) return error;
     }
@@ -188,6 +190,10 @@ class Simulation {
       for (const Record& record : all->results.front()) {
         if (record.lease != 0) return "lease " + std::to_string(record.lease) + " has not expired";
       }
+      if (const auto own = describe_members(*host->server()->members());
+          own != describe_members(cluster_.members())) {
+        return host->name + " has the outdated member list " + own;
+      }
       const auto hash = host->server()->store().hash_kv(0);
       if (!hash) return host->name + " cannot compute its hash: " + hash.error().message;
       hashes.emplace(hash->current_revision, hash->hash);
@@ -201,6 +207,7 @@ class Simulation {
     workloads_.stop_writers();
     if (eventually(kRecoveryLimit, [this] { return find_member_that_does_not_serve(); }) &&
         eventually(serving_limit(), [this] { return find_difference(); })) {
+      cluster_.check_membership_changes();
       check_clients_progress();
     }
   }

@@ -22,8 +22,8 @@ class GrpcMembershipClient final : public MembershipClient {
       : client_(std::move(client)) {}
 
   Result<std::vector<client::Member>> members() override { return client_->members(); }
-  Result<> add_learner(const std::vector<std::string>& peer_urls) override {
-    return client_->add_member(peer_urls, true).map([](std::uint64_t) {});
+  Result<> add(const std::vector<std::string>& peer_urls, bool learner) override {
+    return client_->add_member(peer_urls, learner).map([](std::uint64_t) {});
   }
   Result<> remove(std::uint64_t id) override { return client_->remove_member(id); }
   Result<> promote(std::uint64_t id) override { return client_->promote_member(id); }

@@ -25,10 +25,11 @@ cluster::ClusterId bootstrap_cluster_id(const server::Config& config) {
 }
 
 /// Whether a retry may succeed. The causes are an election, peers that have been connected for less
-/// than five seconds, an outdated member list, and another member that is rejoining.
+/// than five seconds, an outdated member list, and another member that is joining.
 bool is_transient(const Error& error) {
   return error.code == Code::kUnavailable || error.code == Code::kDeadlineExceeded ||
          error.message == server::errors::member_not_found().message ||
+         error.message == server::errors::member_not_enough_started().message ||
          error.message == server::errors::too_many_learners().message ||
          error.message.ends_with("Peer URLs already exists");
 }
@@ -94,9 +95,9 @@ bool Rejoin::has_data() const {
          exists(env_.files, join_path(member_dir_, "snap/db"));
 }
 
-bool Rejoin::has_begun() const {
-  return exists(env_.files, voter_marker_) || exists(env_.files, learner_marker_);
-}
+bool Rejoin::has_begun() const { return was_voter() || exists(env_.files, learner_marker_); }
+
+bool Rejoin::was_voter() const { return exists(env_.files, voter_marker_); }
 
 /// Returns the peer URLs that the new identity gets.
 std::vector<std::string> Rejoin::own_urls() const {
@@ -226,7 +227,7 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
   }
   TRUSS_ASSIGN(const cluster::CompatLevel level, check_version(responding_urls));
   const std::uint32_t limit = level < cluster::CompatLevel::k36 ? 1 : config_.max_learners;
-  if (learners >= limit) {
+  if (learners >= limit && old.is_learner && !was_voter()) {
     return refuse("the cluster has no free learner slot (the limit is " + std::to_string(limit) +
                   "); promote or remove a learner");
   }
@@ -315,7 +316,7 @@ Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
       send_with_retries(*known, [this](MembershipClient& c) { return replace_identity(c); });
   if (done) return discard_wiped_directory();
   const char* const requirements =
-      "; rejoining requires a quorum of the other members, a free learner slot, and permission to "
+      "; rejoining requires a quorum of the other members and permission to "
       "change the membership (--rejoin-user, --rejoin-cert-file); fix the cause and start the "
       "member again to continue";
   const char* const unchanged = "; the member's old identity was not removed";
@@ -348,15 +349,26 @@ Result<> Rejoin::replace_identity(MembershipClient& client) {
   const bool old = self != nullptr && is_old_identity(*self);
   if (old) {
     TRUSS_TRY(check_can_return(members, *self));
-    TRUSS_TRY(begin(exists(env_.files, voter_marker_) || !self->is_learner));
+    TRUSS_TRY(begin(was_voter() || !self->is_learner));
     TRUSS_TRY(client.remove(self->id));
     env_.logger.info("removed this member's old identity",
                      {{"member-id", cluster::id_text(self->id)}});
   }
-  if (old || self == nullptr) TRUSS_TRY(client.add_learner(own_urls()));
+  if (old || self == nullptr) TRUSS_TRY(add_identity(client));
   TRUSS_ASSIGN(const auto after, client.members());
   configure_join(after);
   return {};
+}
+
+/// Another member can hold or take the last learner slot. A former voter then returns as a voter,
+/// which needs no larger quorum than the cluster needed with the old identity.
+Result<> Rejoin::add_identity(MembershipClient& client) {
+  const Result<> added = client.add(own_urls(), true);
+  const bool no_slot =
+      !added && added.error().message == server::errors::too_many_learners().message;
+  if (!no_slot || !was_voter()) return added;
+  env_.logger.info("the cluster has no free learner slot; rejoining as a voting member");
+  return client.add(own_urls(), false);
 }
 
 /// Empties a directory that was bootstrapped by mistake. Its database is kept, because a member
@@ -427,7 +439,7 @@ void Rejoin::promote(const server::Server& self) {
     return votes ? Result<>() : done;
   };
   (void)env_.files.remove(learner_marker_);
-  if (!exists(env_.files, voter_marker_)) return;
+  if (!was_voter()) return;
   std::string logged_error;
   while (env_.sleep(kRejoinPause)) {
     const Result<> done = send_to_any_voter({self.cluster_id(), *self.members()}, promotion);

@@ -18,7 +18,7 @@ class MembershipClient {
  public:
   virtual ~MembershipClient() = default;
   virtual Result<std::vector<client::Member>> members() = 0;
-  virtual Result<> add_learner(const std::vector<std::string>& peer_urls) = 0;
+  virtual Result<> add(const std::vector<std::string>& peer_urls, bool learner) = 0;
   virtual Result<> remove(std::uint64_t id) = 0;
   virtual Result<> promote(std::uint64_t id) = 0;
 };

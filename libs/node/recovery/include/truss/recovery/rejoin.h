@@ -15,8 +15,9 @@
 namespace truss::recovery {
 
 /// Implements `--rejoin`. A member that has lost its data removes its old identity from the
-/// cluster, joins as a learner, and requests promotion if it was a voter. It uses the client API,
-/// so the other members may be etcd, and their permission and quorum checks apply.
+/// cluster, joins as a learner, and requests promotion if it was a voter. If no learner slot is
+/// free, a former voter joins as a voter. It uses the client API, so the other members may be etcd,
+/// and their permission and quorum checks apply.
 ///
 /// A marker file in the data directory lets the next start continue an interrupted rejoin. Without
 /// that file, a member that the cluster does not list never adds itself, because an operator
@@ -65,6 +66,7 @@ class Rejoin {
   bool is_marked_wiped() const;
   bool has_data() const;
   bool has_begun() const;
+  bool was_voter() const;
   std::vector<std::string> own_urls() const;
   bool has_own_urls(const std::vector<std::string>& peer_urls) const;
   template <class Member>
@@ -83,6 +85,7 @@ class Rejoin {
 
   Result<> begin(bool voter);
   Result<> replace_identity(MembershipClient& client);
+  Result<> add_identity(MembershipClient& client);
   Result<> discard_wiped_directory();
   void configure_join(const std::vector<client::Member>& members);
   Result<> watch_bootstrap(server::Server& self);
