@@ -86,9 +86,10 @@ Result<waltool::Evidence> Session::look(const std::string& dir, tool::Console& c
   return gather(dir, console);
 }
 
-void Session::report_lock_holder(const waltool::DataDir& where, tool::Console& console) {
+bool Session::report_lock_holder(const waltool::DataDir& where, tool::Console& console) {
   const std::string holder = holder_of(files, where.wal);
   if (!holder.empty()) console.err << "walctl: " << where.wal << ": in use" << holder << "\n";
+  return !holder.empty();
 }
 
 Error Session::with_holder(Error error, const waltool::DataDir& where) {

@@ -43,8 +43,9 @@ struct Session : tool::Session {
   /// standard output is a terminal, where the entries are printed.
   Result<> each_entry(const waltool::DataDir& where, tool::Console& console,
                       const std::function<bool(const waltool::LogEntry&)>& visit);
-  /// If a process has locked the WAL, names it on standard error, because it may be writing.
-  void report_lock_holder(const waltool::DataDir& where, tool::Console& console);
+  /// If a process has locked the WAL, names it on standard error, because it may be writing, and
+  /// returns true.
+  bool report_lock_holder(const waltool::DataDir& where, tool::Console& console);
   /// If `error` reports a locked WAL, adds the process that holds the lock. Returns the error.
   Error with_holder(Error error, const waltool::DataDir& where);
 };

@@ -77,9 +77,10 @@ std::vector<std::string> next_of(const waltool::Survivor& first) {
 Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool::Console& console) {
   std::vector<waltool::Survivor> survivors;
   std::vector<waltool::LogOfMember> logs;
+  bool in_use = false;
   for (const std::string& dir : dirs) {
     TRUSS_ASSIGN(const auto where, session.locate(dir));
-    session.report_lock_holder(where, console);
+    in_use = session.report_lock_holder(where, console) || in_use;
     TRUSS_ASSIGN(const auto evidence, session.examine(dir, console));
     survivors.push_back(waltool::survivor_of(dir, evidence));
     logs.push_back({where, survivors.back().commit});
@@ -92,7 +93,13 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
   TRUSS_TRY(waltool::rank(survivors));
   console.out << (session.json() ? json_of(survivors)
                                  : choices(survivors).render(session.format()));
-  if (!session.json()) print_next(console, next_of(survivors.front()));
+  if (session.json()) return tool::kFine;
+  if (in_use) {
+    console.out << "a member is running, so this ranking can still change. If the cluster has lost "
+                   "its quorum for good, stop all members and run the survey again.\n";
+  } else {
+    print_next(console, next_of(survivors.front()));
+  }
   return tool::kFine;
 }
 

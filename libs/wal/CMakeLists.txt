@@ -1,5 +1,6 @@
 truss_library(wal
   SOURCES
+    src/copy.cc
     src/frame_buffer.cc
     src/hole.cc
     src/inspect/frame.cc

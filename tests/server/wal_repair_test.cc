@@ -71,6 +71,16 @@ struct WalCluster {
   void start(const std::vector<std::string>& some) {
     for (const auto& name : some) REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
   }
+  /// Each start begins while the earlier ones still wait for their peers.
+  void start_together(const std::vector<std::string>& some) {
+    std::vector<std::unique_ptr<Executor>> starters;
+    for (const auto& name : some) {
+      starters.push_back(cluster.world.make_executor("start " + name));
+      starters.back()->post_at(cluster.world.clock().now() + 100ms * starters.size(),
+                               [this, name] { cluster.start(name); });
+    }
+    cluster.world.run_for(1s);
+  }
   void kill_all() {
     for (const auto& name : names) cluster.kill(name);
   }
@@ -180,6 +190,54 @@ TEST_CASE_FIXTURE(WalCluster, "members stop if no copy of an entry is left") {
   check_serves(names[0], {"applied", "kept"});
 }
 
+TEST_CASE_FIXTURE(WalCluster, "members that start together change nothing if no copy is left") {
+  cluster.kill(names[2]);
+  for (const std::string key : {"kept", "lost", "last"}) put(names[0], key);
+  kill_all();
+  for (const auto& name : {names[0], names[1]}) corrupt_entry(cluster.disk(name), "lost");
+  SUBCASE("one gap") {}
+  SUBCASE("an earlier gap has a copy") { corrupt_entry(cluster.disk(names[0]), "kept"); }
+  const auto files = [&] {
+    return std::pair(fingerprint(cluster.disk(names[0]), "/data"),
+                     fingerprint(cluster.disk(names[1]), "/data"));
+  };
+  const auto before = files();
+  start_together({names[2], names[0], names[1]});
+  for (const auto& name : {names[0], names[1]}) {
+    CHECK_FALSE(cluster.runs(name));
+    CHECK(cluster.error(name).find("is lost, and no other member has a copy") != std::string::npos);
+  }
+  CHECK(files() == before);
+}
+
+TEST_CASE("a member recovers entries that its peers have purged") {
+  std::size_t size = 3;
+  SUBCASE("in a cluster of three") {}
+  SUBCASE("in a cluster of two") { size = 2; }
+  WalCluster lab(size);
+  const std::string name = lab.names[1];
+  for (const std::string& other : lab.names) {
+    if (other == name) continue;
+    Config& config = lab.cluster.config(other);
+    config.snapshot_count = 2;
+    config.snapshot_catchup_entries = 1;
+    config.wal_segment_bytes = 4 << 10;
+    config.max_wals = 1;
+    config.purge_interval = 1s;
+    lab.cluster.stop(other);
+    lab.start({other});
+  }
+  for (const std::string& other : lab.names) REQUIRE(lab.cluster[other].run_until_ready());
+  for (int i = 0; i < 20; ++i) lab.put(name, "k" + std::to_string(i));
+  lab.cluster.settle();
+  lab.cluster.kill(name);
+  corrupt_entry(lab.cluster.disk(name), "k0");
+  lab.start({name});
+  CHECK(lab.has_marker(name));
+  lab.check_serves(name, {"applied", "k0", "k19"});
+  CHECK_FALSE(lab.cluster[name].logger().contains("restored lost entries"));
+}
+
 TEST_CASE("the loss of an entry that no other voter had does not block a cluster of two") {
   WalCluster two(2);
   two.cluster.kill(two.names[1]);
@@ -282,10 +340,15 @@ TEST_CASE_FIXTURE(LoneMember, "entries that the database covers are repaired wit
 
 TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and changes nothing") {
   put("a", "kept");
+  const std::string older = read_file(cluster.disk("a"), tail_segment(cluster.disk("a"))).value();
   put("a", "last");
   const std::string index = std::to_string(cluster["a"]->maintenance().status().applied.value());
   cluster.kill("a");
-  corrupt_entry(cluster.disk("a"), "last", true);
+  SUBCASE("the WAL ends inside a record") { corrupt_entry(cluster.disk("a"), "last", true); }
+  SUBCASE("the WAL ends between two records") {
+    overwrite_durably(cluster.disk("a"), tail_segment(cluster.disk("a")),
+                      older + std::string(4096, '\0'), 0);
+  }
   const auto before = fingerprint(cluster.disk("a"), "/data");
   REQUIRE_FALSE(cluster.start("a"));
   CHECK(cluster.error("a").find("entry " + index + " is lost") != std::string::npos);
@@ -299,10 +362,19 @@ TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and change
 TEST_CASE_FIXTURE(LoneMember, "a WAL is not replaced on the strength of a corrupt database") {
   fill_and_stop();
   corrupt_stored_value(cluster.disk("a"), "applied");
-  corrupt_entry(cluster.disk("a"), "k12");
+  corrupt_entry(cluster.disk("a"), "applied");
   const auto before = fingerprint(cluster.disk("a"), "/data");
   REQUIRE_FALSE(cluster.start("a"));
   CHECK(fingerprint(cluster.disk("a"), "/data") == before);
+}
+
+TEST_CASE_FIXTURE(LoneMember, "the only member combines the good parts of its WAL and database") {
+  fill_and_stop();
+  corrupt_stored_value(cluster.disk("a"), "applied");
+  corrupt_stored_value(cluster.disk("a"), "k13");
+  corrupt_entry(cluster.disk("a"), "k12");
+  start({"a"});
+  check_serves("a", {"applied", "k12", "k13", "k23"});
 }
 
 TEST_CASE_FIXTURE(WalCluster, "a member repairs its database first, and then its WAL") {
@@ -315,23 +387,6 @@ TEST_CASE_FIXTURE(WalCluster, "a member repairs its database first, and then its
   }
   start({names[0], names[2], names[1]});
   check_serves(names[1], {"applied", "k12", "k23"});
-}
-
-TEST_CASE_FIXTURE(LoneMember, "the only member starts on an intact WAL with a newer sync record") {
-  put("a", "kept");
-  SimFileSystem& disk = cluster.disk("a");
-  const std::string copy = read_file(disk, tail_segment(disk)).value();
-  put("a", "last");
-  const std::string index = std::to_string(cluster["a"]->maintenance().status().applied.value());
-  cluster.kill("a");
-  overwrite_durably(disk, tail_segment(disk), copy + std::string(4096, '\0'), 0);
-  start({"a"});
-  CHECK(cluster["a"].logger().contains("older than its sync record"));
-  CHECK(cluster["a"].logger().contains("entry " + index + " is lost"));
-  check_serves("a", {"applied", "kept"});
-  cluster.kill("a");
-  start({"a"});
-  CHECK_FALSE(cluster["a"].logger().contains("older than its sync record"));
 }
 
 TEST_CASE_FIXTURE(WalCluster, "in a cluster, an intact WAL with a newer sync record is lost data") {

@@ -11,6 +11,7 @@ truss_library(server
     src/start/initial_check.cc
     src/start/joining.cc
     src/start/level.cc
+    src/start/wal_location.cc
     src/start/wal_repair.cc
     src/serve/downgrade_requests.cc
     src/serve/lease_requests.cc
@@ -49,6 +50,7 @@ truss_library(server
     src/repair/database_protocol.cc
     src/repair/database_rebuild.cc
     src/repair/database_view.cc
+    src/repair/entry_search.cc
     src/repair/known_peers.cc
     src/repair/log_fit.cc
     src/repair/online_repair.cc
@@ -58,6 +60,7 @@ truss_library(server
     src/repair/record_sources.cc
     src/repair/startup_repair.cc
     src/repair/unreadable_pages.cc
+    src/repair/wal_puts.cc
     src/repair/wal_survey.cc
     src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc

@@ -1,5 +1,6 @@
 #include "truss/wal/sync_record.h"
 
+#include "sync_record_format.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 
@@ -7,10 +8,6 @@ namespace truss::wal {
 namespace {
 
 constexpr std::uint64_t kSyncRecordMagic = 0x3163'6e79'7373'7274;  // "trssync1"
-constexpr std::size_t kWordBytes = sizeof(std::uint64_t);
-/// Ten fixed fields, the terms and the CRC.
-constexpr std::size_t kSyncRecordBytes = (10 + 2 * LogTerms::kMaxTerms + 1) * kWordBytes;
-static_assert(kSyncRecordBytes <= kSectorBytes);
 
 std::uint64_t sync_record_crc(ByteView bytes) {
   return crc32c(bytes.substr(0, kSyncRecordBytes - kWordBytes));
@@ -60,7 +57,7 @@ void encode_sync_record(const SyncRecord& record, std::string& out) {
 }
 
 std::optional<SyncRecord> decode_sync_record(ByteView bytes) {
-  if (bytes.size() != kSyncRecordBytes) return std::nullopt;
+  if (bytes.size() < kSyncRecordBytes) return std::nullopt;
   const auto crc = load_le<std::uint64_t>(bytes.data() + kSyncRecordBytes - kWordBytes);
   if (crc != sync_record_crc(bytes)) return std::nullopt;
   const auto take = [&bytes] {

@@ -172,7 +172,8 @@ Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
 }
 
 Result<Opened> Node::open_storage(ClusterInquiry& inquiry) {
-  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_, *wal_allocator_));
+  TRUSS_ASSIGN(Opened opened,
+               open_data_dir(configured_, inquiry, env_, *wal_allocator_, repair_desk_));
   member_ =
       std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
   removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);

@@ -4,6 +4,7 @@
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/wal/segment.h"
+#include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
 
@@ -25,6 +26,24 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
                       tool::next_line({"mv", path, path + ".broken"}));
   }
   return {};
+}
+
+/// Restoring the database of a member that has peers would split the cluster, so that is not the
+/// next command.
+std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std::string& db) {
+  const std::vector<std::string> restore{
+      "snapctl", "restore", db, "--skip-hash-check", "--data-dir", tool::beside(dir, ".restored")};
+  const std::string elsewhere = "; if the WAL is in another directory, pass --wal-dir";
+  const auto facts = read_db(fs, db);
+  if (!facts || facts->members.size() <= 1) {
+    return elsewhere + "; if it is lost, restore the database as a new cluster" +
+           tool::next_line(restore);
+  }
+  return elsewhere +
+         "; if it is lost, start the member with its usual flags: it recovers from the other "
+         "members, or prints the commands that make it rejoin them. Only if no other member has "
+         "the data, run `" +
+         tool::command_line(restore) + "`";
 }
 
 }  // namespace
@@ -58,14 +77,7 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   if (wal::has_wal(fs, join_path(inner, "member/wal")))
     return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +
                                      tool::next_line({"walctl", "fsck", inner}));
-  // What the db holds can be had without one.
-  if (!out.db.empty()) {
-    what +=
-        "; if the rest of the cluster is healthy, move the directory aside and start the member "
-        "with --rejoin; otherwise restore its database as a new cluster";
-    what += tool::next_line({"snapctl", "restore", out.db, "--skip-hash-check", "--data-dir",
-                             tool::beside(dir, ".restored")});
-  }
+  if (!out.db.empty()) what += advice_without_wal(fs, dir, out.db);
   return fail(Code::kNotFound, std::move(what));
 }
 

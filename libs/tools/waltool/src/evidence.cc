@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "truss/bolt/meta_pages.h"
 #include "truss/common/field_reader.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
+#include "truss/wal/copy.h"
 #include "truss/wal/frame.h"
 #include "truss/wal/sync_record.h"
 
@@ -99,16 +101,20 @@ class Folder {
   }
 
   /// Adds what the sync record proves: the state and the entries that were on disk.
-  void add(const wal::SyncRecord& record) {
+  void add(const wal::SyncRecord& record, bool copied) {
     const SegmentFacts& tail = out_.segments.back();
     const wal::Position end{tail.name.sequence, tail.used_bytes};
     if (end > record.end || out_.state.term > record.state.term) return;
     if (out_.identity && out_.identity != record.identity) return;
+    if (copied && starts_as_copy()) {
+      out_.ends_before_sync = end < record.end && out_.faults.empty();
+      return;
+    }
     if (end < record.end && out_.entries.last() <= record.log.last_index) {
       const std::size_t segment = out_.segments.size() - 1;
       const bool has_fault = !out_.faults.empty() && out_.faults.back().segment == segment &&
                              !out_.faults.back().resumed;
-      if (!has_fault && !is_older_copy_of_only_member()) {
+      if (!has_fault) {
         out_.faults.push_back({FaultKind::kCutShort, segment, end.offset, end.offset,
                                "the WAL ends before the position of its last sync"});
       }
@@ -122,14 +128,14 @@ class Folder {
   }
 
  private:
-  /// A member without peers starts on an intact WAL that agrees with its database, even if the sync
-  /// record is newer.
-  bool is_older_copy_of_only_member() const {
-    if (!out_.faults.empty() || !out_.db || !out_.identity) return false;
+  /// A member without peers starts on a copy, even if the sync record is newer than the WAL.
+  bool starts_as_copy() const {
+    if (!out_.db || !out_.identity) return false;
     const Index applied(out_.db->consistent_index);
-    return out_.db->members.size() == 1 &&
+    return (out_.faults.empty() ||
+            wal::may_result_from_copying(out_.faults.front(), out_.segments.size())) &&
+           out_.db->members.size() == 1 &&
            out_.db->members.contains(out_.identity->node_id.value()) &&
-           applied <= out_.entries.last() &&
            (out_.conf_changes.empty() || out_.conf_changes.back().index <= applied);
   }
 
@@ -294,16 +300,25 @@ std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<Seg
   return same ? std::nullopt : std::optional(out);
 }
 
-Result<> read_log(FileSystem& fs, const std::string& dir,
-                  const std::vector<wal::SegmentName>& names,
+/// A backup from etcd or an earlier release leaves the sync record behind when it is restored.
+bool is_copy_or_backup(FileSystem& fs, const DataDir& dir) {
+  if (wal::is_copy(fs, dir.wal, identify_file)) return true;
+  const auto db = fs.open(dir.db, {});
+  if (!db) return false;
+  const auto choice = bolt::read_head(**db).and_then(
+      [&](const std::string& head) { return bolt::choose_meta(head, dir.db); });
+  return choice && !choice->meta.root_checksum;
+}
+
+Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::SegmentName>& names,
                   const std::function<void(std::uint64_t)>& progress, Evidence& out) {
   Folder folder(out, names);
-  const auto record = wal::read_sync_record(fs, dir);
+  const auto record = wal::read_sync_record(fs, dir.wal);
   const ScanSink sink{[&](const ScannedRecord& r) { folder.add(r); },
                       [&](const Fault& f) { folder.add(f); }, progress};
-  TRUSS_ASSIGN(out.segments, scan(fs, dir, names, sink));
+  TRUSS_ASSIGN(out.segments, scan(fs, dir.wal, names, sink));
   folder.finish();
-  if (record) folder.add(*record);
+  if (record) folder.add(*record, is_copy_or_backup(fs, dir));
   return {};
 }
 
@@ -337,10 +352,10 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
                           const std::function<void(std::uint64_t)>& progress,
                           const Evidence& beside) {
   Evidence out = beside;
-  TRUSS_TRY(read_log(fs, dir.wal, names, progress, out));
+  TRUSS_TRY(read_log(fs, dir, names, progress, out));
   if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
     out = beside;
-    TRUSS_TRY(read_log(fs, dir.wal, *order, progress, out));
+    TRUSS_TRY(read_log(fs, dir, *order, progress, out));
   }
   for (const SegmentFacts& segment : out.segments) {
     const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);

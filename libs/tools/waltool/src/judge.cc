@@ -203,7 +203,7 @@ class Judge {
       out_.why.push_back(
           "the WAL is older than its sync record, as in a copy or a restored backup; "
           "the member starts without any entries after " +
-          number(e_.entries.last()) + ", and logs an error");
+          number(e_.entries.last()) + ", and logs a warning");
     for (const SnapFacts& snap : e_.snaps)
       if (!snap.readable) out_.why.push_back(snap.name + " is unusable: " + snap.error);
     if (out_.committed > Index(0))

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "number.h"
+#include "truss/cluster/member_json.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::waltool {
@@ -82,6 +83,19 @@ std::string further_entries(const Survivor& s, const Reach& reach) {
   return out;
 }
 
+/// The database of a removed member has forgotten its address. etcd's default serves if the WAL has
+/// too, because a single member needs no peer URL.
+MemberAddress address_before_removal(const Evidence& e, raft::NodeId id) {
+  MemberAddress address{"default", "http://localhost:2380", ""};
+  for (const ConfChangeAt& at : e.conf_changes) {
+    const auto context = cluster::parse_member_json(at.change.context.view());
+    if (at.change.node_id != id || !context || context->member.peer_urls.empty()) continue;
+    address.peer_url = context->member.peer_urls.front();
+    if (!context->member.name.empty()) address.name = context->member.name;
+  }
+  return address;
+}
+
 }  // namespace
 
 Survivor survivor_of(std::string dir, const Evidence& e) {
@@ -105,6 +119,8 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
     out.members = e.db->members;
     if (const auto own = e.db->addresses.find(out.node_id.value()); own != e.db->addresses.end())
       out.address = own->second;
+    else if (std::ranges::count(e.db->removed, out.node_id.value()) > 0)
+      out.address = address_before_removal(e, out.node_id);
   } else if (!e.snaps.empty()) {
     out.members = e.snaps.front().members;
   }

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <map>
 
+#include "repair/wal_puts.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/page.h"
+#include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
 
@@ -53,11 +55,13 @@ class PatchedFile final : public File {
 class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
  public:
   RecordMatcher(std::unique_ptr<File> file, const std::string& path, const bolt::Meta& meta,
-                std::vector<RecordSource> donors)
+                std::vector<RecordSource> donors, FileSystem& files, std::string wal_dir)
       : file_(std::move(file)),
         meta_(meta),
         reader_(file_, path, meta),
-        donors_(std::move(donors)) {}
+        donors_(std::move(donors)),
+        files_(files),
+        wal_dir_(std::move(wal_dir)) {}
 
   /// Returns whether the file is in the state `target`.
   bool load_state(const DatabaseState& target) {
@@ -137,8 +141,10 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
   /// Reads the records that the donors have in the hole, each in its own state.
   void ask(std::size_t donor, const BucketPosition& from) {
     RecordChunk chunk = scan();
-    if (!chunk.unavailable || donor == donors_.size()) {
-      return std::exchange(done_, nullptr)(std::move(chunk));
+    if (!chunk.unavailable) return std::exchange(done_, nullptr)(std::move(chunk));
+    if (donor == donors_.size()) {
+      offer_wal_puts();
+      return std::exchange(done_, nullptr)(scan());
     }
     BucketPosition end = hole_end();
     if (query_.bucket == schema::BucketId::kKey) {
@@ -152,6 +158,23 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
                           for (const auto& [key, value] : got->records) self->offer(key, value);
                           self->ask(donor, got->next);
                         });
+  }
+
+  /// A put lacks the revisions and the version of its record, so those must still be intact.
+  void offer_wal_puts() {
+    if (wal_dir_.empty() || query_.bucket != schema::BucketId::kKey) return;
+    for_each_wal_put(files_, wal_dir_, [this](const mvcc::PutRequest& put) {
+      for (const auto& [i, stored] : corrupt_) {
+        auto kv = schema::decode_key_value(stored.value);
+        if (!kv || kv->key.size() != put.key.size() || kv->value.size() != put.value.size() ||
+            (kv->key != put.key && kv->value != put.value)) {
+          continue;
+        }
+        kv->key = put.key;
+        kv->value = put.value;
+        offer(std::string(stored.key), std::string(mvcc::KeyValue::encode(*kv).record));
+      }
+    });
   }
 
   void offer(const std::string& key, const std::string& value) {
@@ -171,6 +194,8 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
   const bolt::Meta meta_;
   const bolt::IntactReader reader_;
   const std::vector<RecordSource> donors_;
+  FileSystem& files_;
+  const std::string wal_dir_;
   std::int64_t finished_ = 0;  ///< the last compaction that has finished in the file
 
   RecordQuery query_;
@@ -186,16 +211,17 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
 
 std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
-                                            std::vector<RecordSource> donors) {
+                                            std::vector<RecordSource> donors,
+                                            const std::string& wal_dir) {
   auto file = files.open(path, {});
   if (!file) return std::nullopt;
   const auto choice = bolt::read_head(**file).and_then(
       [&](const std::string& head) { return bolt::choose_meta(head, path); });
   if (!choice || !choice->meta.root_checksum) return std::nullopt;
-  const auto matcher =
-      std::make_shared<RecordMatcher>(*std::move(file), path, choice->meta, std::move(donors));
+  const auto matcher = std::make_shared<RecordMatcher>(*std::move(file), path, choice->meta,
+                                                       std::move(donors), files, wal_dir);
   if (!matcher->load_state(target)) return std::nullopt;
-  return RecordSource{"other members, matched by checksum", target,
+  return RecordSource{"other members or the WAL, matched by checksum", target,
                       [&desk, matcher](const RecordQuery& query, RecordSource::Done done) {
                         desk.executor().post([matcher, query, done = std::move(done)]() mutable {
                           matcher->read(query, std::move(done));

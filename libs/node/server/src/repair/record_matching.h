@@ -14,8 +14,10 @@ namespace truss::server {
 /// A donor in another state cannot tell which of its records the target has. A corrupt leaf still
 /// holds the checksum of each record, however. This source replaces a corrupt record, in memory,
 /// with a donor's record that has this checksum, and then verifies the leaf against its parent.
+/// Unless `wal_dir` is empty, it also tries the key and the value of each put in that WAL.
 std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
-                                            std::vector<RecordSource> donors);
+                                            std::vector<RecordSource> donors,
+                                            const std::string& wal_dir);
 
 }  // namespace truss::server

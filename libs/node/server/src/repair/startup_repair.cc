@@ -213,7 +213,9 @@ class StartupRepair {
     }
     const std::string path = rebuilt_db_path(dir_.snap);
     std::vector<RecordSource> sources = sources_;
-    auto matching = matching_source(desk_, env_.files, dir_.db, target, sources_);
+    // A complete WAL is replayed instead.
+    auto matching = matching_source(desk_, env_.files, dir_.db, target, sources_,
+                                    wal_.is_complete() ? "" : dir_.wal);
     if (matching && trusts_own_file_) sources.push_back(*std::move(matching));
     const auto outcome = wait_for<DatabaseRebuild::Outcome>([&](auto done) {
       DatabaseRebuild::begin(env_, path, target, std::move(sources), std::move(done));

@@ -6,11 +6,13 @@
 #include "snapshots/database_membership.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
+#include "start/wal_location.h"
 #include "start/wal_repair.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
+#include "truss/wal/copy.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
@@ -51,9 +53,10 @@ Result<bool> has_entries(FileSystem& files, const std::string& tmp) {
 
 /// etcd creates its database before it checks its flags, so a failed first start leaves one behind.
 bool is_unused_database(const DataDir& dir, FileSystem& files) {
+  if (wal::read_sync_record(files, dir.wal) || has_wal_location(dir, files)) return false;
+  if (const auto file = files.stat(dir.db); file && file->size == 0) return true;
   const auto db = read_db_summary(files, dir.db);
-  return db && db->meta.consistent_index == 0 && db->membership.members.empty() &&
-         !wal::read_sync_record(files, dir.wal);
+  return db && db->meta.consistent_index == 0 && db->membership.members.empty();
 }
 
 /// Nothing at all, or directories without log and db: a place for a new cluster.
@@ -277,11 +280,23 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
   return {};
 }
 
+/// Lets a later start tell a loss from a copy, and from a WAL that is only in another place. A full
+/// disk must not prevent this start.
+void record_wal_origin(const Opened& opened, const Environment& env) {
+  for (const Result<>& recorded :
+       {wal::mark_as_original(env.files, opened.dir.wal, env.identify_file),
+        record_wal_location(opened.dir, {opened.self, opened.cluster.value()}, env)}) {
+    if (recorded) continue;
+    env.logger.warn("failed to record the location of the WAL",
+                    {{"error", recorded.error().message}});
+  }
+}
+
 Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
-                      const Environment& env, Executor& allocator) {
+                      const Environment& env, Executor& allocator, RepairDesk& desk) {
   FileSystem& files = env.files;
   Logger& logger = env.logger;
-  TRUSS_ASSIGN(Verdict verdict, examine_and_repair_wal(dir, config, env, allocator));
+  TRUSS_ASSIGN(Verdict verdict, examine_and_repair_wal(dir, config, env, allocator, desk));
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
   if (loss && loss->kind == LostData::Kind::kWiped && !config.force_new_cluster) {
     return fail(Code::kFailedPrecondition,
@@ -372,14 +387,14 @@ std::vector<raft::Entry> founding_entries(const std::vector<Member>& members) {
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator) {
+                             Executor& allocator, RepairDesk& desk) {
   const DataDir dir(config);
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
   check_modes(dir, env.files, env.logger);
   const auto create = config.new_cluster ? found : join;
   TRUSS_ASSIGN(Opened opened, vacant
                                   ? create(dir, config, inquiry, env.files, env.process, allocator)
-                                  : reopen(dir, config, inquiry, env, allocator));
+                                  : reopen(dir, config, inquiry, env, allocator, desk));
   if (!vacant && config.force_new_cluster) {
     TRUSS_TRY(force_new_cluster(config, opened, env.logger));
     // The operator has chosen this member's data, and there is no leader left to catch up with.
@@ -388,6 +403,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
   }
   if (opened.wal->dirty()) opened.wal->sync();
   opened.wal->record_syncs();
+  record_wal_origin(opened, env);
   return opened;
 }
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "repair/repair_desk.h"
 #include "start/cluster_inquiry.h"
 #include "start/data_dir.h"
 #include "truss/server/lost_data.h"
@@ -37,7 +38,7 @@ struct Opened {
 /// Errors: one line saying what and where; nothing was changed then, unless making a new directory
 /// itself failed. Durability: directory, log and first entries are on disk.
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator);
+                             Executor& allocator, RepairDesk& desk);
 
 /// The members of a new cluster, ascending by id, from the names and URLs configured.
 /// Errors: kInvalidArgument if this member isn't among them, URLs repeat, or those of this member

@@ -183,8 +183,9 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
   if (!wal::has_wal(files, dir.wal)) {
     return refuse(dir.wal,
                   "there is no log, but " + dir.db +
-                      " exists; set --wal-dir to the directory that holds the write-ahead log. If "
-                      "the log is lost and the rest of the cluster is healthy, run `mv " +
+                      " exists; set --wal-dir to the directory that holds the write-ahead log, and "
+                      "check that its volume is mounted. If the log is lost and the rest of the "
+                      "cluster is healthy, run `mv " +
                       dir.member + " " + dir.member +
                       ".old` and start this member with --rejoin; otherwise "
                       "restore from a snapshot. If this member has never started successfully, you "

@@ -3,12 +3,15 @@
 #include <algorithm>
 
 #include "repair/corrupt_pages.h"
+#include "repair/entry_search.h"
 #include "repair/quarantine.h"
+#include "start/wal_location.h"
 #include "truss/bolt/verify.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
+#include "truss/wal/copy.h"
 #include "truss/wal/salvage.h"
 #include "truss/wal/scan.h"
 
@@ -21,6 +24,7 @@ constexpr std::uint64_t kMaxRepairedSnapBytes = std::uint64_t{512} << 20;
 struct StartingDb {
   DbSummary summary;
   std::optional<std::uint64_t> txid;  ///< nullopt if there is no database
+  bool foreign = false;               ///< etcd or an earlier release has written it last
 };
 
 Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, FileSystem& files) {
@@ -28,7 +32,8 @@ Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, Fi
   TRUSS_ASSIGN(const auto root,
                bolt::find_sound_root(files, dir.db, config.processors, config.map_populate));
   TRUSS_ASSIGN(DbSummary summary, read_db_summary(files, dir.db, root.meta.txid));
-  return StartingDb{std::move(summary), root.meta.txid};
+  const bool foreign = !root.meta.root_checksum && !root.older && summary.meta.consistent_index > 0;
+  return StartingDb{std::move(summary), root.meta.txid, foreign};
 }
 
 /// Verifies every page of one state of the database at `path`.
@@ -44,24 +49,16 @@ Result<> verify_db_state(FileSystem& files, const std::string& path, std::uint64
   return fail(Code::kCorruption, damage_of(std::move(corrupt)).summary);
 }
 
-/// Returns the last entry of a WAL that has no corrupt or torn record, but ends before `synced`.
-std::optional<raft::Index> clean_end_before(FileSystem& files, const std::string& dir,
-                                            wal::Position synced) {
+/// Whether the WAL is readable up to a place at which a copy of a running member can end.
+bool ends_like_a_copy(FileSystem& files, const std::string& dir) {
   const auto names = wal::inspect::segments_of(files, dir);
-  if (!names) return std::nullopt;
-  bool clean = true;
-  const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {},
-                                    [&](const wal::inspect::Fault&) { clean = false; },
-                                    {}};
-  const auto segments = wal::inspect::scan(files, dir, *names, sink);
-  if (!segments || !clean) return std::nullopt;
-  wal::Position end;
-  raft::Index last{};
-  for (const wal::inspect::SegmentFacts& segment : *segments) {
-    end = {segment.name.sequence, segment.used_bytes};
-    if (segment.last_entry != raft::Index()) last = segment.last_entry;
-  }
-  return end < synced ? std::optional(last) : std::nullopt;
+  if (!names) return false;
+  std::optional<bool> first_fits;
+  const auto on_fault = [&](const wal::inspect::Fault& fault) {
+    if (!first_fits) first_fits = wal::may_result_from_copying(fault, names->size());
+  };
+  const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {}, on_fault, {}};
+  return wal::inspect::scan(files, dir, *names, sink) && first_fits.value_or(true);
 }
 
 /// One attempt to repair a WAL from the database.
@@ -73,7 +70,9 @@ class WalRepair {
         env_(env),
         db_(std::move(db.summary)),
         db_txid_(db.txid),
-        applied_(db_.meta.consistent_index) {}
+        db_is_foreign_(db.foreign),
+        applied_(db_.meta.consistent_index),
+        gives_up_(config.force_new_cluster) {}
 
   /// Reads the files. Returns false if this class finds nothing that it could repair.
   Result<bool> diagnose() {
@@ -90,41 +89,59 @@ class WalRepair {
     return !log_.corruption.empty();
   }
 
-  /// A sync record that is newer than an intact WAL is usual in a copy of a running member, or
-  /// after a backup was copied over the directory. Without peers, that WAL is the best state that
-  /// exists. Returns true, and logs what is missing, if the member should start on the WAL as it
-  /// is.
-  bool accept_older_copy() const {
-    if (!log_.record || config_.force_new_cluster || !is_only_member()) return false;
-    const auto clean_end = clean_end_before(env_.files, dir_.wal, log_.record->end);
-    if (!clean_end) return false;
-    const raft::Index end = std::max(*clean_end, applied_);
-    const raft::Index synced = log_.record->log.last_index;
-    env_.logger.error(
-        "the WAL is intact but older than its sync record, and no other member has a copy; "
-        "starting without the later writes. This is expected if the data directory was copied or "
-        "restored from a backup; otherwise the disk has lost acknowledged writes",
-        {{"path", std::string_view(dir_.wal)},
-         {"lost", end < synced ? lost_entries_text(end, {}, synced) : "no entries"}});
+  /// Diagnoses a WAL of which nothing is left, not even the sync record. Returns false if the
+  /// database belongs to another member.
+  bool diagnose_deleted(const wal::Identity& identity) {
+    const std::vector<Member>& members = db_.membership.members;
+    if (!members.empty() && std::ranges::count(members, identity.node_id, &Member::id) == 0) {
+      return false;
+    }
+    load_snapshot();
+    log_.identity = identity;
+    log_.end_known = false;
+    log_.corruption = dir_.wal + ": the WAL is missing";
     return true;
   }
 
-  Result<> run() {
-    if (!config_.auto_repair && !config_.force_new_cluster) {
+  /// A copy of a running member lacks the last writes, and so does a backup. Without peers, it is
+  /// the best state that exists. If this directory is such a copy, gives up those writes.
+  bool accept_copy() {
+    if (!log_.record || config_.force_new_cluster || !is_only_member()) return false;
+    // A backup from etcd or an earlier release leaves the sync record behind when it is restored.
+    if (!db_is_foreign_ && !wal::is_copy(env_.files, dir_.wal, env_.identify_file)) return false;
+    if (!ends_like_a_copy(env_.files, dir_.wal)) return false;
+    const raft::Index end = consecutive_end(applied_);
+    const raft::Index synced = log_.record->log.last_index;
+    env_.logger.warn(
+        "the data directory is a copy or a restored backup whose WAL is older than its sync "
+        "record; "
+        "starting without the later writes",
+        {{"path", std::string_view(dir_.wal)},
+         {"lost", end < synced ? lost_entries_text(end, {}, synced) : "no entries"}});
+    gives_up_ = true;
+    return true;
+  }
+
+  Result<> run(RepairDesk& desk) {
+    if (!config_.auto_repair && !gives_up_) {
       return refuse("--auto-repair is off; turn it on, or run `" + fsck_command() + "`");
     }
     if (!log_.identity) return refuse("the member's ID is lost; " + replace_advice());
     TRUSS_TRY(choose_base());
     split_entries();
-    if (has_lost() && is_alone() && !config_.force_new_cluster) {
+    if (has_lost() && is_alone() && !gives_up_) {
       return refuse(lost_text() + ", and no other member has a copy; " + give_up_advice(config_));
     }
     // The old WAL may have the only good copy of a record, so the database is repaired first.
     const Result<> verified =
         db_txid_ ? verify_db_state(env_.files, dir_.db, *db_txid_) : Result<>();
-    if (!verified) return refuse("the database is unusable too: " + verified.error().message);
+    if (!verified) {
+      return refuse("the database is unusable too: " + verified.error().message + "; " +
+                    replace_advice());
+    }
     Quarantine quarantine(env_.files, env_.runtime.clock(), config_);
     TRUSS_TRY(quarantine.admit());
+    TRUSS_TRY(check_peers_have_copy(desk));
     TRUSS_TRY(write());
     // The corrupt segments stay in the WAL directory, so this file only counts the repair.
     (void)quarantine.keep("wal", log_.corruption + "\n");
@@ -200,6 +217,8 @@ class WalRepair {
       if (term) log_.entries.clear();  // The lost records have replaced them.
       term = db_term;
     }
+    // No other log exists that could disagree about the term.
+    if (!term && gives_up_ && is_alone() && !log_.state.empty()) term = log_.state.term;
     const bool can_snapshot = term && database_knows_members();
     // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
     const bool needs_first = snapshot_.empty() && applied_ > raft::Index() && can_snapshot;
@@ -240,9 +259,9 @@ class WalRepair {
 
   void split_entries() {
     const raft::Index end = consecutive_end(base().index);
-    for (raft::Entry& entry : log_.entries) {
+    for (const raft::Entry& entry : log_.entries) {
       if (entry.index <= base().index) continue;
-      (entry.index <= end ? kept_ : stranded_).push_back(std::move(entry));
+      (entry.index <= end ? kept_ : stranded_).push_back(entry);
     }
   }
 
@@ -255,14 +274,19 @@ class WalRepair {
     });
   }
 
+  /// Counts the membership changes that the database has not applied.
+  std::size_t count_member_changes() const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(log_.entries, [this](const raft::Entry& entry) {
+          return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
+        }));
+  }
+
   /// Whether the database lists no other member, and no entry in the WAL is about to add one.
   bool is_only_member() const {
-    const std::vector<Member>& members = db_.membership.members;
-    const auto changes_members = [this](const raft::Entry& entry) {
-      return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
-    };
-    return members.size() == 1 && members.front().id == log_.identity->node_id &&
-           std::ranges::none_of(log_.entries, changes_members);
+    return db_.membership.members.size() + count_member_changes() == 1 && is_alone() &&
+           std::ranges::all_of(db_.membership.members,
+                               [this](const Member& m) { return m.id == log_.identity->node_id; });
   }
 
   raft::HardState hard_state() const {
@@ -278,7 +302,29 @@ class WalRepair {
     return state;
   }
 
+  /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
+  Result<> check_peers_have_copy(RepairDesk& desk) const {
+    const std::vector<Member>& members = db_.membership.members;
+    if (!has_lost() || gives_up_ || !log_.end_known || members.empty() ||
+        count_member_changes() > 0 || exists(env_.files, lost_data_mark(config_))) {
+      return {};
+    }
+    env_.logger.warn("the WAL has lost entries; asking the other members for a copy",
+                     {{"corruption", log_.corruption}, {"lost", lost_text()}});
+    IncompleteLog log{*log_.identity, members, log_.entries, kept_end(), log_.last};
+    TRUSS_ASSIGN(const auto lost,
+                 find_entries_without_copy(std::move(log), config_, env_.runtime.clock(), desk));
+    if (!lost) return {};
+    return refuse(*lost + ", and no other member has a copy; stop all members; " +
+                  give_up_advice(config_) +
+                  "; then add the other members again (see docs/guides/disaster-recovery.md)");
+  }
+
   Result<> write() {
+    if (!exists(env_.files, dir_.wal)) {
+      TRUSS_TRY(env_.files.make_dir(dir_.wal));
+      TRUSS_TRY(env_.files.sync_dir(join_path(dir_.wal, "..")));
+    }
     if (has_lost() && !is_alone()) {
       const raft::SnapshotMark floor = log_.end_known ? log_.last : raft::SnapshotMark();
       TRUSS_TRY(record_lost_entries(env_.files, config_, floor, stranded_));
@@ -325,7 +371,9 @@ class WalRepair {
   const Environment& env_;
   const DbSummary db_;
   const std::optional<std::uint64_t> db_txid_;
+  const bool db_is_foreign_;
   const raft::Index applied_;
+  bool gives_up_;  ///< the member may start without its lost entries
   wal::Salvage log_;
   raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
   bool snapshot_is_new_ = false;
@@ -336,19 +384,23 @@ class WalRepair {
 }  // namespace
 
 Result<Verdict> examine_and_repair_wal(const DataDir& dir, const Config& config,
-                                       const Environment& env, Executor& helper) {
+                                       const Environment& env, Executor& helper, RepairDesk& desk) {
   Result<Verdict> verdict = examine(dir, config, env.files, helper);
   if (verdict && !verdict->wal_in_doubt) return verdict;
   // This also fails if another process uses the directory.
   auto db = read_starting_db(dir, config, env.files);
-  if (!db || !exists(env.files, dir.wal)) return verdict;
+  if (!db) return verdict;
+  // Another program may have moved the WAL without recording that.
+  const bool knows_location = !db->foreign && !wal::read_sync_record(env.files, dir.wal);
+  const auto deleted = knows_location ? identity_of_deleted_wal(dir, env) : std::nullopt;
+  if (!deleted && !exists(env.files, dir.wal)) return verdict;
   TRUSS_ASSIGN(const bool interrupted, wal::finish_rewrite(env.files, dir.wal));
-  if (interrupted) return examine_and_repair_wal(dir, config, env, helper);
+  if (interrupted) return examine_and_repair_wal(dir, config, env, helper, desk);
   WalRepair repair(dir, config, env, *std::move(db));
-  const Result<bool> corrupt = repair.diagnose();
+  const Result<bool> corrupt = deleted ? repair.diagnose_deleted(*deleted) : repair.diagnose();
   if (!corrupt && verdict) return Unexpected(corrupt.error());
-  if (corrupt != true || (verdict && repair.accept_older_copy())) return verdict;
-  TRUSS_TRY(repair.run());
+  if (corrupt != true || (repair.accept_copy() && verdict)) return verdict;
+  TRUSS_TRY(repair.run(desk));
   verdict = examine(dir, config, env.files, helper);
   if (verdict) verdict->wal_repaired = true;
   return verdict;

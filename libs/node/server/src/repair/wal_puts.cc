@@ -1,0 +1,39 @@
+#include "repair/wal_puts.h"
+
+#include "requests/log_request.h"
+#include "truss/raft/codec.h"
+#include "truss/wal/scan.h"
+
+namespace truss::server {
+namespace {
+
+using PutVisitor = std::function<void(const mvcc::PutRequest&)>;
+
+/// `op` is the variant of a LogRequest or of a RequestOp.
+template <class Op>
+void visit_puts_of(const Op& op, const PutVisitor& visit) {
+  if (const auto* put = std::get_if<mvcc::PutRequest>(&op)) visit(*put);
+  const auto* txn = std::get_if<mvcc::TxnRequest>(&op);
+  if (txn == nullptr) return;
+  for (const mvcc::RequestOp& nested : txn->success) visit_puts_of(nested.op, visit);
+  for (const mvcc::RequestOp& nested : txn->failure) visit_puts_of(nested.op, visit);
+}
+
+}  // namespace
+
+void for_each_wal_put(FileSystem& files, const std::string& wal_dir, const PutVisitor& visit) {
+  const auto on_record = [&](const wal::inspect::ScannedRecord& scanned) {
+    if (scanned.record.type != wal::RecordType::kEntry) return;
+    const auto entry = raft::decode_entry(scanned.record.data);
+    if (!entry || entry->type != raft::EntryType::kNormal || entry->data.empty()) return;
+    if (const auto request = decode_log_request(entry->data.view())) {
+      visit_puts_of(request->op, visit);
+    }
+  };
+  const auto names = wal::inspect::segments_of(files, wal_dir);
+  if (!names) return;
+  (void)wal::inspect::scan(files, wal_dir, *names,
+                           {on_record, [](const wal::inspect::Fault&) {}, {}});
+}
+
+}  // namespace truss::server

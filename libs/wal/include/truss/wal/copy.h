@@ -1,0 +1,26 @@
+#pragma once
+
+#include <string>
+
+#include "truss/common/file_identity.h"
+#include "truss/common/file_system.h"
+#include "truss/wal/scan.h"
+
+/// A file-by-file copy of a running member can have a sync record that is newer than its WAL, and
+/// so can a disk that has lost writes. The record's file therefore ends with its own identity,
+/// which a copy does not share. See docs/decisions/0023-wal-repair.md.
+/// Thread: any.
+namespace truss::wal {
+
+/// Makes the WAL in `dir` an original. Call it after Wal::record_syncs(), and before the first
+/// write is acknowledged. Does nothing if there is no sync record, or if `identify` is null.
+/// Errors: I/O. Durability: the record is on disk if its identity has changed.
+Result<> mark_as_original(FileSystem& fs, const std::string& dir, const IdentifyFile& identify);
+
+/// Whether the sync record in `dir` was written to another file. Returns false if that is unknown.
+bool is_copy(FileSystem& fs, const std::string& dir, const IdentifyFile& identify);
+
+/// Whether reading a WAL while it is written can cause `fault`, in a WAL of so many `segments`.
+bool may_result_from_copying(const inspect::Fault& fault, std::size_t segments);
+
+}  // namespace truss::wal
