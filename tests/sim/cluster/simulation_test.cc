@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "truss/test_support/soak.h"
 
 using namespace truss;
@@ -22,19 +24,43 @@ std::string timeline_of(std::uint64_t seed) {
   return timeline;
 }
 
+Statistics check_seeds(const std::string& faults, std::uint64_t first, std::uint64_t count) {
+  Statistics total;
+  for (std::uint64_t seed = first; seed < first + count; ++seed) {
+    const Outcome outcome = simulate(seed, parse_faults(faults).value());
+    CHECK_MESSAGE(outcome.failure.empty(), outcome.failure,
+                  "; replay with scripts/simulate --faults ", faults, " --seed ", seed, " --trace");
+    total.add(outcome.statistics);
+  }
+  return total;
+}
+
+std::uint64_t times_reached(const Statistics& statistics, std::string_view state) {
+  const auto states = rare_states();
+  return statistics.states[std::ranges::find(states, state, &RareState::name) - states.begin()];
+}
+
 }  // namespace
 
 TEST_CASE("the regression seeds pass with the faults of the fault model") {
   const std::uint64_t seeds = test_support::usual_share(kRegressionSeeds);
-  Statistics total;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
-    const Outcome outcome = simulate(seed, parse_faults("default").value());
-    CHECK_MESSAGE(outcome.failure.empty(), outcome.failure,
-                  "; replay with scripts/simulate --seed ", seed, " --trace");
-    total.add(outcome.statistics);
-  }
+  const Statistics total = check_seeds("default", 1, seeds);
   CHECK(total.responses > 50 * seeds);
   CHECK(total.total_faults() > 3 * seeds);
+  if (seeds < 100) return;
+  // Any change can give a seed another timeline, so this keeps the seeds from becoming trivial.
+  for (const std::string state : {"snapshot installed", "database repaired", "corrupt WAL repaired",
+                                  "rejoin completed", "learner promoted"}) {
+    CHECK_MESSAGE(times_reached(total, state) > 0, state);
+  }
+}
+
+TEST_CASE("the seeds that have found a bug pass") {
+  for (const std::uint64_t seed : {100'963, 101'307}) check_seeds("default", seed, 1);
+}
+
+TEST_CASE("an older copy does no harm in the cases that a member can decide") {
+  check_seeds("default,older-copy", 1, test_support::usual_share(kRegressionSeeds / 5));
 }
 
 TEST_CASE("a seed has the same timeline on every run") {
