@@ -9,6 +9,7 @@ truss_test(server
     disk_tools.cc
     divergence_test.cc
     explainer_test.cc
+    failing_disk_test.cc
     failover_test.cc
     force_new_cluster_test.cc
     gathering_test.cc
@@ -22,11 +23,13 @@ truss_test(server
     level_test.cc
     lost_data_test.cc
     newcomer_test.cc
+    online_repair_test.cc
     outdated_acks_test.cc
     peer_cluster.cc
     peer_url_check_test.cc
     purger_test.cc
     reconfiguration_test.cc
+    repair_sources_test.cc
     request_test.cc
     scan_pace_test.cc
     send_pace_test.cc

@@ -1,0 +1,59 @@
+#include <doctest/doctest.h>
+
+#include "database_repair_lab.h"
+#include "repair/quarantine.h"
+#include "repair/unreadable_pages.h"
+#include "truss/bolt/walk.h"
+
+/// Repairs avoid bad sectors, and are limited in number and in the space that they keep.
+namespace database_repair_test {
+
+TEST_CASE("database repair: a failing disk is reported instead of repaired forever") {
+  Lab lab;
+  const std::string name = lab.follower();
+  lab.config(name).max_repairs = 2;
+  for (const bool starts : {true, true, false}) {
+    lab.stop(name);
+    lab.corrupt(name, marker_of(40));
+    REQUIRE(lab.start(name) == starts);
+  }
+  CHECK(lab.error(name).find("disk or memory is probably failing") != std::string::npos);
+  REQUIRE(remove_all(lab.disk(name), "/data/member/quarantine"));
+  lab.restart(name);
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: no records stay at the place of an unreadable page") {
+  Lab lab(1);
+  lab.stop("a");
+  const auto in_use = [&](std::uint64_t page) {
+    const auto db = bolt::DB::open(lab.disk("a"), kDb, {.read_only = true}).value();
+    const bolt::Tx tx = db->begin_read().value();
+    return bolt::reachable_pages(tx.view(), tx.meta()).value().contains(page);
+  };
+  const std::string bytes = read_file(lab.disk("a"), kDb).value();
+  std::size_t at = bytes.find(marker_of(40));
+  while (at != std::string::npos && !in_use(at / kPage)) at = bytes.find(marker_of(40), at + 1);
+  REQUIRE(at != std::string::npos);
+  truss::testing::SimProcess process;
+  REQUIRE(vacate_pages(lab.disk("a"), process, kDb, {at / kPage}));
+  CHECK_FALSE(in_use(at / kPage));
+  lab.restart("a");
+  CHECK(lab.counters("a").database_repairs == 0);
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: the quarantine keeps a bounded number of files") {
+  SimRuntime world(1);
+  SimFileSystem disk;
+  Config config = small_config();
+  config.max_repairs = 3;
+  Quarantine quarantine(disk, world.clock(), config);
+  for (int i = 0; i < 5; ++i) REQUIRE(quarantine.keep("db-pages", "bytes"));
+  CHECK(disk.list("/data/member/quarantine").value().size() == 3);
+  CHECK_FALSE(quarantine.admit());
+  world.run_for(Quarantine::kPeriod + 1s);
+  CHECK(quarantine.admit());
+}
+
+}  // namespace database_repair_test

@@ -1,0 +1,82 @@
+#include <doctest/doctest.h>
+
+#include "database_repair_lab.h"
+#include "repair/database_protocol.h"
+#include "snapshots/received_snapshot.h"
+#include "truss/bolt/intact_reader.h"
+#include "truss/bolt/meta_pages.h"
+#include "truss/snap/v2_store.h"
+
+/// Corrupt records are never passed on or accepted.
+namespace database_repair_test {
+
+TEST_CASE("database repair: a leaf supplies records only if nothing but records is corrupt") {
+  Lab lab(1);
+  lab.stop("a");
+  const auto intact_values = [&] {
+    const auto file = lab.disk("a").open(kDb, {}).value();
+    const auto choice = bolt::choose_meta(bolt::read_head(*file).value(), kDb).value();
+    const bolt::IntactReader reader(*file, kDb, choice.meta);
+    int count = 0;
+    const auto note = [&](ByteView, ByteView value) {
+      count += value.find(std::string(900, 'x')) != ByteView::npos ? 1 : 0;
+      return true;
+    };
+    for (std::optional<std::string> from = ""; from;) {
+      const auto hole = reader.scan("key", *from, note);
+      from = hole ? hole->end : std::nullopt;
+    }
+    return count;
+  };
+  const std::string bytes = read_file(lab.disk("a"), kDb).value();
+  const std::string marker = marker_of(40);
+  lab.corrupt("a", marker);
+  CHECK(intact_values() == kKeys - 1);
+  // An unused flag of the first element belongs to no record.
+  for (auto at = bytes.find(marker); at != std::string::npos; at = bytes.find(marker, at + 1)) {
+    lab.overwrite("a", at / kPage * kPage + bolt::kHeaderBytes + 3, "#");
+  }
+  CHECK(intact_values() < kKeys - 1);
+}
+
+TEST_CASE("database repair: a corrupt database never reaches a lagging follower") {
+  Lab lab(3, [](Config& config) {
+    purge_wal(config);
+    config.snapshot_catchup_entries = 5;
+  });
+  const std::string lagging = lab.follower();
+  lab.stop(lagging);
+  lab.write_padding(60);
+  lab.corrupt(lab.leader(), marker_of(40));
+  lab.restart(lagging);
+  lab.world.run_for(30s);
+  CHECK(lab[lagging].logger().contains("applied snapshot"));
+  CHECK(lab.counters(lagging).database_repairs == 0);
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: a received database is verified before it is installed") {
+  Lab lab(1);
+  lab.stop("a");
+  raft::Snapshot snapshot;
+  snapshot.data = SharedBytes::copy(snap::write_v2_store({}));
+  CHECK(check_received(lab.disk("a"), kDb, snapshot, kDefaultLevel));
+  lab.corrupt("a", marker_of(40));
+  const Result<> checked = check_received(lab.disk("a"), kDb, snapshot, kDefaultLevel);
+  REQUIRE_FALSE(checked);
+  CHECK(checked.error().code == Code::kCorruption);
+}
+
+TEST_CASE("database repair: a message with a changed byte is rejected") {
+  const DatabaseResponse response{DatabaseState{7, 2, 5, 3, kPage},
+                                  {false, {false, "next"}, {{"k", "v"}, {"l", ""}}}};
+  const std::string bytes = encode(response);
+  CHECK(decode_database_response(bytes) == response);
+  for (std::size_t i = 0; i < bytes.size(); ++i) {
+    std::string changed = bytes;
+    changed[i] ^= 1;
+    CHECK_FALSE(decode_database_response(changed));
+  }
+}
+
+}  // namespace database_repair_test
