@@ -103,6 +103,15 @@ server::CompatLevel release_of(const GoArgs& args, server::CompatLevel out) {
   return out;
 }
 
+/// etcd adds up repeated --feature-gates, and Talos passes each gate in a flag of its own.
+std::string all_feature_gates(const GoArgs& args) {
+  std::string out;
+  for (const auto& [name, value] : args.flags) {
+    if (name == "feature-gates") out += (out.empty() ? "" : ",") + value;
+  }
+  return out;
+}
+
 /// Variables and files outlive releases: what only earlier ones know is passed over, as etcd does.
 void forget_bygone(Settings& settings, const std::vector<std::string>& names) {
   const auto level =
@@ -248,7 +257,8 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
   if (auto parsed = options.parse(*args); !parsed) return usage_error(parsed.error().message);
   for (const Flag& flag : all_flags()) {
     if (!options.given(flag)) continue;
-    settings.set(flag.name, options.value(flag));
+    const bool adds_up = flag.type == FlagType::kFeatureGates;
+    settings.set(flag.name, adds_up ? all_feature_gates(*args) : options.value(flag));
     settings.on_command_line.emplace(flag.name);
   }
   if (!args->rest.empty()) return refusal("'" + args->rest.front() + "' is not a valid flag");

@@ -279,3 +279,15 @@ TEST_CASE("flags: a built-in level counts like --compat unless a level is given"
   CHECK(std::get<Exit>(read35({"--compat=3.6"}, {"ETCD_COMPAT=3.6"})).code == 1);
   CHECK(std::get<Exit>(read35({"--version"})).out.starts_with("etcd Version: 3.5."));
 }
+
+TEST_CASE("flags: repeated feature gates add up, and a gate's last value counts") {
+  const Settings settings =
+      settings_of({"--feature-gates=InitialCorruptCheck=true,LeaseCheckpoint=true",
+                   "--feature-gates=", "--feature-gates=CompactHashCheck=true",
+                   "--feature-gates=LeaseCheckpoint=false"});
+  const auto gates = parse_feature_gates(settings.text("feature-gates"));
+  REQUIRE(gates);
+  CHECK(gates->on("InitialCorruptCheck"));
+  CHECK(gates->on("CompactHashCheck"));
+  CHECK_FALSE(gates->on("LeaseCheckpoint"));
+}
