@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include "consensus/lease_handover.h"
 #include "peer_cluster.h"
 
 /// A lease does not expire because the leader could not process its renewals, and a lease that
@@ -29,6 +30,15 @@ struct LeasedCluster : PeerCluster {
       (*this)[at]->leases().renew(kRenewedLease, std::move(done));
     };
     return await<std::int64_t>(ask).value_or(-1);
+  }
+  void transfer(const std::string& from, const std::string& to) {
+    REQUIRE(await<void>(
+        [&](auto done) { (*this)[from]->cluster().move_leader(id(to), std::move(done)); }));
+  }
+  /// Runs until the lease has expired, and returns the time since `start`.
+  Duration lifetime(std::int64_t lease, MonoTime start) {
+    REQUIRE(run_until([&] { return !has(lease); }));
+    return world.clock().now() - start;
   }
   void pause_all(Duration time) {
     const auto members = (*this)[first]->members();
@@ -137,8 +147,81 @@ TEST_CASE("a revocation that waits during a leadership transfer does not reach t
     cluster[cluster.first]->cluster().move_leader(cluster.id(cluster.other), std::move(done));
   }));
   REQUIRE(cluster[cluster.first]->maintenance().counters().leases_expired == 2);
-  cluster.world.run_for(1s);
+  cluster.world.run_for(900ms);
   CHECK(cluster.renew(cluster.other) == 5);
+}
+
+TEST_CASE("leadership transfers neither shorten nor extend a lease") {
+  LeasedCluster cluster;
+  const MonoTime granted = cluster.world.clock().now() - 20ms;
+  cluster.world.run_for(2s);
+  const MonoTime renewed = cluster.world.clock().now();
+  REQUIRE(cluster.renew(cluster.other) == 5);
+  cluster.transfer(cluster.first, cluster.other);
+  SUBCASE("one transfer") {}
+  SUBCASE("a second transfer") {
+    cluster.world.run_for(1s);
+    cluster.transfer(cluster.other, cluster.first);
+  }
+  SUBCASE("the leader shuts down") {
+    cluster.transfer(cluster.other, cluster.first);
+    cluster.stop(cluster.first);
+  }
+  for (const auto& [id, start] : {std::pair{kIdleLease, granted}, {kRenewedLease, renewed}}) {
+    const Duration lifetime = cluster.lifetime(id, start);
+    CHECK(lifetime >= 5s);
+    CHECK(lifetime < 5700ms);
+  }
+}
+
+TEST_CASE("a leader with a hung disk passes on the times of more leases than fit in one message") {
+  LeasedCluster cluster;
+  const MonoTime granted = cluster.world.clock().now();
+  for (std::int64_t id = 10; id < 4500; ++id) {
+    cluster[cluster.first]->leases().grant(id, 100, [](const Result<ApplyResponse>&) {});
+  }
+  cluster.world.run_for(500ms);
+  REQUIRE(cluster.has(4499));
+  cluster[cluster.first].hang_disk(true);
+  REQUIRE(*cluster[cluster.other].put("k", "v"));
+  CHECK(cluster.lifetime(kIdleLease, granted) < 5700ms);
+  CHECK(!cluster[cluster.first]->maintenance().status().is_leader);
+  cluster[cluster.first].hang_disk(false);
+}
+
+TEST_CASE("a lease gets its full TTL again if its time is unknown or may be outdated") {
+  LeasedCluster cluster;
+  cluster.world.run_for(3s);
+  SUBCASE("the message is lost") {
+    cluster.wire.connects = [](const std::string&, const std::string&, bool) { return false; };
+  }
+  SUBCASE("the leader has just been stalled") { cluster.pause_all(1500ms); }
+  const MonoTime moved = cluster.world.clock().now();
+  cluster.transfer(cluster.first, cluster.other);
+  CHECK(cluster.lifetime(kIdleLease, moved) >= 6s);
+}
+
+TEST_CASE("the previous leader's times shorten no lease that was renewed or granted since") {
+  LeasedCluster cluster;
+  cluster.world.run_for(4s);
+  REQUIRE(cluster.await<ApplyResponse>(
+      [&](auto done) { cluster[cluster.first]->leases().grant(3, 5, std::move(done)); }));
+  const MonoTime renewed = cluster.world.clock().now();
+  REQUIRE(cluster.renew(cluster.first) == 5);
+  const std::vector<lease::TimeLeft> times{{lease::LeaseId{kRenewedLease}}, {lease::LeaseId{3}}};
+  cluster[cluster.first]->lessor().shorten(times, 1s);
+  cluster.world.run_for(4900ms);
+  CHECK(cluster.has(3));
+  CHECK(cluster.lifetime(kRenewedLease, renewed) >= 5s);
+}
+
+TEST_CASE("malformed times of leases are rejected") {
+  const std::vector<lease::TimeLeft> times{{lease::LeaseId{7}, 3s}};
+  const std::string message = encode_lease_times(raft::Term(4), times);
+  CHECK(decode_lease_times(message)->leases.at(0).time == 3s);
+  CHECK(!decode_lease_times(message.substr(1)));
+  CHECK(!decode_lease_times(""));
+  CHECK(!decode_lease_times(std::string(message.size(), '\xff')));
 }
 
 }  // namespace truss::server::testing

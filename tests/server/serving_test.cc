@@ -103,6 +103,26 @@ TEST_CASE("serving: a failing member turns clients away, and returns only when i
   CHECK(rig.health.peers().empty());
 }
 
+TEST_CASE("serving: clients return as soon as a first fault has ended, but leadership does not") {
+  ServingRig rig;
+  rig.hang();
+  REQUIRE(rig.state_after(10s) == ServingState::kNotServing);
+  rig.health.clear(Fault::kSlowWal);
+  CHECK(rig.state_after(250ms) == ServingState::kDegraded);
+  CHECK(rig.state_after(3s) == ServingState::kServing);
+}
+
+TEST_CASE("serving: a fault that is more than a delay is announced although the state stays") {
+  ServingRig rig;
+  rig.hang();
+  REQUIRE(rig.state_after(1s) == ServingState::kNotServing);
+  CHECK(is_merely_late(rig.health.status()));
+  rig.health.report(Fault::kCorruption, Condition::kFailing);
+  rig.world.run_for(1s);
+  CHECK(!is_merely_late(rig.health.status()));
+  CHECK(rig.dismissals() == 2);
+}
+
 TEST_CASE("serving: a degraded member keeps its clients and knows the healthier voters") {
   ServingRig rig(4, 4);
   rig.set_peer(3, Condition::kDegraded, 500ms);

@@ -166,6 +166,20 @@ TEST_CASE("slow member: a hung WAL ends leadership and service within two electi
   }
 }
 
+TEST_CASE("slow member: a member whose syncs take seconds serves once they prove to finish") {
+  SlowCluster c;
+  const std::string slow = c.others[0];
+  for (int sync = 0; sync < 20; ++sync) {
+    c[slow].hang_disk(true);
+    c.load(c.all, 2500ms);
+    if (sync > 0) CHECK(c[slow]->serving_state() == ServingState::kDegraded);
+    c[slow].hang_disk(false);
+    c.world.run_for(1ms);
+  }
+  CHECK(c.all_succeed());
+  CHECK(c.tally->slowest < 50ms);
+}
+
 TEST_CASE("slow member: a power failure after early applies leaves a consistent directory") {
   SlowCluster c(3, [](Config& config) {
     config.snapshot_count = 20;
@@ -211,12 +225,28 @@ TEST_CASE("slow member: a member that cannot apply turns its clients away") {
 
 // --- Handover --------------------------------------------------------------------------------
 
-TEST_CASE("slow member: a starved leader hands over") {
+TEST_CASE("slow member: a starved leader hands over, and has no clients while it is starved") {
   SlowCluster c;
   c.starve({c.first}, 6s);
   CHECK(!c.leads(c.first));
   CHECK(c.elections() == 1);
+  CHECK(c[c.first]->serving_state() == ServingState::kNotServing);
   CHECK(c.all_succeed());
+  c.load(c.all, 1s);
+  CHECK(c[c.first]->serving_state() != ServingState::kNotServing);
+}
+
+TEST_CASE("slow member: one broken link causes no election at any compatibility level") {
+  for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k37}) {
+    SlowCluster c(3, [level](Config& config) { config.compat = level; });
+    const std::set<raft::NodeId> ends{c.id(c.first), c.id(c.others[1])};
+    c.drop([ends](const raft::Message& m) { return ends.contains(m.from) && ends.contains(m.to); });
+    c.world.run_for(10s);
+    c.drop([](const raft::Message&) { return false; });
+    c.world.run_for(3s);
+    CHECK(c.leads(c.first));
+    CHECK(c.elections() == 0);
+  }
 }
 
 TEST_CASE("slow member: leadership stays put when no member is better") {

@@ -75,6 +75,17 @@ TEST_CASE_FIXTURE(TightGate, "puts that are accepted but not stored use up the b
   CHECK(gate.admit_proposal(put.view()));
 }
 
+TEST_CASE_FIXTURE(TightGate, "puts that exceed the member's own budget can use that of its peers") {
+  std::vector<raft::Entry> forwarded = append_of({put, put}).entries;
+  CHECK(gate.remove_refused(forwarded).empty());
+  CHECK(!gate.admit_proposal(put.view()));
+  CHECK(gate.admit_as_replicated(put.view()));
+  forwarded = append_of({put, deletion}).entries;
+  CHECK(gate.remove_refused(forwarded).size() == 1);
+  REQUIRE(forwarded.size() == 1);
+  CHECK(forwarded[0].data == deletion);
+}
+
 TEST_CASE_FIXTURE(TightGate, "entries that a new leader overwrites no longer count") {
   gate.appended(append_of({put, put}).entries);
   gate.appended(append_of({SharedBytes()}).entries);

@@ -65,7 +65,7 @@ void draw_faults(Dice& dice, const FaultSelection& faults, Configuration& out) {
   }
   // Without pre-vote, raft itself is not live if a candidate can send but not receive.
   constexpr auto kOneWay = static_cast<std::size_t>(Fault::kLastingOneWayPartition);
-  const bool pre_vote = out.member.pre_vote.value_or(out.member.compat != server::CompatLevel::k34);
+  const bool pre_vote = out.member.pre_vote.value_or(true);
   if (!pre_vote && !faults.forced[kOneWay]) out.fault_weights[kOneWay] = 0;
 }
 

@@ -250,6 +250,9 @@ Result<> Node::make_loops(Opened opened) {
   if (opened.wal_repaired) ++repair_desk_.counts().wal_repairs;
   repair_desk_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
+  repair_desk_.handle(kLeaseTimesTopic, [this](const std::string& times, RepairDesk::Reply reply) {
+    raft_->take_over_leases(times, std::move(reply));
+  });
   repair_desk_.handle(kLostEntriesTopic, [this](std::string request, RepairDesk::Reply reply) {
     raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
       reply(raft_->lost_data().respond(request));

@@ -37,12 +37,15 @@ void Health::report(Fault fault, Condition condition, Evidence evidence) {
   Record& record = records_.at(static_cast<std::size_t>(fault));
   if (record.reported >= Condition::kDegraded) record.degraded_until = now + record.hold;
   if (record.reported == Condition::kFailing) {
-    // A broken link is observed only now and then, so its first occurrence is held too.
-    const bool held = record.hold > least_hold_ || fault == Fault::kSlowLink;
-    record.failing_until = held ? now + record.hold : now;
+    const Duration hold = record.hold > least_hold_ ? record.hold : Duration{};
+    record.failing_until = std::max(record.failing_until, now + hold);
   }
   const Condition before = record.held(now);
   if (condition > before) begin(record, condition, now);
+  // A leader observes only once that its link is broken, when it loses leadership because of it.
+  if (fault == Fault::kSlowLink && condition > before && condition == Condition::kFailing) {
+    record.failing_until = now + record.hold;
+  }
   record.reported = condition;
   record.latest = evidence.delay;
   if (evidence.delay >= record.peak || now - record.peak_at > least_hold_) {
