@@ -1,6 +1,4 @@
 """A member repairs its own WAL, with Truss or etcd as its peers, and etcd reads the result."""
-import shutil
-
 import pytest
 
 from harness import ETCD, truss, walctl
@@ -51,28 +49,6 @@ def test_a_member_starts_on_the_database_of_a_failed_first_start_of_etcd(lab):
     member.start().put("key", "value")
 
 
-def test_the_only_member_starts_on_a_backup_that_was_copied_over_its_directory(lab):
-    member = lab.member(truss("3.4"))
-    member.put("first", "value")
-    member.stop()
-    backup = member.data.with_name("backup")
-    shutil.copytree(member.data, backup, ignore=shutil.ignore_patterns("last-sync", "*.tmp"))
-    member.start().put("second", "value")
-    member.stop()
-    shutil.copytree(backup, member.data, dirs_exist_ok=True)
-    assert "older than its sync record" in walctl("fsck", member.data).out
-    member.start().wait_for_log("older than its sync record")
-    assert member.count() == 1
-
-
-def test_the_advice_for_a_lost_wal_directory_leads_back_into_the_cluster(lab):
-    member = lab.cluster(*[truss("3.6")] * 3)[2]
-    member.put("key", "value")
-    member.stop()
-    shutil.rmtree(member.data / "member/wal")
-    assert "--rejoin" in walctl("fsck", member.data, code=None).err
-    assert member.launch().wait() != 0
-    member.wait_for_log("start this member with --rejoin")
-    (member.data / "member").rename(member.data / "member.old")
-    member.start("--rejoin").wait_for_log("is a voting member again")
-    assert member.count() == 1
+def test_a_member_starts_on_an_empty_database_file_without_a_wal(lab):
+    lab.write("data/member/snap/db", "")
+    lab.member(truss("3.4"), data=lab.dir / "data").put("key", "value")

@@ -1,0 +1,105 @@
+"""The only member starts on a copy that lacks its last writes, as etcd does. It stops if the original lacks them."""
+import os
+import shutil
+
+import pytest
+
+from harness import ETCD, truss, walctl
+from harness.faults import flip_bit, overwrite
+
+SMALL = 1 << 16  # The tests' entries fit into this part of a segment.
+VALUE = "v" * 2000
+
+
+def read_wal(member):
+    with open(member.wal_files[-1], "rb") as segment:
+        return segment.read(SMALL)
+
+
+def killed_member(lab):
+    """Returns a member whose last three writes are only in its WAL, and the offset at which they begin."""
+    member = lab.member(truss("3.4"))
+    member.put("applied", VALUE)
+    member.restart("--backend-batch-interval=1h").put("kept", VALUE)
+    end = (len(read_wal(member).rstrip(b"\0")) + 7) // 8 * 8
+    for key in "first", "second", "third":
+        member.put(key, VALUE)
+    member.kill()
+    os.truncate(member.wal_files[-1], SMALL)
+    return member, end
+
+
+def move_to_a_copy(member):
+    member.data = shutil.copytree(member.data, member.data.with_suffix(".copy"), ignore=shutil.ignore_patterns("*.tmp"))
+
+
+def contents(member):
+    return {path: path.read_bytes() for path in member.data.rglob("*") if path.is_file() and path.suffix != ".tmp"}
+
+
+LOSSES = {
+    "between records": lambda wal, end: overwrite(wal, end, bytes(SMALL - end)),
+    "inside a record": lambda wal, end: overwrite(wal, end + 700, bytes(SMALL - end - 700)),
+    "truncated": lambda wal, end: os.truncate(wal, end + 700),
+    "overtaken by the writer": lambda wal, end: overwrite(wal, end, bytes(1000)),
+}
+
+
+@pytest.mark.parametrize("name", LOSSES)
+def test_the_original_stops_and_its_copy_starts(lab, name):
+    member, end = killed_member(lab)
+    LOSSES[name](member.wal_files[-1], end)
+    before = contents(member)
+    assert walctl("fsck", member.data, code=12).out.startswith("LOST")
+    assert member.launch().wait() == 1
+    assert " lost, and no other member has a copy" in member.last_line
+    assert contents(member) == before
+    move_to_a_copy(member)
+    member.start().wait_for_log("older than its sync record")
+    assert set(member.items()) == {"applied", "kept"}
+
+
+def test_a_copy_becomes_an_original_when_it_starts(lab):
+    member, _ = killed_member(lab)
+    move_to_a_copy(member)
+    member.start("--backend-batch-interval=1h")
+    older = read_wal(member)
+    member.put("last", VALUE)
+    member.kill()
+    overwrite(member.wal_files[-1], 0, older)
+    assert member.launch().wait() == 1
+    assert member.start("--force-new-cluster").count() == 5
+
+
+def test_a_copy_with_a_flipped_bit_is_refused(lab):
+    member, end = killed_member(lab)
+    move_to_a_copy(member)
+    flip_bit(member.wal_files[-1], end + 700)
+    assert member.launch().wait() == 1
+
+
+def test_a_copy_whose_database_was_copied_last_starts(lab):
+    member = lab.member(truss("3.4"))
+    member.put("first", VALUE)
+    copy = lab.unique_path("copy")
+    shutil.copytree(member.data / "member/wal", copy / "member/wal", ignore=shutil.ignore_patterns("*.tmp"))
+    member.put("second", VALUE)
+    member.stop()
+    shutil.copytree(member.data / "member/snap", copy / "member/snap")
+    member.data = copy
+    member.start().put("third", VALUE)
+    assert member.restart().count() == 3
+
+
+def test_a_backup_from_etcd_can_be_copied_over_the_directory(lab):
+    member = lab.member(ETCD)
+    member.put("first", "value")
+    member.stop()
+    backup = shutil.copytree(member.data, lab.unique_path("backup"), ignore=shutil.ignore_patterns("*.tmp"))
+    member.kind = truss("3.4")
+    member.start().put("second", "value")
+    member.stop()
+    shutil.copytree(backup, member.data, dirs_exist_ok=True)
+    assert "older than its sync record" in walctl("fsck", member.data).out
+    member.start().wait_for_log("older than its sync record")
+    assert member.count() == 1

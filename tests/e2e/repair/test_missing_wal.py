@@ -1,0 +1,87 @@
+"""A member replaces a WAL that was deleted, but not one that may only be hidden."""
+import shutil
+import subprocess
+
+import pytest
+
+from e2e.repair.next_commands import next_command
+from harness import TRUSS, wait_for, walctl
+from harness.faults import SmallDisk
+
+
+def test_a_member_recovers_a_deleted_wal_from_its_peers(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    member = cluster.followers()[0]
+    wal, identity = member.data / "member/wal", member.id
+    for turn in range(2):
+        member.put(f"key{turn}", "value")
+        member.stop()
+        shutil.rmtree(wal)
+        if turn == 1:
+            wal.mkdir()
+        fsck = walctl("fsck", member.data, code=None)
+        assert "start the member" in fsck.err and not next_command(fsck)
+        member.start().wait_for_log("has caught up after losing data")
+        assert (member.count(), member.id) == (turn + 1, identity)
+    cluster.assert_same_hashes()
+
+
+@pytest.mark.long
+def test_a_member_without_its_wal_elects_no_one_who_lacks_its_writes(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    leader, (member, lagging) = cluster.leader(), cluster.followers()
+    lagging.stop()
+    member.put("key", "acknowledged")
+    cluster.kill()
+    shutil.rmtree(member.data / "member/wal")
+    lagging.launch()
+    for _ in range(2):
+        member.launch().wait_for_log("has lost data and has not caught up yet")
+        campaigns = lagging.log.count("election")
+        wait_for(lambda least=campaigns + 2: lagging.log.count("election") >= least, "two campaigns")
+        assert not lagging.is_leader()
+        member.kill()
+    leader.launch()
+    assert member.start().get("key") == "acknowledged"
+
+
+def test_the_only_member_stops_until_its_lost_wal_is_given_up(lab):
+    member = lab.member()
+    member.put("key", "value")
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    assert member.launch().wait() == 1
+    assert "--force-new-cluster" in member.last_line and not (member.data / "member/wal").exists()
+    assert member.start("--force-new-cluster").get("key") == "value"
+
+
+def assert_wal_is_not_replaced(member, *flags):
+    assert member.launch(*flags).wait() == 1
+    assert "there is no log" in member.last_line and not (member.data / "member/lost-data").exists()
+
+
+def test_a_wrong_wal_directory_is_refused(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    member = cluster[2]
+    member.flags.append(f"--wal-dir={lab.dir}/wal")
+    cluster.start().stop()
+    assert_wal_is_not_replaced(member, f"--wal-dir={lab.dir}/typo")
+    assert_wal_is_not_replaced(member, "--wal-dir=")
+
+
+@pytest.mark.long
+@pytest.mark.isolated
+def test_the_advice_for_an_unmounted_volume_leads_back_into_the_cluster(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    member, disk = cluster[2], SmallDisk(lab, lab.dir / "volume", 400)
+    member.flags.append(f"--wal-dir={disk.path}/wal")
+    cluster.start()
+    member.put("key", "value")
+    member.stop()
+    subprocess.run(["umount", disk.path], check=True)
+    assert_wal_is_not_replaced(member)
+    subprocess.run(["mount", "-t", "tmpfs", "none", disk.path], check=True)
+    assert_wal_is_not_replaced(member)
+    (member.data / "member").rename(member.data / "member.old")
+    member.start("--rejoin").wait_for_log("is a voting member again")
+    assert member.count() == 1
