@@ -63,6 +63,22 @@ TEST_CASE("a streamed range returns the same result as Range") {
   CHECK(empty.pieces == 1);
 }
 
+TEST_CASE("a streamed range with a sort target but no order is sorted like Range") {
+  SimApi api(server::CompatLevel::k37);
+  for (int i = 10; i < 40; ++i) REQUIRE(api.put("key" + std::to_string(i), std::to_string(99 - i)));
+  for (const std::int64_t limit : {0, 5, 20}) {
+    CAPTURE(limit);
+    pb::RangeRequest request = everything(limit);
+    request.set_sort_target(pb::RangeRequest::VALUE);
+    const auto one = api.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request);
+    REQUIRE(one);
+    REQUIRE(one->kvs(0).key() > one->kvs(1).key());
+    Stream stream(api, request);
+    CHECK(stream.whole().SerializeAsString() == one->SerializeAsString());
+    CHECK(stream.port->finished->code == Code::kOk);
+  }
+}
+
 TEST_CASE("a streamed range waits for its client and reads one revision") {
   SimApi api(server::CompatLevel::k37);
   for (int i = 10; i < 60; ++i) REQUIRE(api.put("key" + std::to_string(i), "old"));

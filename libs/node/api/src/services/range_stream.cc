@@ -77,15 +77,18 @@ class RangeStreamCall final : public net::StreamHandler,
   void begin(ByteView bytes) {
     request_ = parse<pb::RangeRequest>(bytes);
     if (auto valid = check(request_); !valid) return finish(std::move(valid).error());
+    // A sort target without an order sorts ascending. Chunks follow the order of the keys, so
+    // such a result is sent whole.
+    if (request_.count_only() || request_.sort_target() != pb::RangeRequest::KEY)
+      return call(request_, &RangeStreamCall::send_whole);
     request_.clear_sort_order();
-    request_.clear_sort_target();
     left_ = request_.limit() > 0 ? request_.limit() : std::numeric_limits<std::int64_t>::max();
     limit_ = std::min(kFirstKeys, left_);
     ask();
   }
 
   void ask() {
-    if (!request_.count_only()) request_.set_limit(limit_);
+    request_.set_limit(limit_);
     call(request_, &RangeStreamCall::take);
   }
 
@@ -102,7 +105,6 @@ class RangeStreamCall final : public net::StreamHandler,
 
   void take(pb::RangeResponse chunk, std::size_t bytes) {
     if (header_.revision() == 0) header_ = chunk.header();
-    if (request_.count_only()) return send_last(std::move(chunk));
     const std::int64_t got = chunk.kvs_size();
     count_ += got;
     left_ -= got;
@@ -136,8 +138,12 @@ class RangeStreamCall final : public net::StreamHandler,
 
   void send_last(pb::RangeResponse chunk) {
     *chunk.mutable_header() = header_;
-    if (!request_.count_only()) chunk.set_count(count_);
-    send(std::move(chunk));
+    chunk.set_count(count_);
+    send_whole(std::move(chunk), 0);
+  }
+
+  void send_whole(pb::RangeResponse response, std::size_t /*bytes*/) {
+    send(std::move(response));
     finish({Code::kOk, ""});
   }
 
