@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "commands.h"
+#include "truss/common/resource_limits.h"
 #include "truss/tool/bus_error.h"
 
 namespace {
@@ -51,7 +52,7 @@ int main(int argc, char** argv) {
   tool::end_on_bus_error("boltctl");
   PosixFileSystem files;
   SystemClock clock;
-  const unsigned threads = std::max(1U, std::thread::hardware_concurrency());
+  const unsigned threads = usable_cpus();
   const auto sleep = [](Duration duration) { std::this_thread::sleep_for(duration); };
   tool::Console console = tool::system_console();
   const boltctl::Commands commands(

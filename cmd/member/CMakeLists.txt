@@ -7,7 +7,8 @@ add_library(truss_member_options STATIC
   flags/access.cc flags/clustering.cc flags/logging.cc flags/member.cc flags/program.cc flags/tls.cc
   flags/maintenance.cc
   options/access.cc options/discovery.cc options/log.cc
-  options/observation.cc options/process.cc options/server.cc options/tls.cc options/urls.cc
+  options/observation.cc options/process.cc options/resources.cc
+  options/server.cc options/tls.cc options/urls.cc
   proxy/command.cc proxy/flags.cc)
 target_include_directories(truss_member_options PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(truss_member_options

@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <thread>
 
 #include "command_line.h"
 #include "descriptors.h"
@@ -17,6 +16,7 @@
 #include "options/discovery.h"
 #include "options/log.h"
 #include "options/observation.h"
+#include "options/resources.h"
 #include "options/server.h"
 #include "proxy/run.h"
 #include "secrets.h"
@@ -150,11 +150,12 @@ int main(int argc, char** argv) {
   log_crashes(*log);
   const auto discovery = member::discovery_options(settings);
   if (!discovery) return refuse(member::refusal(discovery.error()), *log, **logger);
+  const bool memory_limit_given = settings.given("memory-limit");
   auto made = member::make_options(std::move(settings));
   if (auto* exit = std::get_if<member::Exit>(&made)) return refuse(*exit, *log, **logger);
   auto& options = std::get<member::Options>(made);
   options.api.command_line = {argv, argv + argc};
   member::add_otel_variables(environment(), options);
-  options.server.processors = std::max(1U, std::thread::hardware_concurrency());
+  member::fit_to_resources(system_resource_sources(), memory_limit_given, options, **logger);
   return run(*discovery, std::move(options), **logger);
 }

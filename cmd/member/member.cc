@@ -37,12 +37,6 @@ std::optional<std::uint64_t> free_bytes_in(const std::string& dir) {
   return space ? std::optional(space->free_bytes) : std::nullopt;
 }
 
-/// The other half of the processors is for the log, apply, the backend and watches.
-std::size_t client_threads(const Options& options) {
-  if (options.client_threads > 0) return options.client_threads;
-  return std::clamp(options.server.processors / 2, 1U, 16U);
-}
-
 peer::Options peer_options(const Options& given, MemberTls& tls) {
   peer::Options options;
   options.tls = [&tls] { return tls.peer_calls(); };
@@ -64,15 +58,6 @@ net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Opt
   options.stream_low_water = peer.unsent_bytes / 2;
   options.unsent_kernel_bytes = peer.unsent_bytes / 2;
   return options;
-}
-
-/// The ceiling hears of new memory only now and then, so a burst is held to a part of the limit.
-void keep_requests_below(MemoryCeiling& memory, std::uint64_t limit, net::ServerOptions& options) {
-  // Room for a database on its way, and for the largest request as JSON.
-  const std::size_t least = (8u << 20) + 2 * options.max_receive_message_bytes;
-  const std::size_t part = std::min<std::size_t>(limit / 8, options.max_unfinished_request_bytes);
-  options.max_unfinished_request_bytes = std::max(least, part);
-  options.has_memory = [&memory](std::size_t bytes) { return memory.has_room(bytes); };
 }
 
 }  // namespace
@@ -117,14 +102,13 @@ Result<> Member::bind_peers() {
 }
 
 Result<> Member::bind() {
-  if (memory.is_set()) keep_requests_below(memory, options.api.memory_limit, options.net);
   const auto make = [this](std::size_t reserved_descriptors, std::size_t threads) {
     net::ServerOptions limits = options.net;
     limits.io_threads = threads;
     limits.reserved_descriptors = reserved_descriptors;
     return std::make_unique<net::Server>(limits, runtime.clock(), logger, &runtime.turns());
   };
-  client_listeners = make(descriptor_reserves().clients, client_threads(options));
+  client_listeners = make(descriptor_reserves().clients, options.client_threads);
   metrics_listeners = make(descriptor_reserves().metrics, 1);
   const bool http_apart = !options.listen_client_http_urls.empty();
   TRUSS_TRY(bind_peers());
@@ -173,7 +157,7 @@ Result<> Member::start_server() {
       listeners->set_redirect_status(307);
     }
   }
-  options.api.watch_threads = (client_threads(options) + 1) / 2;
+  options.api.watch_threads = (options.client_threads + 1) / 2;
   options.api.peer_metrics = [this] { return peers.peer_metrics(); };
   options.api.certificates = [this] { return tls.certificates(); };
   api = std::make_unique<api::Api>(*server, runtime, logger, options.api);

@@ -15,7 +15,6 @@
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
-#include "truss/common/memory_ceiling.h"
 #include "truss/common/process.h"
 #include "truss/common/random.h"
 #include "truss/net/io_thread.h"
@@ -49,7 +48,6 @@ struct Member {
       gradual_removal, volumes, [] { std::this_thread::sleep_for(std::chrono::milliseconds(50)); }};
   SystemProcess process;
   SeededRandom random{entropy64()};
-  MemoryCeiling memory{options.api.memory_limit, runtime.clock(), anonymous_memory};
   MemberTls tls{files, runtime, logger};
 
   net::IoThread peer_thread{"peer", runtime.clock(), &runtime.turns()};

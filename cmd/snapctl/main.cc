@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "commands.h"
+#include "truss/common/resource_limits.h"
 #include "truss/tool/bus_error.h"
 
 namespace {
@@ -24,7 +25,7 @@ int main(int argc, char** argv) {
   PosixFileSystem files;
   tool::PosixNames names;
   SystemClock clock;
-  const unsigned processors = std::clamp(std::thread::hardware_concurrency(), 1U, kMaxThreads);
+  const unsigned processors = std::min(usable_cpus(), kMaxThreads);
   const auto wait = [](Duration time) { std::this_thread::sleep_for(time); };
   const snapctl::Commands commands({files, clock, processors, wait, variable, &names});
   return tool::run_tool(commands.root(), {argv + 1, argv + argc}, console);

@@ -34,6 +34,8 @@ truss_library(common
     src/turn_end.cc
     src/url.cc
     src/version.cc
+    src/cgroup.cc
+    src/resource_limits.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)
 

@@ -88,10 +88,13 @@ constexpr Flag kMaintenanceFlags[] = {
      k34, k34},
     {"client-threads", kUint, "0", kHonoured,
      "Number of threads that serve client connections, at most 64. 0 means one thread for every "
-     "two CPU cores, at most 16."},
+     "two CPUs, at most 16. The CPU count comes from GOMAXPROCS, or else from the CPU affinity and "
+     "the cgroup's CPU limit."},
     {"memory-limit", kUint, "0", kHonoured,
-     "Memory budget of the process, in bytes, not counting memory-mapped files. Requests that "
-     "would exceed the budget are rejected. 0 means no limit."},
+     "Memory budget of the process, in bytes, not counting memory-mapped files. Near the budget, "
+     "large reads wait for each other, and requests that cannot fit are rejected. If the flag is "
+     "not set, the budget is the cgroup's memory limit or GOMEMLIMIT. An explicit 0 means no "
+     "limit."},
     {"disk-reserve-bytes", kInt, "-1", kHonoured,
      "Disk space, in bytes, reserved so that deletes and compactions still work when the disk is "
      "full. -1 reserves 16 MiB plus at least a tenth of the database size; 0 disables the "

@@ -21,10 +21,6 @@ void set_process(const Settings& settings, Options& out) {
   out.memory_mlock = settings.flag("memory-mlock");
   out.client_threads = std::min<std::uint64_t>(settings.number("client-threads"), 64);
   out.api.memory_limit = settings.number("memory-limit");
-  if (out.api.memory_limit != 0) {
-    out.net.stream_high_water = api::kUnsentWhenShort;
-    out.net.stream_low_water = api::kUnsentWhenShort / 2;
-  }
   out.server.disk_reserve_bytes = settings.integer("disk-reserve-bytes");
   out.server.auto_disarm = settings.flag("auto-disarm");
   out.server.auto_repair = settings.flag("auto-repair");

@@ -51,5 +51,9 @@ truss_library(api
     src/services/watch_service.cc
     src/codec/wire_scan.cc
     src/codec/kv_rewrite.cc
+    src/calls/memory_gate.cc
+    src/endpoints/memory_metrics.cc
+    src/gateway/json_pieces.cc
+    src/gateway/large_response.cc
   PUBLIC server net
   PRIVATE proto mvcc OpenSSL::Crypto)

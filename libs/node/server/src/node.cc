@@ -178,6 +178,8 @@ Result<Opened> Node::open_storage(ClusterInquiry& inquiry) {
       std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
   removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
   member_->membership.load(opened.membership);
+  // Earlier releases need a `.snap` file, and so does the purging of the WAL.
+  member_->status.snapshot_wanted = opened.snapshot && opened.snapshot->data.empty();
   if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
   if (Result<> status = open_store(opened); !status) {
     opened.wal->close();

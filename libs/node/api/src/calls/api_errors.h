@@ -35,7 +35,8 @@ inline Error invalid_client_api_version() {
 inline Error no_leader() { return make(Code::kUnavailable, "etcdserver: no leader"); }
 /// Nobody hears it: for the counters.
 inline Error client_left() { return make(Code::kCanceled, "context canceled"); }
-/// Of a member with --memory-limit alone. Source: its first words are etcd's ErrTooManyRequests.
+/// Only a member with a memory limit returns this. Source: its first words are etcd's
+/// ErrTooManyRequests.
 inline Error no_memory(std::string_view what, std::size_t bytes) {
   return {
       Code::kResourceExhausted,

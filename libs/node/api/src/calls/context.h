@@ -4,6 +4,7 @@
 #include <atomic>
 #include <memory>
 
+#include "calls/memory_gate.h"
 #include "calls/observed.h"
 #include "codec/kv_codec.h"
 #include "truss/api/api.h"
@@ -32,6 +33,7 @@ struct Context {
   Observed& observed;
   Tracer* tracer;  ///< null: off
   MemoryCeiling& memory;
+  MemoryGate& memory_gate;
   std::atomic<bool> stopping{false};  ///< long work that nobody began is refused
 
   /// How much may wait unsent for one client, by what a stream usually lets wait.

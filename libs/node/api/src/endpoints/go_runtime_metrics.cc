@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <limits>
 #include <string_view>
-#include <thread>
 
 namespace truss::api {
 namespace {
@@ -52,17 +51,18 @@ void add_uncounted(MetricsText& out) {
 
 }  // namespace
 
-void add_go_runtime(MetricsText& out, const ProcessStats& process) {
+void add_go_runtime(MetricsText& out, const ProcessStats& process, ProcessLimits limits) {
   out.gauge("go_info", "Information about the Go environment.", 1, {{"version", "none (C++20)"}});
   out.gauge("go_goroutines", "Number of threads in this process. Truss has no goroutines.",
             static_cast<double>(process.threads));
   out.gauge("go_threads", "Number of threads in this process.",
             static_cast<double>(process.threads));
-  out.gauge("go_sched_gomaxprocs_threads", "Number of CPU cores available to this process.",
-            std::thread::hardware_concurrency());
+  out.gauge("go_sched_gomaxprocs_threads", "Number of CPU cores that this process uses.",
+            limits.cpus);
+  constexpr std::uint64_t kNoLimit = std::numeric_limits<std::int64_t>::max();
   out.gauge("go_gc_gomemlimit_bytes",
-            "Always the maximum value, because Truss has no Go memory limit.",
-            static_cast<double>(std::numeric_limits<std::int64_t>::max()));
+            "The memory limit in bytes, or the maximum value if there is none.",
+            static_cast<double>(limits.memory_bytes != 0 ? limits.memory_bytes : kNoLimit));
   add_memory(out, static_cast<double>(process.own_bytes));
   add_absent(out);
   add_uncounted(out);

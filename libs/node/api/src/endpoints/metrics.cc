@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "endpoints/memory_metrics.h"
 #include "endpoints/peer_metrics_text.h"
 #include "endpoints/truss_metrics.h"
 #include "truss/api/metrics_text.h"
@@ -465,7 +466,9 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
   add_alarms(out, context);
   add_truss_metrics(out, context, status, counters);
   add_v2_store(out, counters.membership_writes, context.level());
-  add_process(out, context.level() >= server::CompatLevel::k36);
+  add_memory_limit(out, context);
+  add_process(out, context.level() >= server::CompatLevel::k36,
+              {context.server.config().processors, context.options.memory_limit});
   if (context.options.peer_metrics) {
     add_peers(out, context.server.member_id(), context.options.peer_metrics(), context.level());
   }

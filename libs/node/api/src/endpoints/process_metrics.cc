@@ -10,7 +10,7 @@ double to_double(std::uint64_t v) { return static_cast<double>(v); }
 
 }  // namespace
 
-void add_process(MetricsText& out, bool network) {
+void add_process(MetricsText& out, bool network, ProcessLimits limits) {
   const ProcessStats p = read_process_stats();
   out.counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.",
               p.cpu_seconds);
@@ -31,7 +31,7 @@ void add_process(MetricsText& out, bool network) {
     out.counter("process_network_transmit_bytes_total",
                 "Number of bytes sent by the process over the network.", to_double(p.sent_bytes));
   }
-  add_go_runtime(out, p);
+  add_go_runtime(out, p, limits);
   out.gauge("os_fd_used", "The number of used file descriptors.", to_double(p.open_fds));
   out.gauge("os_fd_limit", "The file descriptor limit.", to_double(p.max_fds));
 }

@@ -8,6 +8,7 @@
 #include "gateway/gateway_socket.h"
 #include "gateway/gateway_stream.h"
 #include "gateway/gateway_timeout.h"
+#include "gateway/large_response.h"
 #include "gateway/single_call.h"
 
 namespace truss::api {
@@ -234,16 +235,19 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
   const TimerId timer = answer_at(deadline, reply);
   Done respond = [this, &method, reply, timer](Result<SharedBytes> answer) mutable {
     context_.reads.cancel(timer);
-    Executor& writer = json_writer(answer);
-    writer.post([this, &method, reply, answer = std::move(answer)]() mutable {
+    // The timer runs on this executor too, so its response cannot begin at the same time.
+    context_.reads.post([this, &method, reply, answer = std::move(answer)]() mutable {
       const CompatLevel now = context_.level();
       if (!answer) return reply_error(reply, answer.error(), now, true);
+      net::Metadata headers = {{"Content-Type", "application/json"},
+                               {"Grpc-Metadata-Content-Type", "application/grpc"}};
+      if (answer->size() > kWholeJsonBytes) {
+        return send_large_json(context_, json_writer(answer), method, *answer, std::move(headers),
+                               reply);
+      }
       auto json = response_json(method, answer->view(), dialect_of(now));
       if (!json) return reply_error(reply, json.error(), now, true);
-      reply.send(200,
-                 {{"Content-Type", "application/json"},
-                  {"Grpc-Metadata-Content-Type", "application/grpc"}},
-                 *std::move(json));
+      reply.send(200, std::move(headers), *std::move(json));
     });
   };
   const CallInfo info = info_of(request, reply, deadline, level);

@@ -19,14 +19,6 @@ bool failed(Result<T>& result, Done& done) {
   return true;
 }
 
-/// Checks that a request or response of this size fits under the memory limit. Small ones always
-/// pass.
-Result<> check_memory(const Context& context, std::string_view what, std::size_t bytes) {
-  constexpr std::size_t kAlwaysAllowedBytes = 64 << 10;
-  if (bytes <= kAlwaysAllowedBytes || context.memory.has_room(bytes)) return {};
-  return Unexpected(errors::no_memory(what, bytes));
-}
-
 /// Whether a range may take so long that other reads should not queue behind it.
 bool takes_long(const mvcc::Store& store, const mvcc::RangeRequest& range) {
   constexpr std::int64_t kFewKeys = 1'000;
@@ -82,32 +74,67 @@ void KvService::register_methods(MethodTable& table) {
 }
 
 template <class Read>
+struct KvService::PendingRead {
+  PendingRead(const CallInfo& info, Done respond, Read run)
+      : done(std::move(respond)), read(std::move(run)) {
+    who.token = info.token;
+    who.common_name = info.common_name;
+    who.requester = info.requester;
+  }
+  Done done;
+  Read read;
+  CallInfo who;
+};
+
+template <class Read>
 void KvService::when_readable(ReadOptions options, const CallInfo& info, Done done, Read read) {
-  if (options.serializable && !options.takes_long) return read(info.by, done);
-  struct Waiting {
-    Done done;
-    Read read;
-    CallInfo who;
-  };
-  std::unique_ptr<Waiting> waiting(new Waiting{std::move(done), std::move(read), {}});
-  waiting->who.token = info.token;
-  waiting->who.common_name = info.common_name;
-  if (options.takes_long) waiting->who.call = info.call;
+  Shortage shortage;
+  if (options.serializable && !options.takes_long) {
+    shortage = read(Attempt{info.by, info.requester, false}, done);
+    if (!shortage) return;
+  }
+  auto pending = std::make_unique<PendingRead<Read>>(info, std::move(done), std::move(read));
+  if (shortage) return wait_for_memory(*shortage, std::move(pending));
+  if (options.takes_long) pending->who.call = info.call;
   Executor& executor = options.takes_long ? context_.bulk : context_.reads;
-  auto resume = [this, &executor, waiting = std::move(waiting)](Result<> ready) mutable {
-    if (failed(ready, waiting->done)) return;
-    executor.post([this, waiting = std::move(waiting)]() mutable {
-      if (context_.stopping) return waiting->done(Unexpected(server::errors::stopped()));
-      if (waiting->who.call && waiting->who.call->cancelled()) {
-        return waiting->done(Unexpected(errors::client_left()));
-      }
-      const auto by = identify(context_, waiting->who);
-      if (!by) return waiting->done(Unexpected(by.error()));
-      waiting->read(*by, waiting->done);
-    });
+  auto resume = [this, &executor, pending = std::move(pending)](Result<> ready) mutable {
+    if (failed(ready, pending->done)) return;
+    executor.post(
+        [this, pending = std::move(pending)]() mutable { resume_read(std::move(pending), false); });
   };
   if (options.serializable) return resume({});
   context_.server.kv().linearizable_read_notify(std::move(resume));
+}
+
+template <class Read>
+void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has_waited) {
+  const CallInfo& who = pending->who;
+  if (context_.stopping) return pending->done(Unexpected(server::errors::stopped()));
+  if (who.call && who.call->cancelled()) return pending->done(Unexpected(errors::client_left()));
+  const auto by = identify(context_, who);
+  if (!by) return pending->done(Unexpected(by.error()));
+  const Shortage shortage = pending->read(Attempt{*by, who.requester, has_waited}, pending->done);
+  if (shortage) wait_for_memory(*shortage, std::move(pending));
+}
+
+/// The read index stays valid, because a later attempt can only see a newer state.
+template <class Read>
+void KvService::wait_for_memory(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending) {
+  server::Requester client = pending->who.requester;
+  context_.memory_gate.wait(bytes, std::move(client),
+                            [this, pending = std::move(pending)](Result<> turn) mutable {
+                              if (failed(turn, pending->done)) return;
+                              resume_read(std::move(pending), true);
+                            });
+}
+
+bool KvService::respond(const Attempt& attempt, std::size_t bytes,
+                        absl::FunctionRef<SharedBytes()> encode, Done& done) {
+  auto response =
+      context_.memory_gate.try_encode(bytes, attempt.client, attempt.has_waited, encode);
+  if (!response) return false;
+  done(*std::move(response));
+  return true;
 }
 
 void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
@@ -119,26 +146,27 @@ void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
   if (!options.serializable && context_.is_learner()) {
     return done(Unexpected(learner_refusal(context_)));
   }
-  when_readable(options, info, std::move(done),
-                [this, request = std::move(request), range = *decoded](
-                    const auth::AuthInfo& by, Done& answer) { read_range(by, range, answer); });
+  when_readable(
+      options, info, std::move(done),
+      [this, request = std::move(request), range = *decoded](const Attempt& attempt, Done& answer) {
+        return read_range(attempt, range, answer);
+      });
 }
 
-void KvService::read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& range, Done& done) {
-  if (auto status = permissions().check(by, range); failed(status, done)) return;
+KvService::Shortage KvService::read_range(const Attempt& attempt, const mvcc::RangeRequest& range,
+                                          Done& done) {
+  if (auto status = permissions().check(attempt.by, range); failed(status, done)) return {};
   const MonoTime start = context_.clock.now();
   auto result = context_.server.store().range(range);
   Observed::Ranges& times = context_.observed.ranges;
   (result ? times.good : times.failed).add(context_.clock.now() - start);
-  if (auto status = still_permitted(context_, by); failed(status, done)) return;
-  if (failed(result, done)) return;
+  if (auto status = still_permitted(context_, attempt.by); failed(status, done)) return {};
+  if (failed(result, done)) return {};
   const Header header = context_.header();
-  if (context_.memory.is_set()) {
-    if (auto status = check_memory(context_, "response", range_size(header, *result));
-        failed(status, done))
-      return;
-  }
-  done(encode_range(header, *result));
+  const std::size_t bytes = context_.memory_gate.is_set() ? range_size(header, *result) : 0;
+  const auto encode = [&] { return encode_range(header, *result); };
+  if (respond(attempt, bytes, encode, done)) return {};
+  return bytes + result->kvs.size() * sizeof(mvcc::KeyValue);
 }
 
 void KvService::propose(server::Op op, SharedBytes body, const CallInfo& info, Done done) {
@@ -156,7 +184,7 @@ void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_put(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  if (auto status = check_memory(context_, "request", request.size()); failed(status, done)) return;
+  if (auto status = context_.memory_gate.admit_write(request.size()); failed(status, done)) return;
   propose(server::Op::kPut, std::move(request), info, std::move(done));
 }
 
@@ -175,7 +203,7 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
   if (auto status = mvcc::check_txn(*decoded, max_ops, strict_sort()); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
   if (!mvcc::is_read_only(*decoded)) {
-    if (auto status = check_memory(context_, "request", request.size()); failed(status, done))
+    if (auto status = context_.memory_gate.admit_write(request.size()); failed(status, done))
       return;
     // Caution: etcd 3.4 and 3.5 accept an unknown sort target into the raft log and then crash on
     // it at every restart. Never propose such an entry.
@@ -186,9 +214,10 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
   }
   const ReadOptions options{mvcc::is_serializable(*decoded),
                             takes_long(context_.server.store(), *decoded)};
-  when_readable(options, info, std::move(done),
-                [this, request = std::move(request), txn = *std::move(decoded)](
-                    const auth::AuthInfo& by, Done& answer) { read_txn(by, txn, answer); });
+  when_readable(
+      options, info, std::move(done),
+      [this, request = std::move(request), txn = *std::move(decoded)](
+          const Attempt& attempt, Done& answer) { return read_txn(attempt, txn, answer); });
 }
 
 /// Caution: up to 3.6, etcd members skip the top-level ranges of a transaction that another member
@@ -204,10 +233,12 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
   // This member may not have applied the latest grant yet.
   when_readable({.serializable = false, .takes_long = false}, info, std::move(done),
                 [this, request = std::move(request), txn = std::move(txn), known = info](
-                    const auth::AuthInfo& by, Done& answer) mutable {
-                  if (auto status = permissions().check(by, txn); failed(status, answer)) return;
-                  known.by = by;
+                    const Attempt& attempt, Done& answer) mutable -> Shortage {
+                  known.by = attempt.by;
+                  if (auto status = permissions().check(known.by, txn); failed(status, answer))
+                    return {};
                   propose_txn(known, request, txn, std::move(answer));
+                  return {};
                 });
 }
 
@@ -229,18 +260,17 @@ void KvService::propose_txn(const CallInfo& info, SharedBytes request, mvcc::Txn
       info.requester);
 }
 
-void KvService::read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done) {
-  if (auto status = permissions().check(by, txn); failed(status, done)) return;
+KvService::Shortage KvService::read_txn(const Attempt& attempt, const mvcc::TxnRequest& txn,
+                                        Done& done) {
+  if (auto status = permissions().check(attempt.by, txn); failed(status, done)) return {};
   auto result = mvcc::read_txn(context_.server.store(), txn);
-  if (auto status = still_permitted(context_, by); failed(status, done)) return;
-  if (failed(result, done)) return;
+  if (auto status = still_permitted(context_, attempt.by); failed(status, done)) return {};
+  if (failed(result, done)) return {};
   const Header header = context_.header();
-  if (context_.memory.is_set()) {
-    if (auto status = check_memory(context_, "response", txn_size(header, *result));
-        failed(status, done))
-      return;
-  }
-  done(encode_txn(header, *result));
+  const std::size_t bytes = context_.memory_gate.is_set() ? txn_size(header, *result) : 0;
+  const auto encode = [&] { return encode_txn(header, *result); };
+  if (respond(attempt, bytes, encode, done)) return {};
+  return bytes;
 }
 
 void KvService::compact(const CallInfo& info, SharedBytes request, Done done) {

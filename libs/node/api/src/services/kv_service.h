@@ -24,13 +24,33 @@ class KvService {
     bool serializable;
     bool takes_long;
   };
-  /// Runs read(by, done). A short serializable read runs immediately. Any other read runs on the
-  /// read executor, or on the bulk executor if it is long, and a linearizable one first waits for a
-  /// read index. The caller is then identified again, because users and roles may have changed.
+  /// One attempt at a read.
+  struct Attempt {
+    const auth::AuthInfo& by;
+    const server::Requester& client;
+    bool has_waited;  ///< for memory
+  };
+  /// The bytes that a read must wait for before its next attempt, or nullopt if it has responded.
+  using Shortage = std::optional<std::size_t>;
+  template <class Read>
+  struct PendingRead;
+
+  /// Runs read(attempt, done). A short serializable read runs immediately. Any other read runs on
+  /// the read executor, or on the bulk executor if it is long, and a linearizable one first waits
+  /// for a read index. If the read returns a Shortage, it runs once more when there is memory.
   template <class Read>
   void when_readable(ReadOptions options, const CallInfo& info, Done done, Read read);
-  void read_range(const auth::AuthInfo& by, const mvcc::RangeRequest& range, Done& done);
-  void read_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& txn, Done& done);
+  /// Runs a read that has waited. The caller is identified again, because users and roles may have
+  /// changed.
+  template <class Read>
+  void resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has_waited);
+  template <class Read>
+  void wait_for_memory(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending);
+  Shortage read_range(const Attempt& attempt, const mvcc::RangeRequest& range, Done& done);
+  Shortage read_txn(const Attempt& attempt, const mvcc::TxnRequest& txn, Done& done);
+  /// Responds with `encode()`, which has `bytes`, and returns true, unless the read has to wait.
+  bool respond(const Attempt& attempt, std::size_t bytes, absl::FunctionRef<SharedBytes()> encode,
+               Done& done);
   /// `txn` is decoded from `request`.
   void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);

@@ -16,8 +16,10 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
                  ? std::make_unique<Tracer>(*options.tracing, runtime.clock(), logger, entropy64())
                  : nullptr),
       memory(options.memory_limit, runtime.clock(), anonymous_memory),
-      context{server, options, runtime.clock(), logger,   *reads,       *watches,
-              *bulk,  *hashes, passwords,       observed, tracer.get(), memory},
+      memory_gate({options.memory_limit, options.hard_memory_limit, anonymous_memory,
+                   runtime.clock(), *bulk}),
+      context{server,  options,   runtime.clock(), logger,       *reads, *watches,   *bulk,
+              *hashes, passwords, observed,        tracer.get(), memory, memory_gate},
       watch(context, runtime) {
   kv.register_methods(methods);
   watch.register_methods(methods);
@@ -40,6 +42,7 @@ void Services::stop() {
   watch.stop();
   watches->stop();
   reads->stop();
+  memory_gate.stop();
 }
 
 }  // namespace truss::api

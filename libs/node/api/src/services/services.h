@@ -35,6 +35,7 @@ struct Services {
   Observed observed;
   std::unique_ptr<Tracer> tracer;  ///< null: off
   MemoryCeiling memory;
+  MemoryGate memory_gate;
   Context context;
   KvService kv{context};
   WatchService watch;

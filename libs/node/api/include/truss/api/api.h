@@ -56,9 +56,12 @@ struct Options {
   std::optional<Tracing> tracing = std::nullopt;         ///< nullopt: off
   Duration slow_call = std::chrono::milliseconds(300);   ///< calls that take longer are logged
   Duration slow_range = std::chrono::milliseconds(100);  ///< ... and ranges, as slow applies
-  /// Bytes that the process may take, mapped files aside; large answers beyond it are refused.
-  /// 0: no limit.
+  /// The memory that the process may use, in bytes, excluding mapped files. Near it, large reads
+  /// wait for each other. 0 means no limit.
   std::uint64_t memory_limit = 0;
+  /// Returns the bytes above which large requests are rejected, or 0 if they never are. If the
+  /// function is empty, that is `memory_limit`. It is called at most once per second.
+  std::function<std::uint64_t()> hard_memory_limit;
   std::size_t watch_threads = 1;  ///< that encode events; streams are dealt out to them in turn
   bool unhealthy_in_defragmentation = false;  ///< as the gRPC health service has it
   std::vector<std::string> command_line;      ///< shown by /debug/vars

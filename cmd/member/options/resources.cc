@@ -1,0 +1,79 @@
+#include "options/resources.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "truss/common/memory_ceiling.h"
+
+namespace truss::member {
+namespace {
+
+/// Lets partly received requests use `share` bytes in total, while the process is below `limit`.
+/// The share bounds a burst, because the memory use is sampled only ten times per second.
+void limit_unfinished_requests(std::uint64_t limit, std::uint64_t share, net::ServerOptions& net) {
+  struct Ceiling {
+    explicit Ceiling(std::uint64_t bytes) : memory(bytes, clock, anonymous_memory) {}
+    SystemClock clock;
+    MemoryCeiling memory;
+  };
+  // There must be room for an incoming database, and for the largest request as JSON.
+  const std::size_t least = (8U << 20) + 2 * net.max_receive_message_bytes;
+  net.max_unfinished_request_bytes =
+      std::max(least, std::min<std::size_t>(share, net.max_unfinished_request_bytes));
+  net.has_memory = [ceiling = std::make_shared<Ceiling>(limit)](std::size_t bytes) {
+    return ceiling->memory.has_room(bytes);
+  };
+}
+
+/// A limit that the operator did not ask for rejects only what the kernel would kill the member
+/// for. etcd needs at least two copies of a request, so it cannot serve more than half of that.
+void use_derived_limit(const ResourceSources& sources, const ResourceLimits& limits,
+                       Options& options) {
+  options.api.memory_limit = limits.memory.value;
+  options.api.hard_memory_limit = [read = sources.read] {
+    return read_cgroup_limits(read).memory_max.value;
+  };
+  const std::uint64_t hard = limits.hard_memory_bytes;
+  if (hard != 0) limit_unfinished_requests(hard, hard / 2, options.net);
+}
+
+void size_buffers(Options& options) {
+  const std::uint64_t limit = options.api.memory_limit;
+  if (limit == 0) return;
+  options.net.stream_high_water = api::kUnsentWhenShort;
+  options.net.stream_low_water = api::kUnsentWhenShort / 2;
+  std::uint64_t& raft_log_bytes = options.server.snapshot_catchup_bytes;
+  raft_log_bytes = std::clamp<std::uint64_t>(limit / 8, 4 << 20, raft_log_bytes);
+}
+
+}  // namespace
+
+void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, Options& options,
+                      Logger& logger) {
+  const ResourceLimits limits = find_resource_limits(sources);
+  for (const std::string& problem : limits.problems) {
+    logger.warn("ignoring a malformed resource limit", {{"error", std::string_view(problem)}});
+  }
+  options.server.processors = static_cast<unsigned>(limits.cpus.value);
+  const bool threads_given = options.client_threads != 0;
+  // The other half of the CPUs is for the WAL, the apply loop, the backend and watches.
+  if (!threads_given) options.client_threads = std::clamp(options.server.processors / 2, 1U, 16U);
+  std::string_view memory_source = memory_limit_given ? "--memory-limit" : "none";
+  if (const std::uint64_t limit = options.api.memory_limit; limit != 0) {
+    limit_unfinished_requests(limit, limit / 8, options.net);
+  } else if (!memory_limit_given && limits.memory.value != 0) {
+    use_derived_limit(sources, limits, options);
+    memory_source = limits.memory.source;
+  }
+  size_buffers(options);
+  logger.info(
+      "chose the thread counts and the memory limit",
+      {{"cpus", limits.cpus.value},
+       {"cpus-from", std::string_view(limits.cpus.source)},
+       {"client-threads", std::uint64_t{options.client_threads}},
+       {"client-threads-from", std::string_view(threads_given ? "--client-threads" : "cpus")},
+       {"memory-limit", options.api.memory_limit},
+       {"memory-limit-from", memory_source}});
+}
+
+}  // namespace truss::member

@@ -1,0 +1,178 @@
+#include "calls/memory_gate.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "calls/api_errors.h"
+
+namespace truss::api {
+namespace {
+
+/// The memory use is sampled again after this time, or after this many admitted bytes.
+constexpr Duration kGateSampleInterval = std::chrono::milliseconds(100);
+constexpr std::uint64_t kGateSampleBytes = 1 << 20;
+/// A container can be resized while it runs.
+constexpr Duration kHardLimitInterval = std::chrono::seconds(1);
+/// Nothing reports that memory was freed, so the gate checks this often while reads are waiting.
+constexpr Duration kGateRetryInterval = std::chrono::milliseconds(10);
+constexpr std::size_t kMaxGateWaiters = 10'000;
+
+/// When the queue has not moved for this long, smaller reads may overtake its first read.
+constexpr Duration kOvertakeAfter = std::chrono::seconds(1);
+/// When the queue has not moved for this long, a read may exceed a soft limit.
+constexpr Duration kExceedSoftLimitAfter = std::chrono::seconds(5);
+/// When the queue has not moved for this long, its reads are rejected.
+constexpr Duration kGiveUpAfter = std::chrono::seconds(60);
+/// The allocator returns freed memory to the kernel within this time.
+constexpr Duration kAllocatorDecay = std::chrono::seconds(2);
+
+}  // namespace
+
+Result<> MemoryGate::admit_write(std::size_t bytes) {
+  if (!is_set() || bytes <= kAlwaysAllowedBytes) return {};
+  const std::lock_guard lock(mutex_);
+  refresh(bytes);
+  if (!below_hard_limit(in_use() + bytes)) return reject("request", bytes);
+  unsampled_bytes_ += bytes;
+  return {};
+}
+
+std::optional<Result<SharedBytes>> MemoryGate::try_encode(std::size_t bytes,
+                                                          const server::Requester& client,
+                                                          bool has_waited,
+                                                          absl::FunctionRef<SharedBytes()> encode) {
+  if (!is_set() || bytes <= kAlwaysAllowedBytes) return Result<SharedBytes>(encode());
+  const Call call = client.gone;
+  std::unique_lock lock(mutex_);
+  refresh(bytes);
+  forget_response(call);  // A RangeStream asks for a chunk when the previous one has been sent.
+  if (!below_hard_limit(has_waited ? in_use() + bytes : bytes)) {
+    return Result<SharedBytes>(reject("response", bytes));
+  }
+  if (!has_waited && !may_respond(bytes, nullptr, p_.clock.now())) return std::nullopt;
+  if (client.gone != nullptr && unsent_.emplace(call, bytes).second) unsent_bytes_ += bytes;
+  encoding_bytes_ += bytes;
+  lock.unlock();
+  SharedBytes response = encode();
+  lock.lock();
+  encoding_bytes_ -= bytes;
+  unsampled_bytes_ += bytes;
+  return Result<SharedBytes>(std::move(response));
+}
+
+void MemoryGate::wait(std::size_t bytes, server::Requester client, Resume resume) {
+  std::unique_lock lock(mutex_);
+  if (waiters_.size() >= kMaxGateWaiters) {
+    const Result<> full = reject("response", bytes);
+    lock.unlock();
+    return p_.executor.post([full, later = std::move(resume)]() mutable { later(full); });
+  }
+  const MonoTime now = p_.clock.now();
+  if (waiters_.empty()) moved_at_ = now;
+  waiters_.push_back({bytes, std::move(client), std::move(resume), now, now});
+  ++counts_.delayed;
+  if (std::exchange(scheduled_, true)) return;
+  lock.unlock();
+  p_.executor.post([this] { serve(); });
+}
+
+void MemoryGate::stop() {
+  std::list<Waiter> dropped;  // destroyed after the lock is released
+  const std::lock_guard lock(mutex_);
+  dropped.swap(waiters_);
+}
+
+MemoryGate::Counts MemoryGate::counts() const {
+  const std::lock_guard lock(mutex_);
+  return {waiters_.size(), counts_.delayed, counts_.rejected};
+}
+
+void MemoryGate::refresh(std::size_t bytes) {
+  const MonoTime now = p_.clock.now();
+  if (now >= next_sample_ || unsampled_bytes_ + bytes >= kGateSampleBytes) sample(now);
+}
+
+void MemoryGate::sample(MonoTime now) {
+  if (p_.hard_limit && now >= next_limit_check_) {
+    hard_limit_ = p_.hard_limit();
+    next_limit_check_ = now + kHardLimitInterval;
+  }
+  std::erase_if(unsent_, [this](const auto& response) {
+    const bool sent = response.first.expired();
+    if (sent) unsent_bytes_ -= response.second;
+    return sent;
+  });
+  sampled_bytes_ = p_.used();
+  unsampled_bytes_ = 0;
+  next_sample_ = now + kGateSampleInterval;
+}
+
+void MemoryGate::forget_response(const Call& call) {
+  if (const auto node = unsent_.extract(call)) unsent_bytes_ -= node.mapped();
+}
+
+/// The last sixteenth is for allocations that do not ask.
+bool MemoryGate::below_hard_limit(std::uint64_t total) const {
+  return hard_limit_ == 0 || total <= hard_limit_ - hard_limit_ / 16;
+}
+
+/// `waiter` is null for a read that has just arrived.
+bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime now) const {
+  const std::uint64_t limit = hard_limit_ != 0 ? std::min(p_.limit, hard_limit_) : p_.limit;
+  const std::uint64_t total = in_use() + bytes;
+  if (!below_hard_limit(total)) return false;
+  // A page of a paginated list must not wait for complete lists.
+  if (bytes <= limit / 64 && total <= limit / 8 * 7) return true;
+  const Duration stalled = waiters_.empty() ? Duration{} : now - moved_at_;
+  const bool first = waiters_.empty() || waiter == &waiters_.front();
+  if (!first && (stalled < kOvertakeAfter || bytes > waiters_.front().bytes / 2)) return false;
+  // The last quarter is for writes, watches, socket buffers and the pages of the database.
+  if (total <= limit / 4 * 3) return true;
+  // Other responses are not what fills the memory, so waiting for them would not help.
+  if (unsent_bytes_ == 0 || unsent_bytes_ + bytes <= limit / 4) return true;
+  return first && stalled >= kExceedSoftLimitAfter &&
+         (hard_limit_ == 0 || total <= hard_limit_ / 4 * 3);
+}
+
+/// Returns the outcome for `waiter`, or nullopt if it keeps waiting.
+std::optional<Result<>> MemoryGate::decide(Waiter& waiter, MonoTime now) {
+  if (waiter.client.has_left(now)) return Result<>(Unexpected(errors::client_left()));
+  if (may_respond(waiter.bytes, &waiter, now)) {
+    if (&waiter == &waiters_.front()) moved_at_ = now;
+    return Result<>();
+  }
+  const std::uint64_t lasting = in_use() - std::min(in_use(), unsent_bytes_);
+  if (below_hard_limit(lasting + waiter.bytes)) waiter.hopeful_at = now;
+  if (now - waiter.hopeful_at < kAllocatorDecay &&
+      now - std::max(moved_at_, waiter.arrived) < kGiveUpAfter) {
+    return std::nullopt;
+  }
+  return Result<>(reject("response", waiter.bytes));
+}
+
+Unexpected MemoryGate::reject(std::string_view what, std::size_t bytes) {
+  ++counts_.rejected;
+  return Unexpected(errors::no_memory(what, bytes));
+}
+
+/// Resumes one read per task, so that the next decision sees the memory of its response.
+void MemoryGate::serve() {
+  std::unique_lock lock(mutex_);
+  scheduled_ = !waiters_.empty();
+  if (!scheduled_) return;
+  const MonoTime now = p_.clock.now();
+  sample(now);
+  for (auto waiter = waiters_.begin(); waiter != waiters_.end(); ++waiter) {
+    const auto outcome = decide(*waiter, now);
+    if (!outcome) continue;
+    Resume resume = std::move(waiter->resume);
+    waiters_.erase(waiter);
+    lock.unlock();
+    resume(*outcome);
+    return p_.executor.post([this] { serve(); });
+  }
+  lock.unlock();
+  p_.executor.post_at(now + kGateRetryInterval, [this] { serve(); });
+}
+
+}  // namespace truss::api
