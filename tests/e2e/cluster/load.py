@@ -1,8 +1,10 @@
 """Runs the programs in steady_load/, which keep a stock client busy and report what it saw in each phase."""
 import functools
+import importlib.util
 import json
 import shutil
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
@@ -40,6 +42,13 @@ def build_go_load():
         shutil.copy(SOURCES / "main.go", module)
         Path(module, "go.mod").write_text(f"module steady_load\n\ngo 1.19\n\nrequire go.etcd.io/etcd/client/v3 v{version}\n")
         return go_program(module, f"steady-load-{version}")
+
+
+def patroni_load_command():
+    """Returns the command of the program that uses Patroni's client, without its arguments."""
+    if not all(map(importlib.util.find_spec, ("patroni", "etcd"))):
+        raise Unavailable("no Patroni")
+    return [sys.executable, SOURCES / "patroni_loop.py"]
 
 
 def java_load_command():

@@ -3,7 +3,7 @@ import time
 
 import pytest
 
-from e2e.cluster.load import Load, build_go_load, java_load_command
+from e2e.cluster.load import Load, build_go_load, java_load_command, patroni_load_command
 from harness import TRUSS, run, wait_for
 from harness.faults import FaultyDisk, SmallDisk
 
@@ -74,3 +74,12 @@ def test_the_go_client_moves_over_tls_while_http2_scrapes_work(lab):
 def test_jetcd_moves(lab, policy, fault):
     rig = SickCluster(lab, fault)
     rig.check(Load(lab, *java_load_command(), rig.cluster.endpoints, policy))
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize("fault", ["full", "hung"])
+def test_patroni_moves_and_keeps_its_leader_lock(lab, fault):
+    rig = SickCluster(lab, fault)
+    load = Load(lab, *patroni_load_command(), rig.cluster.endpoints)
+    load.begin("falling sick")
+    rig.check(load)

@@ -1,16 +1,21 @@
 """A member that cannot serve sends its clients to the healthy majority, says why, and returns when it has caught up."""
 import os
+import time
+from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection, IncompleteRead
 
 import pytest
 
+from e2e.cluster.workloads import error_of
 from e2e.proxy.proxies import start_proxy
+from e2e.security import http2
 from harness import TIMEOUT, TRUSS, NoResponse, b64, etcd_program, etcdctl, run, wait_for
-from harness.faults import FaultyDisk, SmallDisk
+from harness.faults import FaultyDisk, Network, SmallDisk
 from harness.plugin import Scenario
 
 pytestmark = pytest.mark.isolated
 NOT_SERVING = 'truss_serving_state{state="not_serving"}'
+GRPC_SERVING, GRPC_NOT_SERVING = http2.message(b"\x08\x01"), http2.message(b"\x08\x02")
 
 
 def start_with_small_disk(lab, *flags, **options):
@@ -40,8 +45,17 @@ class TestFullFollower(Scenario):
         assert b"created" in self.watch.readline()
         self.grpc_watch = self.lab.spawn(etcd_program("etcdctl"), f"--endpoints={self.sick.client_url}", "watch", "k")
         wait_for(lambda: self.sick.metrics()["etcd_debugging_mvcc_watcher_total"] == 2, "both watches")
+        self.health = http2.Http2(self.sick.client_port)
+        stream = self.health.open(http2.fields("/grpc.health.v1.Health/Watch"))
+        self.health.send(http2.frame(http2.DATA, http2.END_STREAM, stream, http2.message(b"")))
+        self.await_health(GRPC_SERVING)
         self.disk.fill()
         wait_until_not_serving(self.sick)
+
+    def await_health(self, *statuses):
+        expected = b"".join(statuses)
+        self.health.read_until(lambda: len(self.health.bodies.get(1, b"")) >= len(expected))
+        assert self.health.bodies[1] == expected
 
     def test_its_watches_end(self):
         with pytest.raises(IncompleteRead):
@@ -69,6 +83,9 @@ class TestFullFollower(Scenario):
         assert self.sick.http("/livez").status == 200
         assert self.sick.http("/health?exclude=NOSPACE&serializable=true").status == 200
 
+    def test_a_grpc_health_watch_reports_not_serving(self):
+        self.await_health(GRPC_SERVING, GRPC_NOT_SERVING)
+
     def test_metrics_the_status_page_and_the_log_name_the_cause(self):
         metrics = self.sick.metrics()
         assert metrics['truss_local_fault{fault="disk_full"}'] == 2 and metrics["truss_disk_full"] == 1
@@ -91,9 +108,59 @@ class TestFullFollower(Scenario):
         assert self.sick.get("k", serializable=True) == "written meanwhile"
         self.grpc_watch.wait_for_log("written meanwhile")
 
+    def test_a_grpc_health_check_reports_serving_again(self):
+        assert http2.Http2(self.sick.client_port).call(http2.fields("/grpc.health.v1.Health/Check"), b"") == GRPC_SERVING
+
 
 def curl(*words):
     return run("curl", "--silent", *words, code=None).out
+
+
+@pytest.mark.parametrize("leads", [True, pytest.param(False, marks=pytest.mark.long)])
+@pytest.mark.parametrize("reserve, value_bytes", [(8 << 20, 10), pytest.param(1, 500_000, marks=pytest.mark.long)])
+def test_no_put_is_rejected_for_space_while_the_others_have_some(lab, leads, reserve, value_bytes):
+    cluster, disk = start_with_small_disk(lab, f"--disk-reserve-bytes={reserve}")
+    cluster.make_leader(cluster[0 if leads else 1])
+    errors = {member: set() for member in cluster}
+
+    def write(member):
+        while "turning clients away" not in cluster[0].log and time.monotonic() < deadline:
+            errors[member].add(error_of(member.put, "k", "v" * value_bytes))
+            time.sleep(0.01)
+
+    deadline = time.monotonic() + TIMEOUT
+    with ThreadPoolExecutor() as pool:
+        writers = pool.map(write, cluster)
+        disk.fill()
+        list(writers)
+    assert "turning clients away" in cluster[0].log
+    assert not any("space exceeded" in error for texts in errors.values() for error in texts)
+
+
+def test_a_client_on_an_unadvertised_loopback_address_is_served_late_but_not_by_a_full_member(lab):
+    """The API server of a kubeadm cluster is such a client."""
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    Network(lab, cluster)
+    sick = cluster[0]
+    database_disk, wal_disk = SmallDisk(lab, sick.data, 300), FaultyDisk(lab, lab.dir / "wal-disk")
+    local_url = f"http://127.0.0.1:{sick.client_port}"
+    sick.flags += [f"--listen-client-urls={local_url},{sick.client_url}", f"--wal-dir={wal_disk.path}/wal"]
+    cluster.start().make_leader(cluster[1])
+
+    def local_put():
+        return run(*sick.wrapper, "curl", "--silent", "--data", '{"key": "aw=="}', local_url + "/v3/kv/put", code=None).out
+
+    wal_disk.hang_syncs()
+    try:
+        cluster[1].put("k")
+        wait_until_not_serving(sick)
+        with pytest.raises(ConnectionError):
+            post(sick, "/v3/kv/put", '{"key": "aw=="}')
+        assert "revision" in local_put()
+        database_disk.fill()
+        wait_for(lambda: local_put() == "", "the local client to be turned away")
+    finally:
+        wal_disk.heal()  # A process cannot be killed while it waits for a sync.
 
 
 def test_a_member_whose_log_output_hangs_still_turns_clients_away(lab):
