@@ -68,6 +68,8 @@ foreach(command IN LISTS TRUSS_COMMANDS)
       DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d COMPONENT ${component})
   endif()
 endforeach()
+install(FILES packaging/monitoring/truss-alerts.yml packaging/monitoring/truss-dashboard.json
+  DESTINATION ${CMAKE_INSTALL_DATADIR}/truss/monitoring COMPONENT member)
 install(FILES README.md CHANGELOG.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT libraries)
 
 # For other projects: find_package(Truss), then truss::raft, truss::wal, truss::bolt, truss::client

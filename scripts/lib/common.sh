@@ -105,6 +105,16 @@ oracle() {
   use_debian "$dir/apt" "$(own_arch)" && unpack_debian "$dir/deb" "$dir/root" etcd-server etcd-client
 }
 
+# unpack_prometheus: provides Debian 12's Prometheus and promtool for the tests of the alert rules. The package is not
+# installed, because it would start a service.
+unpack_prometheus() {
+  local dir=$TRUSS_ROOT/build/oracle
+  "$dir/prometheus/root/usr/bin/promtool" --version >/dev/null 2>&1 && return 0
+  command -v apt-get >/dev/null || { say "Prometheus is fetched by apt, which this system lacks"; return 1; }
+  source scripts/lib/debian.sh
+  use_debian "$dir/apt" "$(own_arch)" && unpack_debian "$dir/prometheus/deb" "$dir/prometheus/root" prometheus
+}
+
 # port_free PORT: nobody listens on 127.0.0.1:PORT
 port_free() { ! (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 

@@ -4,7 +4,6 @@ import re
 import pytest
 
 from e2e.manual.machines import machines, on_each, rolling, start_cluster
-from e2e.manual.pages import block
 from harness.plugin import Scenario
 
 pytestmark = pytest.mark.isolated
@@ -38,12 +37,6 @@ class TestOperation(Scenario):
         self.m1.shell(r"sed -i 's/$/\r/; 1s/^/\xEF\xBB\xBF/' /etc/truss/member.conf")
         self.m1.follow("troubleshoot-line-endings")
         assert self.m1.shell("cat /etc/truss/member.conf") == settings
-
-    def test_alerts_use_existing_metrics(self):
-        metrics = self.m1.shell("curl -s 10.0.0.1:2381/metrics")
-        # truss_diverging_keys is left out, because a member exports it only while keys differ.
-        names = re.findall(r"\betcd_\w+", block("truss-alerts.yml").text)
-        assert names and [name for name in names if name not in metrics] == []
 
     def test_nospace_alarm(self):
         assert "database space exceeded" in self.m1.shell("while printf %0500000d 0 | etcdctl put large; do :; done")

@@ -101,7 +101,7 @@ void add_certificate(MetricsText& out, const net::LoadedCertificate& certificate
 void add_truss_metrics(MetricsText& out, const Context& context, const server::Status& status,
                        const server::Counters& counters) {
   add_member_info(out, context.server);
-  add_serving(out, status);
+  add_serving(out, status, context.server.config());
   add_active_alarms(out, context.server.maintenance().alarms());
   add_corruption(out, counters);
   add_repairs(out, counters);

@@ -1,0 +1,229 @@
+# Prometheus alert rules for Truss members and their backups. The manual explains how to install them (docs/guides/monitoring.md)
+# and how to respond to each alert (docs/guides/alerts.md).
+#
+# The rules recognize Truss by its metrics, so they work under any job name and ignore etcd members. Each alert keeps the labels of
+# its target, so one Prometheus can monitor several clusters. The ranges need a scrape interval of at most one minute.
+groups:
+  - name: truss-members
+    rules:
+      # This is `up` for the targets that are Truss members. The rule refers to itself to remember a member while it is down.
+      - record: truss:member:up
+        expr: |
+          up and on (job, instance) truss_member_info
+          or (up == 0 and last_over_time(truss:member:up[1d]))
+
+      - alert: TrussMemberDown
+        expr: truss:member:up == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot reach the member {{ $labels.instance }}.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemberdown
+
+      - alert: TrussMemberRestarting
+        expr: changes(process_start_time_seconds[30m]) > 3 and on (job, instance) truss:member:up
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} has restarted {{ $value }} times in 30 minutes.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemberrestarting
+
+      - alert: TrussNoLeader
+        expr: etcd_server_has_leader == 0 and on (job, instance) truss:member:up
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The member {{ $labels.instance }} has no leader.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussnoleader
+
+      - alert: TrussPeerUnreachable
+        expr: etcd_network_active_peers == 0 and on (job, instance) truss:member:up
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} has no connection to the member with the ID {{ $labels.Remote }}.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusspeerunreachable
+
+      # `for` is longer than the range, so that the leader changes of one rolling restart do not fire the alert.
+      - alert: TrussFrequentElections
+        expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4 and on (job, instance) truss:member:up
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} keeps seeing new leaders.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussfrequentelections
+
+      - alert: TrussNotServing
+        expr: truss_serving_state{state="not_serving"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The member {{ $labels.instance }} is turning its clients away.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussnotserving
+
+      - alert: TrussLocalFault
+        expr: truss_local_fault > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} has the local fault {{ $labels.fault }}.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusslocalfault
+
+      - alert: TrussSlowDisk
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1 and on (job, instance) truss:member:up
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The p99 latency of WAL syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussslowdisk
+
+      - alert: TrussFailedWrites
+        expr: rate(etcd_server_proposals_failed_total[5m]) > 0 and on (job, instance) truss:member:up
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Writes through the member {{ $labels.instance }} keep failing.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussfailedwrites
+
+      # A repair or a defragmentation needs space for a second copy of the database.
+      - alert: TrussLowDiskSpace
+        expr: |
+          truss_disk_free_bytes < etcd_mvcc_db_total_size_in_use_in_bytes
+          or (truss_disk_free_bytes and truss_disk_low == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusslowdiskspace
+
+      - alert: TrussDiskFull
+        expr: truss_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full, so the member rejects puts.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdiskfull
+
+      - alert: TrussDatabaseNearQuota
+        expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8 and on (job, instance) truss:member:up
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The database of {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdatabasenearquota
+
+      - alert: TrussAlarmActive
+        expr: truss_alarm_active == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster of {{ $labels.instance }} has a {{ $labels.type }} alarm.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussalarmactive
+
+      # The second condition covers pages that the member found before the first scrape of its process.
+      - alert: TrussCorruptDatabase
+        expr: |
+          increase(truss_db_corrupt_pages_total[1h]) > 0
+          or (truss_db_corrupt_pages_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} has found corrupt pages in its database.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusscorruptdatabase
+
+      - alert: TrussStorageRepaired
+        expr: time() - truss_storage_last_repair_timestamp_seconds < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} repaired corrupt files {{ $value | humanizeDuration }} ago.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussstoragerepaired
+
+      - alert: TrussDataDiffers
+        expr: truss_diverging_keys > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The leader {{ $labels.instance }} reports different data on the member with the ID {{ $labels.server_id }}.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdatadiffers
+
+      - alert: TrussMemoryNearLimit
+        expr: truss_memory_used_bytes / (truss_memory_limit_bytes > 0) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemorynearlimit
+
+      - alert: TrussMemoryRejections
+        expr: increase(truss_memory_rejections_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The member {{ $labels.instance }} has rejected requests for lack of memory.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemoryrejections
+
+      # Less than 30 days are left, and less than a fifth of the lifetime.
+      - alert: TrussCertificateExpiresSoon
+        expr: |
+          min without (use) (truss_certificate_expiry_timestamp_seconds - time())
+          < min without (use) (
+            clamp_max((truss_certificate_expiry_timestamp_seconds - truss_certificate_start_timestamp_seconds) / 5, 30 * 86400)
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate {{ $labels.subject }} in {{ $labels.file }} on {{ $labels.instance }} expires soon.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusscertificateexpiressoon
+
+      # Less than 7 days are left, and less than a twentieth of the lifetime.
+      - alert: TrussCertificateExpiryImminent
+        expr: |
+          min without (use) (truss_certificate_expiry_timestamp_seconds - time())
+          < min without (use) (
+            clamp_max((truss_certificate_expiry_timestamp_seconds - truss_certificate_start_timestamp_seconds) / 20, 7 * 86400)
+          )
+        labels: {severity: critical}
+        annotations:
+          summary: The certificate {{ $labels.subject }} in {{ $labels.file }} on {{ $labels.instance }} is about to expire or has expired.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusscertificateexpiryimminent
+
+  - name: truss-backups
+    rules:
+      # This is `up` for the targets that are archivers.
+      - record: truss:archiver:up
+        expr: |
+          up and on (job, instance) truss_archiver_healthy
+          or (up == 0 and last_over_time(truss:archiver:up[1d]))
+
+      - alert: TrussArchiverDown
+        expr: truss:archiver:up == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot reach the archiver {{ $labels.instance }}.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussarchiverdown
+
+      - alert: TrussBackupUnhealthy
+        expr: truss_archiver_healthy == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: The continuous backup of the archiver {{ $labels.instance }} is not current.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussbackupunhealthy
+
+      - alert: TrussBackupDestinationChanged
+        expr: increase(truss_archiver_destination_changes_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The destination of the archiver {{ $labels.instance }} was emptied or replaced.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussbackupdestinationchanged
+
+      - alert: TrussDrillFailed
+        expr: truss_archive_drill_success == 0
+        labels: {severity: critical}
+        annotations:
+          summary: The last test restore on {{ $labels.instance }} failed.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdrillfailed
+
+      - alert: TrussDrillOverdue
+        expr: time() - truss_archive_drill_timestamp_seconds > 2 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The last test restore on {{ $labels.instance }} ran {{ $value | humanizeDuration }} ago.
+          runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdrilloverdue
