@@ -208,7 +208,9 @@ def test_keys_that_outgrow_the_memory_limit(lab):
             for number in itertools.islice(numbers, 50):
                 try_put(member, f"{number:030000}")
     prometheus.wait_until_firing("TrussMemoryNearLimit", member, meanwhile=add_keys)
-    prometheus.wait_until_firing("TrussMemoryRejections", member, meanwhile=lambda: try_put(member, value="v" * 10**6))
+    with pytest.raises(GatewayError, match="memory"):
+        member.items()
+    prometheus.wait_until_firing("TrussMemoryRejections", member)
 
 
 def test_a_certificate_that_is_not_renewed_in_time(lab):

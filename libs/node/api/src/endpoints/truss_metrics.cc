@@ -72,14 +72,6 @@ void add_divergence(MetricsText& out, const server::Counters& c) {
   }
 }
 
-void add_memory_limit(MetricsText& out, const Context& context) {
-  out.gauge("truss_memory_limit_bytes", "The memory limit in force, or 0 if there is none.",
-            static_cast<double>(context.options.memory_limit));
-  out.gauge("truss_memory_used_bytes",
-            "Memory that counts toward the limit. It excludes the mapped database file.",
-            static_cast<double>(anonymous_memory()));
-}
-
 void add_certificate(MetricsText& out, const net::LoadedCertificate& certificate) {
   const std::string file = utf8_label(certificate.file);
   const std::string subject = utf8_label(certificate.subject);
@@ -106,7 +98,6 @@ void add_truss_metrics(MetricsText& out, const Context& context, const server::S
   add_corruption(out, counters);
   add_repairs(out, counters);
   add_divergence(out, counters);
-  add_memory_limit(out, context);
   if (!context.options.certificates) return;
   for (const auto& certificate : context.options.certificates()) add_certificate(out, certificate);
 }
