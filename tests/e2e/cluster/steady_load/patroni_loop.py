@@ -19,6 +19,11 @@ def connect(name, urls):
     return store
 
 
+def writes(primary, turn):
+    """After a connection error, as from a dead member, Patroni moves to the next member and leaves the write to its next loop."""
+    return any(primary.touch_member({"turn": turn}) and primary.set_config_value(json.dumps({"turn": turn})) for _ in range(2))
+
+
 def sees(standby, turn):
     """Whether the standby's cache, which a watch keeps current, shows this turn and the primary's lock."""
     deadline = time.monotonic() + WATCH_SECONDS
@@ -44,7 +49,7 @@ def main(urls):
             if phase is not None:
                 turn += 1
                 phase["requests"] += 1
-                phase["failed"] += not (primary.touch_member({"turn": turn}) and primary.set_config_value(json.dumps({"turn": turn})))
+                phase["failed"] += not writes(primary, turn)
                 phase["watches_stuck"] += not sees(standby, turn)
 
 
