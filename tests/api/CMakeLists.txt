@@ -21,6 +21,8 @@ truss_test(api
     urls_test.cc
     watch_service_test.cc
     wire_scan_test.cc
+    json_pieces_test.cc
+    memory_gate_test.cc
   LINK api server mvcc proto net common common_testing OpenSSL::Crypto)
 truss_test(api_allocation
   SOURCES allocation_test.cc ../support/heap_count.cc

@@ -9,6 +9,7 @@ truss_test(common
     log_outputs_test.cc
     log_test.cc
     memory_ceiling_test.cc
+    resource_limits_test.cc
     text_test.cc
     url_test.cc
     values_test.cc

@@ -49,6 +49,6 @@ endfunction()
 add_custom_target(fuzz-targets)
 file(WRITE ${CMAKE_BINARY_DIR}/fuzz-targets "")
 
-foreach(folder IN ITEMS api archive bolt boltctl mvcc net peer peertool raft schema server snap snapctl wal waltool)
+foreach(folder IN ITEMS api archive bolt boltctl common mvcc net peer peertool raft schema server snap snapctl wal waltool)
   add_subdirectory(${folder})
 endforeach()

@@ -46,6 +46,7 @@ truss_test(server
     wire_queries.cc
     applier_test.cc
     proposal_queue_test.cc
+    no_snap_files_test.cc
   LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

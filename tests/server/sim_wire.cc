@@ -138,6 +138,7 @@ void Wire::report_down(const std::string& from, const std::string& to) {
 void Wire::stream(const std::string& from, const std::string& to, raft::Message message,
                   std::unique_ptr<cluster::SnapshotSource> db) {
   if (tap) tap(message);
+  if (change_snapshot) change_snapshot(message.snapshot);
   ++counts_.snapshots_begun;
   transfers_.push_back(
       std::make_shared<Transfer>(Transfer{from, to, std::move(message), std::move(db)}));

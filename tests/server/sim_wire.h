@@ -90,6 +90,8 @@ class Wire {
   std::uint64_t questions = 0;  ///< asked so far
   /// Sees each message as it sets out.
   std::function<void(const raft::Message&)> tap;
+  /// If set, may change each snapshot as it sets out.
+  std::function<void(raft::Snapshot&)> change_snapshot;
   /// If set, decides how long each message takes. A result of nullopt drops the message.
   std::function<std::optional<Duration>(const std::string& from, const std::string& to,
                                         const raft::Message&)>

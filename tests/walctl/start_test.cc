@@ -207,3 +207,29 @@ TEST_CASE("start: a 3.4 health check after the snapshot also prevents 3.6 from s
   CHECK(starts_by_release(e).at(1).does == "starts");
   CHECK(starts_by_release(e).at(2).does.starts_with("doesn't start yet: entry 99"));
 }
+
+TEST_CASE("start: a directory of 3.7 needs no .snap file") {
+  Evidence e = member(61);
+  e.db->storage_version = "3.7.0";
+  e.db->has_conf_state = true;
+  SUBCASE("there is none") { e.snaps.clear(); }
+  SUBCASE("there is only an older one") { e.snaps = {snap_at(30)}; }
+  SUBCASE("the newest has no v2 data") { e.snaps.front().bare = true; }
+  CHECK(judge(e).verdict == Verdict::kClean);
+  CHECK(starts_by_release(e).back().does == "starts");
+  Evidence older = e;
+  older.db->storage_version = "3.6.0";
+  CHECK(judge(older).verdict != Verdict::kClean);
+  e.db->consistent_index = 50;
+  CHECK(judge(e).verdict == Verdict::kLost);
+}
+
+TEST_CASE("start: a database that was received from 3.8 needs no .snap file") {
+  Evidence e = member(91);
+  e.snaps.clear();
+  e.db->consistent_index = 0;
+  e.received_dbs = {raft::Index(90)};
+  CHECK(judge(e).verdict == Verdict::kClean);
+  e.received_dbs.clear();
+  CHECK(judge(e).verdict == Verdict::kLost);
+}

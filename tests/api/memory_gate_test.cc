@@ -1,0 +1,117 @@
+#include "calls/memory_gate.h"
+
+#include <doctest/doctest.h>
+
+#include <deque>
+
+#include "truss/common/testing/sim_runtime.h"
+
+namespace truss::api {
+namespace {
+
+using std::chrono::seconds;
+
+/// A process with a limit of 512 MiB, whose memory is its base plus the unsent responses.
+struct GateLab {
+  struct Read {
+    std::uint64_t mib;
+    std::shared_ptr<std::atomic<bool>> call = std::make_shared<std::atomic<bool>>(false);
+    std::optional<Code> outcome{};
+    bool unsent() const { return outcome == Code::kOk && call != nullptr; }
+  };
+  ~GateLab() { executor->stop(); }
+
+  Read& read(std::uint64_t mib) {
+    attempt(reads.emplace_back(Read{mib}), false);
+    return reads.back();
+  }
+  void attempt(Read& one, bool has_waited) {
+    const auto response =
+        gate.try_encode(one.mib << 20, {one.call}, has_waited, [] { return SharedBytes(); });
+    if (response) one.outcome = *response ? Code::kOk : response->error().code;
+    peak_mib = std::max(peak_mib, used_mib());
+    if (response) return;
+    gate.wait(one.mib << 20, {one.call}, [this, &one](Result<> turn) {
+      if (turn) return attempt(one, true);
+      one.outcome = turn.error().code;
+    });
+  }
+  std::uint64_t used_mib() const {
+    std::uint64_t total = base_mib;
+    for (const Read& one : reads) total += one.unsent() ? one.mib : 0;
+    return total;
+  }
+
+  std::uint64_t base_mib = 20;
+  std::uint64_t hard_mib = 512;
+  std::uint64_t peak_mib = 0;
+  std::deque<Read> reads;
+  truss::testing::SimRuntime world{1};
+  std::unique_ptr<Executor> executor = world.make_executor("bulk");
+  MemoryGate gate{{512 << 20, [this] { return hard_mib << 20; },
+                   [this] { return used_mib() << 20; }, world.clock(), *executor}};
+};
+
+TEST_CASE_FIXTURE(GateLab, "memory: large reads are served in order, below three quarters") {
+  for (int i = 0; i < 16; ++i) read(50);
+  CHECK(gate.counts().waiting == 9);
+  CHECK(read(1).outcome == Code::kOk);
+  for (Read& one : reads) {
+    world.run_for(seconds(20));
+    CHECK(one.outcome == Code::kOk);
+    one.call.reset();
+  }
+  CHECK(peak_mib <= 384);
+  CHECK(gate.counts().rejected == 0);
+  CHECK(world.run_until_idle());
+}
+
+TEST_CASE_FIXTURE(GateLab, "memory: a read that is alone may use almost the whole limit") {
+  CHECK(read(450).outcome == Code::kOk);
+  CHECK(gate.admit_write(1 << 20));
+  CHECK(read(481).outcome == Code::kResourceExhausted);
+}
+
+TEST_CASE_FIXTURE(GateLab, "memory: one stalled client does not block a member that is large") {
+  base_mib = 400;
+  read(2);
+  CHECK(read(50).outcome == Code::kOk);
+  const Read& hopeless = read(100);
+  world.run_for(seconds(3));
+  CHECK(hopeless.outcome == Code::kResourceExhausted);
+}
+
+TEST_CASE_FIXTURE(GateLab, "memory: reads behind stalled clients overtake, leave or give up") {
+  read(300);
+  const Read& blocked = read(200);
+  const Read& smaller = read(20);
+  Read& impatient = read(200);
+  CHECK_FALSE(smaller.outcome);
+  *impatient.call = true;
+  world.run_for(seconds(59));
+  CHECK(smaller.outcome == Code::kOk);
+  CHECK(impatient.outcome == Code::kCanceled);
+  CHECK_FALSE(blocked.outcome);
+  world.run_for(seconds(2));
+  CHECK(blocked.outcome == Code::kResourceExhausted);
+}
+
+TEST_CASE_FIXTURE(GateLab, "memory: a soft limit delays reads but rejects nothing") {
+  hard_mib = 0;
+  CHECK(read(600).outcome == Code::kOk);
+  CHECK(gate.admit_write(1 << 20));
+  const Read& second = read(600);
+  CHECK_FALSE(second.outcome);
+  world.run_for(seconds(6));
+  CHECK(second.outcome == Code::kOk);
+}
+
+TEST_CASE_FIXTURE(GateLab, "memory: a container that has grown serves what fits now") {
+  CHECK(read(600).outcome == Code::kResourceExhausted);
+  hard_mib = 1024;
+  world.run_for(seconds(2));
+  CHECK(read(600).outcome == Code::kOk);
+}
+
+}  // namespace
+}  // namespace truss::api

@@ -1,0 +1,4 @@
+truss_fuzz(resource_limits
+  SOURCES resource_limits_fuzz.cc
+  LINK common
+  CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus)
