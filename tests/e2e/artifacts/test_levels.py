@@ -151,6 +151,7 @@ def test_a_rolling_upgrade_can_be_undone_until_the_last_member_and_then_needs_a_
         wait_for_versions(member)
 
     late = cluster.add(kind(old), learner=True)
+    late.env = {"ETCD_VERIFY": None}  # etcd 3.5 would report its missing WAL instead of the reason.
     assert late.launch().wait() != 0 and "incompatible with current running cluster" in late.log
     late_id, = (entry["ID"] for entry in cluster[0].call("cluster/member/list")["members"] if entry.get("isLearner"))
     cluster[0].call("cluster/member/remove", ID=late_id)
