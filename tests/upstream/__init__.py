@@ -1,0 +1,1 @@
+"""Runs the tests of the etcd project against Truss. See docs/reference/compatibility.md."""

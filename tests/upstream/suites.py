@@ -1,0 +1,102 @@
+"""Builds etcd's test programs from the published Go module, and runs one test of them at a time."""
+import dataclasses
+import json
+import os
+import re
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+from harness.programs import ETCD_VERSIONS, SOURCE
+
+from . import sandbox
+
+MODULE = "go.etcd.io/etcd/tests/v3"
+BUILD_TAGS = {"e2e": "", "common": "e2e", "robustness": ""}
+
+
+@dataclasses.dataclass(frozen=True)
+class Run:
+    """One finished test process."""
+
+    log: Path
+    output: str
+    succeeded: bool
+    seconds: float
+    cpu_seconds: float
+
+    def tests(self, verdict: str) -> list[str]:
+        """Returns the tests and subtests that ended with PASS, FAIL or SKIP."""
+        return re.findall(rf"^ *--- {verdict}: (\S+) \(", self.output, re.MULTILINE)
+
+
+def exactly(test: str) -> str:
+    """Returns the pattern for `-test.run` or `-test.skip` that matches one test or subtest. A `*` in the name matches any text."""
+    return "/".join("^" + re.escape(part).replace(r"\*", ".*") + "$" for part in test.split("/"))
+
+
+class Suites:
+    """The tests of one etcd release, and the programs that they start."""
+
+    def __init__(self, level: str, programs: Path, last_release: Path, results: Path, timeout: int) -> None:
+        self.level, self.programs, self.last_release, self.results, self.timeout = level, programs, last_release, results, timeout
+        self.version = "v" + ETCD_VERSIONS[level]
+        self.build_dir = SOURCE / f"build/oracle/tools/tests-{self.version}"
+        self.build_dir.mkdir(parents=True, exist_ok=True)
+        if not (self.build_dir / "go.mod").exists():
+            self._go("mod", "init", "tools")
+        self.fixtures = self._download(MODULE) / "fixtures"
+        self.sample_configuration = self._download("go.etcd.io/etcd/v3") / "etcd.conf.yml.sample"
+
+    def build(self, suite: str) -> Path:
+        """Builds the test program of a suite unless it exists, and returns its path."""
+        program = self.build_dir / f"{suite}.test"
+        if not program.exists():
+            print(f"building {MODULE}/{suite}@{self.version}", flush=True)
+            self._go("get", f"{MODULE}/{suite}@{self.version}")
+            self._go("test", "-c", "-vet=off", "-tags", BUILD_TAGS[suite], "-o", str(program), f"{MODULE}/{suite}")
+        return program
+
+    def tests(self, suite: str) -> list[str]:
+        """Returns the top-level tests of a suite."""
+        listed = self._run(suite, ["-test.list=^Test"], self.results / f"{suite}.list")
+        if not listed.succeeded:
+            raise SystemExit(f"The tests cannot be listed; see {listed.log}. They need permission to create namespaces.")
+        return listed.output.split()
+
+    def run(self, suite: str, test: str, log_name: str, without: list[str]) -> Run:
+        """Runs a test, except for the subtests in `without`, and saves its output and that of its servers."""
+        flags = ["-test.v", f"-test.timeout={self.timeout}s", f"-test.run={exactly(test)}", f"-test.skip={'|'.join(map(exactly, without))}"]
+        return self._run(suite, flags, self.results / suite / f"{log_name}.log")
+
+    def _run(self, suite: str, flags: list[str], log: Path) -> Run:
+        log.parent.mkdir(parents=True, exist_ok=True)
+        command = sandbox.command([str(self.build(suite)), *flags], failpoint_endpoint=suite == "robustness")
+        with tempfile.TemporaryDirectory() as root, log.open("wb") as output:
+            # The servers' logs go to the output because of EXPECT_DEBUG. A failed robustness test keeps its history in RESULTS_DIR.
+            env = {"PATH": os.environ["PATH"], "HOME": root, "TMPDIR": root, "EXPECT_DEBUG": "true", "RESULTS_DIR": str(log.with_suffix(""))}
+            start = time.monotonic()
+            process = subprocess.Popen(command, cwd=self._lay_out(Path(root), suite), env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            _, status, usage = os.wait4(process.pid, 0)
+        return Run(log, log.read_text(errors="replace"), status == 0, time.monotonic() - start, usage.ru_utime + usage.ru_stime)
+
+    def _lay_out(self, root: Path, suite: str) -> Path:
+        """Links the files that the tests expect in a checkout of etcd, and returns the working directory of the suite."""
+        links = {f"bin/{name}": self.programs / name for name in ("etcd", "etcdctl", "etcdutl")}
+        links |= {"bin/etcd-last-release": self.last_release, "tests/fixtures": self.fixtures, "etcd.conf.yml.sample": self.sample_configuration}
+        for directory in "bin", f"tests/{suite}":
+            (root / directory).mkdir(parents=True)
+        for name, target in links.items():
+            (root / name).symlink_to(target)
+        return root / "tests" / suite
+
+    def _download(self, module: str) -> Path:
+        return Path(json.loads(self._go("mod", "download", "-json", f"{module}@{self.version}"))["Dir"])
+
+    def _go(self, *arguments: str) -> str:
+        env = os.environ | {"GOTOOLCHAIN": "local", "GOFLAGS": "-mod=mod"}
+        done = subprocess.run(["go", *arguments], cwd=self.build_dir, env=env, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise SystemExit(f"`go {' '.join(arguments)}` failed in {self.build_dir}:\n{done.stdout}{done.stderr}")
+        return done.stdout
