@@ -43,6 +43,25 @@ TEST_CASE("database repair: no records stay at the place of an unreadable page")
   lab.check_intact();
 }
 
+TEST_CASE("database repair: the time of the last repair or rollback outlives the process") {
+  SimRuntime world(1);
+  SimFileSystem disk;
+  Config config = small_config();
+  config.max_repairs = 2;
+  const auto reopened = [&] { return Quarantine(disk, world.clock(), config); };
+  CHECK(reopened().last_repair_seconds() == 0);
+  REQUIRE(reopened().keep("wal", "bytes"));
+  const std::int64_t repaired = world.clock().wall().time_since_epoch() / 1s;
+  CHECK(reopened().last_repair_seconds() == repaired);
+  for (const int seconds : {10, 20}) {
+    world.run_for(10s);
+    reopened().note_rollback();
+    CHECK(reopened().last_repair_seconds() == repaired + seconds);
+  }
+  CHECK(disk.list("/data/member/quarantine").value().size() == 2);
+  CHECK(reopened().admit());
+}
+
 TEST_CASE("database repair: the quarantine keeps a bounded number of files") {
   SimRuntime world(1);
   SimFileSystem disk;

@@ -177,6 +177,17 @@ def test_a_repair_at_startup_is_reported_after_another_restart(lab, file):
     Prometheus(lab, {"truss": cluster}).wait_until_firing("TrussStorageRepaired", member)
 
 
+def test_a_rollback_of_the_last_transaction_is_reported_after_another_restart(lab):
+    member = single_member(lab, "--backend-batch-interval=1h")
+    commit([member])
+    member.put("last", MARKERS[0])
+    commit([member])
+    member.kill()
+    corrupt(member, MARKERS[0])
+    assert "last transaction was corrupt" in member.start().log
+    Prometheus(lab, {"truss": [member.restart()]}).wait_until_firing("TrussStorageRepaired", member)
+
+
 def test_a_corrupt_meta_page_that_is_found_before_the_first_scrape(lab):
     member = single_member(lab)
     fill(member, 0)

@@ -7,6 +7,11 @@
 #include "members/paths.h"
 
 namespace truss::server {
+namespace {
+
+constexpr std::string_view kRollbackPrefix = "rollback-";
+
+}  // namespace
 
 Quarantine::Quarantine(FileSystem& files, Clock& clock, const Config& config)
     : files_(files),
@@ -32,9 +37,25 @@ std::vector<Quarantine::Kept> Quarantine::list() const {
   return out;
 }
 
+void Quarantine::note_rollback() {
+  if (!make_dirs(files_, dir_)) return;
+  for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
+    if (name.starts_with(kRollbackPrefix)) (void)files_.remove(join_path(dir_, name));
+  }
+  const std::string name = std::string(kRollbackPrefix) + std::to_string(now_seconds());
+  (void)files_.open(join_path(dir_, name), {.write = true, .create = true});
+}
+
 std::int64_t Quarantine::last_repair_seconds() const {
   const std::vector<Kept> kept = list();
-  return kept.empty() ? 0 : kept.back().seconds;
+  std::int64_t last = kept.empty() ? 0 : kept.back().seconds;
+  for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
+    if (!name.starts_with(kRollbackPrefix)) continue;
+    std::int64_t seconds = 0;
+    std::from_chars(name.data() + kRollbackPrefix.size(), name.data() + name.size(), seconds);
+    last = std::max(last, seconds);
+  }
+  return last;
 }
 
 Result<> Quarantine::admit() const {

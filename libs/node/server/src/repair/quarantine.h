@@ -26,7 +26,10 @@ class Quarantine {
   /// emptied or removed so that at most kMaxBytes are kept.
   /// Errors: I/O. Durability: the file and its name are on disk.
   Result<std::string> keep(const std::string& label, ByteView bytes);
-  /// Returns the Unix time of the last recorded repair, or 0 if there is none.
+  /// Records the time at which a corrupt database transaction was rolled back, in the name of an
+  /// empty file. A rollback does not count toward Config::max_repairs. Errors are ignored.
+  void note_rollback();
+  /// Returns the Unix time of the last recorded repair or rollback, or 0 if there is none.
   std::int64_t last_repair_seconds() const;
 
  private:

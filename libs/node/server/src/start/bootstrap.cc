@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "repair/quarantine.h"
 #include "snapshots/database_membership.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
@@ -258,7 +259,8 @@ Result<> put_in_place(const std::string& received, const DataDir& dir, FileSyste
 }
 
 /// A db whose newest commit didn't reach the disk whole goes back to the one before it.
-Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, Logger& logger) {
+Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, Logger& logger,
+                 Quarantine quarantine) {
   if (!verdict.root || verdict.root->damage.empty() || !verdict.received_db.empty()) return {};
   const std::string_view damage = verdict.root->damage;
   if (!verdict.root->older) {
@@ -270,6 +272,7 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
   }
   const std::string aside = dir.db + ".broken";
   TRUSS_TRY(bolt::go_back_to(*verdict.root, files, dir.db, aside));
+  quarantine.note_rollback();
   logger.warn(
       "the database's last transaction was corrupt; rolled back to the previous transaction and "
       "will recover the rest from the WAL",
@@ -339,7 +342,7 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
                 {{"path", std::string_view(dir.db)}});
   }
   TRUSS_TRY(make_durable_dirs(files, dir.snap));
-  TRUSS_TRY(heal_db(verdict, dir, files, logger));
+  TRUSS_TRY(heal_db(verdict, dir, files, logger, {files, env.runtime.clock(), config}));
   if (verdict.root && !verdict.root->older && verdict.received_db.empty()) {
     opened.db_root = std::move(verdict.root);
   }
