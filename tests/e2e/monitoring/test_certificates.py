@@ -5,14 +5,16 @@ import time
 
 import pytest
 
+from e2e.backup.archive import Clock
 from e2e.monitoring.prometheus import promtool, validity, with_metrics_port
-from harness import TRUSS, Certificate, http, wait_for
+from harness import BIN, TRUSS, Certificate, http, run, wait_for
+from harness.certificates import NEW_KEY
 
 CA_EXTENSIONS = "basicConstraints=critical,CA:TRUE"
 
 
-def start(lab, *flags):
-    return with_metrics_port(lab, lab.member(TRUSS, *flags, start=False)).start()
+def start(lab, *flags, **options):
+    return with_metrics_port(lab, lab.member(TRUSS, *flags, start=False, **options)).start()
 
 
 def expiries(member):
@@ -75,11 +77,27 @@ def test_the_reports_follow_reloads(lab):
 
 @pytest.mark.asan
 def test_subjects_and_paths_stay_text(lab):
-    made = lab.certificates.issue("<b>größe'} 1", lab.certificates.ca("root"), valid=validity(-360, 5))
-    path = concatenate(lab, '<i>"\\\n\udcff.pem', made.cert)
-    member = start(lab, *Certificate(path, made.key).flags())
+    made = Certificate(lab.dir / '<i>"\\\n\udcff.pem', lab.dir / "key")
+    run("openssl", "req", "-x509", *NEW_KEY, "-utf8", "-subj", "/CN=<i>größe\"} 1\n", "-days", 1, "-keyout", made.key, "-out", made.cert)
+    clock = Clock(lab)
+    clock.set(2 * 86400)
+    member = start(lab, *made.flags(), env=clock.env)
     scrape = member.http("/metrics").body
-    assert r'''subject="CN=\\<b\\>größe'} 1"''' in scrape.decode() and r"\\xff.pem" in scrape.decode()
+    assert r'subject="CN=\\<i\\>größe\\\"} 1\\0A"' in scrape.decode() and r"\\xff.pem" in scrape.decode()
     assert "truss_" not in promtool("check", "metrics", stdin=scrape, code=3).err
     page = status_page(member)
-    assert "&lt;i&gt;" in page and "größe" in page and "<i>" not in page and "<b\\>" not in page
+    assert "&lt;i&gt;" in page and "größe" in page and "<i" not in page
+    assert warnings(member) == [("error", r'CN=\<i\>größe\"} 1\0A')]
+
+
+@pytest.mark.long
+def test_a_running_member_and_a_proxy_notice_that_time_has_passed(lab):
+    clock, served = Clock(lab), lab.certificates.issue("served", lab.certificates.ca("root"), valid=validity(0, 365))
+    member = start(lab, *served.flags(), env=clock.env)
+    proxy = lab.spawn(BIN / "member", "grpc-proxy", "start", f"--endpoints={member.endpoint}", f"--listen-addr=127.0.0.1:{lab.port()}",
+                      f"--data-dir={lab.dir / 'proxy'}", *served.flags(), env=clock.env)
+    proxy.wait_for_log("listening")
+    assert warnings(member) == warnings(proxy) == []
+    clock.set(340 * 86400)
+    for process in member, proxy:
+        process.wait_for_log("a certificate expires soon")

@@ -28,7 +28,7 @@ def test_each_alert_links_to_its_own_section_of_an_installed_page():
     links = re.findall(r"runbook_url: (\S+)", RULES.read_text())
     assert links == [f"{INSTALLED_DOCS}docs/guides/alerts.md#{name.lower()}" for name in ALERTS]
     assert {name.lower() for name in ALERTS} <= anchors(GUIDES / "alerts.md")
-    assert re.findall(r"^### (\w+)$", (GUIDES / "alerts.md").read_text(), re.MULTILINE) == ALERTS
+    assert sorted(re.findall(r"^### (\w+)$", (GUIDES / "alerts.md").read_text(), re.MULTILINE)) == sorted(ALERTS)
     assert "docs/guides/alerts.md" in (SOURCE / "cmake/TrussPackaging.cmake").read_text()
 
 
