@@ -81,7 +81,7 @@ TEST_CASE("metrics: what dashboards ask of Go's runtime is this process's, or no
   process.threads = 9;
   process.own_bytes = 5000;
   MetricsText out;
-  add_go_runtime(out, process);
+  add_go_runtime(out, process, {});
   const std::string text = out.text();
   for (const char* line :
        {"\ngo_threads 9\n", "\ngo_memstats_alloc_bytes 5000\n", "\ngo_memstats_mallocs_total NaN\n",
