@@ -155,6 +155,18 @@ TEST_CASE("a renewal is simple unless the lease is gone, expired, checkpointed o
   CHECK(!f.lessor->renew_simply(LeaseId{1}));
 }
 
+TEST_CASE("a renewal does not take away the extra time after an election") {
+  Leasing f;
+  for (const int id : {1, 2}) REQUIRE(f.lessor->grant(LeaseId{id}, 10));
+  f.lessor->promote(seconds(2));
+  REQUIRE(f.lessor->renew(LeaseId{1}));
+  REQUIRE(f.lessor->renew_simply(LeaseId{2}));
+  f.world.run_for(milliseconds(11'900));
+  CHECK(f.lessor->take_expired().empty());
+  f.world.run_for(milliseconds(200));
+  CHECK(f.lessor->take_expired().size() == 2);
+}
+
 TEST_CASE("credited time extends a lease, but not beyond its TTL") {
   Leasing f;
   f.lessor->promote(seconds(0));

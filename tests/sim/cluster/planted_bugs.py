@@ -59,7 +59,7 @@ BUGS = [
     Bug("watch-ignores-compaction", MVCC + "watch/watch_replay.cc",
         "if (watcher.next_revision < compacted &&", "if (!BUG && watcher.next_revision < compacted &&"),
     unless_bug("lease-renewal-is-ignored", "libs/store/mvcc/lease/lessor.cc",
-               "impl_->start(id, *lease, now);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
+               "impl_->restart(*lease);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
     Bug("lease-is-shortened-by-election", SERVER + "apply/apply_loop.cc",
         "p_.lessor.promote(member_.config.election_timeout);", "p_.lessor.promote(member_.config.election_timeout * (BUG ? -1 : 1));"),
     unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());", liveness=True),

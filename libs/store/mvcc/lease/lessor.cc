@@ -50,6 +50,7 @@ struct Lessor::Impl {
   void schedule_checkpoint(LeaseId id, const Lease& lease);
   void spread(Duration extend);
   std::optional<LeaseId> next_expired(MonoTime cutoff);
+  void restart(Lease& lease);
   void postpone(Lease& lease, Duration time);
   void persist(LeaseId id, const Lease& lease);
   std::vector<Task> forget(LeaseId id);
@@ -192,8 +193,7 @@ Result<Renewal> Lessor::renew(LeaseId id) {
     return fail(Code::kAborted, "the lease has expired and is about to be revoked");
   Renewal renewal{lease->ttl, lease->remaining_ttl > 0};
   lease->remaining_ttl = 0;
-  lease->renewed_at = impl_->clock.now();
-  impl_->start(id, *lease, impl_->clock.now());
+  impl_->restart(*lease);
   ++impl_->counters.renewed;
   return renewal;
 }
@@ -202,10 +202,8 @@ std::optional<std::int64_t> Lessor::renew_simply(LeaseId id) {
   // A new leader holds it long if there are a million leases, and who asks may serve sockets.
   const std::unique_lock lock(impl_->mutex, std::try_to_lock);
   Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
-  const MonoTime now = impl_->clock.now();
   if (!lease || lease->remaining_ttl > 0 || lease->revoking) return std::nullopt;
-  lease->renewed_at = now;
-  impl_->start(id, *lease, now);
+  impl_->restart(*lease);
   ++impl_->counters.renewed;
   return lease->ttl;
 }
@@ -213,9 +211,14 @@ std::optional<std::int64_t> Lessor::renew_simply(LeaseId id) {
 void Lessor::note_renewal(LeaseId id) {
   const std::unique_lock lock(impl_->mutex, std::try_to_lock);
   Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
-  if (!lease || lease->revoking) return;
-  lease->renewed_at = impl_->clock.now();
-  impl_->postpone(*lease, Duration::max());
+  if (lease && !lease->revoking) impl_->restart(*lease);
+}
+
+/// A renewal never shortens a lease. The extra time after an election covers the renewals that the
+/// previous leader can still acknowledge.
+void Lessor::Impl::restart(Lease& lease) {
+  lease.renewed_at = clock.now();
+  postpone(lease, Duration::max());
 }
 
 /// Delays the expiry by up to `time`, but not beyond what a renewal would give.

@@ -178,7 +178,12 @@ void Handover::cancel_attempt(raft::RawNode& node, const raft::Status& status) {
 void Handover::abdicate(raft::RawNode& node, const raft::Status& status) {
   const auto found = successors(status, true);
   if (found.empty()) return;
-  target_ = found.front()->id;
+  // The successor's links may be broken too, and it may hand leadership back. The voters with all
+  // committed entries therefore take turns.
+  const auto current = std::ranges::count_if(found, [&](const raft::Progress* progress) {
+    return progress->match >= status.hard_state.commit;
+  });
+  target_ = found[recent_handovers_ % std::max<std::size_t>(current, 1)]->id;
   log_attempt(target_);
   std::vector<raft::Message> request(1);
   request[0].type = raft::MessageType::kTimeoutNow;
