@@ -40,7 +40,13 @@ TEST_CASE("database repair: a starting member repairs any part of its file from 
 }
 
 TEST_CASE("database repair: the start of the WAL, which has the member's ID, is corrupt too") {
-  Lab lab;
+  CompatLevel level = CompatLevel::k36;
+  SUBCASE("the database stores its term") {}
+  SUBCASE("the database does not store its term") { level = CompatLevel::k34; }
+  Lab lab(3, [level](Config& config) {
+    purge_wal(config);
+    config.compat = level;
+  });
   const std::string name = lab.follower();
   lab.stop(name);
   lab.corrupt(name, "consistent_index");

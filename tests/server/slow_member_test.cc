@@ -346,6 +346,33 @@ TEST_CASE("slow member: a leader whose appends do not arrive is replaced") {
   CHECK(c[c.others[0]].put("after", "v").value());
 }
 
+TEST_CASE("slow member: two members with broken links do not pass leadership back and forth") {
+  SlowCluster c(5);
+  c.load(c.all, 500ms);
+  // A leader prefers the successor with the lowest ID.
+  std::set<raft::NodeId> ids;
+  for (const std::string& name : c.all) ids.insert(c.id(name));
+  const auto healthy = std::next(ids.begin(), 2);
+  const std::set<raft::NodeId> sick(ids.begin(), healthy);
+  if (!sick.contains(c.id(c.first))) {
+    REQUIRE(c.await<void>(
+        [&](auto done) { c[c.first]->cluster().move_leader(*sick.begin(), std::move(done)); }));
+  }
+  c.drop([sick](const raft::Message& m) {
+    return (sick.contains(m.from) || sick.contains(m.to)) && bytes_on_wire(m) > 1400;
+  });
+  const auto healthy_member_leads = [&] {
+    return std::ranges::any_of(c.all, [&](const std::string& name) {
+      return c.leads(name) && !sick.contains(c.id(name));
+    });
+  };
+  for (int second = 0; second < 40 && !healthy_member_leads(); ++second) {
+    c.put(c.first, std::string(3000, 'v'));
+    c.world.run_for(1s);
+  }
+  CHECK(healthy_member_leads());
+}
+
 TEST_CASE("slow member: a follower that receives heartbeats but no entries turns clients away") {
   SlowCluster c;
   c.load(c.all, 500ms);

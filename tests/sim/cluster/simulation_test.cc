@@ -56,7 +56,8 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
 }
 
 TEST_CASE("the seeds that have found a bug pass") {
-  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290}) check_seeds("default", seed, 1);
+  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290})
+    check_seeds("default", seed, 1);
 }
 
 TEST_CASE("an older copy does no harm in the cases that a member can decide") {

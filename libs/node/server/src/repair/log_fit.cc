@@ -97,14 +97,17 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, co
                          const Config& config, const Environment& environment) {
   const DataDir dir(config);
   TRUSS_ASSIGN(const DbSummary db, read_db_summary(environment.files, db_path));
+  if (!wal.intact && db.meta.term != 0) return {};
   TRUSS_ASSIGN(const CompatLevel level, decide_level(config.compat, db, "", db_path));
   TRUSS_ASSIGN(const auto snapshot, snapshot_of(mark, db, wal.identity->node_id));
+  snap::Snapshotter snapshotter(environment.files, environment.logger, dir.snap);
+  if (!wal.intact) return snapshotter.save(snapshot);
   wal::Options options;
   options.segment_bytes = config.wal_segment_bytes;
   TRUSS_ASSIGN(const wal::OpenedWal log,
                wal::open_and_read(environment.files, environment.process, dir.wal,
                                   newest_committed_snapshot(wal), options));
-  TRUSS_TRY(snap::Snapshotter(environment.files, environment.logger, dir.snap).save(snapshot));
+  TRUSS_TRY(snapshotter.save(snapshot));
   raft::HardState state = log.contents.hard_state;
   if (mark.term > state.term) state = {mark.term, raft::kNoNode, state.commit};
   state.commit = std::max(state.commit, mark.index);

@@ -34,7 +34,8 @@ class LogFit {
 };
 
 /// Writes a `.snap` file for the database at `db_path`, and records the snapshot in the WAL. The
-/// entries and the vote stay, and the term never falls.
+/// entries and the vote stay, and the term never falls. A corrupt WAL is left to its own repair,
+/// which needs the `.snap` file only if the database does not store its term, as at level 3.4.
 /// Errors: kFailedPrecondition if the database does not know this member; I/O.
 /// Durability: everything is on disk when the function returns.
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,

@@ -201,6 +201,9 @@ class StartupRepair {
   }
 
   bool adopt(const DatabaseState& state) {
+    if (!wal_.intact && state.term != 0) {
+      return attempt(state, raft::SnapshotMark{raft::Index(state.index), raft::Term(state.term)});
+    }
     if (!wal_.intact || fit_.fits(state)) return attempt(state, std::nullopt);
     const auto snapshot = fit_.snapshot_for(state);
     return snapshot && attempt(state, snapshot);

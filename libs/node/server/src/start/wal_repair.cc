@@ -212,7 +212,8 @@ class WalRepair {
   /// Keeps the existing snapshot if possible, because older entries can rebuild a corrupt database.
   Result<> choose_base() {
     std::optional<raft::Term> term = log_.term_at(applied_);
-    const raft::Term db_term(db_.meta.term);
+    const bool term_in_snapshot = db_.meta.term == 0 && base().index == applied_;
+    const raft::Term db_term = term_in_snapshot ? base().term : raft::Term(db_.meta.term);
     if (db_term != raft::Term() && (!term || (!log_.end_known && *term != db_term))) {
       if (term) log_.entries.clear();  // The lost records have replaced them.
       term = db_term;
