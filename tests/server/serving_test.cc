@@ -112,6 +112,19 @@ TEST_CASE("serving: clients return as soon as a first fault has ended, but leade
   CHECK(rig.state_after(3s) == ServingState::kServing);
 }
 
+TEST_CASE("serving: a fault that returns before the clients do is not held for longer") {
+  ServingRig rig;
+  rig.kv.up_to_date = false;
+  for (int round = 0; round < 3; ++round) {
+    rig.world.run_for(4s);
+    rig.health.report(Fault::kSlowLink, Condition::kFailing, {2s, raft::NodeId(2)});
+    REQUIRE(rig.state_after(1s) == ServingState::kNotServing);
+    rig.health.clear(Fault::kSlowLink);
+  }
+  rig.kv.up_to_date = true;
+  CHECK(rig.state_after(250ms) == ServingState::kDegraded);
+}
+
 TEST_CASE("serving: a fault that is more than a delay is announced although the state stays") {
   ServingRig rig;
   rig.hang();

@@ -43,7 +43,8 @@ void Health::report(Fault fault, Condition condition, Evidence evidence) {
   const Condition before = record.held(now);
   if (condition > before) begin(record, condition, now);
   // A leader observes only once that its link is broken, when it loses leadership because of it.
-  if (fault == Fault::kSlowLink && condition > before && condition == Condition::kFailing) {
+  if (fault == Fault::kSlowLink && condition > before && condition == Condition::kFailing &&
+      state() != ServingState::kNotServing) {
     record.failing_until = now + record.hold;
   }
   record.reported = condition;
@@ -65,6 +66,8 @@ void Health::begin(Record& record, Condition condition, MonoTime now) const {
   const bool relapse = ended != MonoTime{} && now - ended < kHoldsOfRelapse * record.hold;
   const bool is_new = record.held(now) == Condition::kHealthy;
   if (is_new) record.since = now;
+  // While the clients are still away, they do not notice that the fault has returned.
+  if (state() == ServingState::kNotServing && relapse) return;
   // A fault that begins as degraded and then gets worse has returned only once.
   if (relapse && (is_new || ended > record.since)) {
     record.hold = std::min(2 * record.hold, kLongestHoldFactor * least_hold_);
