@@ -6,7 +6,7 @@ import pytest
 
 from e2e.security.http2 import Http2, fields
 from e2e.security.protobuf import part
-from harness import BIN, SOURCE, TRUSS, artifact, etcd, etcd_program, http, run, wait_for
+from harness import BIN, SOURCE, TRUSS, artifact, etcd, etcd_program, http, run, snapctl, wait_for
 from harness.programs import ETCD_VERSIONS
 
 FAST = ("--heartbeat-interval=20", "--election-timeout=200")
@@ -39,11 +39,11 @@ def written_by(lab, kind):
     return member
 
 
-def outcome(lab, writer, reader, data):
-    """Starts `reader` on a copy of a data directory, and returns REFUSED, or the value and the cluster version that it serves."""
+def outcome(lab, writer, reader):
+    """Starts `reader` on a copy of the writer's directory, and returns REFUSED, or the value and the cluster version that it serves."""
     member = lab.member(reader, *FAST, start=False)
     member.peer_port = writer.peer_port
-    shutil.copytree(data, member.data)
+    shutil.copytree(writer.data, member.data)
     if not member.launch().try_serving():
         assert member.child.returncode != 0
         return REFUSED
@@ -100,6 +100,24 @@ def test_an_older_artifact_refuses_the_directory_and_leaves_it_unchanged(lab):
     assert all(path.read_bytes() == content for path, content in before.items())
 
 
+def test_a_restored_snapshot_of_3_6_becomes_a_directory_of_3_5(lab):
+    member = written_by(lab, artifact("3.6"))
+    member.ctl("snapshot", "save", snapshot := lab.dir / "snapshot.db")
+    member.wipe()
+    snapctl("restore", snapshot, *member.identity_flags)
+    for kind in artifact("3.5"), TRUSS:
+        assert switch(member, kind).http("/version").json == versions("3.5")
+        assert member.get("greeting") == "hello"
+
+
+@pytest.mark.long
+def test_migrating_the_storage_alone_is_no_downgrade(lab):
+    member = written_by(lab, artifact("3.7"))
+    member.stop()
+    run(etcd_program("etcdutl", "3.7"), "migrate", f"--data-dir={member.data}", "--target-version=3.6", "--force")
+    assert [outcome(lab, member, kind("3.6")) for kind in (etcd, artifact)] == [REFUSED] * 2
+
+
 @ON_BOTH
 @pytest.mark.parametrize("release", ["3.6", "3.7"])
 def test_only_3_7_serves_range_stream(lab, kind, release):
@@ -117,8 +135,9 @@ def test_every_release_opens_or_refuses_a_directory_as_etcd_does(lab, written, s
         wait_for_versions(writer)
         getattr(writer, stop)()
     for read in ETCD_VERSIONS:
-        outcomes = {(writer.kind.name, kind.__name__): outcome(lab, writer, kind(read), writer.data)
-                    for writer in writers for kind in (etcd, artifact)}
+        # etcd 3.7 crashes when it replays the v2 entries that 3.5 writes at bootstrap. Truss applies them.
+        readers = (artifact,) if (written, read) == ("3.5", "3.7") else (etcd, artifact)
+        outcomes = {(writer.kind.name, kind.__name__): outcome(lab, writer, kind(read)) for writer in writers for kind in readers}
         assert outcomes == dict.fromkeys(outcomes, REFUSED if read < written else ("hello", f"{read}.0")), read
 
 
@@ -132,7 +151,7 @@ def test_every_release_opens_or_refuses_a_restored_snapshot_as_etcd_does(lab, wr
         writer.ctl("snapshot", "save", snapshot := lab.unique_path("snapshot"))
         writer.wipe()
         run(etcd_program("etcdutl", read), "snapshot", "restore", snapshot, *writer.identity_flags)
-        outcomes |= {(writer.kind.name, kind.__name__): outcome(lab, writer, kind(read), writer.data) for kind in (etcd, artifact)}
+        outcomes |= {(writer.kind.name, kind.__name__): outcome(lab, writer, kind(read)) for kind in (etcd, artifact)}
     assert outcomes == dict.fromkeys(outcomes, outcomes["etcd", "etcd"])
 
 

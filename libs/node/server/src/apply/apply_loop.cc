@@ -227,6 +227,9 @@ void ApplyLoop::store_versions() {
     p_.backend.put(schema::BucketId::kMeta, schema::kConfStateKey,
                    schema::encode_conf_state(to_schema(membership_.conf_state())));
   }
+  if (level_ == CompatLevel::k35) {  // A restored snapshot of a newer release has this key.
+    p_.backend.remove(schema::BucketId::kMeta, schema::kStorageVersionKey);
+  }
   const auto version = parse_version(membership_.version());
   if (level_ < CompatLevel::k36 || !version || *version < Version{3, 6, 0}) return;
   p_.backend.put(schema::BucketId::kMeta, schema::kStorageVersionKey, version->minor_only().text());
