@@ -57,8 +57,10 @@ class SimMembershipClient final : public MembershipClient {
 
 /// A cluster of a, b and c in which c has lost its disk.
 struct WipedMember {
-  explicit WipedMember(std::size_t size = 3, std::function<void(server::Config&)> change = nullptr)
+  explicit WipedMember(std::size_t size = 3, std::function<void(server::Config&)> change = nullptr,
+                       const std::string& never_runs = "")
       : cluster(size, std::move(change)), flags(cluster.config("c")) {
+    if (!never_runs.empty()) cluster.kill(never_runs);
     for (const char* name : {"a", "b", "c"}) REQUIRE(cluster[name].run_until_ready());
     REQUIRE(*cluster["a"].put("kept", "value"));
     cluster.settle();
@@ -305,4 +307,17 @@ TEST_CASE("at level 3.4, the old identity stays while another voter is down") {
   WipedMember wiped(5, [](server::Config& config) { config.compat = cluster::CompatLevel::k34; });
   wiped.cluster.kill("e");
   wiped.check_refused("only 3 of the 4");
+}
+
+TEST_CASE_FIXTURE(WipedMember, "a rejoin syncs the directory that a killed attempt has created") {
+  REQUIRE(cluster.disk("c").make_dir("/data", 0700));
+  requests_left = 2;
+  REQUIRE_FALSE(prepare());
+  cluster.power_off("c");
+  CHECK(exists(cluster.disk("c"), "/data/member/rejoin-as-voter"));
+}
+
+TEST_CASE("the rules of level 3.4 do not apply merely because the cluster has no version yet") {
+  WipedMember wiped(5, nullptr, "e");
+  wiped.check_rejoins(2);
 }

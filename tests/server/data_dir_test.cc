@@ -396,3 +396,11 @@ TEST_CASE("a member that learns of its own removal from its log says so after a 
   CHECK(gone);
   CHECK(server.member().alive());
 }
+
+TEST_CASE("a first start syncs the directories that a killed start has created") {
+  SimFileSystem disk;
+  REQUIRE(disk.make_dir("/data", 0700));
+  make_directory(disk, small_config(), false);
+  SeededRandom power(1);
+  CHECK(exists(*disk.crashed(power, truss::testing::CrashStyle::kLoseAll), kFirstSegment));
+}

@@ -1,6 +1,7 @@
 #include "truss/recovery/rejoin.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <future>
 #include <utility>
 
@@ -246,14 +247,18 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
                   std::to_string(needed));
 }
 
-/// Returns the cluster's compatibility level, if this member can join at that level.
+/// Checks that this member can join at the cluster's version. Returns the lowest level of the
+/// servers, whose rules apply to a membership change even if the cluster's version is still 3.0.
 Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string>& urls) const {
   const auto versions =
       query_all<cluster::PeerVersions>(env_.executor, urls, [this](const auto& url, auto done) {
         env_.queries.version(url, kRejoinQueryTimeout, std::move(done));
       });
   std::optional<cluster::Version> agreed;
+  std::optional<cluster::Version> oldest;
   for (const cluster::PeerVersions& response : versions) {
+    const auto own = cluster::parse_version(response.server);
+    if (own && (!oldest || *own < *oldest)) oldest = own;
     const auto version = cluster::parse_version(response.cluster);
     if (version && (!agreed || *version > *agreed)) agreed = version->minor_only();
   }
@@ -272,7 +277,7 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
   }
   using enum cluster::CompatLevel;
   for (const cluster::CompatLevel level : {k37, k36, k35}) {
-    if (*agreed >= cluster::version_of(level).minor_only()) return level;
+    if (oldest.value_or(*agreed) >= cluster::version_of(level).minor_only()) return level;
   }
   return k34;
 }
@@ -328,7 +333,6 @@ Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
 
 /// Checks that the WAL can be created, and creates the marker file.
 Result<> Rejoin::begin(bool voter) {
-  const bool was_there = exists(env_.files, config_.data_dir);
   TRUSS_TRY(make_dirs(env_.files, member_dir_));
   TRUSS_TRY(make_dirs(env_.files, parent_path(wal_dir_)));
   const std::string probe = wal_dir_ + ".probe";
@@ -337,7 +341,11 @@ Result<> Rejoin::begin(bool voter) {
   TRUSS_TRY(
       env_.files.open(voter ? voter_marker_ : learner_marker_, {.write = true, .create = true}));
   TRUSS_TRY(env_.files.sync_dir(member_dir_));
-  if (!was_there) TRUSS_TRY(env_.files.sync_dir(parent_path(config_.data_dir)));
+  // An earlier attempt may have created these directories and ended before it synced them.
+  for (std::string dir = config_.data_dir; parent_path(dir) != dir;) {
+    const Result<> synced = env_.files.sync_dir(dir = parent_path(dir));
+    if (!synced && synced.error().sys_errno == EIO) return synced;
+  }
   return env_.files.sync_dir(config_.data_dir);
 }
 

@@ -1,6 +1,7 @@
 #include "start/bootstrap.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <set>
 
 #include "repair/quarantine.h"
@@ -88,8 +89,15 @@ Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
 
 /// Makes `path` and what is missing above it; each new name is on disk when it returns.
 Result<> make_durable_dirs(FileSystem& files, const std::string& path) {
-  if (exists(files, path)) return {};
   const std::string parent = parent_path(path);
+  if (exists(files, path)) {
+    // An earlier start may have been killed before it synced a new directory. The parent of one
+    // that an operator has made need not be readable.
+    const auto names = files.list(path);
+    const auto synced =
+        parent != path && names && names->empty() ? files.sync_dir(parent) : Result<>();
+    return !synced && synced.error().sys_errno == EIO ? synced : Result<>();
+  }
   if (parent != path) TRUSS_TRY(make_durable_dirs(files, parent));
   TRUSS_TRY(files.make_dir(path, 0700));
   return files.sync_dir(parent);
