@@ -75,6 +75,8 @@ check "runs and is ready" soon says active inside systemctl is-active truss-memb
 check "as a user of its own" says truss service truss-member User
 check "starts with the machine" says enabled inside systemctl is-enabled truss-member
 check "answers etcdctl" soon says OK ctl put greeting hello
+check "has alert rules, their manual and a dashboard" inside ls /usr/share/truss/monitoring/truss-{alerts.yml,dashboard.json} \
+  /usr/share/doc/truss/docs/guides/alerts.md
 check "keeps its data for itself" says "700 truss" inside stat -c '%a %U' /var/lib/truss
 inside systemd-analyze security truss-member --no-pager | tail -n 1
 check "is exposed little" inside systemd-analyze security truss-member --no-pager --threshold=20

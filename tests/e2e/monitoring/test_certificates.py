@@ -96,7 +96,7 @@ def test_a_running_member_and_a_proxy_notice_that_time_has_passed(lab):
     member = start(lab, *served.flags(), env=clock.env)
     proxy = lab.spawn(BIN / "member", "grpc-proxy", "start", f"--endpoints={member.endpoint}", f"--listen-addr=127.0.0.1:{lab.port()}",
                       f"--data-dir={lab.dir / 'proxy'}", *served.flags(), env=clock.env)
-    proxy.wait_for_log("listening")
+    proxy.wait_for_log("started gRPC proxy")
     assert warnings(member) == warnings(proxy) == []
     clock.set(340 * 86400)
     for process in member, proxy:
