@@ -71,16 +71,6 @@ struct WalCluster {
   void start(const std::vector<std::string>& some) {
     for (const auto& name : some) REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
   }
-  /// Each start begins while the earlier ones still wait for their peers.
-  void start_together(const std::vector<std::string>& some) {
-    std::vector<std::unique_ptr<Executor>> starters;
-    for (const auto& name : some) {
-      starters.push_back(cluster.world.make_executor("start " + name));
-      starters.back()->post_at(cluster.world.clock().now() + 100ms * starters.size(),
-                               [this, name] { cluster.start(name); });
-    }
-    cluster.world.run_for(1s);
-  }
   void kill_all() {
     for (const auto& name : names) cluster.kill(name);
   }
@@ -190,24 +180,19 @@ TEST_CASE_FIXTURE(WalCluster, "members stop if no copy of an entry is left") {
   check_serves(names[0], {"applied", "kept"});
 }
 
-TEST_CASE_FIXTURE(WalCluster, "members that start together change nothing if no copy is left") {
+TEST_CASE_FIXTURE(WalCluster, "a member changes nothing if its peers have no copy either") {
   cluster.kill(names[2]);
   for (const std::string key : {"kept", "lost", "last"}) put(names[0], key);
   kill_all();
   for (const auto& name : {names[0], names[1]}) corrupt_entry(cluster.disk(name), "lost");
   SUBCASE("one gap") {}
   SUBCASE("an earlier gap has a copy") { corrupt_entry(cluster.disk(names[0]), "kept"); }
-  const auto files = [&] {
-    return std::pair(fingerprint(cluster.disk(names[0]), "/data"),
-                     fingerprint(cluster.disk(names[1]), "/data"));
-  };
-  const auto before = files();
-  start_together({names[2], names[0], names[1]});
-  for (const auto& name : {names[0], names[1]}) {
-    CHECK_FALSE(cluster.runs(name));
-    CHECK(cluster.error(name).find("is lost, and no other member has a copy") != std::string::npos);
-  }
-  CHECK(files() == before);
+  start({names[2], names[1]});
+  const auto before = fingerprint(cluster.disk(names[0]), "/data");
+  REQUIRE_FALSE(cluster.start(names[0]));
+  CHECK(cluster.error(names[0]).find("is lost, and no other member has a copy") !=
+        std::string::npos);
+  CHECK(fingerprint(cluster.disk(names[0]), "/data") == before);
 }
 
 TEST_CASE("a member recovers entries that its peers have purged") {

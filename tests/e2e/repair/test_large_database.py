@@ -28,7 +28,8 @@ def test_one_corrupt_record_costs_less_than_a_megabyte(lab):
         pytest.skip("truss_make_db is not built")
     source = lab.dir / "large.db"
     run(BIN / "truss_make_db", source, KEYS, 1900, timeout=900)
-    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--quota-backend-bytes=8000000000", "--heartbeat-interval=500", "--election-timeout=5000"], start=False)
+    flags = ["--quota-backend-bytes=8000000000", "--heartbeat-interval=500", "--election-timeout=5000"]
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=flags, start=False)
     for member in cluster:
         member.data, member.initial_cluster = lab.unique_path(member.name), cluster.initial_cluster
         snapctl("restore", source, "--skip-hash-check", *member.identity_flags, timeout=900)

@@ -39,7 +39,7 @@ def test_a_member_without_its_wal_elects_no_one_who_lacks_its_writes(lab):
         member.launch().wait_for_log("has lost data and has not caught up yet")
         campaigns = lagging.log.count("election")
         wait_for(lambda least=campaigns + 2: lagging.log.count("election") >= least, "two campaigns")
-        assert not lagging.is_leader()
+        assert "became leader" not in lagging.log
         member.kill()
     leader.launch()
     assert member.start().get("key") == "acknowledged"

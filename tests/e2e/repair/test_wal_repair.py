@@ -1,4 +1,6 @@
 """A member repairs its own WAL, with Truss or etcd as its peers, and etcd reads the result."""
+import zlib
+
 import pytest
 
 from harness import ETCD, truss, walctl
@@ -24,6 +26,41 @@ def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
     member.wait_serving()
     assert member.count() == 1
     assert 'truss_storage_repairs_total{file="wal"} 1' in member.http("/metrics").text
+
+
+def cluster_with_entries_only_in_the_wal(lab):
+    cluster = lab.cluster(*[truss("3.6")] * 3)
+    cluster.stop()
+    cluster.start("--backend-batch-interval=1h")
+    for number in range(3):
+        cluster[0].put(f"key{number}", f"value-{number}")
+    assert [member.count() for member in cluster] == [3] * 3
+    cluster.kill()
+    return cluster
+
+
+def checksums(member):
+    return {path: zlib.crc32(path.read_bytes()) for path in member.data.rglob("*") if path.is_file()}
+
+
+@pytest.mark.long
+def test_members_that_lost_the_same_entry_stop_and_change_nothing(lab):
+    cluster = cluster_with_entries_only_in_the_wal(lab)
+    for member in cluster:
+        flip_bit(member.wal_files[-1], offset_of(member, "value-1"))
+    before = [checksums(member) for member in cluster]
+    for member in cluster.launch():
+        assert member.wait() == 1 and "is lost, and no other member has a copy" in member.last_line
+    assert [checksums(member) for member in cluster] == before
+    assert cluster[0].start("--force-new-cluster").items() == {"key0": "value-0"}
+
+
+@pytest.mark.long
+def test_members_that_lost_different_entries_repair_each_other(lab):
+    cluster = cluster_with_entries_only_in_the_wal(lab)
+    for number, member in enumerate(cluster):
+        flip_bit(member.wal_files[-1], offset_of(member, f"value-{number}"))
+    assert [member.count() for member in cluster.start()] == [3] * 3
 
 
 def test_a_repaired_directory_goes_to_etcd_and_back_without_an_alarm(lab):

@@ -52,6 +52,8 @@ def test_a_directory_moves_to_etcd_and_back_and_is_protected_again(lab, release)
     member.start()
     assert member.get("key/7") == value_of(7, 3)
     assert member.metrics()["truss_db_corrupt_pages_total"] == 0
+    assert not member.call("maintenance/alarm").get("alarms") and not (member.data / "member/quarantine").exists()
+    assert "older than its sync record" not in member.full_log
     commit_twice(member)
     member.stop()
     walctl("fsck", member.data)
