@@ -27,6 +27,20 @@ struct Narrow : Echo {
   }
 };
 
+TEST_CASE("a large response is not copied whole, although the client's window allows it") {
+  Echo pair({}, 1U << 20);
+  pair.pump();
+  pair.client.call(kEcho, std::string(500'000, 'm'));
+  std::string request;
+  pair.client.session.pull(request, 1U << 20);
+  REQUIRE(pair.session().receive(request));
+  pair.mailbox->run_all();
+  std::string response;
+  pair.session().pull(response, 100'000);
+  CHECK(response.size() >= 100'000);
+  CHECK(response.size() < 400'000);
+}
+
 TEST_CASE("answers beyond the bound turn into errors until the client reads on") {
   Narrow pair;
   std::vector<Answer*> answers;

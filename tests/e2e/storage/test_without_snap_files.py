@@ -83,7 +83,7 @@ def add_behind_stripper(lab, cluster, kind):
     return member
 
 
-@pytest.mark.parametrize("keep", [0, 1])
+@pytest.mark.parametrize("keep", [0, pytest.param(1, marks=pytest.mark.long)])
 @pytest.mark.parametrize("writer", WRITERS, ids=str)
 def test_a_directory_needs_no_snap_files(lab, writer, keep):
     member = lab.member(writer, *FLAGS)
@@ -103,7 +103,7 @@ def test_a_directory_needs_no_snap_files(lab, writer, keep):
         wait_for(lambda: len(snap_files(member)) > keep, "a new .snap file")
 
 
-@pytest.mark.parametrize("level", ["3.5", "3.7"])
+@pytest.mark.parametrize("level", [pytest.param("3.5", marks=pytest.mark.long), "3.7"])
 def test_a_restored_member_without_its_snap_file_gives_a_new_member_all_keys(lab, level):
     source = lab.member(truss(level))
     source.put("restored", "v")
@@ -115,7 +115,8 @@ def test_a_restored_member_without_its_snap_file_gives_a_new_member_all_keys(lab
     assert cluster.add(TRUSS).start().get("restored") == "v"
 
 
-@pytest.mark.parametrize("leader", [pytest.param(ETCD, id="etcd-3.4"), pytest.param(etcd("3.7"), marks=pytest.mark.long, id="etcd-3.7")])
+@pytest.mark.long
+@pytest.mark.parametrize("leader", [ETCD, etcd("3.7")], ids=str)
 def test_a_snapshot_without_v2_data_is_installed_and_passed_on_with_it(lab, leader):
     cluster = lab.cluster(leader, start=False)
     first = cluster[0].start()

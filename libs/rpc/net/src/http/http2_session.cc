@@ -86,6 +86,7 @@ struct Http2Session::Native {
   std::size_t block_bytes = 0;     ///< of that block, unpacked
   std::size_t inflated_bytes = 0;  ///< of all streams
   std::uint32_t provoked_resets = 0;
+  std::size_t pull_limit_bytes = 0;  ///< of the present call of pull()
   bool server = true;
   ~Native() { nghttp2_session_del(session); }
 };
@@ -282,7 +283,8 @@ struct Http2Session::Callbacks {
     me.pull_target_->append(view(frame_header, kFrameHeaderBytes));
     s.out_.write(length, *me.pull_target_);
     if (length > 0) me.handler_.on_sent(s, length);
-    return 0;
+    // Without a pause, nghttp2 would go on and copy as much as the peer's window allows.
+    return me.pull_target_->size() >= me.native_->pull_limit_bytes ? NGHTTP2_ERR_PAUSE : 0;
   }
 
   static nghttp2_session_callbacks* table() {
@@ -369,6 +371,7 @@ Result<void> Http2Session::receive(ByteView bytes) {
 
 void Http2Session::pull(std::string& out, std::size_t limit_bytes) {
   pull_target_ = &out;
+  native_->pull_limit_bytes = limit_bytes;
   while (out.size() < limit_bytes) {
     const std::uint8_t* data = nullptr;
     const std::size_t before = out.size();
