@@ -367,7 +367,7 @@ TEST_CASE("slow member: two members with broken links do not pass leadership bac
     });
   };
   for (int second = 0; second < 40 && !healthy_member_leads(); ++second) {
-    c.put(c.first, std::string(3000, 'v'));
+    for (const std::string& name : c.all) c.put(name, std::string(3000, 'v'));
     c.world.run_for(1s);
   }
   CHECK(healthy_member_leads());
