@@ -129,3 +129,16 @@ TEST_CASE("repair: a rebuilt log commits what the db has applied, whatever the o
   REQUIRE(one.applied > one.log.commit);
   CHECK(sweep_repair(one, waltool::Verdict::kCovered, 1) > 20);
 }
+
+TEST_CASE("repair: a rebuilt log does not get large segments if the old one had small ones") {
+  const Case one = covered();
+  SimFileSystem disk;
+  make_member(disk, one.files, one.applied);
+  const auto dir = member_dir(disk);
+  const auto evidence = waltool::gather(disk, dir).value();
+  SimNames names(disk);
+  SystemProcess process;
+  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  const auto rebuilt = waltool::gather(disk, dir).value();
+  CHECK(disk.stat(rebuilt.segments.back().path).value().size <= 1 << 20);
+}

@@ -8,11 +8,12 @@
 namespace truss::simulator {
 namespace {
 
-/// The membership API of the member on one host, as `--rejoin` calls it.
+/// The membership API of the member on one host, as `--rejoin` calls it. A process that is killed
+/// within a disk operation runs on until it blocks, but it must not send another request.
 class SimMembershipClient final : public recovery::MembershipClient {
  public:
-  SimMembershipClient(Cluster& cluster, Connection connection)
-      : cluster_(cluster), connection_(connection) {}
+  SimMembershipClient(Cluster& cluster, const MemberProcess& caller, Connection connection)
+      : cluster_(cluster), caller_(caller), connection_(connection) {}
 
   Result<std::vector<client::Member>> members() override {
     TRUSS_TRY(cluster_.call<void>(connection_, kTimeout, [](server::Server& server, auto done) {
@@ -27,14 +28,17 @@ class SimMembershipClient final : public recovery::MembershipClient {
     return out;
   }
   Result<> add(const std::vector<std::string>& peer_urls, bool learner) override {
+    if (!caller_.alive()) return Cluster::connection_lost();
     TRUSS_TRY(cluster_.add_member(connection_, kTimeout, peer_urls, learner));
     if (!learner) cluster_.trace.reach("rejoin without a learner slot");
     return {};
   }
   Result<> remove(std::uint64_t id) override {
+    if (!caller_.alive()) return Cluster::connection_lost();
     return cluster_.remove_member(connection_, kTimeout, raft::NodeId(id));
   }
   Result<> promote(std::uint64_t id) override {
+    if (!caller_.alive()) return Cluster::connection_lost();
     return cluster_.promote_member(connection_, kTimeout, raft::NodeId(id));
   }
 
@@ -42,17 +46,19 @@ class SimMembershipClient final : public recovery::MembershipClient {
   static constexpr Duration kTimeout = 10s;
 
   Cluster& cluster_;
+  const MemberProcess& caller_;
   const Connection connection_;
 };
 
-recovery::MembershipConnector membership_connector(Cluster& cluster) {
-  return [&cluster](const std::string& url,
-                    server::ClusterId id) -> Result<std::unique_ptr<recovery::MembershipClient>> {
+recovery::MembershipConnector membership_connector(Cluster& cluster, const MemberProcess& caller) {
+  return [&cluster, &caller](
+             const std::string& url,
+             server::ClusterId id) -> Result<std::unique_ptr<recovery::MembershipClient>> {
     for (Host& host : cluster.hosts()) {
       const Connection connection(host);
       if (host.config.advertise_client_urls.front() == url && connection.open() &&
           connection.server().cluster_id() == id) {
-        return std::make_unique<SimMembershipClient>(cluster, connection);
+        return std::make_unique<SimMembershipClient>(cluster, caller, connection);
       }
     }
     return Cluster::connection_lost();
@@ -131,7 +137,7 @@ Result<> MemberProcess::run() {
   const bool rejoins = host_.rejoin;
   server::Config config = host_.config;
   recovery::Rejoin rejoin(config, {files_, *this, host_.logger, queries_, *executor,
-                                   membership_connector(cluster_), sleep});
+                                   membership_connector(cluster_, *this), sleep});
   if (rejoins) TRUSS_TRY(rejoin.prepare());
   TRUSS_TRY(start_server(config));
   if (!alive()) return {};

@@ -61,6 +61,15 @@ raft::HardState state_of(const Evidence& evidence, const Judgement& judgement) {
   return out;
 }
 
+/// A member on a small volume uses small segments, and one of the default size could fill it.
+std::uint64_t rebuilt_segment_bytes(FileSystem& fs, const Evidence& evidence) {
+  std::uint64_t largest = 1 << 20;
+  for (const SegmentFacts& segment : evidence.segments) {
+    largest = std::max(largest, fs.stat(segment.path).value_or(FileInfo()).size);
+  }
+  return std::min(largest, wal::Options().segment_bytes);
+}
+
 Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process,
                             const DataDir& dir, const Evidence& evidence,
                             const Judgement& judgement) {
@@ -72,8 +81,9 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
     TRUSS_ASSIGN(const auto membership, membership_from_db(fs, dir));
     TRUSS_ASSIGN(conf, save_snapshot(fs, names, dir, plan.base, membership));
   }
-  TRUSS_ASSIGN(auto log, NewLog::create(fs, names, process, dir, *evidence.identity, plan.base,
-                                        conf ? &*conf : nullptr));
+  TRUSS_ASSIGN(auto log,
+               NewLog::create(fs, names, process, dir, *evidence.identity, plan.base,
+                              conf ? &*conf : nullptr, rebuilt_segment_bytes(fs, evidence)));
   TRUSS_TRY(log.copy(evidence, plan.last, false));
   TRUSS_TRY(log.finish(state_of(evidence, judgement)));
   std::string kept = free_name(fs, dir.wal + ".broken");
