@@ -158,6 +158,12 @@ TEST_CASE("serving: a failing member keeps its clients unless a majority is clea
   SUBCASE("a peer is nearly as slow") {
     spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, 400ms); };
   }
+  SUBCASE("waits for the CPU, which the peers have too, can explain the delay") {
+    spoil = [](ServingRig& rig) {
+      rig.set_peer(2, Condition::kHealthy, 100ms);
+      rig.health.report(Fault::kCpuStarved, Condition::kHealthy, {.delay = 100ms});
+    };
+  }
   SUBCASE("a peer of an earlier release has a full disk") {
     spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, {}, true); };
   }

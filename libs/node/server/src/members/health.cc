@@ -12,6 +12,9 @@ constexpr int kHoldsOfRelapse = 4;
 /// A peer's delays must be this many times shorter. Members that share an overloaded machine or
 /// disk cross a threshold at different moments, but their delays are similar.
 constexpr int kClearlyShorterFactor = 4;
+/// A thread that waits for the CPU looks like one that waits for its disk. It can wait this many
+/// times longer than the raft thread, whose waits are measured, because it runs for longer.
+constexpr int kCpuWaitFactor = 8;
 
 bool is_failing_peer(const PeerHealth& peer) {
   return peer.reachable && peer.condition == Condition::kFailing;
@@ -132,8 +135,11 @@ bool Health::is_better_off(const PeerHealth& peer, MonoTime now) const {
     return !is_delay_fault(fault) && records_.at(static_cast<std::size_t>(fault)).held(now) == own;
   });
   const Duration own_delay = delay_at(now);
-  return beyond_comparison || own_delay == Duration{} ||
-         peer.delay * kClearlyShorterFactor <= own_delay;
+  if (beyond_comparison || own_delay == Duration{}) return true;
+  const Record& cpu = records_.at(static_cast<std::size_t>(Fault::kCpuStarved));
+  const Duration cpu_wait = now - cpu.peak_at <= least_hold_ ? cpu.peak : cpu.latest;
+  const Duration certain = std::max(cpu_wait, own_delay - kCpuWaitFactor * cpu_wait);
+  return peer.delay * kClearlyShorterFactor <= certain;
 }
 
 std::vector<raft::NodeId> Health::healthier_voters() const {
