@@ -21,17 +21,17 @@ class Node:
             raise Unavailable("no kubeadm in PATH")
         self.lab, self.root = lab, lab.dir / "node"
 
-    def kubeadm(self, settings, *words):
+    def kubeadm(self, settings, *words, **init):
         version = run("kubeadm", "version", "-o", "short").out.strip()  # Without a version, kubeadm would look up the latest one online.
         api = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
         self.lab.write("node/config.yaml", yaml.safe_dump_all([
             api | {"kind": "ClusterConfiguration", "kubernetesVersion": version} | settings,
             api | {"kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": ADDRESS},
-                   "nodeRegistration": {"name": "node1", "criSocket": "unix:///no-runtime"}}]))
+                   "nodeRegistration": {"name": "node1", "criSocket": "unix:///no-runtime"}} | init]))
         run("kubeadm", "--rootfs", self.root, "init", "phase", *words, "--config=/config.yaml")
 
-    def render(self, settings, *flags):
-        self.kubeadm(settings, "etcd", "local", *flags)
+    def render(self, settings, **init):
+        self.kubeadm(settings, "etcd", "local", **init)
         return yaml.safe_load((self.root / "etc/kubernetes/manifests/etcd.yaml").read_text())["spec"]["containers"][0]
 
 
@@ -59,5 +59,5 @@ def test_the_pod_upgrades_when_the_tag_changes(lab):
 def test_the_patch_changes_only_the_image(lab):
     node = Node(lab)
     lab.write("node/etc/kubernetes/patches/etcd.yaml", block("kubeadm-patch").text)
-    plain, patched = node.render({}), node.render({}, "--patches=/etc/kubernetes/patches")
+    plain, patched = node.render({}), node.render({}, patches={"directory": "/etc/kubernetes/patches"})
     assert patched == plain | {"image": f"registry.example.com/truss/etcd:v{ETCD_VERSIONS['3.6']}"} != plain
