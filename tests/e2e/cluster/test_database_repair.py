@@ -30,12 +30,12 @@ def commit(cluster):
         member.call("maintenance/hash")
 
 
-def corrupt(member, marker):
+def corrupt(member, marker, distance=1):
     """Flips a bit in every copy of the marker, because the file also holds stale pages."""
     offsets = [match.start() for match in re.finditer(re.escape(marker), member.db.read_bytes())]
     assert offsets
     for offset in offsets:
-        flip_bit(member.db, offset + 1)
+        flip_bit(member.db, offset + distance)
 
 
 def forget_first_entries(cluster):
@@ -91,7 +91,7 @@ def member_among_etcd(lab):
 
 def test_a_member_takes_the_missing_records_from_a_snapshot_of_etcd(lab):
     cluster, member = member_among_etcd(lab)
-    corrupt(member, MARKERS[0])
+    corrupt(member, MARKERS[0], distance=-4)  # This hits the record's version, which the member's own WAL cannot supply.
     member.start()
     assert " from member " in member.log
     assert_intact(cluster)
