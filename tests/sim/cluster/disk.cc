@@ -43,6 +43,7 @@ std::optional<testing::SimFault> Disk::intercept(const testing::SimOp& op) {
 
 void Disk::fill(bool greedy) {
   ++fillers_;
+  has_greedy_filler_ = greedy;
   SimVolume::fill(greedy);
 }
 

@@ -23,6 +23,8 @@ class Disk final : public testing::SimVolume {
   void fill(bool greedy);
   void unfill();
   bool is_full() const { return fillers_ > 0; }
+  /// Whether the other program also takes every byte that is freed.
+  bool loses_freed_space() const { return is_full() && has_greedy_filler_; }
 
   // These three functions must be called while the member is stopped.
   void lose_power(Random& random);
@@ -48,6 +50,7 @@ class Disk final : public testing::SimVolume {
 
   std::unique_ptr<testing::SimFileSystem> files_;
   int fillers_ = 0;
+  bool has_greedy_filler_ = false;
   bool own_access_ = false;  ///< whether the current operation comes from this class
 };
 

@@ -59,6 +59,8 @@ void Host::kill() {
 /// A new member fails to join while its peers are unreachable or have not yet heard of it.
 bool Host::may_fail() const {
   if (wal_corrupt && disk.is_full()) return true;  // A repair needs space.
+  // A real member waits for space here, but a simulated task cannot block.
+  if (disk.loses_freed_space() && last_error_.starts_with("cannot save the snapshot")) return true;
   return exit_excused_ || corrupt || lost_data || leaving || (!config.new_cluster && !has_served);
 }
 

@@ -15,6 +15,9 @@ namespace {
 
 /// The time for all membership changes and recoveries that are pending when the faults end.
 constexpr Duration kRecoveryLimit = 120s;
+/// The time for each 4 KiB of a snapshot after the faults. Until then it is the network's latency,
+/// so that faults interrupt snapshots. Raft discards one that takes longer than its leader's term.
+constexpr Duration kHealthySnapshotPace = 200us;
 
 class Simulation {
  public:
@@ -56,6 +59,7 @@ class Simulation {
     trace_.note("phase", "faults");
     auto changes = administer([this] { administrator_.change_membership(); });
     faults_.run_fault_phase();
+    cluster_.network.wire().pace(kHealthySnapshotPace);
     if (!finish(std::move(changes))) return;
     if (cluster_.configuration.uses(Fault::kPlannedRejoin) &&
         !finish(administer([this] { administrator_.rejoin_one_member(); }))) {
