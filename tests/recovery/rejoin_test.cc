@@ -275,15 +275,21 @@ TEST_CASE("an initial member that has never run joins a running cluster with an 
 }
 
 TEST_CASE_FIXTURE(WipedMember, "a voter rejoins although another member has the learner slot") {
-  cluster.settle();
-  SUBCASE("from the start") {}
+  SUBCASE("from the start") {
+    check_rejoins();
+    cluster.settle();
+    REQUIRE(cluster.add("a", "standby", true));
+    old_id = cluster.id("c");
+    wipe();
+  }
   SUBCASE("since the old identity was removed") {
+    cluster.settle();
     requests_left = 2;
     REQUIRE_FALSE(prepare());
     REQUIRE(cluster["a"]->members()->size() == 2);
     requests_left = 1000;
+    REQUIRE(cluster.add("a", "standby", true));
   }
-  REQUIRE(cluster.add("a", "standby", true));
   check_rejoins(1);
 }
 

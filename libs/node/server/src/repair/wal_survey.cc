@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "requests/log_request.h"
+#include "truss/common/zeros.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/segment.h"
@@ -99,9 +100,14 @@ Result<> survey_segments(FileSystem& files, const std::string& wal_dir, WalSurve
   wal::LogReader reader(std::move(sources));
   for (wal::Record record;;) {
     TRUSS_ASSIGN(const bool more, reader.next(record));
-    if (!more) return {};
+    if (!more) break;
     TRUSS_TRY(survey_record(record, survey));
   }
+  // The reader takes zeros at the start of the oldest segment for the end of an empty one.
+  std::string head(8, '\0');
+  TRUSS_TRY(opened.front()->pread(head, 0));
+  if (all_zero(head)) return fail(Code::kCorruption, "the oldest segment begins with zeros");
+  return {};
 }
 
 }  // namespace
