@@ -91,7 +91,7 @@ TEST_CASE("a directory keeps its level until it is raised, and never goes back")
       CHECK(server->level() == CompatLevel::k36);
       server->stop();
     }
-    check_refused(disk, at_level(CompatLevel::k34), {"3.6.0", "--compat 3.4", "snap/db"});
+    check_refused(disk, at_level(CompatLevel::k34), {"3.6.0", "level 3.4", "snap/db"});
   }
 }
 
