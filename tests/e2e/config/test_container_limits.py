@@ -84,7 +84,7 @@ def read_all(lists):
 
 
 @pytest.mark.parametrize(("version", "client", "tls", "stall"), [
-    ("v2", GrpcList, False, 0),
+    pytest.param("v2", GrpcList, False, 0, marks=LONG),
     pytest.param("v1", GrpcList, False, 8, marks=LONG),
     pytest.param("v2", GrpcList, True, 8, marks=LONG),
     pytest.param("v1", JsonList, False, 8, marks=LONG),
