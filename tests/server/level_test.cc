@@ -31,17 +31,15 @@ TEST_CASE("a directory's cluster version decides its level") {
   CHECK(level_of_db("", true) == kDefaultLevel);
 }
 
-TEST_CASE("the storage version counts from 3.6 on, and the cluster version at every level") {
+TEST_CASE("a level below the storage version or the cluster version is refused") {
   const auto opens = [](CompatLevel wanted, const char* storage, const char* cluster_version) {
     DbSummary db;
     db.meta.storage_version = storage;
     db.membership.cluster_version = cluster_version;
     return decide_level(wanted, db, "", "db") == wanted;
   };
-  CHECK(opens(CompatLevel::k35, "3.6.0", ""));
-  CHECK(opens(CompatLevel::k35, "3.7.0", "3.5.0"));
+  CHECK(opens(CompatLevel::k36, "3.6.0", "3.6.0"));
   CHECK(!opens(CompatLevel::k35, "3.6.0", "3.6.0"));
-  CHECK(!opens(CompatLevel::k35, "3.8.0", ""));
   CHECK(!opens(CompatLevel::k36, "3.7.0", ""));
   CHECK(!opens(CompatLevel::k36, "3.6.0", "3.7.0"));
 }

@@ -227,8 +227,11 @@ void ApplyLoop::store_versions() {
     p_.backend.put(schema::BucketId::kMeta, schema::kConfStateKey,
                    schema::encode_conf_state(to_schema(membership_.conf_state())));
   }
-  if (level_ == CompatLevel::k35) {  // A restored snapshot of a newer release has this key.
+  if (level_ == CompatLevel::k35) {  // A restored snapshot of a newer release has these keys.
     p_.backend.remove(schema::BucketId::kMeta, schema::kStorageVersionKey);
+    if (membership_.version().empty()) {
+      p_.backend.remove(schema::BucketId::kCluster, schema::kClusterVersionKey);
+    }
   }
   const auto version = parse_version(membership_.version());
   if (level_ < CompatLevel::k36 || !version || *version < Version{3, 6, 0}) return;

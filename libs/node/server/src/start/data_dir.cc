@@ -222,6 +222,17 @@ void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft:
 
 namespace {
 
+/// etcd 3.5 takes the cluster version from the `.snap` file, in which a restore leaves none, and it
+/// ignores the storage version. It therefore opens a freshly restored snapshot of 3.6 or 3.7.
+/// ApplyLoop::store_versions() removes both versions from the database with the first new entry.
+void forget_restored_versions(Verdict& verdict) {
+  DbSummary& db = verdict.db;
+  if (db.meta.consistent_index > verdict.snapshot->metadata.index.value()) return;
+  if (!decide_level({}, db, "", "")) return;  // The data is from an unknown release.
+  db.meta.storage_version.reset();
+  db.membership.cluster_version.clear();
+}
+
 /// Looks at all but the db, whose facts `verdict` has.
 Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& files, Executor& helper,
                       Verdict& verdict) {
@@ -232,6 +243,7 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
   if (verdict.snapshot && !verdict.snapshot->data.empty()) {
     TRUSS_ASSIGN(const auto document, snap::parse_v2_store(verdict.snapshot->data.view()));
     version = document.version;
+    if (version.empty() && config.compat == CompatLevel::k35) forget_restored_versions(verdict);
   }
   TRUSS_ASSIGN(verdict.level, decide_level(config.compat, verdict.db, version,
                                            verdict.db_exists ? dir.db : dir.wal));

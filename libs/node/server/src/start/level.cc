@@ -44,14 +44,6 @@ std::string version_set(const raft::Entry& entry) {
   return sets ? legacy->value : std::string();
 }
 
-/// etcd 3.5 does not know the storage version. It therefore opens a snapshot of 3.6 or 3.7, from
-/// which a restore has removed the cluster version. Operators undo an upgrade in that way.
-std::string version_of_data(std::optional<CompatLevel> wanted, const DbSummary& db) {
-  const auto& storage = db.meta.storage_version;
-  const bool ignored = wanted == CompatLevel::k35 && storage && level_at(*storage, {}, "");
-  return storage && !ignored ? *storage : db.membership.cluster_version;
-}
-
 }  // namespace
 
 Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSummary& db,
@@ -60,7 +52,7 @@ Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSumm
   if (wanted && !db.membership.cluster_version.empty()) {
     TRUSS_TRY(level_at(db.membership.cluster_version, wanted, where));
   }
-  std::string text = version_of_data(wanted, db);
+  std::string text = db.meta.storage_version.value_or(db.membership.cluster_version);
   if (text.empty()) text = snapshot_version;
   if (text.empty()) return wanted.value_or(kDefaultLevel);
   TRUSS_ASSIGN(const auto own, level_at(text, wanted, where));
