@@ -3,9 +3,12 @@ import dataclasses
 import json
 import os
 import re
+import select
+import signal
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from harness.programs import ETCD_VERSIONS, SOURCE
@@ -34,6 +37,15 @@ class Run:
 def exactly(test: str) -> str:
     """Returns the pattern for `-test.run` or `-test.skip` that matches one test or subtest. A `*` in the name matches any text."""
     return "/".join("^" + re.escape(part).replace(r"\*", ".*") + "$" for part in test.split("/"))
+
+
+def _kill_when(process: subprocess.Popen, condition: Callable[[], bool]) -> None:
+    """Returns when the process has ended or has been killed. The caller collects its exit status."""
+    with os.fdopen(os.pidfd_open(process.pid)) as ended:
+        while not select.select([ended], [], [], 2)[0]:
+            if condition():
+                os.kill(process.pid, signal.SIGKILL)
+                return
 
 
 class Suites:
@@ -65,12 +77,15 @@ class Suites:
             raise SystemExit(f"The tests cannot be listed; see {listed.log}. They need permission to create namespaces.")
         return listed.output.split()
 
-    def run(self, suite: str, test: str, log_name: str, without: list[str]) -> Run:
-        """Runs a test, except for the subtests in `without`, and saves its output and that of its servers."""
-        flags = ["-test.v", f"-test.timeout={self.timeout}s", f"-test.run={exactly(test)}", f"-test.skip={'|'.join(map(exactly, without))}"]
-        return self._run(suite, flags, self.results / suite / f"{log_name}.log")
+    def run(self, suite: str, test: str, log_name: str, without: list[str], give_up: Callable[[str], bool] | None = None) -> Run:
+        """Runs a test, except for the subtests in `without`, and saves its output and that of its servers.
 
-    def _run(self, suite: str, flags: list[str], log: Path) -> Run:
+        The test is killed as soon as `give_up` returns true for the output so far.
+        """
+        flags = ["-test.v", f"-test.timeout={self.timeout}s", f"-test.run={exactly(test)}", f"-test.skip={'|'.join(map(exactly, without))}"]
+        return self._run(suite, flags, self.results / suite / f"{log_name}.log", give_up)
+
+    def _run(self, suite: str, flags: list[str], log: Path, give_up: Callable[[str], bool] | None = None) -> Run:
         log.parent.mkdir(parents=True, exist_ok=True)
         command = sandbox.command([str(self.build(suite)), *flags], failpoint_endpoint=suite == "robustness")
         with tempfile.TemporaryDirectory() as root, log.open("wb") as output:
@@ -78,6 +93,8 @@ class Suites:
             env = {"PATH": os.environ["PATH"], "HOME": root, "TMPDIR": root, "EXPECT_DEBUG": "true", "RESULTS_DIR": str(log.with_suffix(""))}
             start = time.monotonic()
             process = subprocess.Popen(command, cwd=self._lay_out(Path(root), suite), env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            if give_up:
+                _kill_when(process, lambda: give_up(log.read_text(errors="replace")))
             _, status, usage = os.wait4(process.pid, 0)
         return Run(log, log.read_text(errors="replace"), status == 0, time.monotonic() - start, usage.ru_utime + usage.ru_stime)
 

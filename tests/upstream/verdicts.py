@@ -5,7 +5,7 @@ from .selection import Selection
 from .suites import Run
 
 PASSED, FAILED, SKIPPED, NOT_APPLICABLE = "passed", "FAILED", "skipped by etcd", "not applicable"
-VIOLATION, TOO_SLOW = "VIOLATION", "too slow"
+VIOLATION, TOO_SLOW, NO_EFFECT = "VIOLATION", "too slow", "fault missed"
 
 # The robustness tests of etcd 3.6 and 3.7 word some of these messages differently.
 VALIDATIONS = ["Linearization success", "Validating watch", "Validating serializable operations"]
@@ -15,6 +15,8 @@ VIOLATIONS = re.compile(
 TOO_FEW_REQUESTS = "Requiring minimal"
 # Go prefixes a test's errors and its log lines with FILE:LINE. These two files report the errors of a robustness run.
 ERROR_LINE = re.compile(r"^ +(?:main_test|traffic)\.go:\d+: (.*)", re.MULTILINE)
+LAG_LINE = re.compile(r"clusterRevision: (\d+), blackholedMemberRevision: (\d+), minEntriesToGuarantee: (\d+)")
+POLLS_IN_EIGHT_SECONDS = 80
 
 
 def end_to_end(run: Run, suite: str, test: str, selection: Selection) -> tuple[str, str]:
@@ -37,10 +39,25 @@ def robustness(run: Run) -> tuple[str, str]:
     validated = all(line in run.output for line in VALIDATIONS) and "\npanic: " not in run.output
     if run.succeeded and validated:
         return PASSED, ""
+    if not run.succeeded and partition_missed(run.output):
+        return NO_EFFECT, "the history was not validated"
     errors = ERROR_LINE.findall(run.output)
     if validated and len(errors) == 1 and errors[0].startswith(TOO_FEW_REQUESTS):
         return TOO_SLOW, "the history is valid"
     return FAILED, "the history is valid" if validated else "the history was not validated"
+
+
+def partition_missed(output: str) -> bool:
+    """Returns whether the test waits in vain for a member to fall so far behind that it needs a snapshot.
+
+    The test blocks only the connections that other members open to that member. After at most five seconds, the member sends its messages
+    over its own connections instead. If it has not fallen behind by then, it never will. The cluster must still be making progress.
+    """
+    polls = [tuple(map(int, poll)) for poll in LAG_LINE.findall(output)]
+    if len(polls) < POLLS_IN_EIGHT_SECONDS or "Traffic restored" in output:
+        return False
+    cluster, member, needed = polls[-1]
+    return member > polls[-POLLS_IN_EIGHT_SECONDS // 4][0] and cluster - member <= needed
 
 
 def injected_fault(run: Run) -> str:

@@ -14,6 +14,10 @@ VALID = "".join(f"    logger.go:146: INFO {line}\n" for line in verdicts.VALIDAT
 TOO_SLOW = "    traffic.go:175: Requiring minimal 100 qps\n"
 
 
+def polls(cluster, member):
+    return "".join(f"clusterRevision: {cluster(n)}, blackholedMemberRevision: {member(n)}, minEntriesToGuarantee: 200\n" for n in range(90))
+
+
 def finished(output, succeeded=False):
     return Run(Path("log"), output, succeeded, 0, 0)
 
@@ -38,6 +42,9 @@ def test_the_verdict_of_an_end_to_end_test(output, verdict):
     (TOO_SLOW + VALID, False, verdicts.TOO_SLOW),
     (TOO_SLOW, False, verdicts.FAILED),
     (TOO_SLOW + "    main_test.go:170: client didn't collect all events\n" + VALID, False, verdicts.FAILED),
+    (polls(lambda n: n + 2, lambda n: n), False, verdicts.NO_EFFECT),
+    (polls(lambda n: 7, lambda n: 7), False, verdicts.FAILED),
+    (polls(lambda n: n + 2, lambda n: n) + "Traffic restored\n", False, verdicts.FAILED),
     (TOO_SLOW + "Linearization illegal\n", False, verdicts.VIOLATION),
     (VALID + "Watch validation failed\n", False, verdicts.VIOLATION),
 ])
