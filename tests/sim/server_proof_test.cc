@@ -69,6 +69,9 @@ TEST_CASE("the sweep fails without any one of the directory syncs") {
   CHECK(sites.size() >= 9);
   // If a crash undoes the rename that creates the database, the member rebuilds it from the WAL.
   CHECK(sites.erase("/data/member/member/snap after rename") == 1);
+  // The empty /data could be left from a killed start (see data_dir_test.cc), but here it is
+  // synced.
+  std::erase_if(sites, [](const std::string& site) { return site.starts_with("/ after"); });
   for (const std::string& site : sites) {
     CAPTURE(site);
     MESSAGE("without the sync of ", site);
