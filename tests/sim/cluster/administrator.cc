@@ -133,6 +133,7 @@ void Administrator::add_voter() { add(has_learner_slot() && !dice_.one_in(3), tr
 /// Only members with their initial ID are removed. A delayed copy of the request that added another
 /// member could add that member again.
 void Administrator::remove(bool disk_lost) {
+  if (cluster_.voters().empty()) return;
   Host& host = *dice_.pick(cluster_.voters());
   if (!host.config.new_cluster || host.lost_data || !cluster_.can_do_without(host)) return;
   const raft::NodeId id = cluster_.member_on(host)->id;

@@ -56,7 +56,7 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
 }
 
 TEST_CASE("the seeds that have found a bug pass") {
-  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290, 202'061, 230'087}) {
+  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191}) {
     check_seeds("default", seed, 1);
   }
   for (const std::uint64_t seed : {220'467, 220'489}) {
