@@ -223,8 +223,9 @@ void Administrator::rejoin_one_member() {
 void Administrator::restore_older_copy() {
   if (std::ranges::any_of(cluster_.hosts(), &Host::is_damaged)) return;
   wait_for_agreement();
+  if (cluster_.voters().size() < 3) return;
   Host& host = *dice_.pick(cluster_.voters());
-  if (cluster_.voters().size() < 3 || &host == cluster_.leader()) return;
+  if (&host == cluster_.leader()) return;
   const auto copy = host.disk.files().clone();
   cluster_.scheduler.sleep(3 * cluster_.configuration.election_timeout());
   if (&host == cluster_.leader()) return;

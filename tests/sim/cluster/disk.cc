@@ -114,7 +114,8 @@ std::string Disk::corrupt(Part part, Dice& dice) {
 std::uint64_t Disk::misplace(const testing::SimOp& write, const std::string& old_bytes,
                              Dice& dice) {
   const std::string bytes = read(write.path, write.offset, write.length);
-  const std::uint64_t offset = dice.below(write.offset / kBlockBytes + 1) * kBlockBytes;
+  std::uint64_t offset = dice.below(write.offset / kBlockBytes + 1) * kBlockBytes;
+  if (offset == write.offset) offset += kBlockBytes;
   overwrite(write.path, write.offset, old_bytes);
   overwrite(write.path, offset, bytes);
   return offset;

@@ -30,6 +30,16 @@ bool damages_storage(Fault fault) {
   return fault >= Fault::kWalCorruption && fault <= Fault::kOlderCopy;
 }
 
+bool cuts_one_link(Fault fault) {
+  return fault == Fault::kPartialPartition || fault == Fault::kLastingPartialPartition;
+}
+
+std::vector<Host*> peers_of(Cluster& cluster, Host& host) {
+  std::vector<Host*> peers = cluster.active_hosts();
+  std::erase(peers, &host);
+  return peers;
+}
+
 bool is_joining(const Host* host) { return !host->has_served; }
 bool is_changing(const Host* host) { return host->leaving || is_joining(host); }
 bool is_rejoining(Host* host) {
@@ -139,6 +149,7 @@ Host& Faults::any_target() {
 
 Faults::Undo Faults::inject(Fault fault, Host& host) {
   if (damages_storage(fault) && !may_damage(host, fault)) return nullptr;
+  if (cuts_one_link(fault) && peers_of(cluster_, host).empty()) return nullptr;
   cluster_.trace.count_fault(fault, host.name);
   Undo undo = apply(fault, host);
   if (!undo) return nullptr;
@@ -187,7 +198,7 @@ Faults::Undo Faults::apply(Fault fault, Host& host) {
                              : break_links(all_except({&host}), {&host}, &Link::cut);
     case kPartialPartition:
     case kLastingPartialPartition:
-      return break_both_ways({&host}, {dice_.pick(cluster_.active_hosts())}, &Link::cut);
+      return break_both_ways({&host}, {dice_.pick(peers_of(cluster_, host))}, &Link::cut);
     case kLossyNetwork:
       return break_links(all_except({}), all_except({}), &Link::lossy);
     case kLargeMessageLoss:

@@ -19,7 +19,8 @@ Runs whole clusters in simulated time, with one configuration and fault schedule
   --seed N         run only seed N
   --trace          print the timeline of the seed given with --seed
   --faults LIST    the fault classes, separated by commas (default "default"). Each seed draws
-                   from the classes in "default" or "all", and always uses a class given by name
+                   from the classes in "default" or "all", and always enables a class given by name.
+                   Some classes need others: orphaned-alarm occurs only with full-disk
   --list-faults    print the fault classes and exit
   --keep-going     report every failing seed instead of stopping at the first
   --jobs N         the number of seeds to run concurrently (default: one per core)
@@ -46,6 +47,7 @@ Result<std::uint64_t> parse_number(const std::string& option, const std::string&
 Result<Arguments> parse_arguments(const std::vector<std::string>& words) {
   Arguments out;
   CampaignOptions& campaign = out.campaign;
+  bool one_seed = false;
   campaign.jobs = std::max(1U, std::thread::hardware_concurrency());
   for (std::size_t i = 0; i < words.size(); ++i) {
     const std::size_t equals = words[i].find('=');
@@ -56,7 +58,8 @@ Result<Arguments> parse_arguments(const std::vector<std::string>& words) {
     };
     if (option == "--first-seed" || option == "--seed") {
       TRUSS_ASSIGN(campaign.first_seed, parse_number(option, value(), 0));
-      if (option == "--seed") campaign.seeds = 1;
+      one_seed = option == "--seed";
+      if (one_seed) campaign.seeds = 1;
     } else if (option == "--seeds") {
       TRUSS_ASSIGN(campaign.seeds, parse_number(option, value(), 1));
     } else if (option == "--jobs") {
@@ -74,6 +77,9 @@ Result<Arguments> parse_arguments(const std::vector<std::string>& words) {
     } else {
       return fail(Code::kInvalidArgument, "unknown option " + option + "; see --help");
     }
+  }
+  if (campaign.seeds != 1 && one_seed) {
+    return fail(Code::kInvalidArgument, "--seed runs one seed; use --first-seed with --seeds");
   }
   if (campaign.trace && campaign.seeds != 1) {
     return fail(Code::kInvalidArgument, "--trace needs a single seed; add --seed N");

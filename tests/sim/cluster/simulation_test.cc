@@ -56,7 +56,8 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
 }
 
 TEST_CASE("the seeds that have found a bug pass") {
-  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191}) {
+  for (const std::uint64_t seed :
+       {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191, 880'265}) {
     check_seeds("default", seed, 1);
   }
   for (const std::uint64_t seed : {220'467, 220'489}) {
@@ -83,4 +84,27 @@ TEST_CASE("the default faults are those that Truss survives, and a named class i
   }
   CHECK(parse_faults("all")->allowed.all());
   CHECK_FALSE(parse_faults("default,"));
+}
+
+TEST_CASE("a partial partition cuts a link, and a misdirected write misses its offset") {
+  int partitions = 0;
+  int misdirected = 0;
+  std::string intended;
+  const auto examine = [&](std::string_view line) {
+    if (line.find("affected links:") != line.npos) {
+      ++partitions;
+      CHECK(line.find('>') != line.npos);
+    } else if (line.find("misdirects ") != line.npos) {
+      intended = line;
+    } else if (line.find("the write went to offset ") != line.npos) {
+      ++misdirected;
+      const std::string offset(line.substr(line.rfind(' ') + 1));
+      CHECK_MESSAGE(intended.find("[" + offset + ",") == intended.npos, intended);
+    }
+  };
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    simulate(seed, parse_faults("partial-partition,misdirected-write").value(), examine);
+  }
+  CHECK(partitions > 0);
+  CHECK(misdirected > 0);
 }
