@@ -1,7 +1,9 @@
 // HTTP/1.x of a server over real sockets.
 #include <doctest/doctest.h>
 
+#include <future>
 #include <string>
+#include <thread>
 
 #include "socket_support.h"
 
@@ -35,6 +37,35 @@ TEST_CASE("the service of a stream hears when its HTTP client leaves") {
     REQUIRE(web.hear("first\n"));
   }
   CHECK(service.left.reaches(1));
+}
+
+TEST_CASE("a request whose client left before the server read it is marked as abandoned") {
+  SystemClock clock;
+  NullLogger logger;
+  std::promise<bool> abandoned;
+  Server server({}, clock, logger);
+  server.add_http({.path = "/put", .handler = [&](const HttpRequest&, HttpReply reply) {
+                     abandoned.set_value(reply.closed());
+                     reply.send(200, {}, "");
+                   }});
+  const auto address = server.listen({.address = "127.0.0.1:0"});
+  REQUIRE(address);
+  Duration before_close = 200ms;
+  Duration after_close = 50ms;
+  SUBCASE("it waited for a response") {}
+  SUBCASE("it closed at once, but long ago") {
+    before_close = 0ms;
+    after_close = 1100ms;
+  }
+  {
+    RawClient web(*address);
+    web.say("POST /put HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n");
+    std::this_thread::sleep_for(before_close);
+  }
+  std::this_thread::sleep_for(after_close);
+  std::future<bool> seen = abandoned.get_future();
+  server.start();
+  CHECK(seen.get());
 }
 
 TEST_CASE("a client that never speaks, or stops in its header, is dropped in time") {

@@ -17,6 +17,10 @@ constexpr Duration kPromptHalfClose = std::chrono::milliseconds(100);
 /// Such a client may also have closed the whole connection, so it counts as gone after this time.
 constexpr Duration kHalfCloseGrace = std::chrono::seconds(1);
 
+bool has_given_up(const InputEnd& end) {
+  return end.total || end.waited >= kPromptHalfClose || end.age >= kHalfCloseGrace;
+}
+
 /// A CR or LF in a value would start a field of somebody else's making.
 void append_field(std::string& out, std::string_view name, std::string_view value) {
   out.append(name).append(": ");
@@ -152,6 +156,10 @@ void Http1ServerSession::on_message_end() {
 
 void Http1ServerSession::dispatch() {
   dispatched_ = true;
+  // The request may have waited in the kernel, with the end of the connection right behind it.
+  if (const auto end = request_done_ ? owner_.input_end() : std::nullopt) {
+    if (has_given_up(*end)) current_->closed.store(true);
+  }
   request_.dismissed = dismissal_ != nullptr && dismissal_->covers(request_.path);
   net::dispatch(table_, target_, std::move(request_), HttpReply(current_), current_->extra_headers);
 }
@@ -268,8 +276,11 @@ bool Http1ServerSession::receive_end() {
   // A client that has said all may still wait for a short answer, but nobody reads a stream on.
   if (current_ == nullptr || !request_done_ || current_->gone) return false;
   // A client that has given up looks the same, so the handler may skip work that has not begun.
-  if (clock_.now() - last_heard_ < kPromptHalfClose) {
-    read_deadline_ = last_heard_ + kHalfCloseGrace;
+  const MonoTime now = clock_.now();
+  const Duration silence = now - last_heard_;
+  const InputEnd end = owner_.input_end().value_or(InputEnd{.waited = silence, .age = silence});
+  if (!has_given_up(end)) {
+    read_deadline_ = now + (kHalfCloseGrace - end.age);
   } else if (!current_->answered.load()) {
     current_->closed.store(true);
   }

@@ -1,5 +1,10 @@
 #include "io/connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+
 #include <cstring>
 #include <span>
 
@@ -178,6 +183,19 @@ void Connection::take_end() {
     return close({Code::kCanceled, "context canceled"});
   }
   session_changed();
+}
+
+std::optional<InputEnd> Connection::input_end() {
+  if (!descriptor_.is_open()) return std::nullopt;
+  pollfd state{descriptor_.native_handle(), POLLRDHUP, 0};
+  if (::poll(&state, 1, 0) <= 0) return std::nullopt;
+  if ((state.revents & POLLHUP) != 0) return InputEnd{.total = true};
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  if (::getsockopt(state.fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return std::nullopt;
+  // A FIN counts as an acknowledgment, but not as data.
+  const Duration age = std::chrono::milliseconds(info.tcpi_last_data_recv);
+  return InputEnd{.waited = age - std::chrono::milliseconds(info.tcpi_last_ack_recv), .age = age};
 }
 
 void Connection::session_changed() {

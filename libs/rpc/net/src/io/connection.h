@@ -61,6 +61,7 @@ class Connection final : public Flushable,
   void close(const Error& why);
 
   void session_changed() override;
+  std::optional<InputEnd> input_end() override;
   void flush() override;
 
  private:

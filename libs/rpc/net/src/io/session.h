@@ -12,12 +12,23 @@
 
 namespace truss::net {
 
+/// When a peer closed its sending side, by the kernel's clock. The times are right even if this
+/// process did not run or did not accept connections meanwhile.
+struct InputEnd {
+  Duration waited{};   ///< from the peer's last bytes to its close
+  Duration age{};      ///< from the peer's last bytes until now
+  bool total = false;  ///< the peer cannot receive either
+};
+
 /// Whoever carries a session's bytes.
 class SessionOwner {
  public:
   virtual ~SessionOwner() = default;
   /// Something changed outside receive(): pull(), finished() and next_time() want to be asked.
   virtual void session_changed() = 0;
+  /// Returns the end of the peer's input, even if the session has not read up to it. Returns
+  /// nullopt if there is no end yet, or if nothing is known about it.
+  virtual std::optional<InputEnd> input_end() { return std::nullopt; }
 };
 
 /// One end of one connection's protocol, as bytes in and bytes out: knows no socket, no timer.
