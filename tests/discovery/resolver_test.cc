@@ -4,6 +4,7 @@
 
 #include <atomic>
 
+#include "dns/address_records.h"
 #include "name_server.h"
 
 namespace truss::net {
@@ -39,6 +40,23 @@ TEST_CASE("a numeric host resolves to itself, and an invalid name does not resol
   CHECK(found[1].value().front().host == "::1");
   CHECK(!found[2]);
   CHECK(!found[3]);
+}
+
+TEST_CASE("an address record counts whatever its owner name and its position are") {
+  using std::string_literals::operator""s;
+  const std::string head = "\0\0\x81\x80\0\1\0\2\0\0\0\0\1p\0\0\1\0\1"s;
+  const std::string address = "\1q\0\0\1\0\1\0\0\0\5\0\4\x7f\0\0\2"s;
+  const std::string alias = "\xc0\x0c\0\5\0\1\0\0\0\5\0\3\1q\0"s;
+  const std::string last = head + alias + address;
+  for (const std::string& response : {head + address + alias, last}) {
+    const auto records = address_records(AF_INET, response);
+    REQUIRE(records.size() == 1);
+    CHECK(records[0].host == "127.0.0.2");
+    CHECK(address_records(AF_INET6, response).empty());
+  }
+  for (std::size_t size = 0; size < last.size(); ++size) {
+    CHECK(address_records(AF_INET, last.substr(0, size)).empty());
+  }
 }
 
 }  // namespace

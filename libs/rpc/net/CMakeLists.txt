@@ -62,6 +62,7 @@ truss_library(net
     src/http/websocket.cc
     src/http/chunk_lines.cc
     src/dns/address_order.cc
+    src/dns/address_records.cc
     src/dns/dns_exchange.cc
     src/dns/dns_question.cc
     src/dns/lookup.cc

@@ -1,6 +1,10 @@
-// Parses arbitrary bytes as resolv.conf, nsswitch.conf and hosts, and checks the limits.
+// Parses arbitrary bytes as resolv.conf, nsswitch.conf, hosts and a DNS response, and checks
+// limits.
+#include <sys/socket.h>
+
 #include <cstdint>
 
+#include "dns/address_records.h"
 #include "dns/name_settings.h"
 #include "truss/common/check.h"
 
@@ -19,5 +23,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   const std::size_t sources = parse_nsswitch_conf(text).size();
   TRUSS_CHECK(sources == 1 || sources == 2);
+  for (const int family : {AF_INET, AF_INET6}) {
+    TRUSS_CHECK(address_records(family, text).size() <= size / 15);
+  }
   return 0;
 }

@@ -1,9 +1,13 @@
 #include "dns/dns_exchange.h"
 
 #include <arpa/inet.h>
+#include <net/if.h>
 #include <netdb.h>
 
 #include <array>
+#include <charconv>
+
+#include "dns/address_records.h"
 
 namespace truss::net {
 namespace {
@@ -43,23 +47,6 @@ bool is_lame_referral(const unsigned char* response, int size) {
   return !authoritative && !recursive && !has_additional;
 }
 
-int parse_address_records(int family, const unsigned char* response, int size,
-                          std::vector<NameRecord>& out) {
-  hostent* host = nullptr;
-  const int status = family == AF_INET
-                         ? ::ares_parse_a_reply(response, size, &host, nullptr, nullptr)
-                         : ::ares_parse_aaaa_reply(response, size, &host, nullptr, nullptr);
-  if (status != ARES_SUCCESS || host == nullptr) return status;
-  for (char** address = host->h_addr_list; address != nullptr && *address != nullptr; ++address) {
-    std::array<char, INET6_ADDRSTRLEN> text{};
-    if (host->h_addrtype == family && ::inet_ntop(family, *address, text.data(), text.size())) {
-      out.push_back({text.data()});
-    }
-  }
-  ::ares_free_hostent(host);
-  return status;
-}
-
 int parse_pointer_records(const unsigned char* response, int size, std::vector<NameRecord>& out) {
   const in_addr unused{};
   hostent* host = nullptr;
@@ -87,7 +74,35 @@ int parse_dns_records(RecordType type, const unsigned char* response, int size,
                       std::vector<NameRecord>& out) {
   if (type == RecordType::kSrv) return parse_service_records(response, size, out);
   if (type == RecordType::kPtr) return parse_pointer_records(response, size, out);
-  return parse_address_records(type == RecordType::kA ? AF_INET : AF_INET6, response, size, out);
+  out = address_records(type == RecordType::kA ? AF_INET : AF_INET6,
+                        {reinterpret_cast<const char*>(response), static_cast<std::size_t>(size)});
+  return ARES_SUCCESS;
+}
+
+/// A zone is the name or the index of a network interface.
+std::string interface_of_zone(const std::string& zone) {
+  unsigned index = 0;
+  const char* const end = zone.data() + zone.size();
+  std::array<char, IF_NAMESIZE> name{};
+  const bool numeric = std::from_chars(zone.data(), end, index).ptr == end;
+  return numeric && ::if_indextoname(index, name.data()) != nullptr ? name.data() : zone;
+}
+
+/// c-ares does not understand the zone in `[fe80::1%eth0]:53`. It matters only for a link-local
+/// address.
+int set_name_server(ares_channel channel, std::string server) {
+  const std::size_t percent = server.find('%');
+  const std::size_t bracket = server.rfind(']');
+  if (bracket != std::string::npos && percent < bracket) {
+    const std::string device = interface_of_zone(server.substr(percent + 1, bracket - percent - 1));
+    server.erase(percent, bracket - percent);
+    if (server.starts_with("[fe80:")) {
+      ::ares_set_local_dev(channel, device.c_str());
+      // Since 1.24, c-ares ignores a link-local server that lacks this suffix.
+      if constexpr (ARES_VERSION >= 0x011800) server += "%" + device;
+    }
+  }
+  return ::ares_set_servers_ports_csv(channel, server.c_str());
 }
 
 }  // namespace
@@ -122,7 +137,7 @@ int DnsExchange::open(const DnsSettings& settings, const std::string& server) {
   const int status = ::ares_init_options(&channel_, &options,
                                          ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
                                              ARES_OPT_EDNSPSZ | ARES_OPT_RESOLVCONF);
-  return status == ARES_SUCCESS ? ::ares_set_servers_ports_csv(channel_, server.c_str()) : status;
+  return status == ARES_SUCCESS ? set_name_server(channel_, server) : status;
 }
 
 void DnsExchange::finish(int status, const unsigned char* response, int size) {
