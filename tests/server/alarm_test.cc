@@ -62,6 +62,20 @@ TEST_CASE("the quota's alarm ends by itself if so configured, once the db is wel
   }
 }
 
+TEST_CASE("--auto-disarm clears the alarm of a member that is no longer in the cluster") {
+  for (const bool auto_disarm : {false, true}) {
+    SimRuntime world(3);
+    SimFileSystem disk;
+    Config config = small_config();
+    config.auto_disarm = auto_disarm;
+    SimServer server(world, disk, config);
+    REQUIRE(server.run_until_ready());
+    REQUIRE(*server.ask(Op::kAlarm, switch_on(static_cast<std::int64_t>(AlarmType::kNoSpace))));
+    world.run_for(std::chrono::seconds(5));
+    CHECK(server.put("k", "v")->has_value() == auto_disarm);
+  }
+}
+
 TEST_CASE("while puts are refused a compaction alone makes the file smaller") {
   SimRuntime world(3);
   SimFileSystem disk;

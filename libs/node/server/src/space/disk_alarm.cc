@@ -20,6 +20,24 @@ std::string no_space_request(AlarmAction action, raft::NodeId member) {
   return body;
 }
 
+/// Returns the members whose alarms `--auto-disarm` lets this member clear. A member that was
+/// removed, or that a restore gave a new ID, cannot clear its own alarm. An alarm without a member
+/// ID comes from an operator.
+std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Parts& parts,
+                                       const std::vector<raft::NodeId>& of_full_disks) {
+  if (!parts.member.config.auto_disarm) return {};
+  std::vector<raft::NodeId> ids;
+  const auto members = parts.member.members();
+  for (const AlarmMember& alarm : parts.alarms.list(AlarmType::kNoSpace)) {
+    const raft::NodeId id = alarm.member;
+    const bool orphaned = id != raft::kNoNode && std::ranges::count(*members, id, &Member::id) == 0;
+    if ((id == parts.member.id || orphaned) && std::ranges::count(of_full_disks, id) == 0) {
+      ids.push_back(id);
+    }
+  }
+  return ids;
+}
+
 }  // namespace
 
 DiskAlarm::DiskAlarm(Parts parts)
@@ -34,8 +52,7 @@ bool DiskAlarm::is_on(raft::NodeId member) const {
 }
 
 bool DiskAlarm::awaits_smaller_database() const {
-  return member_.config.auto_disarm && is_on(member_.id) &&
-         !std::ranges::count(automatic_alarms(), member_.id);
+  return !quota_alarms(p_, automatic_alarms()).empty();
 }
 
 std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
@@ -47,8 +64,10 @@ std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
 void DiskAlarm::review() {
   const bool full = member_.status.disk_full;
   if (!full) majority_has_space_ = majority_is_full_ = announced_ = false;
-  if (!full && awaits_smaller_database() && p_.quota.available(p_.quota.limit_bytes() / 4)) {
-    clear(member_.id, [] { return true; });
+  for (const raft::NodeId id : quota_alarms(p_, automatic_alarms())) {
+    if (full || !p_.quota.available(p_.quota.limit_bytes() / 4)) break;
+    clear(id,
+          [this, id] { return std::ranges::count(quota_alarms(p_, automatic_alarms()), id) > 0; });
   }
   if ((!full && automatic_alarms().empty()) || std::exchange(polling_, true)) return;
   const std::vector<Member> others = member_.other_members();
