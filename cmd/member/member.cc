@@ -1,6 +1,7 @@
 #include "member.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "descriptors.h"
 #include "options/urls.h"
@@ -11,6 +12,7 @@ namespace truss::member {
 namespace {
 
 constexpr Duration kPatience = std::chrono::milliseconds(300);
+constexpr Duration kFullDiskCheck = std::chrono::milliseconds(200);
 
 /// A unix socket that the member does not advertise is no client's alternative to another member.
 /// It stays open for the operator while the member turns clients away.
@@ -81,6 +83,10 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
     raise_stop_signal();
   });
   member->server->on_ready([m = member.get()] { m->prepare(); });
+  // A member that has lost data must not even serve maintenance requests, such as a snapshot.
+  if (!exists(member->files, join_path(member->options.server.data_dir, "member/lost-data"))) {
+    member->open_client_port_if_full();
+  }
   return member;
 }
 
@@ -206,8 +212,25 @@ void Member::prepare() {
   });
 }
 
+/// A member with a full disk cannot catch up, so it may not become ready for a long time. Its
+/// clients must be turned away meanwhile, and its health checks need a response.
+void Member::open_client_port_if_full() {
+  const std::lock_guard lock(client_port_mutex);
+  if (client_port_settled) return;
+  if (server->serving_state() == server::ServingState::kNotServing &&
+      server->maintenance().status().disk_space == server::DiskSpace::kFull) {
+    client_port_settled = true;
+    return client_listeners->start();
+  }
+  peer_thread.post_at(runtime.clock().now() + kFullDiskCheck,
+                      [this] { open_client_port_if_full(); });
+}
+
 void Member::serve() {
-  client_listeners->start();
+  {
+    const std::lock_guard lock(client_port_mutex);
+    if (!std::exchange(client_port_settled, true)) client_listeners->start();
+  }
   logger.info("ready to serve client requests", {});
   log_doors();
   if (options.server.initial_cluster.size() > 1 && server->members()->size() == 1) {
@@ -248,6 +271,10 @@ void Member::start_watchdog() {
 }
 
 Member::~Member() {
+  {
+    const std::lock_guard lock(client_port_mutex);
+    client_port_settled = true;
+  }
   if (client_listeners) client_listeners->shutdown(kPatience);
   if (metrics_listeners) metrics_listeners->stop();
   profiles.reset();

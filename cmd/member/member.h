@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <thread>
 
 #include "early_peer_port.h"
@@ -50,6 +51,9 @@ struct Member {
   SeededRandom random{entropy64()};
   MemberTls tls{files, runtime, logger};
 
+  std::mutex client_port_mutex;      ///< guards the next field; both outlive the peer thread
+  bool client_port_settled = false;  ///< the client port has been opened, or never will be
+
   net::IoThread peer_thread{"peer", runtime.clock(), &runtime.turns()};
   net::IoThread snapshot_thread{"snapshot-out", runtime.clock()};  ///< databases to peers
   peer::Transport peers;  ///< what the server sends to peers, and they to it
@@ -88,6 +92,7 @@ struct Member {
   /// Does what comes before the first client.
   void prepare();
   void serve();
+  void open_client_port_if_full();
   void log_doors();
   void start_watchdog();
 };

@@ -1,5 +1,7 @@
 #include "truss/api/api.h"
 
+#include <mutex>
+
 #include "calls/api_errors.h"
 #include "calls/dismissal.h"
 #include "endpoints/http_endpoints.h"
@@ -32,6 +34,39 @@ CallInfo grpc_caller(const net::CallContext& call, const Context& context) {
   if (const auto name = call.common_name()) info.common_name = std::string(*name);
   return info;
 }
+
+/// Applies the serving state to a port. A member that turns clients away before it is ready keeps
+/// doing so until it is ready, because its port may be open already. Thread: any.
+class ClientAdmission {
+ public:
+  ClientAdmission(Services& services, net::Server& net) : services_(services), net_(net) {}
+
+  void on_state(server::ServingState state) {
+    const std::lock_guard lock(mutex_);
+    away_ = state == server::ServingState::kNotServing;
+    if (away_ || ready_) apply();
+  }
+  void on_ready() {
+    const std::lock_guard lock(mutex_);
+    ready_ = true;
+    apply();
+  }
+
+ private:
+  void apply() {
+    services_.health.set_dismissing(away_);
+    if (!away_) return net_.set_dismissal(nullptr);
+    auto dismissal = std::make_shared<net::Dismissal>(make_dismissal(services_.context));
+    if (!ready_) dismissal->spares_loopback = false;
+    net_.set_dismissal(std::move(dismissal));
+  }
+
+  Services& services_;
+  net::Server& net_;
+  std::mutex mutex_;  // guards all below
+  bool away_ = false;
+  bool ready_ = false;
+};
 
 }  // namespace
 
@@ -86,13 +121,11 @@ void Api::install(net::Server& net) {
 }
 
 void Api::follow_serving_state(net::Server& net) {
-  Services& services = impl_->services;
-  services.context.server.on_serving_changed([&services, &net](server::ServingState state) {
-    const bool away = state == server::ServingState::kNotServing;
-    services.health.set_dismissing(away);
-    net.set_dismissal(away ? std::make_shared<net::Dismissal>(make_dismissal(services.context))
-                           : nullptr);
-  });
+  server::Server& member = impl_->services.context.server;
+  const auto admission = std::make_shared<ClientAdmission>(impl_->services, net);
+  member.on_ready([admission] { admission->on_ready(); });
+  member.on_serving_changed(
+      [admission](server::ServingState state) { admission->on_state(state); });
 }
 
 void Api::install_metrics(net::Server& net) { impl_->http.install_metrics(net); }
