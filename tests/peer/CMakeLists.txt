@@ -19,5 +19,5 @@ truss_test(peer_loopback
     snapshot_test.cc
     tls_test.cc
     transport_test.cc
-  LINK peer truss_test_support
+  LINK peer common_testing truss_test_support
   LABELS threads)

@@ -3,6 +3,8 @@
 
 #include "loopback.h"
 #include "relay.h"
+#include "truss/common/testing/memory_logger.h"
+#include "truss/peer/probe.h"
 
 using namespace truss;
 using namespace truss::peer;
@@ -253,4 +255,33 @@ TEST_CASE("probes reuse their connections") {
     if (std::exchange(connections, accepted) != accepted) probes_at_last_connection = probes();
     return probes() >= probes_at_last_connection + 6;
   }));
+}
+
+TEST_CASE("the log names a peer whose probes are answered late") {
+  Station slow(2);
+  net::Server prober_port({}, slow.thread, slow.runtime.clock(), slow.logger);
+  const auto answer_late = [&slow](const net::HttpRequest&, net::HttpReply reply) {
+    Clock& clock = slow.runtime.clock();
+    slow.thread.post_at(clock.now() + std::chrono::milliseconds(500), [&clock, reply]() mutable {
+      reply.send(200, {}, probe_json(clock.wall()));
+    });
+  };
+  prober_port.add_http({.path = "/raft/probing", .handler = answer_late});
+  const std::string url = "http://" + prober_port.listen({.address = "127.0.0.1:0"}).value();
+  prober_port.start();
+
+  Options options;
+  options.probe_interval = std::chrono::milliseconds(1500);
+  truss::testing::MemoryLogger log;
+  Station host(1);
+  Transport transport(host.thread, host.bulk, host.runtime, log, options);
+  transport.identify({.self = raft::NodeId(1),
+                      .cluster = ClusterId(0xc),
+                      .server_version = "3.4.23",
+                      .form = raft::MessageForm::k34,
+                      .peer_urls = {host.url}});
+  transport.add_peer(raft::NodeId(2), {url});
+  transport.start(host.sink);
+  CHECK(eventually([&] { return log.contains("slow link to a peer"); }));
+  transport.stop();
 }

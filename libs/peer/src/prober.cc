@@ -2,6 +2,7 @@
 
 #include <chrono>
 
+#include "truss/common/log_text.h"
 #include "truss/peer/text.h"
 
 namespace truss::peer {
@@ -10,6 +11,9 @@ namespace {
 constexpr Duration kWatchHealthy = std::chrono::seconds(30);
 constexpr Duration kWatchUnhealthy = std::chrono::seconds(5);
 constexpr Duration kMaxClockDifference = std::chrono::seconds(1);
+/// A slow link must get below half of this time to count as fast again.
+constexpr Duration kSlowRoundTrip = std::chrono::milliseconds(500);
+constexpr int kProbesToConfirm = 3;
 
 std::string microseconds_text(Duration d) {
   return std::to_string(std::chrono::duration_cast<std::chrono::microseconds>(d).count()) + "us";
@@ -65,6 +69,23 @@ void Prober::answered(MonoTime sent, const Result<net::HttpResponse>& answer) {
   if (!probe->ok) return status_.record_failure("the peer's probe response has OK set to false");
   activity_->counts().round_trips.add(context_->now() - sent);
   status_.record(sent, context_->now(), context_->clock.wall(), *probe);
+  note_round_trip(context_->now() - sent);
+}
+
+/// Only one of a peer's two probers reports, so that the log names the link once.
+void Prober::note_round_trip(Duration round_trip) {
+  if (&client_ != context_->requests.get()) return;
+  const bool slow = round_trip >= (slow_ ? kSlowRoundTrip / 2 : kSlowRoundTrip);
+  contrary_ = slow == slow_ ? 0 : contrary_ + 1;
+  if (contrary_ < kProbesToConfirm) return;
+  slow_ = slow;
+  contrary_ = 0;
+  const auto rounded = std::chrono::round<std::chrono::milliseconds>(round_trip);
+  context_->logger.log(
+      slow ? LogLevel::kWarn : LogLevel::kInfo,
+      slow ? "slow link to a peer; check the network and the load of both members"
+           : "the link to a peer is no longer slow",
+      {{"remote-peer-id", id_text(peer_.value())}, {"rtt", duration_text(rounded)}});
 }
 
 void Prober::watch() {

@@ -28,6 +28,7 @@ class Prober final : public std::enable_shared_from_this<Prober> {
  private:
   void probe();
   void answered(MonoTime sent, const Result<net::HttpResponse>& answer);
+  void note_round_trip(Duration round_trip);
   void watch();
   void after(Duration delay, void (Prober::*what)());
 
@@ -38,6 +39,8 @@ class Prober final : public std::enable_shared_from_this<Prober> {
   std::shared_ptr<PeerUrls> urls_;
   std::shared_ptr<Activity> activity_;  ///< counts round trips only
   ProbeStatus status_;
+  bool slow_ = false;  ///< the log has reported the link as slow
+  int contrary_ = 0;   ///< consecutive round trips that contradict `slow_`
   bool stopped_ = false;
 };
 
