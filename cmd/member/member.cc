@@ -62,6 +62,19 @@ net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Opt
   return options;
 }
 
+/// The directory need not exist yet. A volume that reports no size passes.
+Result<> check_database_fits(FileSystem& files, recovery::Volumes& volumes,
+                             const std::string& data_dir, std::uint64_t bytes) {
+  std::string dir = join_path(data_dir, "member/snap");
+  while (!exists(files, dir) && parent_path(dir) != dir) dir = parent_path(dir);
+  const auto space = volumes.space(dir);
+  if (!space || space->free_bytes >= bytes) return {};
+  return fail(Code::kFailedPrecondition,
+              "the cluster's database needs " + std::to_string(bytes) + " bytes, but " + data_dir +
+                  " has only " + std::to_string(space->free_bytes) +
+                  " bytes of free disk space; free some space or use a larger disk");
+}
+
 }  // namespace
 
 Member::Member(Options given, Logger& log)
@@ -134,6 +147,19 @@ Result<> Member::claim_resources() {
   TRUSS_ASSIGN(tokens, auth::make_tokens(options.api.auth_token, options.api.auth_token_ttl, files,
                                          runtime, logger));
   return {};
+}
+
+Result<std::unique_ptr<recovery::MembershipClient>> Member::connect_to_rejoin(
+    const std::string& url, cluster::ClusterId id) {
+  const recovery::Credentials& credentials = options.rejoin_credentials;
+  if (!server) {
+    TRUSS_ASSIGN(const auto peer,
+                 recovery::connect_to_member(files, runtime.clock(), credentials, url, id));
+    TRUSS_ASSIGN(const client::Status status, peer->status());
+    TRUSS_TRY(check_database_fits(files, volumes, options.server.data_dir,
+                                  static_cast<std::uint64_t>(status.db_size_bytes)));
+  }
+  return recovery::grpc_connector(files, runtime.clock(), credentials)(url, id);
 }
 
 Result<> Member::start_server() {

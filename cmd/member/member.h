@@ -62,7 +62,7 @@ struct Member {
   recovery::Rejoin rejoin{
       options.server,
       {files, runtime.clock(), logger, queries, peer_thread,
-       recovery::grpc_connector(files, runtime.clock(), options.rejoin_credentials),
+       [this](const std::string& url, cluster::ClusterId id) { return connect_to_rejoin(url, id); },
        sleep_unless_stopped}};
 
   // Ports are bound before any data is touched, and served when the member is ready.
@@ -87,6 +87,9 @@ struct Member {
   Result<> bind_peers();
   /// Does the steps that can fail without any change to the data directory or the cluster.
   Result<> claim_resources();
+  /// Until the server has started, this also checks that the peer's database fits on the disk.
+  Result<std::unique_ptr<recovery::MembershipClient>> connect_to_rejoin(const std::string& url,
+                                                                        cluster::ClusterId id);
   Result<> start_server();
   void install_ui();
   /// Does what comes before the first client.

@@ -2,6 +2,7 @@
 
 #include "routes.h"
 #include "truss/peer/probe.h"
+#include "truss/peer/request_header.h"
 #include "truss/peer/text.h"
 
 // /raft, /raft/stream/ and /raft/probing. Source: etcd rafthttp/http.go.
@@ -84,10 +85,27 @@ void post_raft(const ImplPtr& impl, net::HttpRequest request, net::HttpReply rep
   reply.on_stall([posted] { posted->refuse_reading(); });
 }
 
+/// A wiped first member computes another cluster ID than its cluster has, if that cluster was
+/// restored or the member has moved. Like the dial of a stranger, this one is therefore passed on
+/// as a heartbeat without a term, which raft itself never accepts.
+void report_foreign_dial(const ImplPtr& impl, const net::HttpRequest& request) {
+  const auto from = parse_id(request.header("x-server-from"));
+  if (!from || request.header("x-raft-to").empty()) return;
+  impl->run_or_post([stranger = raft::NodeId(*from)](Transport::Impl& i) {
+    if (i.context->sink == nullptr) return;
+    raft::Message dial;
+    dial.type = raft::MessageType::kHeartbeat;
+    dial.from = stranger;
+    dial.to = i.context->identity.self;
+    i.context->sink->receive(std::move(dial));
+  });
+}
+
 void open_stream(const ImplPtr& impl, net::HttpRequest request, net::HttpReply reply) {
   if (!check_method(request, reply, "GET")) return;
   const Identity& who = impl->context->identity;
   const net::Metadata headers = stream_headers(who);
+  if (check_gate(request, who) == Gate::kClusterMismatch) report_foreign_dial(impl, request);
   if (!pass_gate(request, reply, who, headers)) return;
   const std::string_view rest = std::string_view(request.path).substr(kStreamPrefix.size());
   const std::size_t slash = rest.rfind('/');

@@ -32,6 +32,7 @@ bool is_transient(const Error& error) {
          error.message == server::errors::member_not_found().message ||
          error.message == server::errors::member_not_enough_started().message ||
          error.message == server::errors::too_many_learners().message ||
+         error.message.ends_with("rpc not supported for learner") ||
          error.message.ends_with("Peer URLs already exists");
 }
 

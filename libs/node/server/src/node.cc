@@ -1,10 +1,12 @@
 #include "node.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "repair/quarantine.h"
 #include "repair/startup_repair.h"
 #include "start/initial_check.h"
+#include "start/restored_data.h"
 #include "truss/raft/codec.h"
 
 namespace truss::server {
@@ -77,6 +79,13 @@ bool is_blank(const Opened& opened) {
          std::all_of(opened.entries.begin() + 1, opened.entries.end(), is_startup_entry);
 }
 
+/// Whether the log starts at a bootstrap entry, and the store has more revisions than the later
+/// entries can have written.
+bool has_restored_keys(const Opened& opened, std::int64_t revision) {
+  return opened.snapshot && opened.snapshot->metadata.term == kBootstrapTerm &&
+         revision - 1 > std::ranges::count_if(opened.entries, std::not_fn(is_startup_entry));
+}
+
 LostDataGuard::History history_of(const Opened& opened) {
   const auto& removed = opened.membership.removed;
   LostDataGuard::History history{opened.fresh, opened.loss, {removed.begin(), removed.end()}};
@@ -139,6 +148,10 @@ Result<> Node::open() {
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
   TRUSS_ASSIGN(Opened opened, open_or_repair(inquiry));
   opened.db_root.reset();
+  const bool restored = has_restored_keys(opened, store_->current_revision());
+  repair_desk_.handle(kOriginTopic, [restored](const std::string&, RepairDesk::Reply reply) {
+    reply(std::string(restored ? kRestoredOrigin : ""));
+  });
   if (config().initial_corrupt_check && !opened.fresh) {
     TRUSS_TRY(compare_with_peers(*member_, *backend_, *store_, inquiry));
   }

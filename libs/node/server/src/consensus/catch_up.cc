@@ -17,6 +17,26 @@ constexpr int kTimeoutsBetweenTransfers = 10;
 /// The number of election timeouts for which no peer must have a lost entry before the member
 /// exits.
 constexpr int kTimeoutsWithoutCopy = 10;
+/// The number of election timeouts without a leader before the first advice, and between later
+/// ones.
+constexpr int kTimeoutsBeforeAdvice = 10;
+constexpr int kTimeoutsBetweenAdvice = 60;
+
+/// Members that do not know what they have lost cannot vote, so a majority of them waits forever.
+/// `due` is the time of the next message.
+void advise_without_leader(const ThisMember& member, std::optional<MonoTime>& due) {
+  if (member.status.leader != 0) return due.reset();
+  const MonoTime now = member.clock().now();
+  if (!due) due = now + kTimeoutsBeforeAdvice * member.config.election_timeout;
+  if (now < *due) return;
+  due = now + kTimeoutsBetweenAdvice * member.config.election_timeout;
+  member.logger().error(
+      "this member has lost data, and has found no leader to catch up with; start all other "
+      "members. If half or more of the voters have lost data, they cannot elect a leader: stop all "
+      "members, start the one with the newest data once with --force-new-cluster, and add the "
+      "others again (see docs/guides/disaster-recovery.md)",
+      {{"applied-index", member.status.applied.load()}});
+}
 
 /// Asks the peers for the voters that this member does not know as voters, because it has lost the
 /// entries that added or promoted them. `done` must only post.
@@ -87,6 +107,7 @@ void CatchUp::save(const LostData& loss) {
 void CatchUp::begin(raft::NodeId leader, raft::Index index) {
   save({LostData::Kind::kBehind, leader, index});
   entries_.reset();
+  hopeless_since_.reset();
   probe_context_ = {};
   loop_.node().allow_campaigns(false);
   loop_.node().step_down();
@@ -249,6 +270,7 @@ void CatchUp::tick(const RaftPosition& position) {
     return finish();
   }
   if (loss_->is_exact()) return tick_exact(position);
+  advise_without_leader(member_, hopeless_since_);
   if (loss_->has_floor()) tick_bounded();
 }
 

@@ -5,6 +5,7 @@
 
 #include "consensus/raft_loop.h"
 #include "members/peer_poll.h"
+#include "start/restored_data.h"
 #include "truss/raft/codec.h"
 
 namespace truss::server {
@@ -30,6 +31,35 @@ bool shows_removal(const Result<PeerMembers>& response, const ThisMember& member
   return response && response->cluster == member.cluster &&
          std::ranges::any_of(response->members, has_run) &&
          std::ranges::count(response->members, member.id, &Member::id) == 0;
+}
+
+/// Asks a peer for its member list, and then for its origin. Calls `on_restored` before `answer` if
+/// the peer has restored keys. Both must only post. etcd does not report its origin.
+void ask_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
+                         PeerPoll<PeerMembers>::Answer answer) {
+  auto on_list = [&member, url, on_restored = std::move(on_restored),
+                  answer = std::move(answer)](Result<PeerMembers> list) mutable {
+    if (!list || list->cluster != member.cluster) return answer(std::move(list));
+    auto on_origin = [known = std::move(list), notify = std::move(on_restored),
+                      done = std::move(answer)](Result<std::string> origin) mutable {
+      if (origin && *origin == kRestoredOrigin) notify();
+      const bool silent = !origin && origin.error().code == Code::kDeadlineExceeded;
+      if (silent) known = Unexpected(origin.error());
+      done(std::move(known));
+    };
+    member.env.queries.repair(url, {member.cluster, kOriginTopic, ""}, member.poll_timeout(),
+                              std::move(on_origin));
+  };
+  member.env.queries.members(url, member.poll_timeout(), std::move(on_list));
+}
+
+void exit_without_restored_keys(const ThisMember& member, const std::string& url) {
+  // If the marker cannot be written, the next start finds the same evidence again.
+  (void)save_lost_data(member.env.files, member.config, {});
+  member.env.process.fatal("the member at " + url + " was restored from a backup, but " +
+                           member.config.data_dir +
+                           " lacks the restored keys; start this member again with --rejoin, or "
+                           "move the directory aside and restore the same backup there");
 }
 
 }  // namespace
@@ -100,7 +130,12 @@ void LostDataGuard::ask_members(std::vector<Member> members,
   Poll::begin(
       std::move(members),
       [this](const std::string& url, Poll::Answer answer) {
-        member_.env.queries.members(url, member_.poll_timeout(), std::move(answer));
+        const auto leave = [this, url] {
+          if (member_.stopping || !holds_only_bootstrap_entries()) return;
+          exit_without_restored_keys(member_, url);
+        };
+        ask_list_and_origin(
+            member_, url, [this, leave] { loop_.run(leave); }, std::move(answer));
       },
       [this, check](Responses responses) {
         loop_.run([this, check, all = std::move(responses)] { (this->*check)(all); });

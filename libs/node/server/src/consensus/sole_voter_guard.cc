@@ -98,7 +98,12 @@ bool SoleVoterGuard::intercepts(const raft::Message& message, const RaftPosition
 }
 
 void SoleVoterGuard::on_dial(raft::NodeId stranger, const RaftPosition& position) {
-  if (listening_ && position.sole_voter && stranger != member_.id) exit_as_wiped(member_);
+  if (!listening_ || !position.sole_voter || stranger == member_.id) return;
+  member_.logger().error(
+      "a running cluster has a member at this peer URL, so this member does not start a new "
+      "cluster; `etcdctl member list` on that cluster shows this member's former ID",
+      {{"from", id_text(stranger)}});
+  exit_as_wiped(member_);
 }
 
 /// Whether the member has stored requests that another leader cannot have.

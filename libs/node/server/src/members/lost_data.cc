@@ -56,7 +56,10 @@ std::string lost_data_advice(const Config& config, raft::NodeId id) {
          id_text(id) + "` and `etcdctl member add " + config.name +
          " --learner --peer-urls=" + comma_separated(config.advertise_peer_urls) +
          "`, start the member on an empty directory with --initial-cluster-state=existing, and "
-         "then promote it. Alternatively, restart the member on an empty directory with --rejoin";
+         "then promote it. Alternatively, " +
+         (config.initial_cluster.size() <= 1 ? "add the other members to --initial-cluster, and "
+                                             : "") +
+         "restart the member on an empty directory with --rejoin";
 }
 
 std::string last_copy_advice(const Config& config) {

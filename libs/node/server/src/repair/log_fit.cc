@@ -1,8 +1,11 @@
 #include "repair/log_fit.h"
 
 #include <algorithm>
+#include <set>
 
+#include "repair/database_view.h"
 #include "start/level.h"
+#include "truss/raft/codec.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -41,6 +44,48 @@ raft::SnapshotMark newest_committed_snapshot(const WalSurvey& wal) {
     if (mark.index <= wal.hard_state.commit && mark.index > newest.index) newest = mark;
   }
   return newest;
+}
+
+/// Returns the IDs of all members that the WAL and its `.snap` files mention.
+std::set<raft::NodeId> ids_in_wal(const WalSurvey& wal, const DataDir& dir, FileSystem& files) {
+  std::set<raft::NodeId> ids{wal.identity->node_id};
+  for (const raft::Entry& entry : wal.conf_changes) {
+    if (const auto change = raft::decode_conf_change(entry.data.view()))
+      ids.insert(change->node_id);
+  }
+  for (const raft::SnapshotMark& mark : wal.snapshots) {
+    const auto bytes = read_file(files, join_path(dir.snap, snap::snap_file_name(mark)));
+    const auto snapshot = snap::decode_snap_file(bytes.value_or(""));
+    if (!snapshot) continue;
+    const raft::ConfState& conf = snapshot->metadata.conf_state;
+    ids.insert(conf.voters.begin(), conf.voters.end());
+    ids.insert(conf.learners.begin(), conf.learners.end());
+  }
+  return ids;
+}
+
+bool lists_only_strangers(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+                          FileSystem& files) {
+  // A restore by etcd 3.4 leaves the members of the old cluster in the database.
+  const auto just_restored = [&](const raft::SnapshotMark& mark) {
+    return mark.term == raft::Term{1} && mark.index.value() >= db.meta.consistent_index;
+  };
+  const schema::Membership& stored = db.membership;
+  if (stored.members.empty() || std::ranges::any_of(wal.snapshots, just_restored)) return false;
+  return std::ranges::none_of(ids_in_wal(wal, dir, files), [&](raft::NodeId id) {
+    return std::ranges::count(stored.members, id, &Member::id) > 0 ||
+           std::ranges::count(stored.removed, id) > 0;
+  });
+}
+
+/// Whether the database has keys, although it has applied nothing but membership changes.
+bool has_unexplained_keys(std::uint64_t index, const WalSurvey& wal, const DataDir& dir,
+                          FileSystem& files) {
+  if (index == 0 || index > wal.conf_changes.size() || !wal.is_complete()) return false;
+  if (wal.conf_changes[index - 1].index.value() != index) return false;
+  return std::ranges::any_of(DatabaseView::of_file(files, dir.db), [index](const auto& view) {
+    return view->state().index == index && view->state().revision > 1;
+  });
 }
 
 }  // namespace
@@ -91,6 +136,20 @@ std::optional<raft::SnapshotMark> LogFit::snapshot_for(const DatabaseState& stat
   // A start discards conflicting entries after a snapshot only if their term is lower.
   if (own && *own != term && wal_.term_of(wal_.last) >= term) return std::nullopt;
   return raft::SnapshotMark{index, term};
+}
+
+Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+                                FileSystem& files) {
+  if (!wal.intact) return {};
+  const bool foreign = lists_only_strangers(db, wal, dir, files);
+  if (!foreign && !has_unexplained_keys(db.meta.consistent_index, wal, dir, files)) return {};
+  return fail(Code::kFailedPrecondition,
+              dir.db + ": the database does not belong to this WAL, because " +
+                  (foreign ? "it lists no member of this cluster"
+                           : "it was restored from a backup, and the WAL was not") +
+                  "; put the original file back, or move this one aside so that the member "
+                  "rebuilds its database. To restore a backup, see "
+                  "docs/guides/disaster-recovery.md");
 }
 
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,

@@ -5,6 +5,7 @@
 #include "members/paths.h"
 #include "repair/database_protocol.h"
 #include "repair/wal_survey.h"
+#include "snapshots/db_summary.h"
 #include "truss/server/server.h"
 
 namespace truss::server {
@@ -32,6 +33,12 @@ class LogFit {
   std::vector<raft::Index> starts_;  ///< the snapshots whose `.snap` files are intact
   raft::Index superseded_;           ///< the newest snapshot that has no entry in the WAL
 };
+
+/// Checks that `db`, a state of the file `dir.db`, can have resulted from the WAL. A corrupt WAL
+/// proves nothing. Errors: kFailedPrecondition if the database comes from another cluster or from a
+/// restore that the WAL does not record.
+Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+                                FileSystem& files);
 
 /// Writes a `.snap` file for the database at `db_path`, and records the snapshot in the WAL. The
 /// entries and the vote stay, and the term never falls. A corrupt WAL is left to its own repair,

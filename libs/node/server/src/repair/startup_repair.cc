@@ -50,6 +50,9 @@ class StartupRepair {
     if (!wal_.identity) return false;
     std::optional<DatabaseDamage> damage = diagnose();
     if (!damage && !store_failed) return false;
+    if (const auto db = read_db_summary(env_.files, dir_.db)) {
+      TRUSS_TRY(check_database_belongs(*db, wal_, dir_, env_.files));
+    }
     trusts_own_file_ = damage.has_value();
     damage_ = damage.value_or(DatabaseDamage{dir_.db + ": the records cannot be decoded"});
     Result<> repaired = quarantine_.admit();

@@ -176,11 +176,25 @@ Result<> make_directory(const Config& config, FileSystem& files, Process& proces
   return {};
 }
 
+/// A member that has lost its WAL and its database must not begin again with an empty store.
+Result<> check_no_remains(const DataDir& dir, FileSystem& files) {
+  const auto names = files.list(dir.snap).value_or(std::vector<std::string>());
+  const auto is_snap_file = [](const std::string& name) { return name.ends_with(".snap"); };
+  if (!has_wal_location(dir, files) && std::ranges::none_of(names, is_snap_file)) return {};
+  return fail(Code::kFailedPrecondition,
+              dir.member +
+                  ": the WAL and the database are missing, but other files show that a member has "
+                  "run here; check --wal-dir and the mounted volumes. If the data is lost, start "
+                  "this member with --rejoin while the rest of its cluster is running, or restore "
+                  "a backup. To start a new, empty cluster, remove this directory");
+}
+
 Result<Opened> found(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
                      FileSystem& files, Process& process, Executor& allocator) {
   TRUSS_ASSIGN(const auto members, initial_members(config, inquiry));
   TRUSS_ASSIGN(const Member* self, find_self(config, members));
   TRUSS_TRY(check_not_bootstrapped(config, members, inquiry));
+  TRUSS_TRY(check_no_remains(dir, files));
   Opened opened{.dir = dir, .level = config.compat.value_or(kDefaultLevel)};
   opened.self = self->id;
   opened.cluster = cluster_id(members);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "repair/log_fit.h"
 #include "requests/log_request.h"
 #include "requests/v2_keys.h"
 #include "snapshots/database_membership.h"
@@ -153,6 +154,19 @@ Result<> check_holes(const DataDir& dir, const Config& config, FileSystem& files
   return fail(Code::kCorruption, hole->message());
 }
 
+/// Reads the WAL a second time only if the database could have come from somewhere else.
+Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
+                      const Verdict& verdict) {
+  const std::vector<Member>& members = verdict.db.membership.members;
+  const std::uint64_t applied = verdict.db.meta.consistent_index;
+  const bool unlisted =
+      !members.empty() && std::ranges::count(members, verdict.identity.node_id, &Member::id) == 0;
+  const bool at_bootstrap = !verdict.snapshot && applied > 0 && applied <= log.entries.size() &&
+                            log.entries[applied - 1].term == raft::Term{1};
+  if (!verdict.received_db.empty() || (!unlisted && !at_bootstrap)) return {};
+  return check_database_belongs(verdict.db, survey_wal(files, dir.wal), dir, files);
+}
+
 Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
                    const wal::ReadLimits& limits, Verdict& verdict) {
   raft::SnapshotMark from;
@@ -169,6 +183,7 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
   verdict.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
   TRUSS_TRY(check_unreached(dir, log, verdict));
   TRUSS_TRY(check_end(dir, log, from, verdict));
+  TRUSS_TRY(check_origin(dir, files, log, verdict));
   for (const raft::Entry& entry : log.entries) {
     if (entry.index.value() > verdict.db.meta.consistent_index) {
       TRUSS_TRY(check_entry(dir, entry));

@@ -4,6 +4,7 @@
 
 #include "repair/corrupt_pages.h"
 #include "repair/entry_search.h"
+#include "repair/log_fit.h"
 #include "repair/quarantine.h"
 #include "start/wal_location.h"
 #include "truss/bolt/verify.h"
@@ -397,6 +398,11 @@ Result<Verdict> examine_and_repair_wal(const DataDir& dir, const Config& config,
   if (!deleted && !exists(env.files, dir.wal)) return verdict;
   TRUSS_ASSIGN(const bool interrupted, wal::finish_rewrite(env.files, dir.wal));
   if (interrupted) return examine_and_repair_wal(dir, config, env, helper, desk);
+  // An intact WAL must not be rewritten to fit a database that came from somewhere else.
+  if (!verdict &&
+      !check_database_belongs(db->summary, survey_wal(env.files, dir.wal), dir, env.files)) {
+    return verdict;
+  }
   WalRepair repair(dir, config, env, *std::move(db));
   const Result<bool> corrupt = deleted ? repair.diagnose_deleted(*deleted) : repair.diagnose();
   if (!corrupt && verdict) return Unexpected(corrupt.error());
