@@ -225,7 +225,7 @@ TEST_CASE("start: a directory of 3.7 needs no .snap file") {
 }
 
 TEST_CASE("start: a database that was received from 3.8 needs no .snap file") {
-  Evidence e = member(91);
+  Evidence e = member(61);  // A member keeps the WAL segment in which its snapshot ends.
   e.snaps.clear();
   e.db->consistent_index = 0;
   e.received_dbs = {raft::Index(90)};
