@@ -256,6 +256,30 @@ TEST_CASE("kv: with --memory-limit a large answer is refused, and small ones pas
   CHECK(api.call<pb::RangeResponse>("/etcdserverpb.KV/Range", both));
 }
 
+TEST_CASE("kv: a write whose response does not fit is rejected before it changes anything") {
+  Options options;
+  options.memory_limit = 1;  // this process holds more
+  SimApi api(k36, options);
+  for (const char* key : {"a", "b", "c"}) REQUIRE(api.put(key, std::string(40'000, 'x')));
+  pb::DeleteRangeRequest remove;
+  remove.set_key("a");
+  remove.set_range_end("d");
+  remove.set_prev_kv(true);
+  CHECK_FALSE(api.call<pb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", remove));
+  pb::TxnRequest txn;
+  txn.add_success()->mutable_request_put()->set_key("b2");
+  auto* range = txn.add_success()->mutable_request_txn()->add_success()->mutable_request_range();
+  range->set_key("a");
+  range->set_range_end("d");
+  const auto refused = api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn);
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().code == Code::kResourceExhausted);
+  txn.mutable_success()->Swap(txn.mutable_failure());  // A branch that is not taken costs nothing.
+  CHECK(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn));
+  remove.set_prev_kv(false);
+  CHECK(api.call<pb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", remove)->deleted() == 3);
+}
+
 TEST_CASE("kv: nobody waits behind a range of many keys") {
   SimApi api;
   put_many(api);

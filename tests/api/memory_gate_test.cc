@@ -100,10 +100,9 @@ TEST_CASE_FIXTURE(GateLab, "memory: a soft limit delays reads but rejects nothin
   hard_mib = 0;
   CHECK(read(600).outcome == Code::kOk);
   CHECK(gate.admit_write(1 << 20));
-  const Read& second = read(600);
-  CHECK_FALSE(second.outcome);
-  world.run_for(seconds(6));
-  CHECK(second.outcome == Code::kOk);
+  for (int i = 0; i < 5; ++i) CHECK_FALSE(read(600).outcome);
+  world.run_for(seconds(2));  // No client reads its response.
+  for (const Read& one : reads) CHECK(one.outcome == Code::kOk);
 }
 
 TEST_CASE_FIXTURE(GateLab, "memory: a container that has grown serves what fits now") {
@@ -111,6 +110,14 @@ TEST_CASE_FIXTURE(GateLab, "memory: a container that has grown serves what fits 
   hard_mib = 1024;
   world.run_for(seconds(2));
   CHECK(read(600).outcome == Code::kOk);
+}
+
+TEST_CASE_FIXTURE(GateLab, "memory: the reported limit follows the container up and down") {
+  for (const std::uint64_t mib : {1024U, 48U}) {
+    hard_mib = mib;
+    world.run_for(seconds(2));
+    CHECK(gate.refresh_limit() == mib << 20);
+  }
 }
 
 }  // namespace

@@ -230,3 +230,20 @@ TEST_CASE("a txn of any depth is flattened to the ops that run, in their order")
   CHECK(f.get({.key = "never"}).count == 0);
   CHECK_FALSE(flatten_txn(*f.store, ByteView(txn).substr(0, txn.size() - 1)));
 }
+
+TEST_CASE("a txn copies values from the file only for the response to a write") {
+  Fixture f;
+  f.put("a", "1");
+  f.put("b", "2");
+  f.reopen();
+  const TxnRequest list{{}, {{RangeRequest{.key = "a", .range_end = kAll}}}, {}};
+  const auto read = read_txn(*f.store, list);
+  const auto& in_place = std::get<RangeResult>(read.value().responses.at(0).op);
+  CHECK(in_place.pages != nullptr);
+  CHECK(in_place.kvs.at(1).owner.empty());
+  const auto written = apply_txn(*f.store, list);
+  const auto& copied = std::get<RangeResult>(written.value().responses.at(0).op);
+  CHECK(copied.pages == nullptr);
+  CHECK_FALSE(copied.kvs.at(1).owner.empty());
+  CHECK(copied.kvs.at(1)->value == "2");
+}

@@ -1,28 +1,47 @@
 #include "options/resources.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
+#include <mutex>
 
 #include "truss/common/memory_ceiling.h"
 
 namespace truss::member {
 namespace {
 
+/// A MemoryCeiling that follows its limit when the container is resized. Thread: any.
+class ResizableCeiling {
+ public:
+  explicit ResizableCeiling(std::function<std::uint64_t()> limit) : limit_(std::move(limit)) {}
+
+  bool has_room(std::size_t bytes) {
+    const std::lock_guard lock(mutex_);
+    if (const MonoTime now = clock_.now(); !ceiling_ || now >= next_check_) {
+      ceiling_ = std::make_unique<MemoryCeiling>(limit_(), clock_, anonymous_memory);
+      next_check_ = now + std::chrono::seconds(1);
+    }
+    return ceiling_->has_room(bytes);
+  }
+
+ private:
+  const std::function<std::uint64_t()> limit_;
+  SystemClock clock_;
+  std::mutex mutex_;
+  MonoTime next_check_{};
+  std::unique_ptr<MemoryCeiling> ceiling_;
+};
+
 /// Lets partly received requests use `share` bytes in total, while the process is below `limit`.
 /// The share bounds a burst, because the memory use is sampled only ten times per second.
-void limit_unfinished_requests(std::uint64_t limit, std::uint64_t share, net::ServerOptions& net) {
-  struct Ceiling {
-    explicit Ceiling(std::uint64_t bytes) : memory(bytes, clock, anonymous_memory) {}
-    SystemClock clock;
-    MemoryCeiling memory;
-  };
+void limit_unfinished_requests(std::function<std::uint64_t()> limit, std::uint64_t share,
+                               net::ServerOptions& net) {
   // There must be room for an incoming database, and for the largest request as JSON.
   const std::size_t least = (8U << 20) + 2 * net.max_receive_message_bytes;
   net.max_unfinished_request_bytes =
       std::max(least, std::min<std::size_t>(share, net.max_unfinished_request_bytes));
-  net.has_memory = [ceiling = std::make_shared<Ceiling>(limit)](std::size_t bytes) {
-    return ceiling->memory.has_room(bytes);
-  };
+  net.has_memory = [ceiling = std::make_shared<ResizableCeiling>(std::move(limit))](
+                       std::size_t bytes) { return ceiling->has_room(bytes); };
 }
 
 /// A limit that the operator did not ask for rejects only what the kernel would kill the member
@@ -34,7 +53,7 @@ void use_derived_limit(const ResourceSources& sources, const ResourceLimits& lim
     return read_cgroup_limits(read).memory_max.value;
   };
   const std::uint64_t hard = limits.hard_memory_bytes;
-  if (hard != 0) limit_unfinished_requests(hard, hard / 2, options.net);
+  if (hard != 0) limit_unfinished_requests(options.api.hard_memory_limit, hard / 2, options.net);
 }
 
 void size_buffers(Options& options) {
@@ -60,7 +79,7 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
   if (!threads_given) options.client_threads = std::clamp(options.server.processors / 2, 1U, 16U);
   std::string_view memory_source = memory_limit_given ? "--memory-limit" : "none";
   if (const std::uint64_t limit = options.api.memory_limit; limit != 0) {
-    limit_unfinished_requests(limit, limit / 8, options.net);
+    limit_unfinished_requests([limit] { return limit; }, limit / 8, options.net);
   } else if (!memory_limit_given && limits.memory.value != 0) {
     use_derived_limit(sources, limits, options);
     memory_source = limits.memory.source;

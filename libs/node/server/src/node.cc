@@ -193,6 +193,12 @@ Result<Opened> Node::open_storage(ClusterInquiry& inquiry) {
   member_->membership.load(opened.membership);
   // Earlier releases need a `.snap` file, and so does the purging of the WAL.
   member_->status.snapshot_wanted = opened.snapshot && opened.snapshot->data.empty();
+  // The WAL thread counts only the bytes of this run, so short runs would never reach its bound.
+  std::uint64_t loaded_bytes = 0;
+  for (const raft::Entry& entry : opened.entries) loaded_bytes += entry.data.size();
+  if (loaded_bytes > std::max<std::uint64_t>(member_->config.snapshot_catchup_bytes, 4 << 20)) {
+    member_->status.snapshot_wanted = true;
+  }
   if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
   if (Result<> status = open_store(opened); !status) {
     opened.wal->close();

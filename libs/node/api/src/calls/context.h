@@ -34,7 +34,8 @@ struct Context {
   Tracer* tracer;  ///< null: off
   MemoryCeiling& memory;
   MemoryGate& memory_gate;
-  std::atomic<bool> stopping{false};  ///< long work that nobody began is refused
+  std::atomic<bool> stopping{false};          ///< long work that nobody began is refused
+  std::atomic<std::size_t> watch_streams{0};  ///< that are open
 
   /// How much may wait unsent for one client, by what a stream usually lets wait.
   std::size_t unsent_limit(std::size_t usual) const {

@@ -19,14 +19,23 @@ constexpr std::size_t kMaxGateWaiters = 10'000;
 
 /// When the queue has not moved for this long, smaller reads may overtake its first read.
 constexpr Duration kOvertakeAfter = std::chrono::seconds(1);
-/// When the queue has not moved for this long, a read may exceed a soft limit.
-constexpr Duration kExceedSoftLimitAfter = std::chrono::seconds(5);
+/// A read that has waited this long may exceed a soft limit. etcdctl gives up after 5 seconds.
+constexpr Duration kExceedSoftLimitAfter = std::chrono::seconds(1);
 /// When the queue has not moved for this long, its reads are rejected.
 constexpr Duration kGiveUpAfter = std::chrono::seconds(60);
 /// The allocator returns freed memory to the kernel within this time.
 constexpr Duration kAllocatorDecay = std::chrono::seconds(2);
 
 }  // namespace
+
+MemoryGate::MemoryGate(Parts parts)
+    : p_(std::move(parts)), limit_is_hard_(p_.hard_limit && p_.hard_limit() == p_.limit) {}
+
+std::uint64_t MemoryGate::refresh_limit() {
+  const std::lock_guard lock(mutex_);
+  follow_hard_limit(p_.clock.now());
+  return limit();
+}
 
 Result<> MemoryGate::admit_write(std::size_t bytes) {
   if (!is_set() || bytes <= kAlwaysAllowedBytes) return {};
@@ -92,11 +101,17 @@ void MemoryGate::refresh(std::size_t bytes) {
   if (now >= next_sample_ || unsampled_bytes_ + bytes >= kGateSampleBytes) sample(now);
 }
 
+void MemoryGate::follow_hard_limit(MonoTime now) {
+  if (!p_.hard_limit || now < next_limit_check_) return;
+  hard_limit_ = p_.hard_limit();
+  next_limit_check_ = now + kHardLimitInterval;
+  const bool binds = hard_limit_ != 0 && (limit_is_hard_ || hard_limit_ < p_.limit);
+  const std::uint64_t bytes = binds ? hard_limit_ : p_.limit;
+  if (limit_.exchange(bytes) != bytes && p_.on_resize) p_.on_resize(bytes);
+}
+
 void MemoryGate::sample(MonoTime now) {
-  if (p_.hard_limit && now >= next_limit_check_) {
-    hard_limit_ = p_.hard_limit();
-    next_limit_check_ = now + kHardLimitInterval;
-  }
+  follow_hard_limit(now);
   std::erase_if(unsent_, [this](const auto& response) {
     const bool sent = response.first.expired();
     if (sent) unsent_bytes_ -= response.second;
@@ -118,7 +133,7 @@ bool MemoryGate::below_hard_limit(std::uint64_t total) const {
 
 /// `waiter` is null for a read that has just arrived.
 bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime now) const {
-  const std::uint64_t limit = hard_limit_ != 0 ? std::min(p_.limit, hard_limit_) : p_.limit;
+  const std::uint64_t limit = limit_;
   const std::uint64_t total = in_use() + bytes;
   if (!below_hard_limit(total)) return false;
   // A page of a paginated list must not wait for complete lists.
@@ -130,7 +145,7 @@ bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime n
   if (total <= limit / 4 * 3) return true;
   // Other responses are not what fills the memory, so waiting for them would not help.
   if (unsent_bytes_ == 0 || unsent_bytes_ + bytes <= limit / 4) return true;
-  return first && stalled >= kExceedSoftLimitAfter &&
+  return waiter != nullptr && now - waiter->arrived >= kExceedSoftLimitAfter &&
          (hard_limit_ == 0 || total <= hard_limit_ / 4 * 3);
 }
 

@@ -3,6 +3,7 @@
 #include <absl/functional/any_invocable.h>
 #include <absl/functional/function_ref.h>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -36,6 +37,8 @@ class MemoryGate {
     std::function<std::uint64_t()> used;  ///< returns the present memory use, in bytes
     Clock& clock;
     Executor& executor;  ///< runs the reads that have waited
+    /// Receives the new limit after the container was resized. It must not call the gate.
+    std::function<void(std::uint64_t)> on_resize = {};
   };
   struct Counts {
     std::uint64_t waiting = 0;   ///< reads that are waiting now
@@ -45,9 +48,13 @@ class MemoryGate {
   /// Repeats a read when its turn has come, or fails it with the given error.
   using Resume = absl::AnyInvocable<void(Result<>)>;
 
-  explicit MemoryGate(Parts parts) : p_(std::move(parts)) {}
+  explicit MemoryGate(Parts parts);
 
   bool is_set() const { return p_.limit != 0; }
+  /// Returns the limit as of the last sample, without blocking.
+  std::uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
+  /// Checks whether the container was resized, and returns the limit.
+  std::uint64_t refresh_limit();
   /// Checks that a write of `bytes` fits. Errors: kResourceExhausted.
   Result<> admit_write(std::size_t bytes);
   /// Returns `encode()`, a response of `bytes`, if it fits now. Returns nullopt if the caller must
@@ -77,6 +84,7 @@ class MemoryGate {
   // All of these need `mutex_`, except serve().
   void refresh(std::size_t bytes);
   void sample(MonoTime now);
+  void follow_hard_limit(MonoTime now);
   void forget_response(const Call& call);
   std::uint64_t in_use() const { return sampled_bytes_ + unsampled_bytes_ + encoding_bytes_; }
   bool below_hard_limit(std::uint64_t total) const;
@@ -86,6 +94,8 @@ class MemoryGate {
   void serve();
 
   const Parts p_;
+  const bool limit_is_hard_;  ///< no soft limit was below the hard limit at startup
+  std::atomic<std::uint64_t> limit_{p_.limit};
   mutable std::mutex mutex_;
   std::uint64_t hard_limit_ = p_.limit;
   MonoTime next_limit_check_{};

@@ -5,7 +5,7 @@ namespace truss::api {
 void add_memory_limit(MetricsText& out, const Context& context) {
   const MemoryGate::Counts counts = context.memory_gate.counts();
   out.gauge("truss_memory_limit_bytes", "The memory limit in bytes, or 0 if there is none.",
-            static_cast<double>(context.options.memory_limit));
+            static_cast<double>(context.memory_gate.refresh_limit()));
   out.gauge("truss_memory_used_bytes",
             "Memory that counts toward the limit, in bytes. Mapped files do not count.",
             static_cast<double>(anonymous_memory()));

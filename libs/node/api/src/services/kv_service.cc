@@ -1,6 +1,7 @@
 #include "services/kv_service.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "calls/api_errors.h"
 #include "calls/permit.h"
@@ -41,6 +42,67 @@ bool takes_long(const mvcc::Store& store, const mvcc::TxnRequest& txn) {
   };
   return std::any_of(txn.success.begin(), txn.success.end(), long_one) ||
          std::any_of(txn.failure.begin(), txn.failure.end(), long_one);
+}
+
+/// Returns the read whose result is in the response to `op`, if there is one.
+std::optional<mvcc::RangeRequest> returned_range(const mvcc::RequestOp& op) {
+  if (const auto* range = std::get_if<mvcc::RangeRequest>(&op.op)) return *range;
+  if (const auto* put = std::get_if<mvcc::PutRequest>(&op.op); put != nullptr && put->prev_kv) {
+    return mvcc::RangeRequest{.key = put->key};
+  }
+  const auto* erase = std::get_if<mvcc::DeleteRangeRequest>(&op.op);
+  if (erase == nullptr || !erase->prev_kv) return std::nullopt;
+  return mvcc::RangeRequest{.key = erase->key, .range_end = erase->range_end};
+}
+
+/// Beyond this number of keys, the exact count of a response does not matter.
+constexpr std::int64_t kManyReturnedKeys = 1'000;
+
+std::int64_t most_keys(const mvcc::Store& store, const mvcc::RangeRequest& range) {
+  if (range.count_only) return 0;
+  if (range.range_end.empty()) return 1;
+  const std::int64_t keys =
+      range.revision > 0 ? kManyReturnedKeys : store.live_keys(range.key, range.range_end);
+  return range.limit > 0 ? std::min(keys, range.limit) : keys;
+}
+
+/// Returns how many keys the response may hold, from the index alone.
+std::int64_t most_keys(const mvcc::Store& store, const mvcc::TxnRequest& txn) {
+  std::int64_t keys = 0;
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const mvcc::RequestOp& op : *branch) {
+      if (const auto range = returned_range(op)) keys += most_keys(store, *range);
+      if (const auto* inner = std::get_if<mvcc::TxnRequest>(&op.op))
+        keys += most_keys(store, *inner);
+    }
+  }
+  return keys;
+}
+
+/// Whether the response may take so much of the limit that its size is worth an additional read.
+bool may_return_much(const Context& context, const mvcc::TxnRequest& txn) {
+  if (!context.memory_gate.is_set()) return false;
+  const std::int64_t keys = most_keys(context.server.store(), txn);
+  const std::uint64_t most_bytes =
+      static_cast<std::uint64_t>(keys) * context.server.config().max_request_bytes;
+  return keys > 2 && most_bytes > context.memory_gate.limit() / 16;
+}
+
+/// Returns the memory for the response if `txn` were applied now. Each record is held twice: in the
+/// result, and in its encoding. Errors are left for the apply loop to report.
+std::size_t response_memory(mvcc::Store& store, const mvcc::TxnRequest& txn) {
+  const auto compared = mvcc::read_txn(store, {txn.compare, {}, {}});
+  if (!compared) return 0;
+  std::size_t bytes = 0;
+  for (const mvcc::RequestOp& op : compared->succeeded ? txn.success : txn.failure) {
+    if (const auto* inner = std::get_if<mvcc::TxnRequest>(&op.op)) {
+      bytes += response_memory(store, *inner);
+    } else if (const auto range = returned_range(op)) {
+      const auto found = store.range(*range);
+      if (found) bytes += 2 * range_size({}, *found) + found->kvs.size() * sizeof(mvcc::KeyValue);
+    }
+  }
+  return bytes;
 }
 
 }  // namespace
@@ -179,6 +241,23 @@ void KvService::propose(server::Op op, SharedBytes body, const CallInfo& info, D
       info.requester);
 }
 
+template <class Propose>
+void KvService::if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, Done done,
+                                 Propose propose) {
+  const ReadOptions options{
+      .serializable = true,
+      .takes_long = most_keys(context_.server.store(), txn) >= kManyReturnedKeys};
+  when_readable(options, info, std::move(done),
+                [this, txn = std::move(txn), propose = std::move(propose), known = info](
+                    const Attempt&, Done& answer) -> Shortage {
+                  const std::size_t bytes = response_memory(context_.server.store(), txn);
+                  if (auto status = context_.memory_gate.admit_write(bytes); failed(status, answer))
+                    return {};
+                  propose(known, std::move(answer));
+                  return {};
+                });
+}
+
 void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   auto decoded = decode_put(request.view());
   if (failed(decoded, done)) return;
@@ -193,7 +272,17 @@ void KvService::delete_range(const CallInfo& info, SharedBytes request, Done don
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_delete_range(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  propose(server::Op::kDeleteRange, std::move(request), info, std::move(done));
+  auto erase = [this, request = std::move(request)](const CallInfo& known, Done answer) {
+    propose(server::Op::kDeleteRange, request, known, std::move(answer));
+  };
+  if (!decoded->prev_kv) return erase(info, std::move(done));
+  mvcc::TxnRequest txn;
+  txn.success.push_back({*decoded});
+  // The size of a range is not disclosed to a client that may not read it.
+  if (!may_return_much(context_, txn) || !permissions().check(info.by, *decoded)) {
+    return erase(info, std::move(done));
+  }
+  if_response_fits(info, std::move(txn), std::move(done), std::move(erase));
 }
 
 void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
@@ -228,7 +317,7 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
                           Done done) {
   if (info.by.revision <= context_.server.auth_store().revision() &&
       permissions().check(info.by, txn)) {
-    return propose_txn(info, std::move(request), std::move(txn), std::move(done));
+    return admit_txn(info, std::move(request), std::move(txn), std::move(done));
   }
   // This member may not have applied the latest grant yet.
   when_readable({.serializable = false, .takes_long = false}, info, std::move(done),
@@ -237,9 +326,20 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
                   known.by = attempt.by;
                   if (auto status = permissions().check(known.by, txn); failed(status, answer))
                     return {};
-                  propose_txn(known, request, txn, std::move(answer));
+                  admit_txn(known, request, txn, std::move(answer));
                   return {};
                 });
+}
+
+void KvService::admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
+                          Done done) {
+  if (!may_return_much(context_, txn)) {
+    return propose_txn(info, std::move(request), std::move(txn), std::move(done));
+  }
+  if_response_fits(info, txn, std::move(done),
+                   [this, request = std::move(request), txn](const CallInfo& known, Done answer) {
+                     propose_txn(known, request, txn, std::move(answer));
+                   });
 }
 
 /// A revision that is valid now may be compacted before the entry is applied. A range that

@@ -53,6 +53,11 @@ class KvService {
                Done& done);
   /// `txn` is decoded from `request`.
   void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
+  /// Calls propose(info, done), unless the response to `txn` would not fit in memory. A write
+  /// cannot be rejected after it is applied, so the size is estimated from the present state.
+  template <class Propose>
+  void if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, Done done, Propose propose);
+  void admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose(server::Op op, SharedBytes body, const CallInfo& info, Done done);
   /// Requests to this member are authorized by the rules of the latest etcd release, even while

@@ -17,7 +17,10 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
                  : nullptr),
       memory(options.memory_limit, runtime.clock(), anonymous_memory),
       memory_gate({options.memory_limit, options.hard_memory_limit, anonymous_memory,
-                   runtime.clock(), *bulk}),
+                   runtime.clock(), *bulk,
+                   [&logger](std::uint64_t bytes) {
+                     logger.info("the memory limit has changed", {{"memory-limit", bytes}});
+                   }}),
       context{server,  options,   runtime.clock(), logger,       *reads, *watches,   *bulk,
               *hashes, passwords, observed,        tracer.get(), memory, memory_gate},
       watch(context, runtime) {

@@ -1,9 +1,11 @@
 #include "services/watch_service.h"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
 #include <thread>
+#include <utility>
 
 #include "calls/permit.h"
 #include "codec/proto_bytes.h"
@@ -20,12 +22,23 @@ using etcdserverpb::WatchRequest;
 constexpr std::int64_t kNoWatch = -1;
 constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
 constexpr std::size_t kSendHighWater = 1u << 20;
+constexpr std::size_t kMinWatchShare = 256 << 10;
 constexpr std::size_t kLongResponse = 200;  // events
 constexpr std::string_view kCompacted = "etcdserver: mvcc: required revision has been compacted";
 
 // An error as Go's gRPC spells it.
 std::string status_text(const Error& error) {
   return "rpc error: code = " + std::string(code_name(error.code)) + " desc = " + error.message;
+}
+
+// Returns how many bytes of events a stream may queue. Streams that catch up at the same time fill
+// the memory faster than it is sampled, so they divide a fixed part of the limit among themselves.
+std::size_t watch_queue_room(const Context& context) {
+  const std::size_t room = context.unsent_limit(mvcc::WatchQueue::kRoom);
+  if (!context.memory_gate.is_set()) return room;
+  const std::size_t streams = std::max<std::size_t>(context.watch_streams, 1);
+  const std::size_t share = context.memory_gate.limit() / 32 / streams;
+  return std::min(room, std::max(share, kMinWatchShare));
 }
 
 // One client stream and its watches.
@@ -39,10 +52,10 @@ class WatchSession final : public net::StreamHandler,
       : context_(context), round_(round), info_(info), port_(std::move(port)) {}
 
   void start() {
+    ++context_.watch_streams;
     queue_ = std::make_shared<mvcc::WatchQueue>(
         [weak = weak_from_this(), &round = round_](std::size_t bytes) { round.add(weak, bytes); },
-        mvcc::WatchQueue::kLimit,
-        [&context = context_] { return context.unsent_limit(mvcc::WatchQueue::kRoom); });
+        mvcc::WatchQueue::kLimit, [&context = context_] { return watch_queue_room(context); });
     watches_ = context_.server.store().watch_stream(queue_);
     schedule_progress();
   }
@@ -281,7 +294,7 @@ class WatchSession final : public net::StreamHandler,
   }
 
   void close() {
-    closed_ = true;
+    if (!std::exchange(closed_, true)) --context_.watch_streams;
     round_.executor().cancel(timer_);
     watches_.reset();
   }

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 #include <utility>
 
 #include "requests/v2_keys.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/log_text.h"
+#include "truss/mvcc/txn.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/membership.h"
@@ -54,6 +56,70 @@ std::size_t op_of(const LogRequest& request) {
 std::uint64_t snapshot_count(const ThisMember& member) {
   if (member.config.snapshot_count > 0) return member.config.snapshot_count;
   return member.level >= CompatLevel::k36 ? 10'000 : 100'000;
+}
+
+/// A response with at most this many values is cheaper to build than to avoid.
+constexpr std::size_t kFewValues = 2;
+
+std::size_t values_in(ByteView range_end) { return range_end.empty() ? 1 : kFewValues + 1; }
+
+/// Returns the number of values that a response may hold. A range of keys counts as many.
+std::size_t values_returned(const mvcc::TxnRequest& txn) {
+  std::size_t values = 0;
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const mvcc::RequestOp& op : *branch) {
+      if (const auto* range = std::get_if<mvcc::RangeRequest>(&op.op)) {
+        values += values_in(range->range_end);
+      } else if (const auto* put = std::get_if<mvcc::PutRequest>(&op.op)) {
+        values += put->prev_kv ? 1 : 0;
+      } else if (const auto* erase = std::get_if<mvcc::DeleteRangeRequest>(&op.op)) {
+        values += erase->prev_kv ? values_in(erase->range_end) : 0;
+      } else if (const auto* nested = std::get_if<mvcc::TxnRequest>(&op.op)) {
+        values += values_returned(*nested);
+      }
+    }
+  }
+  return values;
+}
+
+bool may_return_many_values(const LogRequest& request) {
+  if (const auto* txn = std::get_if<mvcc::TxnRequest>(&request.op)) {
+    return values_returned(*txn) > kFewValues;
+  }
+  const auto* erase = std::get_if<mvcc::DeleteRangeRequest>(&request.op);
+  return erase != nullptr ? erase->prev_kv : std::holds_alternative<DeepTxn>(request.op);
+}
+
+/// A range that only counts keeps its checks of permissions and revisions. `prev_kv` needs a
+/// permission of its own, so it is dropped only from a transaction that is `permitted`.
+void omit_values(mvcc::TxnRequest& txn, bool permitted) {
+  for (auto* branch : {&txn.success, &txn.failure}) {
+    for (mvcc::RequestOp& op : *branch) {
+      if (auto* range = std::get_if<mvcc::RangeRequest>(&op.op)) {
+        range->count_only = true;
+      } else if (auto* put = std::get_if<mvcc::PutRequest>(&op.op)) {
+        put->prev_kv = put->prev_kv && !permitted;
+      } else if (auto* erase = std::get_if<mvcc::DeleteRangeRequest>(&op.op)) {
+        erase->prev_kv = erase->prev_kv && !permitted;
+      } else if (auto* nested = std::get_if<mvcc::TxnRequest>(&op.op)) {
+        omit_values(*nested, permitted);
+      }
+    }
+  }
+}
+
+/// Returns a request that makes the same changes and fails with the same errors as `request`, but
+/// whose response holds no values.
+LogRequest without_values(LogRequest request, mvcc::Store& store, const Permissions& permissions) {
+  if (const auto* deep = std::get_if<DeepTxn>(&request.op)) {
+    if (auto flat = mvcc::flatten_txn(store, deep->encoded)) request.op = *std::move(flat);
+  }
+  if (auto* txn = std::get_if<mvcc::TxnRequest>(&request.op)) {
+    omit_values(*txn, permissions.check(request.by, *txn).has_value());
+  } else if (auto* erase = std::get_if<mvcc::DeleteRangeRequest>(&request.op)) {
+    if (permissions.check(request.by, *erase)) erase->prev_kv = false;
+  }
+  return request;
 }
 
 schema::ConfState to_schema(const raft::ConfState& state) {
@@ -294,7 +360,13 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
     });
     return true;
   }
-  Applier::Answer answer = applier_.apply(request, applied_ + 1);
+  // A response that exhausts the memory would otherwise end every member, and every restart.
+  std::optional<LogRequest> lean;
+  if (may_return_many_values(request) && !p_.waiters.waiting(request.id)) {
+    const Permissions permissions(p_.auth_store, p_.lessor, Permissions::rule_of(level_));
+    lean = without_values(request, p_.store, permissions);
+  }
+  Applier::Answer answer = applier_.apply(lean ? *lean : request, applied_ + 1);
   const bool succeeded = answer.has_value();
   if (!succeeded && answer.error().code == Code::kCorruption) {
     member_.env.process.fatal("the database is corrupt: " + answer.error().message +
@@ -423,12 +495,14 @@ void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
 }
 
 /// A snapshot is due every `snapshot_count` entries. It is also due after an upgrade to 3.6 or a
-/// downgrade, so that the next release never replays entries that it cannot read.
+/// downgrade, so that the next release never replays entries that it cannot read. A snapshot that
+/// was asked for waits for the end of the replay, so that it covers all replayed entries.
 void ApplyLoop::snapshot_if_due() {
   const bool raised = legacy_seen_ && attached_ && level_ >= CompatLevel::k36;
-  const std::uint64_t most = status_.snapshot_wanted ? 0 : snapshot_count_;
+  const bool wanted = status_.snapshot_wanted && applied_.value() >= p_.backend.consistent_index();
+  const std::uint64_t most = wanted ? 0 : snapshot_count_;
   if (applied_ - snapshot_index_ <= most && !raised && !lowered_) return;
-  status_.snapshot_wanted = false;
+  if (wanted) status_.snapshot_wanted = false;
   snapshot_index_ = applied_;
   legacy_seen_ = lowered_ = false;
   // Every release refuses to start with a database that is older than its snapshot.

@@ -13,6 +13,12 @@ namespace {
 
 constexpr Duration kSlowSync = std::chrono::seconds(1);
 
+/// Startup loads all entries after the last snapshot into memory, so their size must be bounded as
+/// well as their number. The result is a quarter of the memory limit, between 8 MiB and 128 MiB.
+std::uint64_t wal_bytes_per_snapshot(const Config& config) {
+  return std::max<std::uint64_t>(2 * config.snapshot_catchup_bytes, 8 << 20);
+}
+
 }  // namespace
 
 WalThread::WalThread(Parts parts)
@@ -191,7 +197,10 @@ Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
 
 void WalThread::note_counts() {
   status_.wal_syncs.store(wal_->syncs(), std::memory_order_relaxed);
-  status_.wal_bytes.store(wal_->bytes_written(), std::memory_order_relaxed);
+  const std::uint64_t written = wal_->bytes_written();
+  const std::uint64_t before = status_.wal_bytes.exchange(written, std::memory_order_relaxed);
+  const std::uint64_t step = wal_bytes_per_snapshot(owner_.config);
+  if (written / step > before / step) status_.snapshot_wanted = true;
 }
 
 void WalThread::finish() {

@@ -144,7 +144,7 @@ StoreCounters Store::counters() const {
 const StoreMetrics& Store::metrics() const { return impl_->metrics; }
 
 Result<RangeResult> ReadTxn::range(const RangeRequest& request) {
-  return impl_->store->range(request, impl_->revision);
+  return impl_->store->range(request, impl_->revision, Store::Impl::Values::kInPlace);
 }
 
 ReadTxn Store::read() { return ReadTxn(std::make_unique<ReadTxn::Impl>(impl_)); }

@@ -141,12 +141,23 @@ Result<> check_path(const Store& store, const WriteTxn& txn, const TxnRequest& r
   return ranges;
 }
 
+/// Reads a range for the response to a write, which must not keep database pages from being reused.
+Result<RangeResult> copy_range(WriteTxn& txn, const RangeRequest& request) {
+  TRUSS_ASSIGN(RangeResult found, txn.range(request));
+  for (KeyValue& kv : found.kvs) {
+    if (!kv.owner.empty()) continue;
+    TRUSS_ASSIGN(kv, KeyValue::wrap(SharedBytes::copy(kv.record)));
+  }
+  found.pages.reset();
+  return found;
+}
+
 Result<PutResult> put_in(WriteTxn& txn, const PutRequest& request) {
   PutResult result;
   PutRequest put = request;
   std::optional<KeyValue> previous;
   if (put.prev_kv || put.ignore_value || put.ignore_lease) {
-    TRUSS_ASSIGN(RangeResult found, txn.range({.key = put.key}));
+    TRUSS_ASSIGN(RangeResult found, copy_range(txn, {.key = put.key}));
     if (!found.kvs.empty()) previous = std::move(found.kvs.front());
     if (!previous && (put.ignore_value || put.ignore_lease))
       return Unexpected(errors::key_not_found());
@@ -163,7 +174,7 @@ Result<DeleteRangeResult> delete_in(WriteTxn& txn, const DeleteRangeRequest& req
   DeleteRangeResult result;
   if (request.prev_kv) {
     TRUSS_ASSIGN(RangeResult found,
-                 txn.range({.key = request.key, .range_end = request.range_end}));
+                 copy_range(txn, {.key = request.key, .range_end = request.range_end}));
     result.prev_kvs = std::move(found.kvs);
   }
   result.deleted = txn.delete_range(request.key, request.range_end);
@@ -178,7 +189,7 @@ Result<ResponseOp> execute_op(WriteTxn& txn, const RequestOp& op, const Path& pa
                               std::size_t& at) {
   ResponseOp out;
   if (const auto* range = std::get_if<RangeRequest>(&op.op)) {
-    TRUSS_ASSIGN(out.op, txn.range(*range));
+    TRUSS_ASSIGN(out.op, copy_range(txn, *range));
   } else if (const auto* put = std::get_if<PutRequest>(&op.op)) {
     TRUSS_ASSIGN(out.op, put_in(txn, *put));
   } else if (const auto* del = std::get_if<DeleteRangeRequest>(&op.op)) {

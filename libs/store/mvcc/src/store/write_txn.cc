@@ -49,7 +49,10 @@ std::int64_t WriteTxn::revision() const { return impl_->begin + (impl_->next_sub
 
 Result<RangeResult> WriteTxn::range(const RangeRequest& request) {
   ++impl_->operations;
-  Result<RangeResult> found = impl_->store->range(request, revision());
+  // A compare, a filter or a limit may discard most values of a range, so they are not copied here.
+  using enum Store::Impl::Values;
+  Result<RangeResult> found =
+      impl_->store->range(request, revision(), request.range_end.empty() ? kOwned : kInPlace);
   if (!found && found.error().code == Code::kCorruption) impl_->aborted = true;
   return found;
 }
