@@ -1,5 +1,6 @@
 #include "truss/peer/repair_route.h"
 
+#include "repairing_reason.h"
 #include "routes.h"
 #include "truss/peer/text.h"
 
@@ -54,8 +55,7 @@ void install_only_repair_route(net::Server& server, cluster::RepairService servi
   };
   server.add_http(std::move(route));
   server.add_http({.path = "/", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
-                     refuse(std::move(reply), 503,
-                            "the member is repairing its data directory and has not started yet");
+                     refuse(std::move(reply), 503, kRepairingReason);
                    }});
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "repairing_reason.h"
 #include "truss/peer/request_header.h"
 #include "truss/peer/text.h"
 
@@ -13,6 +14,9 @@ constexpr std::size_t kMaxReasonBytes = 1024;
 constexpr auto kCallBackInterval = std::chrono::milliseconds(10);
 /// After a stream has ended, this many failed dials are repeated after kCallBackInterval.
 constexpr int kQuickDials = 3;
+/// A peer that repairs its data directory can take minutes, and it dials this member when it
+/// starts.
+constexpr int kIntervalsDuringRepair = 20;
 
 const char* reader_kind(StreamKind kind) {
   return kind == StreamKind::kMessage ? "stream Message" : "stream MsgApp v2";
@@ -155,8 +159,8 @@ void StreamReader::called() {
   if (!stream_) dial_later();
 }
 
-void StreamReader::dial_later() {
-  const Duration interval = context_->options.dial_interval;
+void StreamReader::dial_later(int intervals) {
+  const Duration interval = intervals * context_->options.dial_interval;
   next_dial_ =
       std::max(context_->now(),
                last_dial_ + (called_ ? std::min<Duration>(interval, kCallBackInterval) : interval));
@@ -180,8 +184,9 @@ void StreamReader::ended(Stream& stream, const Result<void>& how) {
   } else {
     log_change("closed by the peer");
   }
+  const bool repairs = stream.status() == 503 && stream.reason() == kRepairingReason;
   stream_.reset();
-  if (!stopped_) dial_later();
+  if (!stopped_) dial_later(repairs ? kIntervalsDuringRepair : 1);
 }
 
 /// The kernel closes the sockets of a crashed process one by one, so the first dial can fail while

@@ -34,7 +34,7 @@ class StreamReader final : public std::enable_shared_from_this<StreamReader> {
   friend class Stream;
 
   void dial();
-  void dial_later();
+  void dial_later(int intervals = 1);
   net::HttpCall call(const std::string& url) const;
   /// The peer answered the dial with an error.
   void refused(int status, std::string_view body);
