@@ -1,7 +1,8 @@
 """Runs one test process in namespaces of its own: `command()` builds the command line, and `main()` runs inside the namespaces.
 
 The network has only the loopback interface, so fixed ports do not collide and no other host is reachable. This script is process 1 of the
-PID namespace, so every server that a test leaves behind ends with it.
+PID namespace, so every server that a test leaves behind ends with it. The script ends when the test does, or when its standard input
+is closed.
 """
 import os
 import socket
@@ -37,13 +38,19 @@ def serve_no_failpoints(listener: socket.socket) -> None:
             connection.sendall(b"HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status)
 
 
+def exit_when_input_ends() -> None:
+    os.read(0, 1)
+    os._exit(1)
+
+
 def main(mode: str, *program: str) -> int:
     assert os.getpid() == 1, "this script changes mounts and the network, so it runs only in the namespaces that command() makes"
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     keep_name_lookups_local()
     for port in FAILPOINT_PORTS if mode == "endpoint" else []:
         threading.Thread(target=serve_no_failpoints, args=[socket.create_server(("127.0.0.1", port))], daemon=True).start()
-    test = subprocess.Popen(program)
+    threading.Thread(target=exit_when_input_ends, daemon=True).start()
+    test = subprocess.Popen(program, stdin=subprocess.DEVNULL)
     while True:  # Process 1 also collects the exit status of orphaned processes.
         pid, status = os.wait()
         if pid == test.pid:

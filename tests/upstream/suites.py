@@ -4,7 +4,6 @@ import json
 import os
 import re
 import select
-import signal
 import subprocess
 import tempfile
 import time
@@ -39,12 +38,12 @@ def exactly(test: str) -> str:
     return "/".join("^" + re.escape(part).replace(r"\*", ".*") + "$" for part in test.split("/"))
 
 
-def _kill_when(process: subprocess.Popen, condition: Callable[[], bool]) -> None:
-    """Returns when the process has ended or has been killed. The caller collects its exit status."""
+def _stop_when(process: subprocess.Popen, condition: Callable[[], bool]) -> None:
+    """Returns when the process has ended or has been told to end. The caller collects its exit status."""
     with os.fdopen(os.pidfd_open(process.pid)) as ended:
         while not select.select([ended], [], [], 2)[0]:
             if condition():
-                os.kill(process.pid, signal.SIGKILL)
+                process.stdin.close()
                 return
 
 
@@ -92,10 +91,11 @@ class Suites:
             # The servers' logs go to the output because of EXPECT_DEBUG. A failed robustness test keeps its history in RESULTS_DIR.
             env = {"PATH": os.environ["PATH"], "HOME": root, "TMPDIR": root, "EXPECT_DEBUG": "true", "RESULTS_DIR": str(log.with_suffix(""))}
             start = time.monotonic()
-            process = subprocess.Popen(command, cwd=self._lay_out(Path(root), suite), env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            process = subprocess.Popen(command, cwd=self._lay_out(Path(root), suite), env=env, stdin=subprocess.PIPE, stdout=output, stderr=output)
             if give_up:
-                _kill_when(process, lambda: give_up(log.read_text(errors="replace")))
+                _stop_when(process, lambda: give_up(log.read_text(errors="replace")))
             _, status, usage = os.wait4(process.pid, 0)
+            process.stdin.close()
         return Run(log, log.read_text(errors="replace"), status == 0, time.monotonic() - start, usage.ru_utime + usage.ru_stime)
 
     def _lay_out(self, root: Path, suite: str) -> Path:
