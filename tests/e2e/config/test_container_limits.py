@@ -118,6 +118,56 @@ def test_a_small_container_serves_what_fits_although_the_database_is_larger(lab)
     assert everything.status == 429 and "--memory-limit" in everything.text
 
 
+def test_only_the_member_that_was_asked_reads_the_ranges_of_a_write(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, flags=["--unsafe-no-fsync"])
+    asked, other = cluster
+    fill(asked, 3)
+    listing = {"request_range": {"key": b"list/", "range_end": b"list0", "sort_target": "VALUE", "keys_only": True}}
+    erase = {"request_delete_range": {"key": b"list/000", "prev_kv": True}}
+    responses = asked.call("kv/txn", success=[listing, erase, {"request_txn": {"success": [listing]}}])["responses"]
+    assert len(responses[0]["response_range"]["kvs"]) == 3
+    assert responses[1]["response_delete_range"]["prev_kvs"][0]["value"] == b64(b"v" * MB)
+    future = {"request_range": {"key": b"list/", "range_end": b"list0", "revision": 1000}}
+    assert asked.http("/v3/kv/txn", {"success": [{"request_put": {"key": b"never"}}, future]}).status == 400
+    assert other.get("never") is None
+    before = other.memory()
+    whole = {"request_range": {"key": b"list/", "range_end": b"list0"}}
+    assert asked.http("/v3/kv/txn", {"success": [{"request_put": {"key": b"z", "value": b"1"}}] + [whole] * 20}).status == 200
+    assert other.get("z")
+    assert other.memory() - before < 20 * MB
+    cluster.assert_same_hashes()
+
+
+def test_large_values_cause_snapshots_even_across_short_runs(lab):
+    member = start_in_container(lab, "v2", 48)
+    fill(member, 13)
+    wait_for(lambda: "saved snapshot" in member.log, "a snapshot after a quarter of the limit")
+    member.stop()
+    member.start()
+    fill(member, 8)
+    member.stop()
+    snapshots = set(member.db.parent.glob("*.snap"))
+    member.start()
+    wait_for(lambda: set(member.db.parent.glob("*.snap")) - snapshots, "a snapshot after the replay")
+
+
+@LONG
+def test_json_watchers_that_catch_up_and_do_not_read_stay_within_the_limit(lab):
+    member = start_in_container(lab, "v2", 128)
+    for number in range(120):
+        member.put(f"list/{number:03}", b"v" * 100_000)
+    request = json.dumps({"create_request": {"key": b64("list/"), "range_end": b64("list0"), "start_revision": 1}})
+    links = [HTTPConnection(member.endpoint, timeout=TIMEOUT) for _ in range(24)]
+    for link in links:
+        lab.defer(link.close)
+        link.request("POST", "/v3/watch", request)
+    time.sleep(4)
+    assert member.memory("RssAnon") < 112 * MIB
+    lines, events = links[0].getresponse(), 0
+    while events < 120:
+        events += len(json.loads(lines.readline())["result"].get("events", []))
+
+
 @LONG
 def test_gomemlimit_rejects_nothing(lab):
     member = start_in_container(lab, "v2", None, env={"GOMEMLIMIT": "32MiB", "GOMAXPROCS": "6"})
