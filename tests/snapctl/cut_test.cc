@@ -35,6 +35,25 @@ TEST_CASE("a cut is a sound snapshot with its SHA-256, and its source stays as i
   CHECK(snaptool_test::contents(dir / "db") == before);
 }
 
+TEST_CASE("a data directory with a newer received database is not cut from the older one") {
+  test_support::TempDir dir;
+  REQUIRE(posix.make_dir(dir / "member", 0700));
+  REQUIRE(posix.make_dir(dir / "member/snap", 0700));
+  const std::string db = dir / "member/snap/db";
+  const std::string newer = dir / "member/snap/0000000000000008.snap.db";
+  snaptool_test::write_db(db, snaptool_test::known_history());
+  snaptool_test::write_db(dir / "member/snap/0000000000000007.snap.db",
+                          snaptool_test::known_history());
+  CHECK(cut(posix, {parent_path(dir / "member"), dir / "s"}));
+  snaptool_test::write_db(newer, snaptool_test::known_history());
+  const auto refused = cut(posix, {parent_path(dir / "member"), dir / "t"});
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().message.find(newer) != std::string::npos);
+  CHECK_FALSE(exists(posix, dir / "t"));
+  CHECK(cut(posix, {db, dir / "t"}));
+  CHECK(cut(posix, {newer, dir / "t"}));
+}
+
 TEST_CASE("a db that is written to is refused, and the process named") {
   test_support::TempDir dir;
   snaptool_test::write_db(dir / "db", snaptool_test::known_history());

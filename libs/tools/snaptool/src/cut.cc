@@ -1,6 +1,7 @@
 #include "truss/snaptool/cut.h"
 
 #include "truss/schema/meta.h"
+#include "truss/snap/snap_file.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
@@ -10,11 +11,30 @@ namespace {
 
 constexpr std::uint64_t kTries = 10;
 
+/// The state of a member may be in a database that it has received but not installed. The WAL
+/// decides whether the member would use that file, so the user has to choose.
+Result<> check_no_newer_database(FileSystem& fs, const std::string& source, std::uint64_t applied) {
+  TRUSS_ASSIGN(const std::string db, db_path_of(fs, source));
+  if (db == source) return {};
+  const std::string dir = parent_path(db);
+  TRUSS_ASSIGN(const auto names, fs.list(dir));
+  for (const std::string& name : names) {
+    const auto index = snap::parse_snap_db_file_name(name);
+    if (!index || index->value() <= applied) continue;
+    return fail(Code::kFailedPrecondition,
+                "a newer database from the leader has not been installed yet: pass " +
+                    join_path(dir, name) + " as the source, or pass " + db +
+                    " to copy the older state");
+  }
+  return {};
+}
+
 Result<Cut> copy(FileSystem& fs, DbFile& file, const CutOptions& options,
                  const Progress& progress) {
   TRUSS_TRY(check_pages(file));
   Cut out;
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(file.tx()));
+  TRUSS_TRY(check_no_newer_database(fs, options.source, meta.consistent_index));
   TRUSS_ASSIGN(const Revisions revisions, read_revisions(file.tx()));
   out.consistent_index = meta.consistent_index;
   out.revision = revisions.newest;
