@@ -119,7 +119,7 @@ def test_a_small_container_serves_what_fits_although_the_database_is_larger(lab)
 
 
 def test_only_the_member_that_was_asked_reads_the_ranges_of_a_write(lab):
-    cluster = lab.cluster(TRUSS, TRUSS, flags=["--unsafe-no-fsync"])
+    cluster = lab.cluster(TRUSS, TRUSS, flags=["--unsafe-no-fsync", "--memory-limit=0"])
     asked, other = cluster
     fill(asked, 3)
     listing = {"request_range": {"key": b"list/", "range_end": b"list0", "sort_target": "VALUE", "keys_only": True}}
