@@ -137,6 +137,25 @@ def test_no_put_is_rejected_for_space_while_the_others_have_some(lab, leads, res
     assert not any("space exceeded" in error for texts in errors.values() for error in texts)
 
 
+@pytest.mark.long
+def test_a_member_that_restarts_with_a_full_disk_turns_clients_away(lab):
+    cluster, disk = start_with_small_disk(lab, "--disk-reserve-bytes=1")
+    sick = cluster[0]
+    disk.fill()
+    wait_until_not_serving(sick)
+    for index in range(50):
+        cluster[1].put(f"k{index}", "v" * 500_000)
+    sick.kill()
+    sick.launch()
+    wait_for(lambda: sick.http("/livez").status == 200, "the client port to respond")
+    assert sick.http("/readyz").status == 503
+    with pytest.raises(ConnectionError):
+        post(sick, "/v3/kv/put", '{"key": "aw=="}')
+    disk.free()
+    sick.wait_serving()
+    assert sick.get("k49") == "v" * 500_000
+
+
 def test_a_client_on_an_unadvertised_loopback_address_is_served_late_but_not_by_a_full_member(lab):
     """The API server of a kubeadm cluster is such a client."""
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)

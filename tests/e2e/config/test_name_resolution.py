@@ -8,13 +8,14 @@ import threading
 
 import pytest
 
-from harness import ETCD, TRUSS, NoResponse, http, is_listening, name_server, wait_for
+from harness import ETCD, TRUSS, NoResponse, http, is_listening, name_server, run, wait_for
 from harness.faults import bind_mount
 
 pytestmark = pytest.mark.isolated
 
 RIGHT, WRONG = "127.0.0.1", "127.0.0.9"  # The member listens only on the first address.
 SERVERS = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"]
+LINK_LOCAL = "fe80::1"
 SERVFAIL, NXDOMAIN, REFUSED = 2, 3, 5
 SILENT, LAME, EMPTY, TCP_ONLY, TRUNCATED, NO_AAAA, ALIAS = "silent", "lame", "empty", "tcp-only", "truncated", "no-aaaa", "alias"
 ONE, TWO = "nameserver 127.0.0.1\n", "nameserver 127.0.0.1\nnameserver 127.0.0.2\n"
@@ -44,6 +45,8 @@ CASES = {
     "cname": Case("peer.test", ONE, {"peer.test": ALIAS}),
     "other-options": Case("Peer.TEST", "; x\r\n# y\r\nnameserver 127.0.0.2\r\noptions edns0 trust-ad rotate single-request\r\n",
                           {"peer.test@127.0.0.2": RIGHT}),
+    "zone-name": Case("peer.test", f"nameserver {LINK_LOCAL}%lo\n", {"peer.test": RIGHT}),
+    "zone-index": Case("peer.test", f"nameserver {LINK_LOCAL}%1\noptions use-vc\n", {"peer.test": TCP_ONLY}),
     "no-server-listed": Case("peer.test", "", {"peer.test@127.0.0.1": RIGHT}),
     "first-server-fails": Case("peer.test", TWO, {"peer.test@127.0.0.1": SERVFAIL, "peer.test": RIGHT}),
     "first-server-lame": Case("peer.test", TWO, {"peer.test@127.0.0.1": LAME, "peer.test": RIGHT}),
@@ -84,7 +87,7 @@ def respond(zone, server, packet, by_tcp):
 
 @pytest.fixture(scope="module")
 def zone(module_lab):
-    """Serves the returned dictionary over UDP and TCP on all of SERVERS."""
+    """Serves the returned dictionary over UDP and TCP on all of SERVERS and on LINK_LOCAL."""
     rules = {}
 
     class Udp(socketserver.BaseRequestHandler):
@@ -99,12 +102,22 @@ def zone(module_lab):
                     response = respond(rules, self.server.server_address[0], self.rfile.read(int.from_bytes(size, "big")), True)
                     self.wfile.write(len(response).to_bytes(2, "big") + response)
 
+    class Udp6Server(socketserver.UDPServer):
+        address_family = socket.AF_INET6
+
+    class Tcp6Server(socketserver.ThreadingTCPServer):
+        address_family = socket.AF_INET6
+
+    run("ip", "address", "add", f"{LINK_LOCAL}/64", "dev", "lo", "nodad")
+    scoped = (LINK_LOCAL, 53, 0, socket.if_nametoindex("lo"))
+    servers = [Udp6Server(scoped, Udp), Tcp6Server(scoped, Tcp)]
     for address in SERVERS:
-        for server in socketserver.UDPServer((address, 53), Udp), socketserver.ThreadingTCPServer((address, 53), Tcp):
-            server.daemon_threads = True
-            threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
-            module_lab.defer(server.server_close)
-            module_lab.defer(server.shutdown)
+        servers += socketserver.UDPServer((address, 53), Udp), socketserver.ThreadingTCPServer((address, 53), Tcp)
+    for server in servers:
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        module_lab.defer(server.server_close)
+        module_lab.defer(server.shutdown)
     return rules
 
 
