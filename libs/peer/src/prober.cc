@@ -74,7 +74,7 @@ void Prober::answered(MonoTime sent, const Result<net::HttpResponse>& answer) {
 
 /// Only one of a peer's two probers reports, so that the log names the link once.
 void Prober::note_round_trip(Duration round_trip) {
-  if (&client_ != context_->requests.get()) return;
+  if (std::string_view(channel_) != "ROUND_TRIPPER_RAFT_MESSAGE") return;
   const bool slow = round_trip >= (slow_ ? kSlowRoundTrip / 2 : kSlowRoundTrip);
   contrary_ = slow == slow_ ? 0 : contrary_ + 1;
   if (contrary_ < kProbesToConfirm) return;
