@@ -34,7 +34,7 @@ def pause_repeatedly(member, pause, done):
         time.sleep(pause / 9)
 
 
-def assert_nobody_gave_way(cluster, writes):
+def assert_no_member_gave_way(cluster, writes):
     assert all(writes)
     for member in cluster:
         assert "turning clients away" not in member.log
@@ -52,7 +52,7 @@ def test_busy_loops_that_starve_all_members_move_neither_clients_nor_leadership(
         writes = list(pool.map(write_until, cluster, [time.monotonic() + SECONDS] * 3))
     for loop in loops:
         loop.kill()
-    assert_nobody_gave_way(cluster, writes)
+    assert_no_member_gave_way(cluster, writes)
 
 
 def test_independent_pauses_of_all_members_move_neither_clients_nor_leadership(lab):
@@ -63,7 +63,7 @@ def test_independent_pauses_of_all_members_move_neither_clients_nor_leadership(l
             pool.submit(pause_repeatedly, member, pause, lambda: time.monotonic() >= deadline)
         writes = list(pool.map(write_until, cluster, [deadline] * 3))
     assert all("CPU starvation" in member.log for member in cluster)
-    assert_nobody_gave_way(cluster, writes)
+    assert_no_member_gave_way(cluster, writes)
 
 
 def test_a_member_that_is_starved_alone_turns_clients_away_and_returns(lab):

@@ -46,7 +46,7 @@ bool is_rejoining(Host* host) {
   return host->lost_data && (!host->serving() || host->has_file("/data/member/rejoin-as-voter"));
 }
 
-/// On a copy from before the cluster grew, a member is the only voter and asks nobody.
+/// On a copy from before the cluster grew, a member is the only voter and asks no peer.
 bool has_stored_peers(Host& host) {
   const auto db = server::read_db_summary(*host.disk.files().clone(), "/data/member/snap/db");
   return db && std::ranges::count(db->membership.members, false, &server::Member::is_learner) > 1;
