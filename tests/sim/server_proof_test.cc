@@ -69,6 +69,8 @@ TEST_CASE("the sweep fails without any one of the directory syncs") {
   CHECK(sites.size() >= 9);
   // If a crash undoes the rename that creates the database, the member rebuilds it from the WAL.
   CHECK(sites.erase("/data/member/member/snap after rename") == 1);
+  // Truss starts without a .snap file. Only etcd 3.6 and earlier need this sync.
+  CHECK(sites.erase("/data/member/member/snap after create") == 1);
   // The empty /data could be left from a killed start (see data_dir_test.cc), but here it is
   // synced.
   std::erase_if(sites, [](const std::string& site) { return site.starts_with("/ after"); });
@@ -77,7 +79,7 @@ TEST_CASE("the sweep fails without any one of the directory syncs") {
     MESSAGE("without the sync of ", site);
     ServerWorkload workload;
     // What only a late crash shows: a seed that does so at each seventh point.
-    if (site.ends_with("/wal after remove") || site.ends_with("/snap after create")) {
+    if (site.ends_with("/wal after remove")) {
       workload.seed = 22;
       workload.stride = 7;
     }
