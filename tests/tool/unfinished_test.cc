@@ -61,6 +61,7 @@ TEST_CASE("guarded steps run to completion despite a signal or a closed pipe") {
       if (::write(pipe[1], "x", 1) != -1) ::_exit(8);
       std::ofstream(dir / "b") << "2";
     }
+    ::usleep(50'000);  // A signal that arrived under the guard has no effect later either.
   });
   CHECK(code == 0);
   CHECK(std::filesystem::exists(dir / "b"));

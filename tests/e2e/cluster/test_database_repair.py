@@ -9,6 +9,7 @@ from harness.faults import flip_bit
 from harness.polling import wait_for
 
 MARKERS = [b"<first marked value>", b"<second marked value>", b"<third marked value>"]
+VERSION_FIELD = -4  # The distance from a marker to its record's version, which a member's own WAL cannot supply.
 
 
 def value_of(marker):
@@ -73,7 +74,7 @@ def test_three_members_that_cannot_start_repair_each_other(lab):
     cluster.kill()
     forget_first_entries(cluster)
     for member, marker in zip(cluster, MARKERS):
-        corrupt(member, marker)
+        corrupt(member, marker, VERSION_FIELD)
     cluster.start()
     assert_intact(cluster)
     assert all(" from member " in member.log for member in cluster)
@@ -91,7 +92,7 @@ def member_among_etcd(lab):
 
 def test_a_member_takes_the_missing_records_from_a_snapshot_of_etcd(lab):
     cluster, member = member_among_etcd(lab)
-    corrupt(member, MARKERS[0], distance=-4)  # This hits the record's version, which the member's own WAL cannot supply.
+    corrupt(member, MARKERS[0], VERSION_FIELD)
     member.start()
     assert " from member " in member.log
     assert_intact(cluster)

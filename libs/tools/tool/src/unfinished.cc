@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <filesystem>
@@ -19,7 +20,7 @@ namespace {
 struct ActiveOperations {
   std::mutex mutex;
   std::vector<std::string> paths;
-  int guard_count = 0;
+  std::atomic<int> guard_count = 0;  ///< changed under the mutex, and read by the signal handler
   std::array<int, 2> pipe{-1, -1};  ///< from the signal handler to the thread that cleans up
 };
 
@@ -28,9 +29,15 @@ ActiveOperations& active_operations() {
   return *active;
 }
 
+/// The handler tells the thread whether a guard existed when the signal arrived, because the guard
+/// may be gone by the time the thread runs.
+constexpr char kGuarded = 'g';
+constexpr char kUnguarded = 'u';
+
 void on_signal(int) {
   const int before = errno;
-  [[maybe_unused]] const ssize_t written = ::write(active_operations().pipe[1], "x", 1);
+  const char state = active_operations().guard_count > 0 ? kGuarded : kUnguarded;
+  [[maybe_unused]] const ssize_t written = ::write(active_operations().pipe[1], &state, 1);
   errno = before;
 }
 
@@ -50,7 +57,7 @@ void clean_up() {
   for (char byte = 0; ::read(active.pipe[0], &byte, 1) != 0;) {
     if (byte == 0) continue;  // read() itself was interrupted by a signal
     const std::lock_guard lock(active.mutex);
-    if (active.guard_count > 0) {
+    if (byte == kGuarded || active.guard_count > 0) {
       constexpr std::string_view kWhy =
           "\ninterrupt ignored: stopping now would leave the operation half done\n";
       [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, kWhy.data(), kWhy.size());
