@@ -1,269 +1,259 @@
-// truss_floor: the least that a durable put can cost on a machine. A server of epoll, framed
-// requests of 300 bytes, one append and one fdatasync for all that one poll brought, and answers of
-// 30 bytes: no consensus, no tree, no HTTP/2. It and its closed-loop client run in two processes.
-//   truss_floor FOLDER CONNECTIONS DEPTH [SECONDS [nosync]]
-// prints one JSON object.
+// Usage: truss_floor WRITES READS BYTES SECONDS DIRECTORY
+// Prints the CPU time of a minimal three-member cluster at the given requests per second.
+// Three single-threaded processes exchange the messages that raft needs, without batching. They
+// encrypt each message with AES-GCM and sync each write. There is no HTTP/2, protobuf or database.
 #include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <signal.h>
+#include <openssl/evp.h>
 #include <sys/epoll.h>
-#include <sys/mman.h>
-#include <sys/socket.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <array>
-#include <atomic>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <deque>
+#include <random>
+#include <set>
 #include <string>
-#include <vector>
-
-#include "truss/measure/histogram.h"
+#include <thread>
 
 namespace {
 
-constexpr std::size_t kRequestBytes = 300;
-constexpr std::size_t kAnswerBytes = 30;
-constexpr std::size_t kReadBytes = 64 << 10;
-constexpr int kMostEvents = 256;
-constexpr double kWarmUpSeconds = 0.3;
-constexpr double kNever = 1e18;
-
-/// What the server counts, in memory that both processes share.
-struct Counters {
-  std::atomic<std::uint64_t> syncs;
+enum Kind : int {
+  kWrite,
+  kAppend,
+  kAppendAck,
+  kCommit,
+  kRead,
+  kHeartbeat,
+  kHeartbeatAck,
+  kReadIndex,
+  kReply,
+  kStop
 };
 
-[[noreturn]] void die(const char* what) {
+struct Header {
+  Kind kind;
+  int origin;  ///< The member that received the request.
+  int id;
+  int size;  ///< The number of bytes after the header.
+};
+
+constexpr int kLeader = 0;
+constexpr int kMembers = 3;
+constexpr int kClient = kMembers;
+constexpr int kBlock = 4096;
+constexpr int kMaxValueBytes = 60'000;
+
+/// One process's sockets, indexed by the process at the other end.
+using Sockets = std::array<int, kMembers + 1>;
+
+void require(bool succeeded, const char* what) {
+  if (succeeded) return;
   std::perror(what);
-  std::exit(3);
+  std::_Exit(1);
 }
 
-double seconds_of(clockid_t clock) {
-  timespec now{};
-  ::clock_gettime(clock, &now);
-  return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) * 1e-9;
-}
-
-void watch(int poll, int fd) {
-  epoll_event event{};
-  event.events = EPOLLIN;
-  event.data.fd = fd;
-  if (::epoll_ctl(poll, EPOLL_CTL_ADD, fd, &event) != 0) die("epoll_ctl");
-}
-
-void send_all(int fd, const char* data, std::size_t size) {
-  while (size > 0) {
-    const ssize_t sent = ::send(fd, data, size, MSG_NOSIGNAL);
-    if (sent <= 0) return;  // the peer is gone: its next read tells
-    data += sent;
-    size -= static_cast<std::size_t>(sent);
-  }
-}
-
-class Server {
+/// Sends and receives messages. Both ends run the cipher, but its output is discarded.
+class Transport {
  public:
-  Server(int listener, int file, bool sync, Counters& counters)
-      : listener_(listener), file_(file), sync_(sync), counters_(counters) {
-    watch(poll_, listener_);
+  explicit Transport(const Sockets& sockets) : sockets_(sockets) {
+    EVP_EncryptInit_ex(cipher_, EVP_aes_128_gcm(), nullptr, buffer_.data(), buffer_.data());
   }
 
-  [[noreturn]] void run() {
-    std::array<epoll_event, kMostEvents> events;
-    for (;;) {
-      const int count = ::epoll_wait(poll_, events.data(), kMostEvents, -1);
-      for (int i = 0; i < count; ++i) take(events[static_cast<std::size_t>(i)].data.fd);
-      finish_round();
+  void send(int peer, Kind kind, Header header, int size) {
+    header.kind = kind;
+    header.size = size;
+    std::memcpy(buffer_.data(), &header, sizeof header);
+    encrypt(size);
+    require(::write(sockets_[peer], buffer_.data(), sizeof header + size) > 0, "write");
+  }
+
+  Header receive(int socket) {
+    Header header{};
+    require(::recv(socket, &header, sizeof header, MSG_WAITALL) > 0, "recv");
+    if (header.size > 0) ::recv(socket, buffer_.data(), header.size, MSG_WAITALL);
+    encrypt(header.size);
+    return header;
+  }
+
+  const unsigned char* buffer() const { return buffer_.data(); }
+
+ private:
+  void encrypt(int size) {
+    int length = 0;
+    EVP_EncryptInit_ex(cipher_, nullptr, nullptr, nullptr, buffer_.data());
+    EVP_EncryptUpdate(cipher_, encrypted_.data(), &length, buffer_.data(), sizeof(Header) + size);
+    EVP_EncryptFinal_ex(cipher_, encrypted_.data(), &length);
+  }
+
+  alignas(kBlock) std::array<unsigned char, 1 << 17> buffer_{};
+  std::array<unsigned char, 1 << 17> encrypted_{};
+  Sockets sockets_;
+  EVP_CIPHER_CTX* cipher_ = EVP_CIPHER_CTX_new();
+};
+
+class Member {
+ public:
+  Member(int self, const Sockets& sockets, int value_bytes, const std::string& path)
+      : transport_(sockets),
+        self_(self),
+        value_bytes_(value_bytes),
+        wal_(::open(path.c_str(), O_CREAT | O_WRONLY | O_DIRECT, 0600)) {
+    require(wal_ >= 0 && ::posix_fallocate(wal_, 0, 1 << 28) == 0, path.c_str());
+    ::unlink(path.c_str());
+    for (int peer = 0; peer <= kClient; ++peer) {
+      epoll_event event{.events = EPOLLIN, .data = {.fd = sockets[peer]}};
+      if (peer != self) ::epoll_ctl(poller_, EPOLL_CTL_ADD, sockets[peer], &event);
+    }
+  }
+
+  void serve() {
+    for (epoll_event event{}; ::epoll_wait(poller_, &event, 1, -1) == 1;) {
+      const Header message = transport_.receive(event.data.fd);
+      if (message.kind == kStop) return;
+      message.kind <= kCommit ? handle_write(message) : handle_read(message);
     }
   }
 
  private:
-  struct Answer {
-    int fd;
-    std::size_t requests;
-  };
-
-  void take(int fd) {
-    if (fd == listener_) {
-      const int accepted = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
-      const int on = 1;
-      ::setsockopt(accepted, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      if (static_cast<std::size_t>(accepted) >= partial_.size())
-        partial_.resize(static_cast<std::size_t>(accepted) + 1);
-      return watch(poll_, accepted);
+  void handle_write(const Header& message) {
+    if (message.kind == kWrite && self_ != kLeader) {
+      transport_.send(kLeader, kWrite, message, value_bytes_);
+    } else if (message.kind == kWrite) {
+      broadcast(kAppend, message, value_bytes_);
+      persist();
+    } else if (message.kind == kAppend) {
+      persist();
+      transport_.send(kLeader, kAppendAck, message, 0);
+    } else if (message.kind == kCommit || is_first_ack(message)) {
+      if (self_ == kLeader) broadcast(kCommit, message, 0);
+      // One message carries the response and the watch event with the new and the previous value.
+      transport_.send(kClient, kReply, message, 2 * value_bytes_);
     }
-    const ssize_t got = ::recv(fd, buffer_.data(), buffer_.size(), 0);
-    if (got <= 0) {
-      ::close(fd);
-      return;
-    }
-    std::string& rest = partial_[static_cast<std::size_t>(fd)];
-    rest.append(buffer_.data(), static_cast<std::size_t>(got));
-    const std::size_t whole = rest.size() / kRequestBytes;
-    if (whole == 0) return;
-    log_.append(rest, 0, whole * kRequestBytes);
-    rest.erase(0, whole * kRequestBytes);
-    answers_.push_back({fd, whole});
   }
 
-  void finish_round() {
-    if (answers_.empty()) return;
-    if (::write(file_, log_.data(), log_.size()) != static_cast<ssize_t>(log_.size())) die("write");
-    if (sync_) {
-      if (::fdatasync(file_) != 0) die("fdatasync");
-      counters_.syncs.fetch_add(1, std::memory_order_relaxed);
+  void handle_read(const Header& message) {
+    if (message.kind == kRead && self_ != kLeader) {
+      transport_.send(kLeader, kRead, message, 0);
+    } else if (message.kind == kRead) {
+      broadcast(kHeartbeat, message, 0);
+    } else if (message.kind == kHeartbeat) {
+      transport_.send(kLeader, kHeartbeatAck, message, 0);
+    } else if (message.kind == kReadIndex || is_first_ack(message)) {
+      message.origin == self_ ? transport_.send(kClient, kReply, message, value_bytes_)
+                              : transport_.send(message.origin, kReadIndex, message, 0);
     }
-    for (const Answer& answer : answers_) {
-      out_.assign(answer.requests * kAnswerBytes, 'a');
-      send_all(answer.fd, out_.data(), out_.size());
-    }
-    answers_.clear();
-    log_.clear();
   }
 
-  const int poll_ = ::epoll_create1(EPOLL_CLOEXEC);
-  const int listener_;
-  const int file_;
-  const bool sync_;
-  Counters& counters_;
-  std::vector<char> buffer_ = std::vector<char>(kReadBytes);
-  std::vector<std::string> partial_;
-  std::vector<Answer> answers_;
-  std::string log_;
-  std::string out_;
+  void broadcast(Kind kind, const Header& message, int size) {
+    for (int peer = 1; peer < kMembers; ++peer) transport_.send(peer, kind, message, size);
+  }
+
+  bool is_first_ack(const Header& message) {
+    return acknowledged_.erase(message.id) == 0 && acknowledged_.insert(message.id).second;
+  }
+
+  void persist() {
+    const off_t first = wal_end_ / kBlock * kBlock;
+    wal_end_ += value_bytes_;
+    const auto size = static_cast<std::size_t>((wal_end_ - first + kBlock - 1) / kBlock * kBlock);
+    require(::pwrite(wal_, transport_.buffer(), size, first) > 0 && ::fdatasync(wal_) == 0, "WAL");
+  }
+
+  Transport transport_;
+  int self_;
+  int value_bytes_;
+  int wal_;
+  int poller_ = ::epoll_create1(0);
+  off_t wal_end_ = 0;
+  std::set<int> acknowledged_;  ///< The requests that exactly one follower has acknowledged.
 };
 
-/// `depth` requests under way on each connection at any time.
-class Client {
- public:
-  Client(int port, std::size_t connections, std::size_t depth) {
-    const std::string requests(depth * kRequestBytes, 'r');
-    for (std::size_t i = 0; i < connections; ++i) {
-      const int fd = connect_to(port);
-      watch(poll_, fd);
-      if (static_cast<std::size_t>(fd) >= lines_.size())
-        lines_.resize(static_cast<std::size_t>(fd) + 1);
-      lines_[static_cast<std::size_t>(fd)].sent.assign(depth, seconds_of(CLOCK_MONOTONIC));
-      send_all(fd, requests.data(), requests.size());
+/// Connects each pair of processes over loopback.
+std::array<Sockets, kMembers + 1> connect_all() {
+  const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
+  sockaddr_in loopback{AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+  auto* address = reinterpret_cast<sockaddr*>(&loopback);
+  socklen_t length = sizeof loopback;
+  require(::bind(listener, address, length) == 0 && ::listen(listener, 8) == 0 &&
+              ::getsockname(listener, address, &length) == 0,
+          "listen");
+  std::array<Sockets, kMembers + 1> sockets{};
+  const int on = 1;
+  for (int a = 0; a <= kClient; ++a) {
+    for (int b = a + 1; b <= kClient; ++b) {
+      sockets[a][b] = ::socket(AF_INET, SOCK_STREAM, 0);
+      require(::connect(sockets[a][b], address, length) == 0, "connect");
+      sockets[b][a] = ::accept(listener, nullptr, nullptr);
+      for (const int end : {sockets[a][b], sockets[b][a]}) {
+        ::setsockopt(end, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      }
     }
   }
+  return sockets;
+}
 
-  /// Runs until `end`; what is answered after `from` counts.
-  void run(double from, double end) {
-    std::array<epoll_event, kMostEvents> events;
-    for (double now = 0; now < end;) {
-      const int count = ::epoll_wait(poll_, events.data(), kMostEvents, 100);
-      now = seconds_of(CLOCK_MONOTONIC);
-      for (int i = 0; i < count; ++i) take(events[static_cast<std::size_t>(i)].data.fd, now, from);
-    }
+void discard_responses(int socket) {
+  std::array<char, 1 << 16> response{};
+  while (::read(socket, response.data(), response.size()) > 0) {
   }
+}
 
-  const truss::measure::Histogram& latency() const { return latency_; }
-
- private:
-  struct Line {
-    std::deque<double> sent;
-    std::size_t bytes = 0;  ///< of an answer not whole yet
-  };
-
-  static int connect_to(int port) {
-    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in to{};
-    to.sin_family = AF_INET;
-    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    to.sin_port = htons(static_cast<std::uint16_t>(port));
-    if (::connect(fd, reinterpret_cast<sockaddr*>(&to), sizeof to) != 0) die("connect");
-    const int on = 1;
-    ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    return fd;
+/// Sends requests at random (Poisson) intervals to the members in turn, then stops the members.
+void send_load(const Sockets& sockets, double writes, double reads, int bytes, double seconds) {
+  for (int member = 0; member < kMembers; ++member) {
+    std::thread(discard_responses, sockets[member]).detach();
   }
-
-  void take(int fd, double now, double from) {
-    const ssize_t got = ::recv(fd, buffer_.data(), buffer_.size(), 0);
-    if (got <= 0) die("the server has gone");
-    Line& line = lines_[static_cast<std::size_t>(fd)];
-    line.bytes += static_cast<std::size_t>(got);
-    const std::size_t answers = line.bytes / kAnswerBytes;
-    line.bytes %= kAnswerBytes;
-    for (std::size_t i = 0; i < answers; ++i) {
-      if (now >= from) latency_.add(static_cast<std::int64_t>((now - line.sent.front()) * 1e9));
-      line.sent.pop_front();
-      line.sent.push_back(now);
-    }
-    out_.assign(answers * kRequestBytes, 'r');
-    send_all(fd, out_.data(), out_.size());
+  Transport transport(sockets);
+  std::mt19937 random;
+  std::exponential_distribution interval(writes + reads);
+  std::bernoulli_distribution is_write(writes / (writes + reads));
+  const auto start = std::chrono::steady_clock::now();
+  double due = 0;
+  for (int id = 0; (due += interval(random)) < seconds; ++id) {
+    std::this_thread::sleep_until(start + std::chrono::duration<double>(due));
+    const Kind kind = is_write(random) ? kWrite : kRead;
+    transport.send(id % kMembers, kind, {kind, id % kMembers, id, 0}, kind == kWrite ? bytes : 0);
   }
+  for (int member = 0; member < kMembers; ++member) transport.send(member, kStop, {}, 0);
+}
 
-  const int poll_ = ::epoll_create1(EPOLL_CLOEXEC);
-  std::vector<Line> lines_;
-  std::vector<char> buffer_ = std::vector<char>(kReadBytes);
-  std::string out_;
-  truss::measure::Histogram latency_;
-};
-
-int listen_somewhere(int& port) {
-  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in at{};
-  at.sin_family = AF_INET;
-  at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof at;
-  if (::bind(fd, reinterpret_cast<sockaddr*>(&at), size) != 0 || ::listen(fd, 1024) != 0 ||
-      ::getsockname(fd, reinterpret_cast<sockaddr*>(&at), &size) != 0) {
-    die("listen");
+/// Waits until the members have exited, and returns their total CPU time in milliseconds.
+double wait_for_members() {
+  for (int status = 0; ::wait(&status) > 0;) {
+    if (status != 0) std::_Exit(1);
   }
-  port = ntohs(at.sin_port);
-  return fd;
+  rusage usage{};
+  ::getrusage(RUSAGE_CHILDREN, &usage);
+  return static_cast<double>(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1e3 +
+         static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e3;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 4) {
-    std::fputs("usage: truss_floor FOLDER CONNECTIONS DEPTH [SECONDS [nosync]]\n", stderr);
+  if (argc != 6 || std::atoi(argv[3]) < 1 || std::atoi(argv[3]) > kMaxValueBytes) {
+    std::fprintf(stderr, "usage: truss_floor WRITES READS BYTES SECONDS DIRECTORY (BYTES <= %d)\n",
+                 kMaxValueBytes);
     return 2;
   }
-  const std::size_t connections = std::strtoull(argv[2], nullptr, 10);
-  const std::size_t depth = std::strtoull(argv[3], nullptr, 10);
-  const double seconds = argc > 4 ? std::strtod(argv[4], nullptr) : 2.5;
-  const bool sync = argc < 6;
-  const std::string path = std::string(argv[1]) + "/floor.log";
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
-  if (file < 0) die(path.c_str());
-  int port = 0;
-  const int listener = listen_somewhere(port);
-  void* shared =
-      ::mmap(nullptr, sizeof(Counters), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (shared == MAP_FAILED) die("mmap");
-  auto& counters = *new (shared) Counters{};
-
-  const pid_t server = ::fork();
-  if (server == 0) Server(listener, file, sync, counters).run();
-  clockid_t server_clock{};
-  if (server < 0 || ::clock_getcpuclockid(server, &server_clock) != 0) die("fork");
-  Client client(port, connections, depth);
-  client.run(kNever, seconds_of(CLOCK_MONOTONIC) + kWarmUpSeconds);
-  const double server_cpu = seconds_of(server_clock);
-  const double own_cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
-  const std::uint64_t syncs = counters.syncs;
-  const double from = seconds_of(CLOCK_MONOTONIC);
-  client.run(from, from + seconds);
-  const auto operations = static_cast<double>(client.latency().count());
-  std::printf(
-      "{\"connections\": %zu, \"depth\": %zu, \"ops_per_second\": %.0f, \"p50_ms\": %.4f, "
-      "\"p99_ms\": %.4f, \"server_cpu_us\": %.3f, \"generator_cpu_us\": %.3f, \"syncs\": %.4f}\n",
-      connections, depth, operations / (seconds_of(CLOCK_MONOTONIC) - from),
-      client.latency().quantile(0.5) / 1e6, client.latency().quantile(0.99) / 1e6,
-      (seconds_of(server_clock) - server_cpu) / operations * 1e6,
-      (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - own_cpu) / operations * 1e6,
-      static_cast<double>(counters.syncs - syncs) / operations);
-  ::kill(server, SIGKILL);
-  ::waitpid(server, nullptr, 0);
-  ::unlink(path.c_str());
-  return 0;
+  const int bytes = std::atoi(argv[3]);
+  const double seconds = std::atof(argv[4]);
+  const auto sockets = connect_all();
+  for (int self = 0; self < kMembers; ++self) {
+    if (::fork() != 0) continue;
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    Member(self, sockets[self], bytes, argv[5] + ("/floor-" + std::to_string(self))).serve();
+    std::_Exit(0);
+  }
+  send_load(sockets[kClient], std::atof(argv[1]), std::atof(argv[2]), bytes, seconds);
+  std::printf("{\"cpu_ms_per_s\": %.3f}\n", wait_for_members() / seconds);
+  std::fflush(stdout);
+  std::_Exit(0);  // The threads that discard responses are still running.
 }

@@ -39,7 +39,7 @@ check "it serves" says $'greeting\nhello' there "ip link set lo up; export ETCDC
 check "it is installed by hand" says "etcd Version" there "$(block guides/install by-hand); /usr/local/bin/member --version"
 if [ "$1" = bookworm ]; then
   check "archive and packages are made" there "$(block guides/install make); ls build/archives/*.tar.gz build/static-amd64/packages/*.deb"
-  check "the benchmark runs" there "$(block reference/large-clusters measure) --nodes 2000 --rate 1000 --seconds 1; test -s million.svg"
+  check "the benchmark runs" there "$(block reference/large-clusters measure) --nodes 2000 --rate 1000 --seconds 1"
 fi
 [ "$failed" -gt 0 ] || rm -rf --one-file-system "$root"
 finish

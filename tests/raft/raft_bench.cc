@@ -13,8 +13,7 @@
 #include "truss/raft/quorum.h"
 
 /// Micro-benchmarks of the raft core: in-memory storage, 256 byte payloads, one thread. The counter
-/// `allocs` is heap allocations per operation. tests/bench/raft-go does the same with etcd's raft
-/// package; tests/bench/raft-ratio compares.
+/// `allocs` is heap allocations per operation.
 ///
 ///   raft_bench [benchmark's flags]     times
 ///   raft_bench --count NAME N          N operations and nothing else, to count instructions

@@ -6,29 +6,15 @@ import subprocess
 import time
 from pathlib import Path
 
-from suite import machine, servers
+from suite import servers
 
-from harness import is_listening
-
-
-class MemEtcd(servers.Server):
-    """mem_etcd runs as a single server and keeps no history. It uses its default settings, so it does not sync."""
-
-    def command_line(self):
-        return [self.kind.program, *self.flags, f"--port={self.client_port}", f"--metrics-port={self.peer_port}", f"--wal-dir={self.data}"]
-
-    def serves(self):
-        return is_listening(self.client_port)
+from harness import BIN
 
 
 def start(lab, implementation, command, count):
     """Starts a store and returns its healthy members, with the leader first. `command` is the program and its additional flags."""
     kind, flags = servers.Program(implementation, path=command[0]), command[1:]
-    if implementation == "mem_etcd":
-        server = lab.member(kind, server_class=MemEtcd, start=False)
-        server.flags = flags
-        return [server.start()]
-    cluster = lab.cluster(*[kind] * count, flags=[f"--quota-backend-bytes={64 << 30}", *flags])
+    cluster = lab.cluster(*[kind] * count, flags=[servers.LARGE_QUOTA, *flags])
     return [cluster.leader(), *cluster.followers()]
 
 
@@ -45,7 +31,7 @@ class Load(subprocess.Popen):
     """Controls the program truss_million. main.cc describes its commands."""
 
     def __init__(self, nodes, members):
-        super().__init__([f"{machine.BIN}/truss_million", str(nodes), *(member.endpoint for member in members)],
+        super().__init__([f"{BIN}/truss_million", str(nodes), *(member.endpoint for member in members)],
                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.members = members
 
@@ -73,4 +59,4 @@ class Load(subprocess.Popen):
         return {**out, "seconds": round(seconds, 1), "per_second": round(out["renewals"] / seconds),
                 "member_us": [round(sum(threads.values()) * scale, 1) for threads in used],
                 "thread_us": {name: round(s * scale, 1) for name, s in used[0].most_common() if s * scale >= 0.1},
-                "anonymous_mib": round(self.members[0].anonymous_mib())}
+                "anonymous_mb": round(self.members[0].anonymous_mb())}

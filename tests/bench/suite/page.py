@@ -1,108 +1,147 @@
-"""Writes docs/reference/performance.md and its charts from the saved results and the text in template.md."""
-import os
-import statistics
+"""Generates the performance page, the README's chart and the README's figures from the saved results and template.md."""
+import re
 import string
+import textwrap
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
 
-from . import comparison, parts, plots
-from .table import MEASUREMENTS
+from harness import SOURCE
 
-SERVER_NAMES = {"ours": "Truss", "theirs": "etcd"}
-# part: (heading, introduction)
-SECTIONS = {
-    "puts": ("Puts", "Clients write 256-byte values to 10,000 keys."),
-    "reads": ("Reads", "`get-lin` is a linearizable get, `get-ser` is a serializable get, and `range100` reads 100 keys."),
-    "txns": ("Transactions and leases",
-              "`txn4` is a transaction of four puts, `mixed` sends nine linearizable gets for each put, and `lease` grants leases."),
-    "watch": ("Watches",
-              "Four clients write one key that has 1,000 watchers. One operation is one delivered event. Latency runs from the put to the event."),
-    "rate": ("Puts at a fixed rate",
-              "Both servers receive the same number of puts per second. Latency is measured from the time at which each put was scheduled."),
-    "calls": ("System calls", "64 clients send puts while the benchmark counts the server's system calls."),
-    "start": ("Startup", "Each server starts on its own copy of the same database."),
-    "fill": ("Bulk load", "Clients fill an empty database as fast as the server allows."),
-    "snapshot": ("Snapshot streaming", "One client downloads a snapshot and discards the data."),
-    "compaction": ("Compaction", "The benchmark deletes half of the keys, compacts the history, and waits until the server is idle."),
-    "wal": ("WAL library", "This benchmark compares the Truss WAL library with etcd's `wal` package, without a server."),
-    "bolt": ("Bolt library", "This benchmark compares the Truss bolt library with bbolt and LMDB, without a server."),
-}
+from . import chart
+from .production import LOADS
+from .results import Results
 
+NOISY_CORES = 0.35
+README_FIGURES = re.compile(r"(<!-- tests/bench/report: begin -->).*?(<!-- end -->)", re.DOTALL)
 
-def figure(value):
-    if not isinstance(value, (int, float)):
-        return SERVER_NAMES.get(value, value)
-    return f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.3g}"
-
-
-def table(columns, rows):
-    out = ["| " + " | ".join(figure(c) for c in columns) + " |", "|" + "---|" * len(columns)]
-    return out + ["| " + " | ".join(figure(v) for v in row) + " |" for row in rows]
+# These dictionaries map the name of a figure to its title.
+PRODUCTION_RATIOS = {"cpu_ms_per_s": "CPU time", "disk_kb_per_s": "Disk bytes", "wal_syncs_per_s": "WAL syncs", "write_p50_ms": "Write p50",
+                     "write_p99_ms": "Write p99", "read_p50_ms": "Read p50", "read_p99_ms": "Read p99", "anonymous_mb": "Anonymous memory"}
+PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "disk_kb_per_s": "Disk (KB/s)", "wal_syncs_per_s": "WAL syncs/s",
+                     "db_commits_per_s": "Database commits/s", "write_p50_ms": "Write p50 (ms)", "write_p99_ms": "Write p99 (ms)",
+                     "read_p50_ms": "Read p50 (ms)", "read_p99_ms": "Read p99 (ms)", "anonymous_mb": "Anonymous memory (MB)"}
+SATURATION = {"ops_per_second": "operations per second", "server_cpu_us": "CPU time per operation (µs)", "p99_ms": "p99 latency (ms)"}
+MILLION = {"per_second": "Renewals per second", "cpu_us": "CPU time per renewal (µs)", "nodes_per_core": "Nodes that one core could serve",
+           "p99_ms": "p99 latency (ms)", "anonymous_mb": "Anonymous memory (MB)"}
+LARGE_OBJECTS = {"fill_mb_per_s": "Initial load (MB/s)", "db_gb": "Database size after the initial load (GB)",
+                 "normal_puts_per_s": "Puts per second without a compaction", "compacting_puts_per_s": "Puts per second during the compaction",
+                 "throughput_change_percent": "Change in throughput (%)", "normal_p99_ms": "p99 latency without a compaction (ms)",
+                 "compacting_p99_ms": "p99 latency during the compaction (ms)", "compacting_seconds": "Measured period of the compaction (s)",
+                 "anonymous_mb": "Anonymous memory (MB)", "restart_seconds": "Time until healthy after `kill -9` (s)"}
+IDLE = {"elections": "Leader elections", "median_anonymous_mb": "Anonymous memory of the median member at the end (MB)",
+        "peak_anonymous_mb": "Highest anonymous memory of any member (MB)", "cpu_ms_per_s": "CPU time of all members together (ms/s)"}
+SERVERS = {"truss": "Truss", "etcd": "etcd", "before": "Earlier Truss"}
 
 
-def summary_row(measurement, part):
-    pairs = part.gates.get(measurement.key) if part else None
-    ratios = pairs.ratios() if pairs else []
-    ratio = f"{statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f})" if ratios else "not measured"
-    link = SECTIONS[measurement.part][0].lower().replace(" ", "-")
-    return [f"[{measurement.what}](#{link})", measurement.baseline, ratio, "higher" if measurement.higher_is_better else "lower"]
+def number(value: float | None) -> str:
+    return "–" if value is None else f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
 
 
-def medians(rows):
-    """Reduces several runs of each server to one row of medians. Other tables are returned unchanged."""
-    by_server = {kind: [row[1:] for row in rows if row[0] == kind] for kind in ("ours", "etcd")}
-    if any(row[0] not in by_server for row in rows) or len(rows) <= 2:
-        return rows
-    return [[kind, *(statistics.median(column) for column in zip(*runs))] for kind, runs in by_server.items()]
+def ratio(value: float | None) -> str:
+    return "–" if value is None else "<0.01" if 0 < value < 0.005 else f"{value:.2f}"
 
 
-def tables(part):
-    """Returns the Markdown lines of a part's tables. Ratios and the load generator's own cost stay in the JSON file."""
-    out = []
-    for each in part.tables:
-        kept = [i for i, name in enumerate(each.columns) if not name.startswith(("generator", "ratio")) and any(row[i] != "" for row in each.rows)]
-        rows = [[row[i] for i in kept] for row in medians(each.rows) if "ratio" not in row]
-        out += [f"{each.title}:", ""] + (table([each.columns[i] for i in kept], rows) + [""] if each.columns else [])
-    return out
+def option_value(value: Any) -> str:
+    return " ".join(value) if isinstance(value, list) else f"{value:.10g}"
 
 
-def section(name, part):
-    heading, introduction = SECTIONS[name]
-    out = [f"### {heading}", "", introduction, ""]
-    if part is None or part.skipped:
-        return out + [f"This benchmark was skipped: {part.skipped}." if part else "This benchmark has not been run.", ""]
-    source = f"Measured with `tests/bench/report {name}` at commit {part.commit}, on {part.machine.rsplit(', Linux', 1)[0]} of RAM."
-    if part.quick:
-        source += " This was a `--quick` run with one short pair."
-    if max(part.foreign, default=0) > 0.35:
-        source += f" Other processes used up to {max(part.foreign):.2f} cores."
-    return out + tables(part) + [source, ""]
+def table(titles: list[str], rows: Iterable[list[str]]) -> str:
+    return "\n".join(f"| {' | '.join(row)} |" for row in [titles, ["---"] * len(titles), *rows])
 
 
-def draw(found, folder):
-    """Writes the charts into `folder` and returns the Markdown lines that show them."""
-    charts = {}
-    cpu = [row for part in found.values() if part for row in part.plots.get("cpu", []) if not row[0].startswith("watch")]
-    if cpu:
-        charts["cpu"] = "CPU time per operation", plots.bars("CPU time per operation: one member, no TLS, closed loop", cpu, "µs")
-    if found.get("rate") and "p99" in found["rate"].plots:
-        charts["latency"] = "p99 put latency by request rate", plots.latency(found["rate"].plots["p99"])
-    for name, (_, chart) in charts.items():
-        with open(f"{folder}/{name}.svg", "w", encoding="utf-8") as out:
-            out.write(chart)
-    return [f"![{title}](../bench/report/{name}.svg)" for name, (title, _) in charts.items()]
+def servers_of(results: Results) -> list[str]:
+    return [server for server in SERVERS if server in results.versions]
 
 
-def write(docs):
-    """Writes the page and all charts below the directory `docs`."""
-    folder = f"{docs}/bench/report"
-    found = {name: parts.load(name, folder) for name in SECTIONS}
-    production = comparison.read(f"{docs}/bench/production.json")
-    comparison.draw(production, f"{docs}/comparison.svg")
-    blocks = {"production": table(*comparison.table(production)),
-              "summary": table(["Measurement", "Baseline", "Truss ÷ baseline (range)", "Better if"],
-                               [summary_row(m, found[m.part]) for m in MEASUREMENTS]),
-              "charts": draw(found, folder),
-              "details": [line for name, part in found.items() for line in section(name, part)]}
-    with open(os.path.join(os.path.dirname(__file__), "template.md"), encoding="utf-8") as file:
-        template = string.Template(file.read())
-    with open(f"{docs}/reference/performance.md", "w", encoding="utf-8") as file:
-        file.write(template.substitute({name: "\n".join(lines).rstrip() for name, lines in blocks.items()}))
+def provenance(section: str, results: Results) -> str:
+    """Returns the paragraph that says how, when and where a section was measured."""
+    options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items())
+    options += " --before PROGRAM" * ("before" in results.versions)
+    versions = [f"the earlier {results.versions[server]}" if server == "before" else results.versions[server] for server in servers_of(results)]
+    lines = [f"Measured on {results.date} with `tests/bench/report {section}{options}`.", f"Servers: {', '.join(versions)}.",
+             f"Machine: {results.machine}."]
+    if results.other_cores > NOISY_CORES:
+        lines.append(f"Other processes used {results.other_cores} cores on average.")
+    for server in servers_of(results):
+        if failures := results.failures(server):
+            lines.append(f"{SERVERS[server]} had {failures:,} failed requests or missing watch events.")
+        if any(run["server"] == server and run.get("compaction_finished") == 0 for run in results.runs):
+            lines.append(f"{SERVERS[server]} was still compacting when the measurement ended.")
+    return "\n".join(lines)
+
+
+def load_ratio(results: Results, case: str, figure: str) -> float | None:
+    """Only CPU time and memory have a meaningful ratio when the cluster is idle."""
+    return results.ratio(case, figure) if case != "idle" or figure in ("cpu_ms_per_s", "anonymous_mb") else None
+
+
+def load_text(case: str) -> str:
+    load = LOADS[case]
+    return f"{load.writes:,} writes/s, {load.reads:,} reads/s, {load.value_bytes // 1000} KB" if load.writes else "no requests"
+
+
+def production_ratios(results: Results) -> str:
+    titles = ["Load", *PRODUCTION_RATIOS.values(), "CPU floor"]
+    return table(titles, ([f"{case} ({load_text(case)})", *(ratio(load_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS),
+                           ratio(results.ratio(case, "cpu_ms_per_s", "floor"))] for case in results.cases))
+
+
+def production_values(results: Results) -> str:
+    def cell(case: str, server: str, figure: str) -> str:
+        return number(None if case == "idle" and figure.endswith("_ms") else results.median(case, server, figure))
+    return table(["Load", "Server", *PRODUCTION_VALUES.values()],
+                 ([case, SERVERS[server], *(cell(case, server, figure) for figure in PRODUCTION_VALUES)]
+                  for case in results.cases for server in servers_of(results)))
+
+
+def slow_sync_ratios(results: Results) -> str:
+    return table(["Load, sync delay", *PRODUCTION_RATIOS.values()],
+                 ([case, *(ratio(results.ratio(case, figure)) for figure in PRODUCTION_RATIOS)] for case in results.cases))
+
+
+def comparison(results: Results, figures: dict[str, str]) -> str:
+    """Returns a table with one row for each case and figure, and with columns for the servers and for Truss's ratios to them."""
+    servers = servers_of(results)
+
+    def row(case: str, figure: str) -> list[str]:
+        ratios = (None if figure.endswith("_percent") else results.ratio(case, figure, baseline=server) for server in servers[1:])
+        return [f"{case}: {figures[figure]}" if len(results.cases) > 1 else figures[figure],
+                *(number(results.median(case, server, figure)) for server in servers), *map(ratio, ratios)]
+    titles = ["Measurement", *(SERVERS[server] for server in servers), *(f"Truss ÷ {SERVERS[server].replace('E', 'e')}" for server in servers[1:])]
+    return table(titles, (row(case, figure) for case in results.cases for figure in figures))
+
+
+def headline(results: Results) -> str:
+    """Returns the README's summary of the production section."""
+    def span(figure: str) -> str:
+        values = [value for case in results.cases if (value := load_ratio(results, case, figure)) is not None]
+        return " to ".join(dict.fromkeys([ratio(min(values, default=None)), ratio(max(values, default=None))]))
+    text = (f"At equal request rates, a three-member cluster with mutual TLS uses {span('cpu_ms_per_s')} times as much CPU as "
+            f"{results.versions['etcd']}, depending on the [load](#performance). It writes {span('disk_kb_per_s')} times as many bytes to disk, "
+            f"and uses {span('anonymous_mb')} times as much anonymous memory (memory that is not backed by files).")
+    return "\n" + textwrap.fill(text, 140, initial_indent="  ", subsequent_indent="  ") + " "
+
+
+def generate() -> dict[Path, str]:
+    """Returns the text of each generated file."""
+    found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "million", "large-objects", "idle")}
+    production = found["production"]
+    blocks = {"production": production_ratios(production), "production_values": production_values(production),
+              "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
+              "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
+              "idle": comparison(found["idle"], IDLE)}
+    for name, results in found.items():
+        prefix = name.replace("-", "_")
+        blocks[f"{prefix}_source"] = provenance(name, results)
+        blocks |= {f"{prefix}_{option}": number(value) for option, value in results.settings.items() if option != "loads"}
+    rows = [chart.Row(case, load_text(case), [load_ratio(production, case, figure) for figure in chart.PANELS]) for case in production.cases]
+    readme = (SOURCE / "README.md").read_text()
+    return {SOURCE / "docs/reference/performance.md": string.Template(Path(__file__).with_name("template.md").read_text()).substitute(blocks),
+            SOURCE / "docs/comparison.svg": chart.draw(production.versions["etcd"], rows),
+            SOURCE / "README.md": README_FIGURES.sub(lambda match: match[1] + headline(production) + match[2], readme)}
+
+
+def write() -> None:
+    for path, text in generate().items():
+        path.write_text(text)

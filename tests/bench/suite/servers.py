@@ -1,21 +1,22 @@
-"""Starts servers with tests/harness, but without the settings that the harness adds for tests.
-
-Truss and etcd both run with their production defaults, except for the log level and a quota that the benchmarks do not reach.
-"""
+"""Starts servers with tests/harness, but with production defaults instead of the settings that the harness adds for tests."""
 import dataclasses
-import os
+import functools
+import re
 import signal
 import sys
 import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
 
 import harness
 from harness.member import CLIENT_THREADS
 
 from . import machine
 
-FLAGS = ("--log-level=warn", f"--quota-backend-bytes={8 << 30}")
 # The harness limits Go programs to one thread and turns on etcd's self-checks. Both would slow etcd down.
 GO_DEFAULTS = {"GOMAXPROCS": None, "ETCD_VERIFY": None}
+LARGE_QUOTA = f"--quota-backend-bytes={64 << 30}"
 TIMEOUT = 900  # A server may have to read or receive many gigabytes.
 
 
@@ -26,41 +27,46 @@ class Program(harness.Kind):
     path: str = ""
 
     @property
-    def program(self):
+    def program(self) -> str:
         return self.path
+
+    def version(self) -> str:
+        """Returns a text such as "Truss 0.4.0 (commit 1234abcd)" or "etcd 3.7.1"."""
+        fields = dict(re.findall(r"^(.*?): (.*)", machine.run(self.path, "--version"), re.MULTILINE))
+        return f"Truss {fields['Truss Version']} (commit {fields['Truss Commit'][:8]})" if self.is_truss else f"etcd {fields['etcd Version']}"
 
 
 class Server(harness.Member):
-    """A member with production defaults. A `with` block starts and stops it."""
+    """A member with production defaults, except for the log level."""
 
-    def __init__(self, lab, kind, flags, **options):
-        super().__init__(lab, kind, [*FLAGS, *flags], env=GO_DEFAULTS, **options)
-        machine.servers.append(self)
+    def __init__(self, lab: "Lab", kind: Program, flags: Sequence[str], **options: Any) -> None:
+        super().__init__(lab, kind, ["--log-level=error", *flags], env=GO_DEFAULTS, **options)
+        self.metrics_url = f"http://{self.host}:{lab.port()}"
 
-    def __enter__(self):
-        return self.start()
-
-    def __exit__(self, *_):
-        self.stop()
-
-    def command_line(self, *flags):
-        words = super().command_line(*flags)
-        words.remove("--bcrypt-cost=4")
-        if self.kind.is_truss:
-            words.remove(f"--client-threads={CLIENT_THREADS}")
+    def command_line(self, *flags: str) -> list[str]:
+        test_flags = ("--bcrypt-cost=4", f"--client-threads={CLIENT_THREADS}")
+        words = super().command_line(f"--listen-metrics-urls={self.metrics_url}", *flags)
+        for flag in test_flags if self.kind.is_truss else test_flags[:1]:
+            words.remove(flag)
         return words
 
-    def serves(self):
+    def http(self, path: str, body: Any = None, **options: Any) -> harness.Response:
+        """Uses the metrics port where possible, so that monitoring costs the server no TLS handshake."""
+        if path in ("/health", "/metrics"):
+            return harness.http(self.metrics_url + path, **options)
+        return super().http(path, body, **options)
+
+    def serves(self) -> bool:
         """Whether /health reports that the server is healthy. Startup times are measured up to this point."""
         try:
             return '"health":"true"' in self.http("/health", timeout=10).text
         except harness.NoResponse:
             return False
 
-    def wait_serving(self, timeout=TIMEOUT):
+    def wait_serving(self, timeout: float = TIMEOUT) -> "Server":
         return super().wait_serving(timeout)
 
-    def timed_start(self):
+    def timed_start(self) -> float:
         """Starts the server and returns the seconds until it is healthy. wait_for() polls too rarely for this measurement."""
         start = time.monotonic()
         self.launch()
@@ -70,25 +76,44 @@ class Server(harness.Member):
         self.wait_serving(timeout=0)
         return seconds
 
-    def ctl(self, *words):
-        return super().ctl("--command-timeout=300s", *words, env=GO_DEFAULTS, timeout=TIMEOUT)
+    def ctl(self, *words: object, **options: Any) -> harness.Result:
+        return super().ctl("--command-timeout=300s", *words, env=GO_DEFAULTS, timeout=TIMEOUT, **options)
 
-    def anonymous_mib(self):
-        return self.memory("RssAnon") / 2**20
+    def anonymous_mb(self) -> float:
+        return self.memory("RssAnon") / 1e6
+
+    def bytes_written(self) -> int:
+        """Returns the number of bytes that the process has caused to be written to disk."""
+        return int(Path(f"/proc/{self.pid}/io").read_text().partition("\nwrite_bytes:")[2].split()[0])
+
+
+class KubeadmTls:
+    """Mutual TLS on the client and peer ports, with 2048-bit RSA keys as kubeadm creates them. Pass it as tls= to Lab.cluster()."""
+
+    def __init__(self, certificates: harness.Certificates) -> None:
+        self.dir, ca = certificates.dir, certificates["ca"]
+        leaf = ["-CA", ca.cert, "-CAkey", ca.key, "-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1",
+                "-addext", "extendedKeyUsage=serverAuth,clientAuth"]
+        for name, options in ("ca", []), ("member", leaf), ("client", leaf):
+            machine.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-days", 2,
+                        "-keyout", certificates[name].key, "-out", certificates[name].cert, *options)
+        self.client = self.peer = harness.ClientTls(ca, certificates["client"])
+        self.flags = [flag for port in ("", "peer-")
+                      for flag in (*certificates["member"].flags(port), f"--{port}trusted-ca-file={ca.cert}", f"--{port}client-cert-auth")]
 
 
 class Lab(harness.Lab):
-    """Keeps all data below `parent`, $TMPDIR or /var/tmp, and never moves it to /dev/shm. SIGTERM also triggers the cleanup."""
+    """Keeps all data below $TMPDIR or /var/tmp, and never moves it to /dev/shm. SIGTERM also triggers the cleanup."""
 
-    def __init__(self, parent=None):
-        super().__init__(parent or os.environ.get("TMPDIR", "/var/tmp"))
+    def __init__(self) -> None:
+        super().__init__(machine.data_parent())
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
-    def member(self, kind, *flags, start=True, server_class=Server, **options):
-        self.processes.append(server := server_class(self, kind, flags, **options))
+    def member(self, kind: Program, *flags: str, start: bool = True, **options: Any) -> Server:
+        self.processes.append(server := Server(self, kind, flags, **options))
         return server.start() if start else server
 
-    def cluster(self, *kinds, flags=(), **options):
+    def cluster(self, *kinds: Program, flags: Sequence[str] = (), **options: Any) -> harness.Cluster:
         """Starts a cluster without the short election timeout and the small snapshot count that tests use."""
         cluster = harness.Cluster(self, (), **options)
         cluster.flags = list(flags)
@@ -96,7 +121,6 @@ class Lab(harness.Lab):
             cluster.place(kind)
         return cluster.start()
 
-    def server(self, name, data=None):
-        """Returns a server that has not been started: etcd 3.4 if `name` is "etcd", and otherwise Truss at the same compatibility level."""
-        kind, flags = (harness.ETCD, ()) if name == "etcd" else (harness.TRUSS, ["--compat=3.4"])
-        return self.member(kind, *flags, name="bench", data=data, start=False)
+    @functools.cached_property
+    def kubeadm_tls(self) -> KubeadmTls:
+        return KubeadmTls(self.certificates)

@@ -2,9 +2,11 @@
 import collections
 import os
 import re
+import sys
 from pathlib import Path
 
 from e2e.manual.pages import GUIDES, MANUAL, anchors, blocks, local_links
+from harness import run
 from harness.programs import SOURCE
 
 COMMAND = re.compile(r"^ *(member|walctl|snapctl|boltctl|peerbench|etcdctl|apt|systemctl|cmake|curl|export|podman|\./scripts/\S*|tests/\S*) ",
@@ -28,6 +30,10 @@ def test_links_and_anchors_resolve():
             if not target.exists() or (anchor and target.suffix == ".md" and anchor not in anchors(target)):
                 broken.append(f"{page.relative_to(SOURCE)}: {link}")
     assert not broken, "\n".join(broken)
+
+
+def test_performance_figures_match_the_saved_results():
+    run(sys.executable, SOURCE / "tests/bench/report", "--check")
 
 
 def test_the_index_lists_every_guide():

@@ -1,0 +1,106 @@
+"""The sections that run clusters of three members with mutual TLS: production, slow-sync and idle."""
+import json
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from harness import BIN, Cluster
+
+from . import machine
+from .results import Run
+from .servers import Lab, Program
+
+
+class Load(NamedTuple):
+    writes: int  # per second
+    reads: int  # per second
+    value_bytes: int
+
+
+LOADS = {"idle": Load(0, 0, 1000), "small": Load(10, 10, 1000), "medium": Load(200, 200, 1000), "large": Load(2000, 1000, 1000),
+         "pods": Load(200, 200, 15000)}
+SYNC_DELAYS_MS = (2, 10)
+SETTLE_SECONDS = 3
+METRICS = {"wal_syncs": "etcd_disk_wal_fsync_duration_seconds_count", "db_commits": "etcd_disk_backend_commit_duration_seconds_count"}
+
+
+def start_cluster(lab: Lab, program: Program, sync_delay_ms: int = 0) -> Cluster:
+    wrapper = [BIN / "truss_slow_sync", 1000 * sync_delay_ms] if sync_delay_ms else []
+    return lab.cluster(*[program] * 3, flags=["--snapshot-count=10000"], tls=lab.kubeadm_tls, wrapper=wrapper)
+
+
+def cpu_ms(cluster: Cluster) -> float:
+    return 1000 * sum(member.cpu_seconds() for member in cluster)
+
+
+def disk_kb(cluster: Cluster) -> float:
+    return sum(member.bytes_written() for member in cluster) / 1000
+
+
+def sync_counts(cluster: Cluster) -> dict[str, float]:
+    samples = [member.metrics() for member in cluster]
+    return {name: sum(sample[metric] for sample in samples) for name, metric in METRICS.items()}
+
+
+def measure(program: Program, load: Load, seconds: float, sync_delay_ms: int = 0) -> Run:
+    with Lab() as lab:
+        cluster = start_cluster(lab, program, sync_delay_ms)
+        client = [str(machine.go_client()), f"-pki={lab.kubeadm_tls.dir}", f"-endpoints={','.join(member.endpoint for member in cluster)}",
+                  f"-min-bytes={load.value_bytes}", f"-max-bytes={load.value_bytes}", f"-writes={load.writes}", f"-reads={load.reads}"]
+        machine.run(*client, "fill")
+        machine.run(*client, "flush")
+        time.sleep(SETTLE_SECONDS)
+        before = sync_counts(cluster)
+        with subprocess.Popen([*client, f"-duration={seconds}s", "steady"], stdout=subprocess.PIPE, text=True) as process:
+            process.stdout.readline()
+            before |= {"cpu_ms": cpu_ms(cluster), "disk_kb": disk_kb(cluster)}
+            run = json.loads(process.stdout.readline())
+            after = {"cpu_ms": cpu_ms(cluster)} | sync_counts(cluster)
+        machine.run(*client, "flush")  # The bytes of a commit that the server has postponed also count.
+        after["disk_kb"] = disk_kb(cluster)
+        run["anonymous_mb"] = sum(member.anonymous_mb() for member in cluster)
+    if load.writes and run["write_p50_ms"] < sync_delay_ms:
+        sys.exit(f"{program.path} acknowledged writes in less than {sync_delay_ms} ms, so truss_slow_sync does not delay its syncs")
+    run["failed"] += run.pop("events_missing")
+    return run | {f"{name}_per_s": (after[name] - before[name]) / seconds for name in before}
+
+
+def production(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
+    for name in loads:
+        for _ in range(rounds):
+            for server, program in programs.items():
+                yield {"case": name, "server": server} | measure(program, LOADS[name], seconds)
+        if LOADS[name].writes:
+            with Lab() as lab:
+                yield {"case": name, "server": "floor"} | json.loads(machine.run(BIN / "truss_floor", *LOADS[name], seconds, lab.dir))
+
+
+def slow_sync(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
+    for name in loads:
+        for delay in SYNC_DELAYS_MS:
+            for _ in range(rounds):
+                for server, program in programs.items():
+                    yield {"case": f"{name}, {delay} ms", "server": server} | measure(program, LOADS[name], seconds, delay)
+
+
+def raft_terms(clusters: list[Cluster]) -> int:
+    """Returns the sum of the clusters' terms. Each election increases the term of its cluster."""
+    return sum(cluster[0].status()[2] for cluster in clusters)
+
+
+def idle(programs: dict[str, Program], seconds: float, clusters: int) -> Iterator[Run]:
+    with Lab() as lab:
+        started = [start_cluster(lab, programs["truss"]) for _ in range(clusters)]
+        members = [member for cluster in started for member in cluster]
+        time.sleep(SETTLE_SECONDS)
+        terms, cpu, start, peak = raft_terms(started), sum(map(cpu_ms, started)), time.monotonic(), 0.0
+        while (left := start + seconds - time.monotonic()) > 0:
+            time.sleep(min(left, 5))
+            memory = [member.anonymous_mb() for member in members]
+            peak = max(peak, *memory)
+        cpu_per_second = (sum(map(cpu_ms, started)) - cpu) / (time.monotonic() - start)
+        yield {"case": "idle", "server": "truss", "elections": raft_terms(started) - terms, "cpu_ms_per_s": cpu_per_second,
+               "median_anonymous_mb": statistics.median(memory), "peak_anonymous_mb": peak}
