@@ -4,6 +4,7 @@
 #include <map>
 
 #include "test_log.h"
+#include "truss/wal/copy.h"
 
 using namespace truss;
 using namespace truss::wal;
@@ -90,6 +91,17 @@ TEST_CASE_FIXTURE(RecordedLog, "the sync record describes the last sync") {
   CHECK(found.entries.size() == truth.size());
   overwrite(kSyncRecordName, "\x01", 47);
   CHECK_FALSE(read_sync_record(fs, dir));
+}
+
+TEST_CASE_FIXTURE(RecordedLog, "a misdirected write beyond the sync record does not disable it") {
+  const IdentifyFile original = [](const std::string&) { return FileIdentity{.inode = 1}; };
+  const IdentifyFile copy = [](const std::string&) { return FileIdentity{.inode = 2}; };
+  REQUIRE(mark_as_original(fs, dir, original));
+  overwrite(kSyncRecordName, "misdirected", 4096);
+  REQUIRE(read_sync_record(fs, dir));
+  CHECK(read_sync_record(fs, dir)->log.last() == last());
+  CHECK_FALSE(is_copy(fs, dir, original));
+  CHECK(is_copy(fs, dir, copy));
 }
 
 TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the end known") {

@@ -18,12 +18,12 @@ std::string encode_file_identity(std::uint64_t inode, std::uint64_t created_ns) 
 
 /// Returns an empty string if the file has no intact identity.
 std::string stored_file_identity(FileSystem& fs, const std::string& path) {
-  const std::string file = read_file(fs, path, kSectorBytes).value_or("");
-  if (file.size() != kSyncRecordBytes + kSyncFileIdentityBytes) return {};
+  const std::string file = read_sync_sector(fs, path);
+  if (file.size() < kSyncRecordBytes + kSyncFileIdentityBytes) return {};
   const char* const words = file.data() + kSyncRecordBytes;
   const std::string intact = encode_file_identity(load_le<std::uint64_t>(words),
                                                   load_le<std::uint64_t>(words + kWordBytes));
-  return file.ends_with(intact) ? intact : "";
+  return ByteView(words, kSyncFileIdentityBytes) == intact ? intact : "";
 }
 
 /// Returns an empty string if the identity is unknown.

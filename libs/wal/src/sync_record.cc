@@ -79,9 +79,16 @@ std::optional<SyncRecord> decode_sync_record(ByteView bytes) {
   return record;
 }
 
+std::string read_sync_sector(FileSystem& fs, const std::string& path) {
+  const auto file = fs.open(path, {});
+  if (!file) return {};
+  std::string bytes(kSectorBytes, '\0');
+  bytes.resize((*file)->pread(bytes, 0).value_or(0));
+  return bytes;
+}
+
 std::optional<SyncRecord> read_sync_record(FileSystem& fs, const std::string& dir) {
-  const auto bytes = read_file(fs, join_path(dir, kSyncRecordName), kSectorBytes);
-  return bytes ? decode_sync_record(*bytes) : std::nullopt;
+  return decode_sync_record(read_sync_sector(fs, join_path(dir, kSyncRecordName)));
 }
 
 }  // namespace truss::wal

@@ -11,4 +11,9 @@ inline constexpr std::size_t kSyncRecordBytes = (10 + 2 * LogTerms::kMaxTerms + 
 inline constexpr std::size_t kSyncFileIdentityBytes = 3 * kWordBytes;
 static_assert(kSyncRecordBytes + kSyncFileIdentityBytes <= kSectorBytes);
 
+/// Returns the first sector of the sync record's file, or an empty string after an error. The size
+/// of the file is ignored, because the writer never truncates a file that a misdirected write has
+/// extended.
+std::string read_sync_sector(FileSystem& fs, const std::string& path);
+
 }  // namespace truss::wal
