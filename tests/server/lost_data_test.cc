@@ -5,6 +5,8 @@
 #include "peer_cluster.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
+#include "truss/wal/maintenance.h"
+#include "truss/wal/segment.h"
 #include "truss/wal/wal.h"
 
 using namespace truss;
@@ -216,6 +218,32 @@ TEST_CASE("a wiped initial member that has been restarted still exits before it 
   CHECK(marker(cluster, "b").has_value());
 }
 
+TEST_CASE("a wiped initial member does not vote after a repair of its bootstrap entries") {
+  PeerCluster cluster;
+  wipe_a_witness(cluster);
+  bool recognizable = true;
+  SUBCASE("that its database has applied") { cluster.settle(); }
+  SUBCASE("before its first database commit") {}
+  SUBCASE("that its flags no longer describe") {
+    cluster.settle();
+    cluster.config("b").initial_cluster_token = "another";
+    recognizable = false;
+  }
+  for (int repairs = 0; repairs < 2; ++repairs) {
+    cluster.kill("b");
+    FileSystem& disk = cluster.disk("b");
+    const std::string dir = "/data/member/wal";
+    const std::string path = join_path(dir, wal::list_segments(disk, dir)->back().file_name());
+    REQUIRE(disk.open(path, {.write = true}).value()->pwrite(std::string(4096, '\0'), 0));
+    REQUIRE_MESSAGE(cluster.start("b"), cluster.error("b"));
+    REQUIRE(has_logged(cluster, "b", "repaired a corrupt WAL"));
+  }
+  REQUIRE(cluster.start("c"));
+  cluster.world.run_for(std::chrono::seconds(20));
+  CHECK(has_exited(cluster, "b") == recognizable);
+  check_write_survives(cluster);
+}
+
 TEST_CASE("a wiped member whose term has risen abstains across restarts, and then catches up") {
   PeerCluster cluster(3, [](Config& config) { config.pre_vote = false; });
   wipe_a_witness(cluster);
@@ -270,6 +298,14 @@ TEST_CASE_FIXTURE(BackedUp, "a member on an outdated directory catches up, twice
   lose("second");
   check_catches_up("second");
   CHECK(cluster.run_until([&] { return cluster.same_hash(); }));
+}
+
+TEST_CASE_FIXTURE(BackedUp, "an outdated member can replace the leader as soon as it is ready") {
+  lose("acknowledged");
+  REQUIRE(cluster[victim].run_until_ready());
+  CHECK_FALSE(marker(cluster, victim));
+  cluster.kill(cluster.leader() == third ? third : leader);
+  CHECK(cluster.run_until([&] { return cluster[victim].read_index(); }));
 }
 
 TEST_CASE_FIXTURE(BackedUp, "an outdated member neither votes nor serves after a power failure") {

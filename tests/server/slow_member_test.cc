@@ -223,6 +223,22 @@ TEST_CASE("slow member: a member that cannot apply turns its clients away") {
   CHECK(c.logged(c.others[0], kTurnsAway));
 }
 
+TEST_CASE("slow member: a member that cannot apply right after its start turns its clients away") {
+  SlowCluster c;
+  c.settle();
+  REQUIRE(c.add(c.first, "d", true));
+  c.settle();
+  // The member must be ready before a tick has seen it catch up.
+  REQUIRE(c.join("d", [](Config& config) {
+    config.heartbeat_interval = 1s;
+    config.election_timeout = 5s;
+  }));
+  REQUIRE(c["d"].run_until_ready());
+  c["d"].apply_thread().hang(true);
+  c.load({c.first}, 25s);
+  CHECK(c.logged("d", kTurnsAway));
+}
+
 // --- Handover --------------------------------------------------------------------------------
 
 TEST_CASE("slow member: a starved leader hands over, and has no clients while it is starved") {

@@ -5,6 +5,7 @@
 
 #include "disk_tools.h"
 #include "peer_cluster.h"
+#include "truss/bolt/bolt.h"
 #include "truss/server/lost_data.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
@@ -116,6 +117,10 @@ TEST_CASE_FIXTURE(WalCluster, "a member that lost the end of its WAL elects no o
   SUBCASE("zeros") { corrupt_entry(disk, "last", true); }
   SUBCASE("a changed byte") { corrupt_entry(disk, "last"); }
   SUBCASE("a missing segment") { REQUIRE(disk.remove(tail_segment(disk))); }
+  SUBCASE("zeros, after a misdirected write has extended the sync record") {
+    overwrite_durably(disk, join_path(kWalDir, wal::kSyncRecordName), "misdirected", 4096);
+    corrupt_entry(disk, "last", true);
+  }
   start({names[1], names[2]});
   check_no_leader(names[2]);
   cluster.power_off(names[1]);
@@ -425,4 +430,82 @@ TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker
     REQUIRE(save_lost_data(disk, config, {}));
     CHECK(load_lost_data(disk, config).value().value().kind == LostData::Kind::kWiped);
   }
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker was extended") {
+  put(names[1], "last");
+  kill_all();
+  FileSystem& disk = cluster.disk(names[1]);
+  corrupt_entry(disk, "last", true);
+  start({names[1]});
+  cluster.kill(names[1]);
+  overwrite_durably(disk, lost_data_mark(cluster.config(names[1])), "misdirected", 4096);
+  start(names);
+  check_serves(names[1], {"applied", "last"});
+}
+
+TEST_CASE("a member recalls its ID if the start of its WAL and its sync record are corrupt") {
+  SimFileSystem disk;
+  SimRuntime world(1);
+  const auto start = [&](std::uint64_t inode) {
+    const auto identify = [inode](const std::string&) { return FileIdentity{.inode = inode}; };
+    return std::make_unique<SimServer>(world, disk, small_config(), identify);
+  };
+  auto server = start(1);
+  REQUIRE(server->run_until_ready());
+  const raft::NodeId id = (*server)->member_id();
+  for (const std::string key : {"k0", "k1", "k2"}) REQUIRE(*server->put(key, value_of(key)));
+  (*server)->stop();
+  server.reset();
+  overwrite_durably(disk, tail_segment(disk), std::string(512, 'x'), 0);
+  overwrite_durably(disk, join_path(kWalDir, wal::kSyncRecordName), "corrupt", 0);
+  CHECK(start(2)->error().find("the member's ID is lost") != std::string::npos);
+  server = start(1);
+  REQUIRE_MESSAGE(server->started(), server->error());
+  REQUIRE(server->run_until_ready());
+  CHECK((*server)->member_id() == id);
+  CHECK(server->get("k0") == value_of("k0"));
+}
+
+TEST_CASE("a member whose database cannot repair its WAL takes the database of a peer") {
+  CompatLevel level = CompatLevel::k34;
+  SUBCASE("at level 3.4") {}
+  SUBCASE("at level 3.6") { level = CompatLevel::k36; }
+  for (const bool empty : {true, false}) {
+    CAPTURE(empty);
+    PeerCluster cluster(3, [level](Config& config) {
+      config.compat = level;
+      config.snapshot_count = 5;
+    });
+    const std::string name = cluster.follower();
+    REQUIRE(cluster[name].run_until_ready());
+    for (int i = 0; i < 20; ++i)
+      REQUIRE(*cluster[name].put("k" + std::to_string(i), value_of("k" + std::to_string(i))));
+    cluster.settle();
+    cluster.stop(name);
+    FileSystem& disk = cluster.disk(name);
+    corrupt_entry(disk, "k19");
+    REQUIRE(disk.remove("/data/member/snap/db"));
+    if (empty) REQUIRE(bolt::DB::open(disk, "/data/member/snap/db", {}));
+    REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
+    REQUIRE(cluster[name].run_until_ready());
+    CHECK(cluster[name].get("k0") == value_of("k0"));
+    CHECK(cluster.run_until([&] { return cluster.same_hash(); }));
+  }
+}
+
+TEST_CASE("a member with an empty database notices that its WAL has lost its end") {
+  PeerCluster cluster(3, [](Config& config) { config.snapshot_count = 5; });
+  const std::string name = cluster.follower();
+  REQUIRE(cluster[name].run_until_ready());
+  for (int i = 0; i < 10; ++i) REQUIRE(*cluster[name].put("k", "v"));
+  cluster.settle();
+  REQUIRE(*cluster[name].put("last", value_of("last")));
+  for (const char* member : {"a", "b", "c"}) cluster.kill(member);
+  FileSystem& disk = cluster.disk(name);
+  corrupt_entry(disk, "last", true);
+  REQUIRE(disk.remove("/data/member/snap/db"));
+  REQUIRE(bolt::DB::open(disk, "/data/member/snap/db", {}));
+  CHECK_FALSE(cluster.start(name));
+  CHECK(cluster.error(name).find("start the other members") != std::string::npos);
 }

@@ -7,6 +7,7 @@
 #include "repair/startup_repair.h"
 #include "start/initial_check.h"
 #include "start/restored_data.h"
+#include "start/wal_repair.h"
 #include "truss/raft/codec.h"
 
 namespace truss::server {
@@ -176,10 +177,12 @@ Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
   for (int repairs = 0;; ++repairs) {
     Result<Opened> opened = open_storage(inquiry);
     if (opened || repairs == 2) return opened;
-    const bool store_failed = member_ && opened.error().code == Code::kCorruption;
+    const Code code = opened.error().code;
+    const StartFailure failure{.store_failed = member_ && code == Code::kCorruption,
+                               .needs_peer_database = !member_ && code == kNeedsPeerDatabase};
     close_storage();
     TRUSS_ASSIGN(const bool repaired,
-                 repair_database_at_start(configured_, env_, repair_desk_, store_failed));
+                 repair_database_at_start(configured_, env_, repair_desk_, failure));
     if (!repaired) return opened;
   }
 }

@@ -112,7 +112,7 @@ void FaultDetector::check_backlog(const Sample& sample) {
   if (!sample.hears_leader && apply_.age() < 2 * election_ticks_) apply_ = {};
   const bool marked = apply_.mark() != raft::Index{};
   apply_.sample(target, applied);
-  if (marked && apply_.age() == 0) caught_up_ = true;
+  if ((marked && apply_.age() == 0) || member_.health.is_ready()) caught_up_ = true;
   const Ticks age = caught_up_ ? apply_.age() : 0;
   const bool disk_fault = wal_.is_slow() || backend_.is_slow() || member_.status.appends_paused;
   // A member that catches up after a local fault lacks entries too, but not because of its links.

@@ -62,6 +62,10 @@ class Health {
   /// Whether the other voters that respond and are not failing form a majority.
   bool majority_can_serve() const;
 
+  /// Records that the member has begun to accept clients.
+  void note_ready() { ready_.store(true, std::memory_order_relaxed); }
+  bool is_ready() const { return ready_.load(std::memory_order_relaxed); }
+
   ServingState state() const { return state_.load(std::memory_order_relaxed); }
   ServingStatus status() const { return {state(), faults()}; }
 
@@ -97,6 +101,7 @@ class Health {
   const Clock& clock_;
   const Duration least_hold_;
   std::atomic<ServingState> state_{ServingState::kServing};
+  std::atomic<bool> ready_{false};
 
   mutable std::mutex mutex_;  // guards the rest
   std::array<Record, kFaults.size()> records_{};

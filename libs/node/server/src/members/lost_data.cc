@@ -97,6 +97,10 @@ std::string lost_data_mark(const Config& config) {
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config) {
   const auto text = read_file(files, lost_data_mark(config), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;
+  // A file of this size is corrupt, so it is treated like any other unreadable marker.
+  if (!text && text.error().code == Code::kResourceExhausted && text.error().sys_errno == 0) {
+    return LostData{LostData::Kind::kBehind};
+  }
   if (!text) return Unexpected(text.error());
   // A wiped directory has no stranded entries, so an empty marker next to them was truncated.
   if (text->empty() && !exists(files, stranded_path(config))) return LostData{};

@@ -6,6 +6,7 @@
 #include "repair/database_view.h"
 #include "start/level.h"
 #include "truss/raft/codec.h"
+#include "truss/server/lost_data.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -161,6 +162,10 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, co
   TRUSS_ASSIGN(const auto snapshot, snapshot_of(mark, db, wal.identity->node_id));
   snap::Snapshotter snapshotter(environment.files, environment.logger, dir.snap);
   if (!wal.intact) return snapshotter.save(snapshot);
+  // The snapshot hides the only sign that this member may have been wiped; see LostDataGuard.
+  if (wal.snapshots.empty() && wal.term_of(wal.last) == raft::Term{1}) {
+    TRUSS_TRY(record_lost_entries(environment.files, config, {}, {}));
+  }
   wal::Options options;
   options.segment_bytes = config.wal_segment_bytes;
   TRUSS_ASSIGN(const wal::OpenedWal log,

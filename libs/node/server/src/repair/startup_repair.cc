@@ -12,8 +12,10 @@
 #include "repair/record_matching.h"
 #include "repair/unreadable_pages.h"
 #include "snapshots/received_snapshot.h"
+#include "start/wal_location.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/await.h"
+#include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 
 namespace truss::server {
@@ -35,21 +37,36 @@ bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
          (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
 }
 
+/// Surveys the WAL, and adds what other files and the failed start have shown about it.
+WalSurvey survey_failed_wal(const DataDir& dir, const Environment& env, StartFailure failure) {
+  WalSurvey survey = survey_wal(env.files, dir.wal);
+  if (!survey.identity && wal::has_wal(env.files, dir.wal))
+    survey.identity = recorded_identity(dir, env);
+  if (failure.needs_peer_database) survey.intact = false;
+  return survey;
+}
+
 class StartupRepair {
  public:
-  StartupRepair(const Config& config, const Environment& environment, RepairDesk& desk)
+  StartupRepair(const Config& config, const Environment& environment, RepairDesk& desk,
+                StartFailure failure)
       : config_(config),
         env_(environment),
         desk_(desk),
         dir_(config),
-        wal_(survey_wal(env_.files, dir_.wal)),
+        start_(failure),
+        wal_(survey_failed_wal(dir_, env_, failure)),
         fit_(wal_, dir_, env_.files),
         quarantine_(env_.files, env_.runtime.clock(), config) {}
 
-  Result<bool> run(bool store_failed) {
+  Result<bool> run() {
     if (!wal_.identity) return false;
     std::optional<DatabaseDamage> damage = diagnose();
-    if (!damage && !store_failed) return false;
+    if (!damage && start_.needs_peer_database &&
+        !known_peers(dir_, config_, env_.files, wal_).empty()) {
+      damage = DatabaseDamage{dir_.db + ": the database is too old to repair the corrupt WAL"};
+    }
+    if (!damage && !start_.store_failed) return false;
     if (const auto db = read_db_summary(env_.files, dir_.db)) {
       TRUSS_TRY(check_database_belongs(*db, wal_, dir_, env_.files));
     }
@@ -170,6 +187,7 @@ class StartupRepair {
   bool try_all_targets(const std::vector<RecordSource>& offered) {
     failure_.reset();
     const std::size_t own = gather_sources(offered);
+    if (start_.needs_peer_database) return adopt_newer_state(own);
     for (std::size_t i = 0; i < own; ++i) {
       const DatabaseState& state = sources_[i].state;
       if ((!wal_.intact || fit_.replays_from(state.index)) && attempt(state, {})) return true;
@@ -182,8 +200,22 @@ class StartupRepair {
       if (adopt(sources_[i].state)) return true;
     }
     if (!replay_first && replay_wal()) return true;
-    note(fail(Code::kDataLoss, "the WAL is not complete, and no member has offered a usable copy"));
-    return false;
+    return note(no_usable_copy());
+  }
+
+  /// The repair of the WAL needs a state whose term is known. The first `own` sources are local.
+  bool adopt_newer_state(std::size_t own) {
+    const std::uint64_t least = own == 0 ? 0 : sources_.front().state.index;
+    for (std::size_t i = own; i < sources_.size(); ++i) {
+      const DatabaseState& state = sources_[i].state;
+      if (state.term != 0 && state.index >= least && adopt(state)) return true;
+    }
+    return note(no_usable_copy());
+  }
+
+  static Unexpected no_usable_copy() {
+    return fail(Code::kDataLoss,
+                "the WAL is not complete, and no member has offered a usable copy");
   }
 
   /// Members of etcd serve only their whole database, through the client API. It is tried once.
@@ -282,6 +314,7 @@ class StartupRepair {
   const Environment& env_;
   RepairDesk& desk_;
   const DataDir dir_;
+  const StartFailure start_;
   const WalSurvey wal_;
   const LogFit fit_;
   Quarantine quarantine_;
@@ -295,10 +328,10 @@ class StartupRepair {
 }  // namespace
 
 Result<bool> repair_database_at_start(const Config& config, const Environment& environment,
-                                      RepairDesk& desk, bool store_failed) {
+                                      RepairDesk& desk, StartFailure failure) {
   const DataDir dir(config);
   if (!config.auto_repair || is_directory_in_use(dir, environment.files)) return false;
-  return StartupRepair(config, environment, desk).run(store_failed);
+  return StartupRepair(config, environment, desk, failure).run();
 }
 
 }  // namespace truss::server

@@ -6,6 +6,7 @@
 #include "truss/common/zeros.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/log_reader.h"
+#include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/sync_record.h"
 
@@ -87,6 +88,12 @@ bool lacks_synced(const WalSurvey& survey, const wal::SyncRecord& synced) {
          (synced.state.term == state.term && lost_vote);
 }
 
+/// Corruption in the middle of the last segment can look like the end of the WAL.
+bool has_synced_hole(FileSystem& files, const std::string& wal_dir) {
+  const auto hole = wal::find_hole(files, wal_dir).value_or(std::nullopt);
+  return hole && hole->synced;
+}
+
 Result<> survey_segments(FileSystem& files, const std::string& wal_dir, WalSurvey& survey) {
   TRUSS_ASSIGN(const auto names, wal::list_segments(files, wal_dir));
   survey.has_first_segment = names.front().sequence == 0;
@@ -147,8 +154,10 @@ WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir) {
   WalSurvey survey;
   const auto synced = wal::read_sync_record(files, wal_dir);
   const Result<> read = survey_segments(files, wal_dir, survey);
-  survey.intact = survey.identity && (read || wal::is_torn(read.error())) &&
-                  !(synced && synced->identity == survey.identity && lacks_synced(survey, *synced));
+  survey.intact =
+      survey.identity && (read || wal::is_torn(read.error())) &&
+      !(synced && synced->identity == survey.identity && lacks_synced(survey, *synced)) &&
+      !has_synced_hole(files, wal_dir);
   // The start of the oldest segment is corrupt. A repair of the database needs the IDs.
   if (!survey.identity && synced && wal::has_wal(files, wal_dir))
     survey.identity = synced->identity;

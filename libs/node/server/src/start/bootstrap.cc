@@ -374,9 +374,8 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   return opened;
 }
 
-}  // namespace
-
-Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry& inquiry) {
+/// Returns the members of --initial-cluster, sorted by ID.
+Result<std::vector<Member>> configured_members(const Config& config) {
   InitialCluster cluster = config.initial_cluster;
   if (cluster.empty()) cluster[config.name] = config.advertise_peer_urls;
   std::vector<Member> members;
@@ -395,6 +394,13 @@ Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry
   }
   std::sort(members.begin(), members.end(),
             [](const Member& a, const Member& b) { return a.id < b.id; });
+  return members;
+}
+
+}  // namespace
+
+Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry& inquiry) {
+  TRUSS_ASSIGN(std::vector<Member> members, configured_members(config));
   TRUSS_ASSIGN(const Member* self, find_self(config, members));
   TRUSS_TRY(check_advertised(config, self->peer_urls, inquiry));
   return members;
@@ -409,6 +415,12 @@ std::vector<raft::Entry> founding_entries(const std::vector<Member>& members) {
                        SharedBytes::copy(raft::encoded(change))});
   }
   return entries;
+}
+
+std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId cluster) {
+  const auto members = configured_members(config);
+  if (!members || cluster_id(*members) != cluster) return {};
+  return founding_entries(*members);
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,

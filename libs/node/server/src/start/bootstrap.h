@@ -47,4 +47,8 @@ Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry
 /// The entries that found it.
 std::vector<raft::Entry> founding_entries(const std::vector<Member>& members);
 
+/// Returns the entries with which `config` bootstraps `cluster`, or none if it describes another
+/// cluster.
+std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId cluster);
+
 }  // namespace truss::server

@@ -58,16 +58,20 @@ bool has_wal_location(const DataDir& dir, FileSystem& files) {
   return exists(files, wal_location_path(dir));
 }
 
-std::optional<wal::Identity> identity_of_deleted_wal(const DataDir& dir, const Environment& env) {
+std::optional<wal::Identity> recorded_identity(const DataDir& dir, const Environment& env) {
   if (!env.identify_file) return std::nullopt;
-  const auto segments = wal::list_segments(env.files, dir.wal);
-  if (segments || segments.error().code != Code::kNotFound) return std::nullopt;
   const auto bytes = read_file(env.files, wal_location_path(dir), kMaxWalLocationBytes);
   if (!bytes || bytes->size() < 2 * sizeof(std::uint64_t)) return std::nullopt;
   const wal::Identity identity{raft::NodeId(load_le<std::uint64_t>(bytes->data())),
                                load_le<std::uint64_t>(bytes->data() + sizeof(std::uint64_t))};
   if (*bytes != encode_wal_location(dir.wal, identity, env.identify_file)) return std::nullopt;
   return identity;
+}
+
+std::optional<wal::Identity> identity_of_deleted_wal(const DataDir& dir, const Environment& env) {
+  const auto segments = wal::list_segments(env.files, dir.wal);
+  if (segments || segments.error().code != Code::kNotFound) return std::nullopt;
+  return recorded_identity(dir, env);
 }
 
 }  // namespace truss::server

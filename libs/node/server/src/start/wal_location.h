@@ -21,6 +21,9 @@ Result<> record_wal_location(const DataDir& dir, const wal::Identity& identity,
 /// Whether a member has recorded that it had a WAL, in whatever place.
 bool has_wal_location(const DataDir& dir, FileSystem& files);
 
+/// Returns the recorded IDs if `dir.wal` is the recorded place.
+std::optional<wal::Identity> recorded_identity(const DataDir& dir, const Environment& env);
+
 /// Returns the recorded IDs if `dir.wal` is the recorded place, and has no segments.
 std::optional<wal::Identity> identity_of_deleted_wal(const DataDir& dir, const Environment& env);
 

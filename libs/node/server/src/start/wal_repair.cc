@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "consensus/raft_position.h"
 #include "repair/corrupt_pages.h"
 #include "repair/entry_search.h"
 #include "repair/log_fit.h"
 #include "repair/quarantine.h"
+#include "start/bootstrap.h"
 #include "start/wal_location.h"
 #include "truss/bolt/verify.h"
 #include "truss/server/lost_data.h"
@@ -79,9 +81,7 @@ class WalRepair {
   Result<bool> diagnose() {
     load_snapshot();
     TRUSS_ASSIGN(log_, wal::salvage(env_.files, dir_.wal, base().index));
-    const auto is_real = [](raft::SnapshotMark mark) { return mark.index > raft::Index(); };
-    // Without a database, a WAL that refers to snapshots is of no use.
-    if (applied_ == raft::Index() && std::ranges::any_of(log_.snapshots, is_real)) return false;
+    if (lacks_database()) return !gives_up_ && !log_.corruption.empty();
     if (applied_ > log_.last.index) note_database_ahead();
     if (log_.corruption.empty() && applied_ <= log_.last.index && !snapshot_leads_to_database() &&
         !record_leads_to_database() && consecutive_end(applied_) == log_.last.index) {
@@ -93,10 +93,7 @@ class WalRepair {
   /// Diagnoses a WAL of which nothing is left, not even the sync record. Returns false if the
   /// database belongs to another member.
   bool diagnose_deleted(const wal::Identity& identity) {
-    const std::vector<Member>& members = db_.membership.members;
-    if (!members.empty() && std::ranges::count(members, identity.node_id, &Member::id) == 0) {
-      return false;
-    }
+    if (!database_fits(identity)) return false;
     load_snapshot();
     log_.identity = identity;
     log_.end_known = false;
@@ -127,7 +124,10 @@ class WalRepair {
     if (!config_.auto_repair && !gives_up_) {
       return refuse("--auto-repair is off; turn it on, or run `" + fsck_command() + "`");
     }
+    if (!log_.identity) recall_identity();
     if (!log_.identity) return refuse("the member's ID is lost; " + replace_advice());
+    if (lacks_database()) return ask_for_database("the database is missing or empty");
+    keep_bootstrap_recognizable();
     TRUSS_TRY(choose_base());
     split_entries();
     if (has_lost() && is_alone() && !gives_up_) {
@@ -160,6 +160,41 @@ class WalRepair {
     return kept_.empty() ? base() : raft::SnapshotMark{kept_.back().index, kept_.back().term};
   }
   bool has_lost() const { return !log_.end_known || wal::is_behind(kept_end(), log_.last); }
+
+  bool refers_to_snapshots() const {
+    return std::ranges::any_of(log_.snapshots,
+                               [](const auto& mark) { return mark.index > raft::Index(); });
+  }
+  /// A restored or received database held keys that no entry has.
+  bool lacks_database() const { return applied_ == raft::Index() && refers_to_snapshots(); }
+
+  bool database_fits(const wal::Identity& identity) const {
+    const std::vector<Member>& members = db_.membership.members;
+    return members.empty() || std::ranges::count(members, identity.node_id, &Member::id) > 0;
+  }
+
+  /// Takes the IDs from `member/wal-location`, unless another program has used the directory since.
+  void recall_identity() {
+    const auto identity = db_is_foreign_ ? std::nullopt : recorded_identity(dir_, env_);
+    if (identity && database_fits(*identity)) log_.identity = identity;
+  }
+
+  /// A log with only the bootstrap entries may belong to a wiped member, and LostDataGuard
+  /// recognizes it by those entries. They are therefore written again. If that is impossible, the
+  /// member must assume that it has lost data.
+  void keep_bootstrap_recognizable() {
+    if (log_.last.term != kBootstrapTerm || log_.last.index == raft::Index(1)) return;
+    if (!snapshot_.empty() || refers_to_snapshots()) return;
+    auto entries = bootstrap_entries(config_, ClusterId(log_.identity->cluster_id));
+    // The log of a restored member begins after these entries.
+    only_bootstrap_ = log_.end_known && log_.record && log_.record->log.term_at(raft::Index(1)) &&
+                      entries.size() == log_.last.index.value();
+    if (only_bootstrap_) {
+      log_.entries = std::move(entries);
+    } else if (!is_alone()) {
+      log_.end_known = false;
+    }
+  }
 
   /// Loads the newest readable snapshot that the database covers.
   void load_snapshot() {
@@ -223,11 +258,13 @@ class WalRepair {
     if (!term && gives_up_ && is_alone() && !log_.state.empty()) term = log_.state.term;
     const bool can_snapshot = term && database_knows_members();
     // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
-    const bool needs_first = snapshot_.empty() && applied_ > raft::Index() && can_snapshot;
+    const bool needs_first =
+        snapshot_.empty() && applied_ > raft::Index() && can_snapshot && !only_bootstrap_;
     if (snapshot_leads_to_database() && !needs_first) return {};
     if (!can_snapshot) {
-      return refuse("the term or the member list at entry " + std::to_string(applied_.value()) +
-                    " is lost; " + replace_advice());
+      const std::string why =
+          "the term or the member list at entry " + std::to_string(applied_.value()) + " is lost";
+      return term ? refuse(why + "; " + replace_advice()) : ask_for_database(why);
     }
     snap::V2Membership members{db_.membership.members, db_.membership.removed,
                                db_.membership.cluster_version};
@@ -364,8 +401,12 @@ class WalRepair {
            " aside and start the member with --rejoin; otherwise run `" + fsck_command() + "`";
   }
 
-  Unexpected refuse(const std::string& why) const {
-    return fail(Code::kCorruption, log_.corruption + "; nothing was changed: " + why);
+  Unexpected ask_for_database(const std::string& why) const {
+    return refuse(why + "; " + replace_advice(), kNeedsPeerDatabase);
+  }
+
+  Unexpected refuse(const std::string& why, Code code = Code::kCorruption) const {
+    return fail(code, log_.corruption + "; nothing was changed: " + why);
   }
 
   const DataDir& dir_;
@@ -379,6 +420,7 @@ class WalRepair {
   wal::Salvage log_;
   raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
   bool snapshot_is_new_ = false;
+  bool only_bootstrap_ = false;        ///< the new WAL holds exactly the bootstrap entries
   std::vector<raft::Entry> kept_;      ///< consecutive entries after the snapshot
   std::vector<raft::Entry> stranded_;  ///< entries after the first gap
 };

@@ -5,6 +5,9 @@
 
 namespace truss::server {
 
+/// The code of the error that says that the WAL can be repaired only from the database of a peer.
+inline constexpr Code kNeedsPeerDatabase = Code::kOutOfRange;
+
 /// Examines a data directory as examine() does, but first repairs a corrupt WAL or `.snap` file.
 ///
 /// The repair writes a new WAL from the database and the entries that are left. If the new WAL
@@ -14,8 +17,8 @@ namespace truss::server {
 /// copy of the only member of a cluster. A repair that a crash has interrupted is completed or
 /// repeated.
 ///
-/// Errors: those of examine(); kCorruption with advice if the WAL cannot or may not be repaired, in
-/// which case nothing was changed; I/O.
+/// Errors: those of examine(); kCorruption or kNeedsPeerDatabase, with advice, if the WAL cannot or
+/// may not be repaired, in which case nothing was changed; I/O.
 Result<Verdict> examine_and_repair_wal(const DataDir& dir, const Config& config,
                                        const Environment& env, Executor& helper, RepairDesk& desk);
 

@@ -5,6 +5,7 @@
 
 #include "truss/cluster/member_json.h"
 #include "truss/common/coding.h"
+#include "truss/server/lost_data.h"
 
 namespace truss::server {
 namespace {
@@ -110,6 +111,19 @@ bool Publisher::known() const {
 
 void Publisher::succeed() {
   done_ = true;
+  announce();
+}
+
+/// A member that has lost data does not count as a voter until it has caught up. It must not look
+/// ready before that, because an operator would then stop the next member.
+void Publisher::announce() {
+  if (member_.stopping) return;
+  const auto loss = load_lost_data(member_.env.files, member_.config).value_or(std::nullopt);
+  if (loss && loss->kind == LostData::Kind::kBehind) {
+    executor_.post_at(member_.clock().now() + kLook, [this] { announce(); });
+    return;
+  }
+  member_.health.note_ready();
   member_.logger().info(
       "published local member to cluster through raft",
       {{"local-member-id", id_text(member_.id)},

@@ -35,6 +35,7 @@ class Publisher {
   /// Whether the cluster knows name and client URLs as they are.
   bool known() const;
   void succeed();
+  void announce();
 
   ThisMember& member_;
   Executor& executor_;
