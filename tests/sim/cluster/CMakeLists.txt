@@ -38,3 +38,5 @@ truss_test(sim_cluster
   SOURCES checks_test.cc simulation_test.cc
   LINK simulator test_support)
 add_test(NAME sim_planted_bugs_apply COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs.py --check)
+add_test(NAME sim_output_error
+  COMMAND sh -c "\"$0\" --seed 1 --trace > /dev/full; test $? = 2" $<TARGET_FILE:simulate>)

@@ -27,7 +27,9 @@ struct Batch {
   std::uint64_t seed;  ///< the seed that runs or has failed; `end` if all have passed
   std::uint64_t end;
   std::uint64_t passed;
-  Statistics statistics;
+  Statistics statistics;  ///< of the seeds that have ended
+  Statistics running;     ///< of the seed that runs or has crashed
+  int output_errno;       ///< of the first failed write of the timeline
   char failure[2048];
 };
 
@@ -36,10 +38,14 @@ struct Unmap {
 };
 using Children = std::map<pid_t, std::unique_ptr<Batch, Unmap>>;
 
-void print_line(std::string_view line) {
-  std::fwrite(line.data(), 1, line.size(), stdout);
-  std::fputc('\n', stdout);
-  std::fflush(stdout);  // The timeline must be complete if the process crashes.
+/// Flushes each line, because the timeline must be complete if the process crashes.
+TraceSink printer(Batch& batch) {
+  return [&batch](std::string_view line) {
+    std::fwrite(line.data(), 1, line.size(), stdout);
+    std::fputc('\n', stdout);
+    std::fflush(stdout);
+    if (std::ferror(stdout) != 0 && batch.output_errno == 0) batch.output_errno = errno;
+  };
 }
 
 /// Runs the seeds of the batch until one fails.
@@ -49,8 +55,9 @@ void print_line(std::string_view line) {
   for (; batch.seed != batch.end; ++batch.seed, ++batch.passed) {
     const itimerval cpu_limit{{}, {kCpuSecondsPerSeed, 0}};
     ::setitimer(ITIMER_PROF, &cpu_limit, nullptr);
-    const Outcome outcome =
-        simulate(batch.seed, options.faults, options.trace ? print_line : TraceSink());
+    const Outcome outcome = simulate(batch.seed, options.faults,
+                                     options.trace ? printer(batch) : TraceSink(), &batch.running);
+    batch.running = {};
     batch.statistics.add(outcome.statistics);
     if (outcome.failure.copy(batch.failure, sizeof batch.failure - 1) > 0) break;
   }
@@ -62,7 +69,7 @@ Result<> start_child(const CampaignOptions& options, std::uint64_t first, std::u
   void* const memory =
       ::mmap(nullptr, sizeof(Batch), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) return fail_errno("mmap", errno);
-  Children::mapped_type batch(new (memory) Batch{first, end, 0, {}, {}});
+  Children::mapped_type batch(new (memory) Batch{first, end, 0, {}, {}, 0, {}});
   const pid_t pid = ::fork();
   if (pid < 0) return fail_errno("fork", errno);
   if (pid == 0) run_child(options, *batch);
@@ -93,8 +100,10 @@ Result<> collect_child(const CampaignOptions& options, Children& children, Campa
   const auto child = children.extract(pid);
   if (!child) return {};
   const Batch& batch = *child.mapped();
+  if (batch.output_errno != 0) return fail_errno("write the timeline", batch.output_errno);
   result.seeds += batch.passed;
   result.statistics.add(batch.statistics);
+  result.statistics.add(batch.running);
   count_usage(usage, result);
   if (batch.seed == batch.end) return {};
   ++result.seeds;

@@ -27,7 +27,8 @@ struct CampaignResult {
 
 /// Runs the seeds in child processes, so that a failed assertion, a crash or an endless loop in a
 /// member is the failure of one seed. All seeds below a failing seed finish, so the lowest failing
-/// seed does not depend on the number of jobs. Errors: the kernel's, if it cannot create a process.
+/// seed does not depend on the number of jobs. Errors: the kernel's, if it cannot create a process
+/// or print the timeline.
 Result<CampaignResult> run_campaign(const CampaignOptions& options);
 
 }  // namespace truss::simulator

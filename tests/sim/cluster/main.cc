@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <iomanip>
 #include <iostream>
@@ -143,7 +144,8 @@ Result<int> run_command(const std::vector<std::string>& words) {
 }  // namespace truss::simulator
 
 int main(int argc, char** argv) {
-  const auto exit_code = truss::simulator::run_command({argv + 1, argv + argc});
+  auto exit_code = truss::simulator::run_command({argv + 1, argv + argc});
+  if (exit_code && !std::cout.flush()) exit_code = truss::fail_errno("write the output", errno);
   if (!exit_code) std::cerr << "simulate: " << exit_code.error().message << '\n';
   return exit_code.value_or(2);
 }

@@ -3,6 +3,7 @@
 #include "cluster.h"
 #include "kv_client.h"
 #include "stalling_executor.h"
+#include "truss/common/crc32c.h"
 #include "truss/recovery/rejoin.h"
 
 namespace truss::simulator {
@@ -154,6 +155,10 @@ Result<> MemberProcess::start_server(server::Config config) {
                                   *this, transport_, queries_};
   environment.reserve = &files_;
   environment.repair_port = &transport_;
+  // No simulated directory is moved or mounted, so a path identifies its file.
+  environment.identify_file = [](const std::string& path) {
+    return FileIdentity{.inode = crc32c(path)};
+  };
   TRUSS_ASSIGN(server_, server::Server::start(std::move(config), environment));
   cluster_.network.wire().serve(host_.url, server_.get());
   server_->on_removed([this] { removed_ = true; });

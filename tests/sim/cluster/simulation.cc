@@ -24,8 +24,8 @@ class Simulation {
   Simulation(std::uint64_t seed, const FaultSelection& faults, TraceSink sink)
       : cluster_(seed, faults, std::move(sink)) {}
 
-  Outcome run() {
-    const MonoTime start = scheduler_.now();
+  Outcome run(Statistics* progress) {
+    trace_.mirror_to(progress);
     std::istringstream description(cluster_.configuration.describe());
     for (std::string line; std::getline(description, line);) trace_.note("seed", line);
     bool finished = false;
@@ -34,6 +34,7 @@ class Simulation {
         administrator_.recover_members();
         administrator_.count_orphaned_alarms();
         cluster_.compare_member_lists();
+        trace_.checkpoint();
       }
     });
     const auto director = scheduler_.spawn([&] {
@@ -49,7 +50,7 @@ class Simulation {
       }
     }
     if (!stuck_.empty() && !last_copy_is_gone()) trace_.fail("liveness", stuck_);
-    trace_.statistics().simulated_ms = (scheduler_.now() - start) / 1ms;
+    trace_.checkpoint();
     return {trace_.failure(), trace_.statistics()};
   }
 
@@ -229,8 +230,9 @@ class Simulation {
 
 }  // namespace
 
-Outcome simulate(std::uint64_t seed, const FaultSelection& faults, TraceSink sink) {
-  return Simulation(seed, faults, std::move(sink)).run();
+Outcome simulate(std::uint64_t seed, const FaultSelection& faults, TraceSink sink,
+                 Statistics* progress) {
+  return Simulation(seed, faults, std::move(sink)).run(progress);
 }
 
 }  // namespace truss::simulator

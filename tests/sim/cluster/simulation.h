@@ -20,7 +20,9 @@ struct Outcome {
 /// 2. A minority of the voters stays broken. The others must serve, and all clients must progress.
 /// 3. All faults end. Every member must serve, all leases must expire, and the hashes must match.
 ///
-/// The safety checks cover the whole run.
-Outcome simulate(std::uint64_t seed, const FaultSelection& faults, TraceSink sink = nullptr);
+/// The safety checks cover the whole run. `progress`, if given, follows the statistics during the
+/// run, so that they survive a crash.
+Outcome simulate(std::uint64_t seed, const FaultSelection& faults, TraceSink sink = nullptr,
+                 Statistics* progress = nullptr);
 
 }  // namespace truss::simulator

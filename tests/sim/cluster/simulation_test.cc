@@ -108,3 +108,15 @@ TEST_CASE("a partial partition cuts a link, and a misdirected write misses its o
   CHECK(partitions > 0);
   CHECK(misdirected > 0);
 }
+
+TEST_CASE("the statistics of a run are available before it ends") {
+  Statistics progress;
+  std::uint64_t faults_seen = 0;
+  const auto sink = [&](std::string_view line) {
+    if (line.find(" FAULT ") != std::string_view::npos)
+      CHECK(progress.total_faults() == ++faults_seen);
+  };
+  const Outcome outcome = simulate(1, parse_faults("kill").value(), sink, &progress);
+  CHECK(faults_seen > 0);
+  CHECK(progress.simulated_ms == outcome.statistics.simulated_ms);
+}

@@ -77,8 +77,15 @@ void Trace::note(std::string_view who, std::string_view what) {
 
 void Trace::count_fault(Fault fault, std::string_view who, std::string_view detail) {
   ++statistics_.faults[static_cast<std::size_t>(fault)];
+  checkpoint();
   note(who,
        "FAULT " + std::string(name_of(fault)) + (detail.empty() ? "" : ": ") + std::string(detail));
+}
+
+void Trace::checkpoint() {
+  statistics_.simulated_ms =
+      (clock_.now() - testing::SimClock().now()) / std::chrono::milliseconds(1);
+  if (mirror_ != nullptr) *mirror_ = statistics_;
 }
 
 void Trace::reach(std::string_view rare_state) {

@@ -51,6 +51,11 @@ class Trace {
   /// Records a failed check, which ends the run. Only the first failure is kept.
   void fail(std::string_view check, const std::string& what);
 
+  /// Makes checkpoint() copy the statistics to `copy`, which may be null.
+  void mirror_to(Statistics* copy) { mirror_ = copy; }
+  /// Updates the simulated time and the copy of the statistics. Each fault does this too.
+  void checkpoint();
+
   const std::string& failure() const { return failure_; }
   Statistics& statistics() { return statistics_; }
 
@@ -59,6 +64,7 @@ class Trace {
   const TraceSink sink_;
   std::string failure_;
   Statistics statistics_;
+  Statistics* mirror_ = nullptr;
 };
 
 /// Copies a member's log to the timeline, and counts the rare states that the log shows.
