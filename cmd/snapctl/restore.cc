@@ -91,6 +91,7 @@ int restore_file(Session& session, const RestoreArguments& args, tool::Console& 
     return report(console, made.error(), snaptool::db_path_of(session.files, from).value_or(from));
   }
   warn_of_lost_meta(session, console, args.options.snapshot);
+  warn_of_newer_entries(session, console, args.options.snapshot);
   console.out << record_of(*made, false).render(session.format());
   warn_of_owner(*made, console);
   return tool::kFine;

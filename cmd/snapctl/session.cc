@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "truss/bolt/meta_pages.h"
+#include "truss/snaptool/cut.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
@@ -34,6 +35,14 @@ void warn_of_lost_meta(Session& session, tool::Console& console, const std::stri
   console.err << "snapctl: " << db << ": meta page " << 1 - choice->slot
               << " is corrupt, so snapctl read transaction " << choice->meta.txid
               << ", which may not be the latest\n";
+}
+
+void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
+  const std::uint64_t entries = snaptool::entries_only_in_wal(session.files, path);
+  if (entries == 0) return;
+  console.err << "snapctl: " << path << ": the result lacks the last " << entries
+              << " log entries, which are only in the member's WAL and may be acknowledged writes; "
+                 "see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
 }
 
 int report(tool::Console& console, Error error, const std::string& path) {

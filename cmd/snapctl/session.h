@@ -31,6 +31,8 @@ Error about_file(Error error, const std::string& path);
 
 /// Says on stderr if a meta page of the db is damaged: its last transaction may be missing then.
 void warn_of_lost_meta(Session& session, tool::Console& console, const std::string& path);
+/// Warns if `path` is a member's database that lacks entries of that member's WAL.
+void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path);
 
 /// Prints about_file(). Returns the exit code.
 int report(tool::Console& console, Error error, const std::string& path = "");

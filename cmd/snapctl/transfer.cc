@@ -73,6 +73,7 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
     return report(console, error, error.code == Code::kUnavailable ? "" : db);
   }
   warn_of_lost_meta(session, console, args.source);
+  warn_of_newer_entries(session, console, args.source);
   tool::Record record;
   record.add("made", "path", args.path)
       .add("from", "source", args.source)

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness import ETCD, truss, walctl
+from harness import ETCD, snapctl, truss, walctl
 from harness.faults import flip_bit, overwrite
 
 SMALL = 1 << 16  # The tests' entries fit into this part of a segment.
@@ -27,6 +27,14 @@ def killed_member(lab):
     member.kill()
     os.truncate(member.wal_files[-1], SMALL)
     return member, end
+
+
+def test_snapctl_reports_the_writes_that_are_only_in_the_wal(lab):
+    member, _ = killed_member(lab)
+    assert "the result lacks the last" in snapctl("cut", member.data, lab.unique_path("cut")).err
+    assert "the result lacks the last" in snapctl("restore", member.db, "--skip-hash-check", "--data-dir", lab.unique_path("restored")).err
+    member.start().stop()
+    assert "lacks" not in snapctl("cut", member.data, lab.unique_path("cut")).err
 
 
 def move_to_a_copy(member):
