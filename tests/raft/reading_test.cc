@@ -31,6 +31,26 @@ TEST_CASE("a read costs one round of heartbeats, on the leader and on followers 
   }
 }
 
+TEST_CASE("a requester that states the leader's term counts toward the quorum of its read") {
+  const auto is_answered_at_once = [](std::size_t members, std::uint64_t stated_term) {
+    Cluster cluster(members, safe_reads());
+    cluster.campaign(1);
+    cluster.sent.clear();
+    Message request = message(MessageType::kReadIndex, 2, 1, 0);
+    request.log_term = Term(stated_term);
+    request.entries.emplace_back().data = bytes("r");
+    REQUIRE(step(cluster[1], request).has_value());
+    cluster.handle_ready(cluster[1]);
+    REQUIRE_FALSE(cluster.sent.empty());
+    return cluster.sent.back().type == MessageType::kReadIndexResp;
+  };
+  CHECK(is_answered_at_once(3, 2));
+  CHECK_FALSE(is_answered_at_once(3, 0));  // as etcd sends it
+  CHECK_FALSE(is_answered_at_once(3, 1));
+  CHECK_FALSE(is_answered_at_once(3, 3));  // The requester may have elected another leader.
+  CHECK_FALSE(is_answered_at_once(5, 2));
+}
+
 TEST_CASE("a read waits for a quorum that answers after it was asked") {
   Cluster cluster(3, safe_reads());
   cluster.campaign(1);

@@ -61,6 +61,10 @@ StepResult Core::on_read_request(Leader& leader, Message& m) {
     // test for a single voter; but it, too, may be the last of a greater configuration, or may have
     // restarted with a commit index that was never synced.
     parked_reads_.push_back(std::move(request));
+  } else if (m.log_term == term_ && tracker_.is_quorum(id(), m.from)) {
+    // The requester states that it was in this term after its read began. That is all that its
+    // response to a heartbeat would prove.
+    answer_read(request, log_.committed());
   } else {
     serve_read(leader, std::move(request));
   }

@@ -74,6 +74,13 @@ std::uint64_t Tracker::read_confirmed() const {
   return joint_position([](const Progress& p) { return p.read_ack; });
 }
 
+bool Tracker::is_quorum(NodeId one, NodeId other) const {
+  const auto counts = [first = find(one), second = find(other)](const Progress& p) {
+    return std::uint64_t{&p == first || &p == second};
+  };
+  return joint_position(counts) == 1;
+}
+
 bool Tracker::quorum_active() const {
   const auto active = [](const Progress& p) { return &p.recent_active; };
   return joint_vote(half_vote(incoming_, active), half_vote(outgoing_, active)) == VoteResult::kWon;

@@ -44,6 +44,8 @@ class Tracker {
   bool is_voter(NodeId id) const;
   /// The highest index that a quorum acknowledged.
   Index committed() const;
+  /// Whether these two nodes together are a quorum.
+  bool is_quorum(NodeId one, NodeId other) const;
   /// The highest read position that a quorum confirmed.
   std::uint64_t read_confirmed() const;
   /// Whether a quorum was heard from since the last mark_inactive().
