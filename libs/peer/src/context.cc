@@ -12,11 +12,9 @@ net::HttpClientOptions stream_client(const Options& given) {
   return options;
 }
 
-/// An idle connection outlasts the four seconds between probes, because a TLS handshake costs far
-/// more CPU than a probe. It still closes before the peer would close it, after five seconds.
 net::HttpClientOptions request_client(const Options& given) {
   net::HttpClientOptions options;
-  options.idle_timeout = std::chrono::milliseconds(4500);
+  options.idle_timeout = kIdleConnectionTimeout;
   options.tls = given.tls;
   options.local_address = given.local_address;
   options.user_agent = "Go-http-client/1.1";

@@ -15,6 +15,10 @@
 
 namespace truss::peer {
 
+/// An idle connection outlasts the four seconds between probes and between version polls, because a
+/// TLS handshake costs far more CPU than a request. It closes before the peer would close it.
+constexpr Duration kIdleConnectionTimeout = std::chrono::milliseconds(4500);
+
 /// What the parts of a transport share.
 ///
 /// Lives on: the transport's thread, but for the atomics.

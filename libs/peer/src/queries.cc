@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 
+#include "context.h"
 #include "truss/common/url.h"
 #include "truss/net/http_client.h"
 #include "truss/net/resolver.h"
@@ -114,7 +115,8 @@ struct Queries::Impl {
       : clock(runtime.clock()),
         client(std::make_unique<net::HttpClient>(
             loop, clock,
-            net::HttpClientOptions{.tls = std::move(tls),
+            net::HttpClientOptions{.idle_timeout = kIdleConnectionTimeout,
+                                   .tls = std::move(tls),
                                    .local_address = std::move(local_address)})) {}
 
   /// `read` makes a Result<T> of a 200.

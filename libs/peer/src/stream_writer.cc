@@ -123,8 +123,11 @@ void StreamWriter::encode(const raft::Message& message) {
   }
 }
 
+/// The heartbeats of all streams are due at the same time, so that they share one wake-up.
 void StreamWriter::heartbeat_later(std::uint64_t connection) {
-  context_->thread.post_at(context_->now() + context_->options.link_heartbeat,
+  const Duration period = context_->options.link_heartbeat;
+  const MonoTime now = context_->now();
+  context_->thread.post_at(now + period - now.time_since_epoch() % period,
                            [weak = weak_from_this(), connection] {
                              const auto self = weak.lock();
                              if (!self || !self->attached_ || self->connection_ != connection) {

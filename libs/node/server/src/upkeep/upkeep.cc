@@ -9,7 +9,7 @@ namespace {
 
 constexpr Duration kSweep = std::chrono::milliseconds(500);
 constexpr Duration kVersionCheck = std::chrono::seconds(4);
-constexpr Duration kDivergenceCheck = std::chrono::seconds(5);
+constexpr Duration kDivergenceCheck = 2 * kVersionCheck;
 constexpr Duration kCompactByCount = std::chrono::minutes(5);
 constexpr Duration kLongestInterval = std::chrono::hours(1);
 constexpr Duration kAdvanceCheck = std::chrono::milliseconds(50);
@@ -34,6 +34,7 @@ Upkeep::Upkeep(Parts parts)
                member_.config.max_snapshots, member_.config.purge_pause}) {}
 
 void Upkeep::start() {
+  started_ = member_.clock().now();
   executor_.post([this] {
     publisher_.publish();
     if (member_.config.initial_election_tick_advance) advance_election(kAdvanceTries);
@@ -48,7 +49,9 @@ void Upkeep::start() {
   if (member_.config.downgrade_check_time > Duration{}) {
     every(member_.config.downgrade_check_time, [this] { versions_.end_downgrade(); });
   }
-  every(kDivergenceCheck, [this] { divergence_.check(); });
+  // Between two version checks, the connections that those keep open are free.
+  every(
+      kDivergenceCheck, [this] { divergence_.check(); }, kVersionCheck / 2);
   every(member_.config.purge_interval, [this] { purger_.purge(p_.snapshots.older_root()); });
   if (member_.config.corrupt_check_time > Duration{}) {
     every(member_.config.corrupt_check_time, [this] { corruption_.check(); });
@@ -71,12 +74,15 @@ void Upkeep::snapshot_installed() {
   executor_.post([this] { publisher_.log_replaced(); });
 }
 
-void Upkeep::every(Duration period, std::function<void()> job) {
-  executor_.post_at(member_.clock().now() + period, [this, period, job] {
-    if (member_.stopping) return;
-    job();
-    every(period, job);
-  });
+/// All periods count from the same moment, so that jobs share their wake-ups.
+void Upkeep::every(Duration period, std::function<void()> job, Duration advance) {
+  const MonoTime now = member_.clock().now();
+  executor_.post_at(now + period - (now - started_ + advance) % period,
+                    [this, period, job, advance] {
+                      if (member_.stopping) return;
+                      job();
+                      every(period, job, advance);
+                    });
 }
 
 // --- Name and version ------------------------------------------------------------------------

@@ -58,7 +58,7 @@ class Upkeep final : public ApplyLoop::Listener {
 
  private:
   /// Runs `job` every `period`, first after one period.
-  void every(Duration period, std::function<void()> job);
+  void every(Duration period, std::function<void()> job, Duration advance = {});
   void published();
   void check_version();
   void check_peer_urls();
@@ -87,6 +87,7 @@ class Upkeep final : public ApplyLoop::Listener {
   std::function<void()> leader_lost_;
   std::deque<std::int64_t> revisions_;  // sampled, oldest first
   std::int64_t compacted_to_ = 0;
+  MonoTime started_;
 };
 
 }  // namespace truss::server
