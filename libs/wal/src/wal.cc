@@ -13,6 +13,8 @@ namespace {
 constexpr std::uint64_t kFlushBytes = 1 << 20;
 /// Zeros written ahead of the records.
 constexpr std::uint64_t kAheadBytes = 128 << 10;
+/// Zeros double the bytes that are written, which pays off only if syncs share their blocks.
+constexpr std::uint64_t kSmallWriteBytes = 2 << 10;
 constexpr std::uint64_t kRoomAfterClose = 2 << 20;
 
 }  // namespace
@@ -55,9 +57,10 @@ Result<> Wal::Impl::write_frames() {
   if (!direct) {
     TRUSS_ASSIGN(direct, fs.open(tail().path, {.write = true, .direct = true}));
   }
+  mean_write_bytes = (7 * mean_write_bytes + frames.bytes()) / 8;
   const std::uint64_t end = offset + frames.bytes();
   if (end <= filled_to) return frames.write_blocks_to(*direct, offset);
-  const std::uint64_t ahead = frames.bytes() < kAheadBytes ? kAheadBytes : 0;
+  const std::uint64_t ahead = mean_write_bytes < kSmallWriteBytes ? kAheadBytes : 0;
   filled_to = std::max(end, std::min(end + ahead, options.segment_bytes));
   return frames.write_blocks_to(*direct, offset, filled_to - end);
 }

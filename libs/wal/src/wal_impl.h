@@ -28,9 +28,10 @@ struct Wal::Impl {
   raft::HardState state;       ///< last one appended or read
   bool state_pending = false;  ///< ... and not encoded yet
   FrameBuffer frames;
-  std::unique_ptr<File> direct;   ///< the tail once more, for direct writes; null before the first
-  std::uint64_t offset = 0;       ///< file offset where `frames` will go
-  std::uint64_t filled_to = 0;    ///< of the tail: blocks below were written to
+  std::unique_ptr<File> direct;  ///< the tail once more, for direct writes; null before the first
+  std::uint64_t offset = 0;      ///< file offset where `frames` will go
+  std::uint64_t filled_to = 0;   ///< of the tail: blocks below were written to
+  std::uint64_t mean_write_bytes = 0;  ///< a moving average
   std::uint64_t stray_bytes = 0;  ///< non-zero bytes after `offset` to be cleared before writing
   Preallocator next;
   SpaceClaims* const claims = dynamic_cast<SpaceClaims*>(&fs);  ///< null: a full disk is fatal
