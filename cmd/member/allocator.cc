@@ -3,10 +3,11 @@
 ///
 /// Few arenas, since few threads allocate at a time; small caches a thread, for there are two dozen
 /// of them; and what was freed goes back to the system after a second, also from a member that has
-/// nothing to do.
+/// nothing to do. The caches include OpenSSL's 17 KB buffers, which it allocates for each record.
 extern "C" {
 extern const char* malloc_conf;
 const char* malloc_conf =
-    "narenas:2,lg_tcache_max:13,tcache_nslots_small_max:32,dirty_decay_ms:1000,"
+    "narenas:2,lg_tcache_max:15,tcache_nslots_large:4,tcache_nslots_small_max:32,"
+    "dirty_decay_ms:1000,"
     "background_thread:true,max_background_threads:1";
 }

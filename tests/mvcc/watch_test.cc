@@ -139,14 +139,11 @@ TEST_CASE("prev_kv of a live event outlives a compaction, and goes only to who a
   w.stream->create({.key = "a", .prev_kv = true});
   w.stream->create({.key = "a"});
   w.all();
-  CHECK(f.store->watches_previous());
   f.compact(f.put("a", "2"));
   auto response = w.next().value();
   w.stream->fill_prev_kv(response);
   CHECK(response.events[0].prev_kv.value()->value == "1");
   CHECK_FALSE(w.next().value().events[0].prev_kv);
-  w.stream->cancel(0);
-  CHECK_FALSE(f.store->watches_previous());
 }
 
 TEST_CASE("prev_kv of a live event is the last of a key's values") {

@@ -18,7 +18,6 @@ truss_test(net
     http1_session_test.cc
     http2_web_test.cc
     http_url_test.cc
-    io_turn_test.cc
     malformed_call_test.cc
     malformed_test.cc
     redirect_test.cc
@@ -39,11 +38,12 @@ truss_test(net_server
     http_proxy_test.cc
     http_upload_test.cc
     io_thread_test.cc
+    io_turn_test.cc
     server_http_test.cc
     server_life_test.cc
     server_test.cc
     tls_server_test.cc
-  LINK net common_testing truss_test_support OpenSSL::SSL
+  LINK net common_testing truss_asio truss_test_support OpenSSL::SSL ${packages}
   LABELS threads)
 target_include_directories(tests-net_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 

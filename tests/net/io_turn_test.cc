@@ -1,20 +1,57 @@
 #include <doctest/doctest.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
-#include <asio/post.hpp>
-#include <cstdint>
+#include <array>
+#include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "io/io_thread_impl.h"
+#include "io/run_and_wait.h"
 
-/// What an IoThread makes of many sockets that are ready at once.
+/// How an IoThread's pollers handle sockets, and the work that follows from them.
 namespace truss::net {
 namespace {
 
-/// Output of all events of a turn; notes how many they were.
+/// A socket pair. Each byte that is sent calls `on_byte` on the loop.
+class ByteSource final : public SocketWaiter, public std::enable_shared_from_this<ByteSource> {
+ public:
+  ByteSource(IoThread::Impl& loop, std::function<void()> on_byte)
+      : loop_(loop), on_byte_(std::move(on_byte)) {
+    REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends_.data()) == 0);
+  }
+  ~ByteSource() override {
+    for (const int end : ends_) ::close(end);
+  }
+  ByteSource(const ByteSource&) = delete;
+  ByteSource& operator=(const ByteSource&) = delete;
+
+  void await() { loop_.sockets().await_read(ends_[0], shared_from_this(), true); }
+  void send() { REQUIRE(::write(ends_[1], "x", 1) == 1); }
+  void socket_readable() override {
+    for (char byte = 0; ::read(ends_[0], &byte, 1) == 1;) on_byte_();
+    await();
+  }
+  void socket_writable() override {}
+
+ private:
+  IoThread::Impl& loop_;
+  std::function<void()> on_byte_;
+  std::array<int, 2> ends_{};
+};
+
+std::shared_ptr<ByteSource> source_on(IoThread& thread, std::function<void()> on_byte) {
+  auto source = std::make_shared<ByteSource>(thread.impl(), std::move(on_byte));
+  run_and_wait(thread.impl(), [&] { source->await(); });
+  return source;
+}
+
+/// The output of all events of a turn. It notes how many events there were.
 class Output final : public Flushable, public std::enable_shared_from_this<Output> {
  public:
   explicit Output(int expected) : left_(expected) {}
@@ -35,28 +72,46 @@ class Output final : public Flushable, public std::enable_shared_from_this<Outpu
   std::promise<std::vector<int>> all_;
 };
 
-enum class Ready : std::uint8_t { kTogether, kOneAfterAnother };
-
-/// Events of each turn, if so many come.
-std::vector<int> turns_of(int events, Ready ready = Ready::kTogether) {
+/// Returns the events of each turn if this many sockets become readable at once.
+std::vector<int> turns_of(int sockets) {
   SystemClock clock;
   IoThread thread("turns", clock);
-  IoThread::Impl& loop = thread.impl();
-  const auto output = std::make_shared<Output>(events);
-  const std::function<void(int)> come = [&](int after) {
-    asio::post(loop.context(), [&, after] {
-      loop.turn([&] {
-        output->add(loop);
-        if (after > 0) come(after - 1);
-      });
-    });
-  };
-  thread.post([&] {
-    if (ready == Ready::kOneAfterAnother) return come(events - 1);
-    for (int i = 0; i < events; ++i) come(0);
+  const auto output = std::make_shared<Output>(sockets);
+  std::vector<std::shared_ptr<ByteSource>> sources(static_cast<std::size_t>(sockets));
+  for (auto& source : sources) source = source_on(thread, [&] { output->add(thread.impl()); });
+  run_and_wait(thread.impl(), [&] {
+    for (const auto& source : sources) source->send();
   });
   return output->turns();
 }
+
+/// A loop on which each byte dispatches `work` to an executor that may block.
+struct DiskLoop {
+  /// Repeats until the thread that has read the byte also runs `inline_work`.
+  void run_inline(const std::function<void()>& inline_work) {
+    for (bool ran_inline = false; !ran_inline;) {
+      const auto outcome = std::make_shared<std::promise<bool>>();
+      run_and_wait(thread.impl(), [&] {
+        work = [outcome, inline_work](bool on_poller) {
+          outcome->set_value(on_poller);
+          if (on_poller) inline_work();
+        };
+      });
+      source->send();
+      ran_inline = outcome->get_future().get();
+    }
+  }
+
+  ThreadRuntime runtime;
+  std::unique_ptr<Executor> disk = runtime.make_relay("disk", Lent::kNo);
+  std::function<void(bool on_poller)> work;
+  IoThread thread{"loop", runtime.clock(), &runtime.turns()};
+  std::shared_ptr<ByteSource> source = source_on(thread, [this] {
+    disk->dispatch([task = work, poller = std::this_thread::get_id()] {
+      task(poller == std::this_thread::get_id());
+    });
+  });
+};
 
 }  // namespace
 
@@ -65,13 +120,55 @@ TEST_CASE("events that are ready together make one turn, with one write at its e
   CHECK(turns_of(5) == std::vector<int>{5});
 }
 
-TEST_CASE("so do events that come while those before them are handled") {
-  CHECK(turns_of(5, Ready::kOneAfterAnother) == std::vector<int>{5});
+TEST_CASE("output waits for no more than 32 events") {
+  CHECK(turns_of(80) == std::vector<int>{32, 32, 16});
 }
 
-TEST_CASE("but output waits for no more than 32 events") {
-  CHECK(turns_of(80) == std::vector<int>{32, 32, 16});
-  CHECK(turns_of(80, Ready::kOneAfterAnother) == std::vector<int>{32, 32, 16});
+TEST_CASE("a poller runs blocking work itself, as that executor and without the loop's turn") {
+  DiskLoop loop;
+  std::promise<std::pair<bool, bool>> current;
+  loop.run_inline([&] { current.set_value({loop.disk->is_current(), loop.thread.is_current()}); });
+  CHECK(current.get_future().get() == std::pair(true, false));
+}
+
+TEST_CASE("a loop serves its sockets, and can be stopped, while a poller waits for a hung disk") {
+  DiskLoop loop;
+  std::promise<void> recovered;
+  loop.run_inline([hang = recovered.get_future().share()] { hang.wait(); });
+  for (int i = 0; i < 10; ++i) {
+    const auto served = std::make_shared<std::promise<void>>();
+    source_on(loop.thread, [served] { served->set_value(); })->send();
+    CHECK(served->get_future().wait_for(std::chrono::minutes(1)) == std::future_status::ready);
+  }
+  loop.thread.stop();
+  recovered.set_value();
+}
+
+TEST_CASE("no event is lost when several pollers and senders run at once") {
+  constexpr int kSenders = 4;
+  constexpr int kBytesEach = 500;
+  DiskLoop loop;
+  loop.run_inline([] {});
+  std::array<std::atomic<int>, kSenders> received{};
+  std::vector<std::thread> senders;
+  senders.reserve(kSenders);
+  for (std::atomic<int>& count : received) {
+    const auto source = source_on(loop.thread, [&loop, &count] {
+      loop.disk->dispatch([&count] {
+        ++count;
+        count.notify_one();
+      });
+    });
+    senders.emplace_back([source, &count] {
+      for (int sent = 1; sent <= kBytesEach; ++sent) {
+        source->send();
+        count.wait(sent - 1);
+      }
+    });
+  }
+  for (std::thread& sender : senders) sender.join();
+  loop.disk->stop();
+  for (const std::atomic<int>& count : received) CHECK(count == kBytesEach);
 }
 
 }  // namespace truss::net

@@ -34,6 +34,7 @@ class ThreadExecutor::Core final : public LentLoop, public std::enable_shared_fr
 
   void visit() override;
   void rouse() override;
+  bool may_block() const override { return lent_ == Lent::kNo; }
 
  private:
   bool take_batch(std::vector<Task>& batch);
@@ -86,12 +87,15 @@ void ThreadExecutor::Core::rouse() {
   if (wake) wake_.notify_one();
 }
 
+/// A guest keeps its promises only after the visit. It therefore runs a single task of an executor
+/// that may block, because a second task could delay what the first one has promised.
 void ThreadExecutor::Core::visit() {
-  if (lent_ == Lent::kNo) return rouse();
   std::vector<Task> batch;
   std::unique_lock lock(mutex_);
   if (!turn_.borrow()) return;
-  for (int i = 0; i < kGuestBatches && !queue_.empty() && !own_work_ && !stopping_; ++i) {
+  const int single = queue_.size() == 1 ? 1 : 0;
+  const int batches = may_block() ? single : kGuestBatches;
+  for (int i = 0; i < batches && !queue_.empty() && !own_work_ && !stopping_; ++i) {
     batch.swap(queue_);
     lock.unlock();
     run_batch(batch, nullptr);

@@ -36,12 +36,13 @@ TurnEnd::~TurnEnd() {
 
 void TurnEnd::close() {
   open_ = false;
+  if (kept_ != nullptr) std::exchange(kept_, nullptr)->rouse();
   for (const auto& loop : promised_) loop->rouse();
   promised_.clear();
 }
 
 void TurnEnd::add(const std::shared_ptr<LentLoop>& loop) {
-  if (std::find(promised_.begin(), promised_.end(), loop) == promised_.end()) {
+  if (loop != kept_ && std::find(promised_.begin(), promised_.end(), loop) == promised_.end()) {
     promised_.push_back(loop);
   }
 }
@@ -49,11 +50,25 @@ void TurnEnd::add(const std::shared_ptr<LentLoop>& loop) {
 bool TurnEnd::run(int& visits_left) {
   if (promised_.empty()) return false;
   while (!promised_.empty()) {
-    const std::shared_ptr<LentLoop> next = std::move(promised_.front());
+    std::shared_ptr<LentLoop> next = std::move(promised_.front());
     promised_.erase(promised_.begin());
-    visits_left-- > 0 ? next->visit() : next->rouse();
+    if (!next->may_block()) {
+      visits_left-- > 0 ? next->visit() : next->rouse();
+    } else if (keeps_ && kept_ == nullptr) {
+      kept_ = std::move(next);
+    } else {
+      next->rouse();
+    }
   }
   return true;
+}
+
+void TurnEnd::run_blocking_work() {
+  while (kept_ != nullptr) {
+    std::exchange(kept_, nullptr)->visit();
+    int visits_left = kMaxVisits;
+    run(visits_left);
+  }
 }
 
 }  // namespace truss

@@ -41,7 +41,9 @@ truss_library(net
     src/http/http_url.cc
     src/http/http2_exchange.cc
     src/http/http2_session.cc
+    src/io/io_pollers.cc
     src/io/io_thread.cc
+    src/io/socket_set.cc
     src/io/listener.cc
     src/grpc/message_series.cc
     src/grpc/ping_policy.cc

@@ -22,10 +22,10 @@ THREADS, GATEWAY_CLIENTS, GRPC_CLIENTS, WATCHERS, ROUNDS = 4, 18, 6, 9, 15
 
 
 def wakeups(member):
-    """Returns how often each thread named net-N has been woken."""
+    """Returns how often each poller of the client port has been woken, by the name of its event loop."""
     tasks = {task: (task / "comm").read_text().strip() for task in Path(f"/proc/{member.pid}/task").iterdir()}
-    return {(name, task.name): int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text(), re.MULTILINE)[1])
-            for task, name in tasks.items() if name.startswith("net-")}
+    return {(name.removesuffix("-io"), task.name): int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text(), re.MULTILINE)[1])
+            for task, name in tasks.items() if re.fullmatch(r"net-\d+-io", name)}
 
 
 def connect(member):

@@ -17,12 +17,21 @@ constexpr std::uint64_t kInitialMapBytes = std::uint64_t{10} << 30;
 constexpr std::uint64_t kPagesMovedByCommit = 64;
 constexpr std::int64_t kExpiriesPerSecond = 20'000;  // well below what LeaseClock revokes
 
+/// The quota is checked against the file, so uncommitted data must be a small part of it.
+std::uint64_t small_batch_bytes(const Config& config) {
+  constexpr std::int64_t kMost = 512 << 10;
+  const std::int64_t quota = config.quota_backend_bytes;
+  return static_cast<std::uint64_t>(quota > 0 ? std::min(kMost, quota / 256) : kMost);
+}
+
 mvcc::BackendOptions backend_options(const ThisMember& member) {
   const Config& config = member.config;
   mvcc::BackendOptions options;
   options.path = member.dir.db;
   if (config.backend_batch_interval > Duration{}) {
     options.batch_interval = config.backend_batch_interval;
+  } else {
+    options.small_batch_bytes = small_batch_bytes(config);
   }
   if (config.backend_batch_limit > 0) options.batch_limit = config.backend_batch_limit;
   options.bolt.freelist_type =
@@ -118,7 +127,7 @@ Node::Node(Config config, const Environment& environment)
       raft_executor_(env_.runtime.make_relay("raft", Lent::kYes)),
       wal_executor_(env_.runtime.make_relay("wal", Lent::kNo)),
       wal_allocator_(env_.runtime.make_executor("wal-allocator")),
-      apply_executor_(env_.runtime.make_relay("apply", Lent::kYes)),
+      apply_executor_(env_.runtime.make_relay("apply", Lent::kNo)),
       backend_executor_(env_.runtime.make_executor("backend")),
       watch_executor_(env_.runtime.make_executor("watch")),
       upkeep_executor_(env_.runtime.make_executor("upkeep")),

@@ -52,8 +52,8 @@ class Executor {
   }
 };
 
-/// Whether a sleeping executor may be lent to who dispatches. If not (its tasks block), its thread
-/// is woken instead, at the end of the caller's turn.
+/// Whether any thread with turns may run a sleeping executor's tasks. If not (they may block), its
+/// thread is woken, unless a socket poller that has a stand-in runs them; see TurnEnd::open().
 enum class Lent : std::uint8_t { kNo, kYes };
 
 /// Makes executors and owns the clock: the only place where a thread starts.

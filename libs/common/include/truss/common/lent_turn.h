@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -35,7 +36,7 @@ class LentTurn {
   /// Whether a wakeup has been requested. The loop's own thread sleeps until this is true.
   bool called() const { return called_; }
 
-  /// Takes the turn for the loop's own thread, after waiting for any borrower to return it.
+  /// Takes the turn for one of the loop's own threads, after waiting for the threads before it.
   void take(Lock& lock) {
     await_guest(lock);
     hold();
@@ -48,7 +49,7 @@ class LentTurn {
 
   /// Borrows the turn for the calling thread. Returns false if the turn is not available.
   bool borrow() {
-    if (!free() || awaiting_ > 0) return false;
+    if (!free() || is_awaited()) return false;
     hold();
     return true;
   }
@@ -56,17 +57,18 @@ class LentTurn {
   /// caller must wake the loop's own thread after releasing the lock.
   bool give_back(bool more) {
     let_go();
-    if (awaiting_ > 0) over_.notify_all();
     return more && call_anyway();
   }
-  /// Blocks until no thread holds the turn.
+  /// Blocks until no thread holds the turn. Waiting threads continue in the order of their arrival.
   void await_guest(Lock& lock) {
-    ++awaiting_;
-    over_.wait(lock, [this] { return !taken_; });
-    --awaiting_;
+    const std::uint64_t ticket = tickets_++;
+    over_.wait(lock, [&] { return !taken_ && served_ == ticket; });
+    ++served_;
+    if (is_awaited()) over_.notify_all();
   }
 
  private:
+  bool is_awaited() const { return served_ != tickets_; }
   void hold() {
     taken_ = true;
     holder_.store(std::this_thread::get_id(), std::memory_order_relaxed);
@@ -74,12 +76,14 @@ class LentTurn {
   void let_go() {
     holder_.store(std::thread::id(), std::memory_order_relaxed);
     taken_ = false;
+    if (is_awaited()) over_.notify_all();
   }
 
   std::atomic<std::thread::id> holder_{};
   bool taken_ = false;
-  bool called_ = false;  // the loop's own thread has been woken, or is running
-  int awaiting_ = 0;     // number of threads waiting for a borrower to return the turn
+  bool called_ = false;        // the loop's own thread has been woken, or is running
+  std::uint64_t tickets_ = 0;  // number of threads that have begun to wait for the turn
+  std::uint64_t served_ = 0;   // number of threads that have finished waiting
   std::condition_variable over_;
 };
 

@@ -18,6 +18,9 @@ class LentLoop {
   virtual void visit() = 0;
   /// Wakes the loop's own thread if work is queued. Thread: any.
   virtual void rouse() = 0;
+  /// Whether the loop's tasks may wait for a disk. Such a loop is visited only by a thread that
+  /// nobody else depends on.
+  virtual bool may_block() const { return false; }
 };
 
 class TurnEnd;
@@ -29,7 +32,7 @@ class TurnEnd;
 /// Thread: any.
 class Turns {
  public:
-  static constexpr std::size_t kThreads = 64;
+  static constexpr std::size_t kThreads = 128;
 
   Turns() = default;
   Turns(const Turns&) = delete;
@@ -63,13 +66,20 @@ class TurnEnd {
   TurnEnd(const TurnEnd&) = delete;
   TurnEnd& operator=(const TurnEnd&) = delete;
 
-  /// A turn begins: from now on the thread may promise.
-  void open() { open_ = true; }
+  /// A turn begins: from now on the thread may promise. With `keeps_blocking_work`, run() keeps one
+  /// loop that may block for run_blocking_work(). Otherwise it wakes all such loops.
+  void open(bool keeps_blocking_work = false) {
+    open_ = true;
+    keeps_ = keeps_blocking_work;
+  }
   /// The turn is over: wakes the loops that were not visited.
   void close();
   /// Keeps what was promised, and what the visits promise; false if there was nothing.
   /// `visits_left` of this turn goes down.
   bool run(int& visits_left);
+  bool has_blocking_work() const { return kept_ != nullptr; }
+  /// Visits the loop that run() has kept, and then what that visit promises, until nothing is left.
+  void run_blocking_work();
 
  private:
   friend class Turns;
@@ -77,6 +87,8 @@ class TurnEnd {
 
   Turns::Seat* seat_ = nullptr;  // null: there was none free
   bool open_ = false;
+  bool keeps_ = false;
+  std::shared_ptr<LentLoop> kept_;
   std::vector<std::shared_ptr<LentLoop>> promised_;
 };
 

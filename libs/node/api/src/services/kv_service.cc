@@ -158,11 +158,12 @@ void KvService::when_readable(ReadOptions options, const CallInfo& info, Done do
   auto pending = std::make_unique<PendingRead<Read>>(info, std::move(done), std::move(read));
   if (shortage) return wait_for_memory(*shortage, std::move(pending));
   if (options.takes_long) pending->who.call = info.call;
-  Executor& executor = options.takes_long ? context_.bulk : context_.reads;
-  auto resume = [this, &executor, pending = std::move(pending)](Result<> ready) mutable {
+  auto resume = [this, options, pending = std::move(pending)](Result<> ready) mutable {
     if (failed(ready, pending->done)) return;
-    executor.post(
-        [this, pending = std::move(pending)]() mutable { resume_read(std::move(pending), false); });
+    Task task = [this, pending = std::move(pending)]() mutable {
+      resume_read(std::move(pending), false);
+    };
+    options.takes_long ? context_.bulk.post(std::move(task)) : short_reads_.add(std::move(task));
   };
   if (options.serializable) return resume({});
   context_.server.kv().linearizable_read_notify(std::move(resume));

@@ -2,6 +2,7 @@
 
 #include "calls/context.h"
 #include "calls/method.h"
+#include "services/task_batch.h"
 #include "truss/server/permissions.h"
 
 namespace truss::api {
@@ -11,6 +12,8 @@ class KvService {
  public:
   explicit KvService(Context& context) : context_(context) {}
   void register_methods(MethodTable& table);
+  /// Drops the waiting reads. Call it after their executor has stopped.
+  void stop() { short_reads_.clear(); }
 
  private:
   void range(const CallInfo& info, SharedBytes request, Done done);
@@ -68,6 +71,7 @@ class KvService {
   }
 
   Context& context_;
+  TaskBatch short_reads_{context_.reads};
 };
 
 /// Encodes the result of an applied proposal as its response message, or as a header alone if it

@@ -6,7 +6,7 @@ namespace truss::api {
 
 Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Options given)
     : options(std::move(given)),
-      reads(runtime.make_executor("api-read")),
+      reads(runtime.make_relay("api-read", Lent::kNo)),
       watches(runtime.make_relay("api-watch", Lent::kNo)),
       bulk(runtime.make_executor("api-bulk")),
       hashes(runtime.make_executor("api-hash")),
@@ -45,6 +45,7 @@ void Services::stop() {
   watch.stop();
   watches->stop();
   reads->stop();
+  kv.stop();
   memory_gate.stop();
 }
 

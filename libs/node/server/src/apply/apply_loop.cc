@@ -19,7 +19,6 @@
 namespace truss::server {
 namespace {
 
-constexpr Duration kMaxInlineApply = std::chrono::milliseconds(1);
 /// As in etcd, a removed member waits a second so that the response can reach the client.
 constexpr Duration kLeaveAfter = std::chrono::seconds(1);
 
@@ -30,19 +29,6 @@ constexpr std::uint64_t kBytesPerBatchedEntry = 256;
 
 /// Entries whose keys are looked up together.
 constexpr std::size_t kDecodedAhead = 16;
-
-/// A job is light if it consists only of puts and stays within these limits on count and size.
-constexpr std::size_t kLightEntries = 2;
-constexpr std::size_t kLightBytes = 4096;
-
-bool is_light(const ApplyJob& job, bool secured) {
-  const auto light = [secured](const raft::Entry& entry) {
-    return entry.type == raft::EntryType::kNormal && entry.data.size() <= kLightBytes &&
-           is_blind_put(entry.data.view(), secured);
-  };
-  return job.snapshot.empty() && job.entries.size() <= kLightEntries &&
-         std::all_of(job.entries.begin(), job.entries.end(), light);
-}
 
 /// Returns the request's index in ApplyTimes::kOps, where the auth operations follow the others. An
 /// operation that is not listed gets an index beyond the end.
@@ -84,19 +70,16 @@ ApplyLoop::ApplyLoop(Parts parts)
 }
 
 void ApplyLoop::apply(ApplyJob job) {
-  const bool light = last_job_fast_.load(std::memory_order_relaxed) &&
-                     !p_.store.watches_previous() && is_light(job, p_.auth_store.enabled());
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(std::move(job));
     if (std::exchange(scheduled_, true)) return;
   }
-  schedule(light);
+  p_.executor.dispatch([this] { turn(); });
 }
 
-void ApplyLoop::schedule(bool light) {
-  Task task = [this] { turn(); };
-  light ? p_.executor.dispatch(std::move(task)) : p_.executor.post(std::move(task));
+void ApplyLoop::schedule() {
+  p_.executor.post([this] { turn(); });
 }
 
 /// Applies one job per task, so that its responses are sent before the next job begins.
@@ -148,7 +131,6 @@ void ApplyLoop::resume() {
 }
 
 void ApplyLoop::apply_job(ApplyJob& job) {
-  const MonoTime start = member_.clock().now();
   const bool several = job.entries.size() > 1;
   if (several) p_.store.gather_events(true);
   const std::span<const raft::Entry> entries(job.entries);
@@ -161,8 +143,6 @@ void ApplyLoop::apply_job(ApplyJob& job) {
     p_.waiters.answer(id, std::move(response));
   }
   snapshot_if_due();
-  const Duration took = member_.clock().now() - start;
-  last_job_fast_.store(took <= kMaxInlineApply, std::memory_order_relaxed);
 }
 
 void ApplyLoop::apply_entries(std::span<const raft::Entry> entries) {

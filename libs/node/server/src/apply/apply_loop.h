@@ -79,8 +79,7 @@ class ApplyLoop final : public StateMachine {
   void turn();
   bool may_apply();
   void schedule_next();
-  /// Schedules a turn. If `light` is true and the apply thread is idle, the caller runs it inline.
-  void schedule(bool light = false);
+  void schedule();
   /// Nothing is applied until resume().
   void pause() { paused_ = true; }
   void resume();  // any thread
@@ -138,8 +137,7 @@ class ApplyLoop final : public StateMachine {
   bool v2_key_seen_ = false;                // the warning about v2 keys was logged
   bool lowered_ = false;                    // the cluster version was lowered, so a snapshot is due
   bool paused_ = false;
-  std::uint64_t overdraft_bytes_ = 0;      // applied since the backend last had room
-  std::atomic<bool> last_job_fast_{true};  // whether the last job took at most a millisecond
+  std::uint64_t overdraft_bytes_ = 0;  // applied since the backend last had room
 
   std::mutex mutex_;  // guards the mailbox below
   std::deque<ApplyJob> jobs_;

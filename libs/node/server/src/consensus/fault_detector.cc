@@ -12,7 +12,8 @@ namespace {
 
 /// A healthy machine can delay a thread by this much, whatever the heartbeat interval is.
 constexpr Duration kSchedulingNoise = std::chrono::milliseconds(50);
-constexpr Duration kDefaultBatchInterval = std::chrono::milliseconds(100);
+/// The shortest time without a commit after which the backend's thread is probed.
+constexpr Duration kProbeAfter = std::chrono::milliseconds(400);
 
 /// How long a delay must last to be a fault: just under one and a half election timeouts. A hung
 /// disk is then acted on within two.
@@ -95,7 +96,7 @@ void FaultDetector::probe_database() {
   const bool committed = std::exchange(commits_, commits) != commits;
   if (committed) probed_ = applied;
   without_commit_ = committed || probed_ == applied ? 0 : without_commit_ + 1;
-  const Duration interval = std::max(member_.config.backend_batch_interval, kDefaultBatchInterval);
+  const Duration interval = std::max(member_.config.backend_batch_interval, kProbeAfter);
   if (without_commit_ * tick_ <= interval + tick_ || probes_run_ < probes_sent_) return;
   probed_ = applied;
   ++probes_sent_;

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "consensus/raft_loop.h"
 #include "truss/server/errors.h"
 
@@ -10,7 +12,8 @@ bool RaftLoop::put(Add add, Hurry hurry) {
     std::lock_guard lock(mutex_);
     if (shut_) return false;
     add(inbox_);
-    if (hurry == Hurry::kWithAppended && appends_out_ > 0) return true;
+    if (hurry == Hurry::kDeferred) return true;
+    if (hurry == Hurry::kWithRound && round_is_open()) return true;
     if (std::exchange(scheduled_, true)) return true;
   }
   schedule(hurry);
@@ -22,11 +25,20 @@ void RaftLoop::schedule(Hurry hurry) {
   hurry == Hurry::kNo ? executor_.post(std::move(task)) : executor_.dispatch(std::move(task));
 }
 
-/// Proposals are batched while the disk is busy. With peers the loop's own thread takes them, so
-/// that they are replicated meanwhile; alone they wait for the end of the sync.
-RaftLoop::Hurry RaftLoop::hurry_of_proposal() const {
-  if (status_.alone) return Hurry::kWithAppended;
-  return quiet_.load(std::memory_order_relaxed) ? Hurry::kYes : Hurry::kNo;
+/// Proposals wait for the previous batch, so that they share their messages and syncs. That batch
+/// is done when this member has synced it or when it is committed, so a slow disk delays no client.
+/// The caller holds the mailbox's lock.
+bool RaftLoop::round_is_open() const { return appends_out_ > 0 && has_uncommitted_; }
+
+void RaftLoop::note_round() {
+  const bool uncommitted = last_appended_ > status_.committed_index();
+  {
+    const std::lock_guard lock(mutex_);
+    has_uncommitted_ = uncommitted;
+    const bool waiting = !inbox_.proposals.empty() || !inbox_.messages.empty();
+    if (!waiting || round_is_open() || std::exchange(scheduled_, true)) return;
+  }
+  schedule(Hurry::kYes);
 }
 
 bool RaftLoop::propose(ProposalQueue::Proposal proposal) {
@@ -37,7 +49,7 @@ bool RaftLoop::propose(ProposalQueue::Proposal proposal) {
     queued_bytes_ += proposal.data.size();
     in.proposals.push_back(std::move(proposal));
   };
-  (void)put(add, hurry_of_proposal());
+  (void)put(add, Hurry::kWithRound);
   return taken;
 }
 
@@ -49,13 +61,23 @@ void RaftLoop::propose(raft::ConfChange change, Requester requester) {
 }
 
 void RaftLoop::read(ReadIndexRounds::Callback done) {
-  if (!put([&](Inbox& in) { in.reads.push_back(std::move(done)); })) {
+  if (!put([&](Inbox& in) { in.reads.push_back(std::move(done)); }, Hurry::kYes)) {
     done(Unexpected(errors::stopped()));
   }
 }
 
 void RaftLoop::run(Task task) {
   (void)put([&](Inbox& in) { in.tasks.push_back(std::move(task)); });
+}
+
+void RaftLoop::defer(Task task) {
+  (void)put([&](Inbox& in) { in.tasks.push_back(std::move(task)); }, Hurry::kDeferred);
+}
+
+bool RaftLoop::has_waiting_work() {
+  const std::lock_guard lock(mutex_);
+  return !scheduled_ &&
+         !(inbox_.tasks.empty() && inbox_.proposals.empty() && inbox_.messages.empty());
 }
 
 void RaftLoop::receive(raft::Message message) {
@@ -78,10 +100,12 @@ void RaftLoop::queue(Inbox& in, raft::Message message) {
 }
 
 void RaftLoop::receive_all(std::vector<raft::Message> messages) {
+  const bool only_proposals = std::ranges::all_of(
+      messages, [](const raft::Message& m) { return m.type == raft::MessageType::kProp; });
   const auto add = [&](Inbox& in) {
     for (raft::Message& m : messages) queue(in, std::move(m));
   };
-  (void)put(add, Hurry::kYes);
+  (void)put(add, only_proposals ? Hurry::kWithRound : Hurry::kYes);
 }
 
 void RaftLoop::step_snapshot(raft::Message message) {

@@ -26,7 +26,6 @@ void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
     step_own(job.responses);
     std::move(job.responses.begin(), job.responses.end(), std::back_inserter(responses));
   }
-  quiet_.store(unsynced_.empty(), std::memory_order_relaxed);
   send(std::move(responses));
 }
 
@@ -96,6 +95,7 @@ void RaftLoop::turn() {
 
 void RaftLoop::tick() {
   const MonoTime now = clock_.now();
+  if (has_waiting_work()) turn();
   check_health(now);
   note_tick(now);
   lost_data_.tick(position());
@@ -182,6 +182,7 @@ void RaftLoop::pump() {
     if (!node_->has_ready()) break;
   }
   note_alone();
+  note_round();
 }
 
 void RaftLoop::handle(raft::Ready& ready) {
@@ -229,6 +230,7 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
     } else {
       if (m.type == raft::MessageType::kHeartbeat) note_heartbeat(m.to);
       if (m.type == raft::MessageType::kTimeoutNow) leases_.note_transfer(m.term);
+      if (m.type == raft::MessageType::kReadIndex) state_term(m);
       outgoing.push_back(std::move(m));
     }
   }
@@ -243,6 +245,13 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
   send(std::move(outgoing));
 }
 
+/// Puts this member's term into its own read request, in a field that etcd ignores. The leader then
+/// counts this member toward the quorum. A member that lost data may have forgotten a later term.
+void RaftLoop::state_term(raft::Message& request) const {
+  if (request.from != self_ || !lost_data_.may_campaign()) return;
+  request.log_term = raft::Term(status_.term.load());
+}
+
 /// Whether a job brings nothing that anybody must wait for: as etcd, a new commit index alone needs
 /// no sync, and everything before it is on disk.
 bool RaftLoop::is_durable(const WalThread::Job& job) const {
@@ -254,7 +263,7 @@ bool RaftLoop::is_durable(const WalThread::Job& job) const {
 
 void RaftLoop::note_append(const WalThread::Job& job) {
   unsynced_.add(job.entries);
-  quiet_.store(false, std::memory_order_relaxed);
+  if (!job.entries.empty()) last_appended_ = job.entries.back().index;
   const std::lock_guard lock(mutex_);
   ++appends_out_;
 }

@@ -121,6 +121,9 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::RawNode& node() { return *node_; }
   /// Runs `task` on the raft thread in order with the functions above. Thread: any.
   void run(Task task);
+  /// Like run(), but wakes no thread. `task` runs before any later work, within a tick. Thread:
+  /// any.
+  void defer(Task task);
 
   void receive(raft::Message message) override;
   void receive_all(std::vector<raft::Message> messages) override;
@@ -150,14 +153,17 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   // raft_inbox.cc
   /// Where the next turn runs. kNo: on the loop's own thread. kYes: on the caller's, if the loop
-  /// sleeps. kWithAppended: not before the sync under way has ended.
-  enum class Hurry : std::uint8_t { kNo, kYes, kWithAppended };
+  /// sleeps. kWithRound: the same, but not while round_is_open(). kDeferred: in the next turn or
+  /// tick that happens anyway.
+  enum class Hurry : std::uint8_t { kNo, kYes, kWithRound, kDeferred };
   /// False, and nothing put, once shut.
   template <class Add>
   bool put(Add add, Hurry hurry = Hurry::kNo);
   static void queue(Inbox& in, raft::Message message);
-  Hurry hurry_of_proposal() const;
+  bool round_is_open() const;
+  void note_round();
   void schedule(Hurry hurry);
+  bool has_waiting_work();
 
   void take_appended(std::vector<WalThread::Job> jobs);
   void take_applied(raft::Index index, std::vector<raft::Message> responses);
@@ -173,6 +179,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void handle(raft::Ready& ready);
   void dispatch(raft::MessageList& messages);
   void note_append(const WalThread::Job& job);
+  void state_term(raft::Message& request) const;
   bool is_durable(const WalThread::Job& job) const;
   void settle(WalThread::Job& job);
   void note_heartbeat(raft::NodeId to);
@@ -239,6 +246,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::ConfState conf_;
   raft::Index replayed_;       // committed at start: conf changes up to here may be missing
   raft::Index applied_;        // as the apply thread reported
+  raft::Index last_appended_;  // the last entry that was passed to the WAL thread
   raft::Index first_own_;      // first entry of the term that this member leads
   bool heard_leader_ = false;  // in this turn
   ForwardedProposals forwarded_{tick_ * election_ticks_};
@@ -267,12 +275,11 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index compact_to_;       // what snapshots allow to forget
   raft::Index memory_snapshot_;  // index of the newest snapshot made, saved or not
 
-  /// No append is under way: nothing to gather a batch behind. For other threads.
-  std::atomic<bool> quiet_{true};
   std::mutex mutex_;  // guards the mailbox below
   Inbox inbox_;
   std::size_t queued_bytes_ = 0;
-  int appends_out_ = 0;  // jobs that the WAL thread will bring back
+  int appends_out_ = 0;           // jobs that the WAL thread will bring back
+  bool has_uncommitted_ = false;  // among the entries of those jobs
   bool scheduled_ = false;
   bool shut_ = false;
 };

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "consensus/raft_loop.h"
 
 /// Creates the raft loop from the member's configuration and log, and starts it.
@@ -14,6 +16,8 @@ constexpr std::uint64_t kMaxInflightBytes = 8 << 20;
 constexpr std::uint64_t kMaxInflightMessages = 2048;
 /// The number of entries between in-memory snapshots, as in etcd 3.6 and later.
 constexpr std::uint64_t kMemorySnapshotEvery = 100;
+/// The limit on entries that stay in memory although no member is known to need them.
+constexpr std::uint64_t kUnneededLogBytes = 16 << 20;
 
 raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   raft::Config config;
@@ -80,7 +84,8 @@ RaftLoop::RaftLoop(Parts parts)
       links_(parts.member),
       handover_(parts.member),
       retention_{parts.member.config.snapshot_catchup_entries, kMemorySnapshotEvery,
-                 parts.member.level < CompatLevel::k36, parts.member.config.snapshot_catchup_bytes},
+                 parts.member.level < CompatLevel::k36,
+                 std::min(parts.member.config.snapshot_catchup_bytes, kUnneededLogBytes)},
       memory_snapshot_(parts.applied) {
   wal_.deliver_to(*this);
 }

@@ -265,12 +265,4 @@ Result<mvcc::PutRequest> decode_put_request(ByteView body) {
   return decode_body<mvcc::PutRequest>(body, "PutRequest");
 }
 
-bool is_blind_put(ByteView data, bool secured) {
-  FieldReader in(data);
-  if (!in.next() || in.field() != static_cast<std::uint32_t>(Op::kPut)) return false;
-  const auto put = decode_put_request(in.bytes());
-  return put && !put->prev_kv && !put->ignore_value && !put->ignore_lease &&
-         (!secured || put->lease == mvcc::kNoLease);
-}
-
 }  // namespace truss::server

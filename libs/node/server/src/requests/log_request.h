@@ -81,11 +81,6 @@ struct LogRequest {
 /// Errors: kCorruption if it is neither.
 Result<LogRequest> decode_log_request(ByteView data);
 
-/// Whether the data begins with a put that needs nothing of the db, so it waits for no disk: a
-/// guess at what it costs, before all of it is decoded. `secured`: authentication is on, and a put
-/// with a lease has to look at all the lease's keys.
-bool is_blind_put(ByteView data, bool secured);
-
 /// The request inside a txn's op field. Errors: kCorruption.
 Result<mvcc::TxnRequest> decode_txn_request(ByteView body);
 Result<mvcc::PutRequest> decode_put_request(ByteView body);

@@ -9,6 +9,8 @@ namespace {
 /// With this interval, a member turns clients away within a second after its disk has filled up.
 constexpr Duration kIdlePollInterval = std::chrono::milliseconds(500);
 constexpr Duration kBusyPollInterval = std::chrono::milliseconds(100);
+/// A member is busy if it has applied this many entries since the previous poll.
+constexpr std::uint64_t kBusyEntries = 10;
 constexpr Duration kReviewInterval = std::chrono::seconds(1);
 
 bool keeps_reserve(const Config& config, const Environment& environment) {
@@ -111,7 +113,7 @@ bool SpaceMonitor::manage_disks() {
   if (auto after = measure()) plan = after;
   const SpaceGate::Activity activity = gate_.take_activity();
   publish(*plan, activity);
-  p_.raft.run(
+  p_.raft.defer(
       [&gate = gate_, allowed = allowance(*plan, stored, applied)] { gate.allow(allowed); });
   // Entries that changed nothing count as unstored until the next commit.
   if (status_.disk_full && applied > stored && std::exchange(flushed_, applied) != applied) {
@@ -120,7 +122,8 @@ bool SpaceMonitor::manage_disks() {
   if (status_.disk_full) reclaimer_.shrink_database();
   if (plan->wants_purge() || status_.disk_full) reclaimer_.purge_wal();
   smaller_database_.pursue(*plan, status_.appends_paused && alarm_.is_dispensable());
-  return activity.appended || status_.disk_full;
+  const bool many = applied - std::exchange(polled_, applied) >= kBusyEntries;
+  return (activity.appended && (many || status_.disk_low)) || status_.disk_full;
 }
 
 void SpaceMonitor::hold_reserves(const SpacePlan& plan) {

@@ -65,6 +65,7 @@ class SpaceMonitor {
   TimerId timer_ = TimerId::kNone;
   MonoTime next_review_;
   std::uint64_t reviewed_leader_ = 0;
+  raft::Index polled_;   ///< the applied index at the previous poll
   raft::Index flushed_;  ///< the applied index at the last commit that this monitor asked for
 };
 

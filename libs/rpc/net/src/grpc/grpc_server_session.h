@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "grpc/bandwidth_ping.h"
 #include "grpc/call_state.h"
 #include "grpc/ping_policy.h"
 #include "http/http2_exchange.h"
@@ -62,6 +63,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void on_trailers_due(Http2Stream& stream) override;
   void on_sent(Http2Stream& stream, std::size_t bytes) override;
   void on_closed(Http2Stream& stream, Http2Code code) override;
+  bool delays_ping_ack(std::uint64_t opaque) override { return bandwidth_ping_.hold(opaque, now_); }
   void on_ping(bool ack, std::uint64_t opaque) override;
   void on_settings() override { handshake_deadline_.reset(); }
 
@@ -129,6 +131,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Http2Session http2_;
   const WebRequests web_;
   PingPolicy ping_policy_;
+  BandwidthPing bandwidth_ping_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
   RequestAccount account_{options_, table_.lent_bytes()};
   std::size_t queued_reply_bytes_ = 0;  ///< sum of CallState::charged_bytes

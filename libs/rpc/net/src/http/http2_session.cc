@@ -165,8 +165,9 @@ struct Http2Session::Callbacks {
         stream_frame(me, session, frame);
         break;
       case NGHTTP2_PING:
-        me.handler_.on_ping((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0,
-                            opaque_value(frame->ping.opaque_data));
+        ping_frame(me, (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0,
+                   opaque_value(frame->ping.opaque_data));
+        if (me.failed_) return NGHTTP2_ERR_CALLBACK_FAILURE;
         break;
       case NGHTTP2_GOAWAY:
         me.handler_.on_goaway(frame->goaway.last_stream_id,
@@ -180,6 +181,11 @@ struct Http2Session::Callbacks {
         break;
     }
     return 0;
+  }
+
+  static void ping_frame(Http2Session& me, bool ack, std::uint64_t opaque) {
+    if (!ack && !me.handler_.delays_ping_ack(opaque)) me.acknowledge_ping(opaque);
+    if (!me.failed_) me.handler_.on_ping(ack, opaque);
   }
 
   static void stream_frame(Http2Session& me, nghttp2_session* session, const nghttp2_frame* frame) {
@@ -305,6 +311,7 @@ struct Http2Session::Callbacks {
     nghttp2_option* out = nullptr;
     TRUSS_CHECK(nghttp2_option_new(&out) == 0);
     nghttp2_option_set_no_auto_window_update(out, 1);
+    nghttp2_option_set_no_auto_ping_ack(out, 1);
     nghttp2_option_set_no_closed_streams(out, 1);
     nghttp2_option_set_no_http_messaging(out, 1);  // HeaderRules are as lenient as grpc-go
     nghttp2_option_set_stream_reset_rate_limit(out, kResetBurst, kResetRate);
@@ -448,6 +455,12 @@ void Http2Session::consume_stream(Http2Stream& stream, std::size_t bytes) {
 void Http2Session::ping(std::uint64_t opaque) {
   const auto bytes = opaque_bytes(opaque);
   (void)nghttp2_submit_ping(native_->session, 0, bytes.data());
+}
+
+/// nghttp2 reports a flood when too many acknowledgments are unsent.
+void Http2Session::acknowledge_ping(std::uint64_t opaque) {
+  const auto bytes = opaque_bytes(opaque);
+  if (nghttp2_submit_ping(native_->session, NGHTTP2_FLAG_ACK, bytes.data()) != 0) failed_ = true;
 }
 
 void Http2Session::announce_shutdown() { (void)nghttp2_submit_shutdown_notice(native_->session); }

@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <cstring>
 #include <span>
@@ -23,16 +24,18 @@ constexpr auto kLastWords = std::chrono::seconds(5);
 }  // namespace
 
 Connection::Connection(IoThread::Impl& thread, int fd, std::unique_ptr<ByteStream> stream)
-    : thread_(thread), descriptor_(thread.context(), fd), stream_(std::move(stream)) {
+    : thread_(thread), fd_(fd), stream_(std::move(stream)) {
   if (stream_ == nullptr) stream_ = std::make_unique<SocketStream>(fd);
 }
 
-Connection::Connection(IoThread::Impl& thread) : thread_(thread), descriptor_(thread.context()) {}
+Connection::Connection(IoThread::Impl& thread) : thread_(thread) {}
 
-Connection::~Connection() = default;
+Connection::~Connection() {
+  if (fd_ >= 0) ::close(fd_);
+}
 
 void Connection::attach(int fd, std::unique_ptr<ByteStream> stream) {
-  descriptor_.assign(fd);
+  fd_ = fd;
   stream_ = std::move(stream);
   wait_readable();
   session_changed();
@@ -115,30 +118,25 @@ void Connection::wait_readable() {
   if (reading_ || closed_ || peer_ended_ || stream_ == nullptr) return;
   reading_ = true;
   if (stream_->has_more()) {
-    return thread_.post([self = shared_from_this()] {
-      self->reading_ = false;
-      if (!self->closed_) self->on_readable();
-    });
+    return thread_.post([self = shared_from_this()] { self->socket_readable(); });
   }
-  descriptor_.async_wait(asio::posix::stream_descriptor::wait_read,
-                         [self = shared_from_this()](const std::error_code& error) {
-                           self->thread_.turn([&] {
-                             self->reading_ = false;
-                             if (!error && !self->closed_) self->on_readable();
-                           });
-                         });
+  thread_.sockets().await_read(fd_, shared_from_this(), drained_);
 }
 
 void Connection::wait_writable() {
   if (writing_ || closed_) return;
   writing_ = true;
-  descriptor_.async_wait(asio::posix::stream_descriptor::wait_write,
-                         [self = shared_from_this()](const std::error_code& error) {
-                           self->thread_.turn([&] {
-                             self->writing_ = false;
-                             if (!error && !self->closed_) self->session_changed();
-                           });
-                         });
+  thread_.sockets().await_write(fd_, shared_from_this());
+}
+
+void Connection::socket_readable() {
+  reading_ = drained_ = false;
+  if (!closed_) on_readable();
+}
+
+void Connection::socket_writable() {
+  writing_ = false;
+  session_changed();
 }
 
 void Connection::on_readable() {
@@ -146,6 +144,8 @@ void Connection::on_readable() {
   const std::span<char> buffer = thread_.read_buffer();
   for (int i = 0; i < kReadsPerTurn && !closed_ && !failed_ && (lingering_ || wants_input()); ++i) {
     const IoOutcome got = stream_->read(buffer);
+    // TLS stops reading before the buffer is full, but not while half of it is free.
+    drained_ = !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
     if (got.kind == IoOutcome::Kind::kWouldBlock) break;
     if (got.kind == IoOutcome::Kind::kEnd) return take_end();
     if (got.kind == IoOutcome::Kind::kBroken) {
@@ -186,8 +186,8 @@ void Connection::take_end() {
 }
 
 std::optional<InputEnd> Connection::input_end() {
-  if (!descriptor_.is_open()) return std::nullopt;
-  pollfd state{descriptor_.native_handle(), POLLRDHUP, 0};
+  if (fd_ < 0) return std::nullopt;
+  pollfd state{fd_, POLLRDHUP, 0};
   if (::poll(&state, 1, 0) <= 0) return std::nullopt;
   if ((state.revents & POLLHUP) != 0) return InputEnd{.total = true};
   tcp_info info{};
@@ -343,12 +343,14 @@ void Connection::close(const Error& why) {
   if (closed_) return;
   closed_ = true;
   if (session_ != nullptr) session_->lost(why);
-  // Not before the session's own frames have left the stack; and not as late as this object, which
-  // a handler may keep in the loop for ever, while the session keeps the loop.
-  thread_.post([doomed = std::move(session_)] {});
+  // The session's and this object's own frames must leave the stack first.
+  const auto self = weak_from_this().lock();
+  thread_.post([self, doomed = std::move(session_)] {});
   thread_.cancel(timer_);
-  std::error_code ignored;
-  descriptor_.close(ignored);
+  if (fd_ >= 0) {
+    thread_.sockets().remove(fd_);
+    ::close(std::exchange(fd_, -1));
+  }
   if (const auto closed = std::move(hooks_.closed)) closed();
 }
 

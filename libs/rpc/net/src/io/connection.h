@@ -1,6 +1,5 @@
 #pragma once
 
-#include <asio/posix/stream_descriptor.hpp>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -36,9 +35,10 @@ struct ConnectionHooks {
 
 /// One socket and the session on it: reads big, writes once a turn, closes politely.
 ///
-/// Lives on: one net thread. Handlers in the loop keep it alive until close().
+/// Lives on: one net thread. The loop keeps it alive while it waits for its socket.
 class Connection final : public Flushable,
                          public SessionOwner,
+                         public SocketWaiter,
                          public std::enable_shared_from_this<Connection> {
  public:
   /// Takes `fd`, which is non-blocking. `stream` carries its bytes; null: as they are.
@@ -63,6 +63,8 @@ class Connection final : public Flushable,
   void session_changed() override;
   std::optional<InputEnd> input_end() override;
   void flush() override;
+  void socket_readable() override;
+  void socket_writable() override;
 
  private:
   bool open_stream();
@@ -89,7 +91,7 @@ class Connection final : public Flushable,
   void on_timer();
 
   IoThread::Impl& thread_;
-  asio::posix::stream_descriptor descriptor_;
+  int fd_ = -1;
   std::unique_ptr<ByteStream> stream_;
   ConnectionHooks hooks_;
   std::unique_ptr<Session> session_;
@@ -104,6 +106,7 @@ class Connection final : public Flushable,
   bool open_ = false;    ///< bytes can pass
   bool asking_ = false;  ///< whether the other end may come in
   bool reading_ = false;
+  bool drained_ = false;  ///< a read has emptied the socket since its last event
   bool writing_ = false;
   bool dirty_ = false;
   bool failed_ = false;     ///< the session can't go on: close after the output

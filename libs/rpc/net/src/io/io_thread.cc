@@ -1,7 +1,5 @@
 #include "truss/net/io_thread.h"
 
-#include <asio/post.hpp>
-
 #include "io/io_thread_impl.h"
 #include "truss/common/check.h"
 
@@ -13,31 +11,27 @@ namespace {
 constexpr std::size_t kGuestWork = 8;
 /// What comes after this many rounds of a guest likewise.
 constexpr int kGuestRounds = 4;
-/// A turn with more events than this ends before the next: nobody's output waits for long.
-constexpr int kEventsPerTurn = 32;
 /// What is queued still after this many rounds comes after the timers and sockets that are due.
 constexpr int kRoundsPerTurn = 16;
 
 }  // namespace
 
 IoThread::Impl::Impl(const std::string& name, Clock& clock, Turns* turns)
-    : clock_(clock), turns_(turns), context_(1), work_(context_.get_executor()), timer_(context_) {
+    : name_(name),
+      clock_(clock),
+      turns_(turns),
+      context_(1),
+      work_(context_.get_executor()),
+      timer_(context_) {
   thread_ = Thread(name, [this] { run(); });
+  const Lock lock(mutex_);
+  add_poller();
 }
 
 void IoThread::Impl::run() {
   std::optional<TurnEnd> turn_end;
   if (turns_ != nullptr) turn_end_ = &turn_end.emplace(*turns_);
   context_.run();
-  if (events_ > 0) end_turn();  // a guest ran what stops it: look_again() won't come
-}
-
-/// Outside of the lock: who is woken wants it.
-void IoThread::Impl::wake() {
-  asio::post(context_, [this] {
-    if (events_ == 0) begin_turn();
-    end_turn();
-  });
 }
 
 /// Something short is queued: who has the turn sees it, or a guest will, or the own thread.
@@ -123,46 +117,36 @@ void IoThread::Impl::begin_turn() {
   if (turn_end_ != nullptr) turn_end_->open();
 }
 
-void IoThread::Impl::end_turn_soon() {
-  if (++events_ >= kEventsPerTurn) return end_turn();
-  if (!end_queued_) look_again();
-}
-
-/// Once a look at the sockets finds nothing more, the turn ends: all of it is one batch for the
-/// loops that it goes to.
-void IoThread::Impl::look_again() {
-  end_queued_ = true;
-  asio::post(context_, [this, seen = events_] {
-    end_queued_ = false;
-    if (events_ > seen) return look_again();
-    if (events_ > 0) end_turn();
-  });
-}
-
 /// Timers run once, and rounds are counted: neither a timer that is behind its times and sets
 /// itself again nor a queue that never empties keeps the others from their turn.
-void IoThread::Impl::end_turn() {
-  events_ = 0;
+void IoThread::Impl::end_turn(TurnEnd* turn_end) {
   int visits_left = TurnEnd::kMaxVisits;
   int rounds_left = kRoundsPerTurn;
   run_queued();
   run_timers();
   flush_dirty();
   do {
-    const auto visit_others = [&] { return turn_end_ != nullptr && turn_end_->run(visits_left); };
+    const auto visit_others = [&] { return turn_end != nullptr && turn_end->run(visits_left); };
     while (rounds_left-- > 0 && (run_queued() || visit_others() || !dirty_.empty())) flush_dirty();
     arm_timer();
   } while (!leave_turn(rounds_left > 0));
-  if (turn_end_ != nullptr) turn_end_->close();
 }
 
-/// False if something was queued meanwhile, or a timer set that is earlier than those before.
+/// False if something was queued or handed over meanwhile, or an earlier timer was set.
 /// Without `patience` what is queued gets the next turn.
 bool IoThread::Impl::leave_turn(bool patience) {
   Lock lock(mutex_);
+  if (!handed_over_.empty()) {
+    running_events_.swap(handed_over_);
+    lock.unlock();
+    sockets_.deliver(running_events_);
+    running_events_.clear();
+    return false;
+  }
   const bool more = has_queued() || !dirty_.empty();
   if (more && patience) return false;
   if (!timers_.empty() && (!armed_for_ || timers_.begin()->first.first < *armed_for_)) return false;
+  poller_has_turn_ = false;
   turn_.end();
   const bool called = more && turn_.call();
   lock.unlock();
@@ -193,7 +177,7 @@ bool IoThread::Impl::run_queued() {
 }
 
 void IoThread::Impl::run_timers() {
-  const MonoTime now = clock_.now();
+  const MonoTime now = last_turn_ = clock_.now();
   std::vector<Task> due;
   {
     const std::lock_guard lock(mutex_);
@@ -242,12 +226,17 @@ void IoThread::Impl::stop() {
   commands.swap(commands_);
   tasks.swap(tasks_);
   lock.unlock();  // before what is dropped: its end may come back here
+  sockets_.interrupt();
+  sockets_.clear();
 }
 
 IoThread::IoThread(const std::string& name, Clock& clock, Turns* turns)
     : impl_(std::make_shared<Impl>(name, clock, turns)) {}
 
-IoThread::~IoThread() { stop(); }
+IoThread::~IoThread() {
+  stop();
+  impl_->join_pollers();
+}
 
 void IoThread::post(Task task) { impl_->post(std::move(task)); }
 void IoThread::dispatch(Task task) { impl_->dispatch(std::move(task)); }

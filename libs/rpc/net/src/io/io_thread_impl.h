@@ -6,6 +6,7 @@
 #include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
 #include <asio/steady_timer.hpp>
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "io/mailbox.h"
+#include "io/socket_set.h"
 #include "truss/common/executor.h"
 #include "truss/common/lent_turn.h"
 #include "truss/common/turn_end.h"
@@ -34,8 +36,9 @@ class Flushable {
 /// flush. Outlives its IoThread as long as handles of calls point to it; then it drops what it
 /// gets.
 ///
-/// One thread at a time has the turn: the loop's own, or a guest while that one sleeps. "This
-/// thread" below is the one that has it.
+/// One thread at a time has the turn: a poller, which waits for the established connections and the
+/// mailbox; the thread of Asio, which waits for timers, listeners and dials; or a guest while these
+/// sleep. "This thread" below is the one that has it.
 class IoThread::Impl final : public Mailbox,
                              public LentLoop,
                              public std::enable_shared_from_this<Impl> {
@@ -50,6 +53,8 @@ class IoThread::Impl final : public Mailbox,
   void cancel(TimerId id);
   bool is_current() const { return turn_.is_mine(); }
   void stop();
+  /// After stop(). A poller may still be running another executor's task until then.
+  void join_pollers();
   void visit() override;
   void rouse() override;
   /// Stops with the loop.
@@ -58,13 +63,14 @@ class IoThread::Impl final : public Mailbox,
   // This thread only.
   asio::io_context& context() { return context_; }
   Clock& clock() { return clock_; }
-  /// Runs `body` in this thread's turn, which goes on until what else the sockets have ready is
-  /// done as well. Every handler given to Asio does all its work in here.
+  SocketSet& sockets() { return sockets_; }
+  /// Runs `body` as one turn. Every handler given to Asio does all its work in here.
   template <class Body>
   void turn(Body&& body) {
-    if (events_ == 0) begin_turn();
+    begin_turn();
     body();
-    end_turn_soon();
+    end_turn(turn_end_);
+    if (turn_end_ != nullptr) turn_end_->close();
   }
   /// Flushes `target` at the end of this turn; it must live until then.
   void flush_later(std::shared_ptr<Flushable> target) { dirty_.push_back(std::move(target)); }
@@ -78,9 +84,7 @@ class IoThread::Impl final : public Mailbox,
 
   void run();
   void begin_turn();
-  void end_turn_soon();
-  void look_again();
-  void end_turn();
+  void end_turn(TurnEnd* turn_end);
   bool leave_turn(bool patience);
   bool run_queued();
   void run_timers();
@@ -88,8 +92,18 @@ class IoThread::Impl final : public Mailbox,
   void arm_timer();
   bool has_queued() const { return !commands_.empty() || !tasks_.empty(); }
   void announce(Lock lock);
-  void wake();
+  void wake() { sockets_.interrupt(); }
 
+  // io_pollers.cc
+  void add_poller();
+  void add_spare_poller();
+  void poll();
+  bool take_turn_for(std::span<const SocketSet::Event> events);
+  void handle_events(std::span<SocketSet::Event> buffer, std::size_t count);
+  bool leave_post();
+  void run_blocking_work(TurnEnd& turn_end);
+
+  const std::string name_;
   Clock& clock_;
   Turns* const turns_;
   Resolver resolver_;
@@ -97,25 +111,33 @@ class IoThread::Impl final : public Mailbox,
   asio::executor_work_guard<asio::io_context::executor_type> work_;
   asio::steady_timer timer_;
   std::optional<MonoTime> armed_for_;
-  int events_ = 0;  ///< of sockets and timers in the own thread's present turn
-  bool end_queued_ = false;
+  SocketSet sockets_;
+  MonoTime last_turn_;  ///< when the last turn ran its timers
   std::vector<std::shared_ptr<Flushable>> dirty_;
   std::vector<std::shared_ptr<Flushable>> flushing_;
-  TurnEnd* turn_end_ = nullptr;  ///< the own thread's only
+  TurnEnd* turn_end_ = nullptr;  ///< of Asio's thread
   /// Not filled: what no read has reached takes no memory.
   const std::unique_ptr<char[]> read_buffer_ =
       std::make_unique_for_overwrite<char[]>(kReadBufferBytes);
   std::string write_buffer_;
   std::vector<Command> running_commands_;
   std::vector<Task> running_tasks_;
+  std::vector<SocketSet::Event> running_events_;
+  /// Pollers that wait for the sockets or handle them, rather than resting or doing blocking work.
+  std::atomic<int> available_pollers_ = 0;
+  std::atomic<bool> may_add_poller_ = true;
 
   std::mutex mutex_;  ///< guards those below
   std::vector<Command> commands_;
   std::vector<Task> tasks_;
   absl::btree_map<std::pair<MonoTime, std::uint64_t>, Task> timers_;
   absl::flat_hash_map<std::uint64_t, MonoTime> timer_times_;
-  bool stopped_ = false;
+  std::atomic<bool> stopped_ = false;  ///< pollers read it without the lock
   LentTurn turn_;
+  bool poller_has_turn_ = false;
+  std::vector<SocketSet::Event> handed_over_;  ///< from other pollers to the one with the turn
+  int handovers_ = 0;                          ///< during the present turn
+  std::vector<Thread> pollers_;
 
   std::uint64_t last_timer_ = 0;
   Thread thread_;

@@ -128,22 +128,23 @@ void Backend::set_consistent_index(std::uint64_t index, std::uint64_t term) {
 
 void Backend::put_revision(Revision revision, bool tombstone, SharedBytes record) {
   std::unique_lock lock(impl_->mutex);
+  const std::size_t bytes = record.size();
   impl_->open->records.append({revision, tombstone, std::move(record)});
-  impl_->wrote_locked();
+  impl_->wrote_locked(bytes);
 }
 
 void Backend::put(schema::BucketId bucket, ByteView key, ByteView value) {
   TRUSS_CHECK(bucket != schema::BucketId::kKey && !key.empty());
   std::unique_lock lock(impl_->mutex);
   impl_->open->others.insert_or_assign({bucket, std::string(key)}, std::string(value));
-  impl_->wrote_locked();
+  impl_->wrote_locked(key.size() + value.size());
 }
 
 void Backend::remove(schema::BucketId bucket, ByteView key) {
   TRUSS_CHECK(bucket != schema::BucketId::kKey);
   std::unique_lock lock(impl_->mutex);
   impl_->open->others.insert_or_assign({bucket, std::string(key)}, std::nullopt);
-  impl_->wrote_locked();
+  impl_->wrote_locked(key.size());
 }
 
 bool Backend::has_room() const {

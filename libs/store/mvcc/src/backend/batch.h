@@ -64,6 +64,9 @@ struct Batch {
   RecordLog records;
   std::map<OtherKey, std::optional<std::string>> others;  ///< nullopt: removed
   std::uint64_t operations = 0;
+  std::uint64_t bytes = 0;
+  MonoTime first_write;
+  std::uint64_t operations_at_timer = 0;  ///< when the timer was last set
   std::uint64_t consistent_index = 0;
   std::uint64_t term = 0;
   std::vector<Task> waiters;  ///< run when it is committed

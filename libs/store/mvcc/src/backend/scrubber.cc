@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint64_t kScrubStepBytes = 256 << 10;
 /// The pause after a pass is this many times as long as the pass, and at least kMinScrubPause.
 constexpr std::uint64_t kScrubPauseFactor = 10;
-constexpr Duration kMinScrubPause = std::chrono::seconds(10);
+constexpr Duration kMinScrubPause = std::chrono::seconds(30);
 
 Duration time_to_read(std::uint64_t bytes, std::uint64_t bytes_per_second) {
   constexpr double kMaxSeconds = 30 * 86400;

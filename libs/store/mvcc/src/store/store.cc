@@ -62,7 +62,6 @@ std::unique_ptr<WatchStream> Store::watch_stream(std::shared_ptr<WatchQueue> que
 }
 void Store::gather_events(bool on) { impl_->hub->set_gathering(on); }
 WatchStats Store::watch_stats() const { return impl_->hub->stats(); }
-bool Store::watches_previous() const { return impl_->hub->wants_previous(); }
 
 Result<ReadView> Store::Impl::view(Revision oldest) {
   std::shared_lock lock(mutex);

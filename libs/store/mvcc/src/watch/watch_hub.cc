@@ -87,7 +87,6 @@ Watcher& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& req
   w.progress_notify = request.progress_notify;
   stream.watchers.emplace(id, std::move(watcher));
   watchers_.emplace(w.serial, &w);
-  if (w.prev_kv) ++want_previous_;
   return w;
 }
 
@@ -146,7 +145,7 @@ void WatchHub::forget(Watcher& watcher) {
   synced_.remove(watcher);
   unsynced_.erase(watcher.serial);
   victims_.erase(watcher.serial);
-  if (watchers_.erase(watcher.serial) > 0 && watcher.prev_kv) --want_previous_;
+  watchers_.erase(watcher.serial);
 }
 
 void WatchHub::add_unsynced(Watcher& watcher) {

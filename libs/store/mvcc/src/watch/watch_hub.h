@@ -61,7 +61,6 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   /// The store goes away: nothing is offered any more.
   void shut_down();
   WatchStats stats() const;
-  bool wants_previous() const { return want_previous_.load(std::memory_order_relaxed) > 0; }
 
   // For WatchStream.
   void close_stream(std::uint64_t stream);
@@ -138,7 +137,6 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::uint64_t resume_after_ = 0;  // serial of the unsynced watcher last picked
   std::uint64_t events_total_ = 0;
   std::uint64_t records_replayed_ = 0;
-  std::atomic<std::size_t> want_previous_{0};  // of watchers_, those with prev_kv
   bool sync_scheduled_ = false;
   bool victims_armed_ = false;
   bool down_ = false;

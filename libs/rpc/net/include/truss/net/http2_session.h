@@ -76,6 +76,8 @@ class Http2Handler {
   virtual void on_remote_end(Http2Stream& stream) = 0;
   /// The body given with end_body(trailers_follow) went out: call submit_trailers now.
   virtual void on_trailers_due(Http2Stream& stream) { (void)stream; }
+  /// Whether the handler will acknowledge this ping later. Otherwise the session does so at once.
+  virtual bool delays_ping_ack(std::uint64_t /*opaque*/) { return false; }
   /// `bytes` of out() moved into the output.
   virtual void on_sent(Http2Stream& stream, std::size_t bytes) { (void)stream, (void)bytes; }
   /// The stream is over; the session has forgotten it. `code` kNoError after a complete exchange.
@@ -136,6 +138,8 @@ class Http2Session {
   void consume_stream(Http2Stream& stream, std::size_t bytes);
 
   void ping(std::uint64_t opaque);
+  /// Acknowledges a ping for which Http2Handler::delays_ping_ack() has returned true.
+  void acknowledge_ping(std::uint64_t opaque);
   /// First step of a graceful end: GOAWAY that still lets the streams on the wire in.
   void announce_shutdown();
   /// GOAWAY with the last stream taken. With an error code the session finishes at once.

@@ -208,8 +208,6 @@ class Store {
   /// off sends them. Thread: apply.
   void gather_events(bool on);
   WatchStats watch_stats() const;
-  /// Some watch wants `prev_kv`, so a write may read the db. Takes no lock.
-  bool watches_previous() const;
   StoreCounters counters() const;
   /// Lives as long as the store.
   const StoreMetrics& metrics() const;

@@ -1,0 +1,112 @@
+#include <array>
+#include <system_error>
+#include <thread>
+
+#include "io/io_thread_impl.h"
+
+/// The threads that wait for an IoThread's sockets. See docs/decisions/0030-run-to-completion.md.
+namespace truss::net {
+namespace {
+
+/// One poller can sync the WAL and one can apply entries while the third serves the sockets.
+constexpr std::size_t kMostPollers = 3;
+/// A turn handles no more events than this before it writes, so that no output waits for long.
+constexpr std::size_t kEventsPerTurn = 32;
+/// A loop that has slept for less than this is busy. More input is then likely during a turn.
+constexpr Duration kBusySleep = std::chrono::microseconds(100);
+/// For how long a spare poller stays away from a loop that is so busy that it is only in the way.
+constexpr Duration kSpareRest = std::chrono::milliseconds(5);
+
+}  // namespace
+
+/// The caller holds the lock, or is the constructor.
+void IoThread::Impl::add_poller() {
+  pollers_.emplace_back(name_ + "-io", [this] { poll(); });
+}
+
+void IoThread::Impl::join_pollers() {
+  for (Thread& poller : pollers_) poller.join();
+}
+
+void IoThread::Impl::poll() {
+  std::optional<TurnEnd> seat;
+  TurnEnd* const turn_end = turns_ != nullptr ? &seat.emplace(*turns_) : nullptr;
+  std::array<SocketSet::Event, kEventsPerTurn> buffer{};
+  ++available_pollers_;
+  while (!stopped_) {
+    const auto events = sockets_.wait(buffer);
+    if (!take_turn_for(events)) continue;
+    if (turn_end != nullptr) turn_end->open(available_pollers_ > 1 || may_add_poller_);
+    handle_events(buffer, events.size());
+    end_turn(turn_end);
+    if (turn_end != nullptr) run_blocking_work(*turn_end);
+  }
+  sockets_.interrupt();  // The next poller ends too.
+}
+
+/// Returns false if the loop has stopped, or if another poller has the turn and got the events.
+bool IoThread::Impl::take_turn_for(std::span<const SocketSet::Event> events) {
+  Lock lock(mutex_);
+  if (!poller_has_turn_) {
+    turn_.take(lock);
+    poller_has_turn_ = !stopped_;
+    handovers_ = 0;
+    if (stopped_) turn_.end();
+    return poller_has_turn_;
+  }
+  handed_over_.insert(handed_over_.end(), events.begin(), events.end());
+  const bool crowded = ++handovers_ > 1;
+  lock.unlock();
+  if (crowded && leave_post()) {
+    std::this_thread::sleep_for(kSpareRest);
+    ++available_pollers_;
+  }
+  return false;
+}
+
+/// A busy loop goes on reading until the sockets are empty, so that all input is one batch.
+void IoThread::Impl::handle_events(std::span<SocketSet::Event> buffer, std::size_t count) {
+  const bool busy = clock_.now() - last_turn_ < kBusySleep;
+  std::size_t handled = 0;
+  while (count > 0) {
+    sockets_.deliver(buffer.first(count));
+    handled += count;
+    count = busy && handled < buffer.size()
+                ? sockets_.check(buffer.subspan(0, buffer.size() - handled)).size()
+                : 0;
+  }
+}
+
+/// Returns true if another poller remains for the sockets. The caller then no longer counts.
+bool IoThread::Impl::leave_post() {
+  int available = available_pollers_;
+  while (available > 1) {
+    if (available_pollers_.compare_exchange_weak(available, available - 1)) return true;
+  }
+  return false;
+}
+
+/// Spare pollers start when they are first needed. The loop also works without them.
+void IoThread::Impl::add_spare_poller() {
+  const Lock lock(mutex_);
+  if (stopped_ || !may_add_poller_) return;
+  try {
+    add_poller();
+    may_add_poller_ = pollers_.size() < kMostPollers;
+  } catch (const std::system_error&) {
+    may_add_poller_ = false;
+  }
+}
+
+/// Runs the work that this turn has caused and that may wait for a disk, and the work that follows
+/// from it. The thread no longer has the loop's turn, so a hung disk does not stop the loop.
+void IoThread::Impl::run_blocking_work(TurnEnd& turn_end) {
+  const bool wanted = turn_end.has_blocking_work();
+  const bool away = wanted && leave_post();
+  if (away) turn_end.run_blocking_work();
+  turn_end.close();
+  if (away) ++available_pollers_;
+  if (wanted && !away && may_add_poller_) add_spare_poller();
+}
+
+}  // namespace truss::net
