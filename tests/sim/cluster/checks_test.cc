@@ -182,6 +182,10 @@ TEST_CASE("only votes and responses that contradict earlier ones break a promise
   promises.record(message(kAppResp, 2, 1, 3, 10));
   CHECK_FALSE(promises.is_broken_by(message(kHeartbeatResp, 2, 1, 3)));
   CHECK(promises.is_broken_by(message(kHeartbeatResp, 2, 3, 2)));
+  raft::Message read = message(kReadIndex, 2, 3, 0);
+  CHECK_FALSE(promises.is_broken_by(read));
+  read.log_term = raft::Term(2);
+  CHECK(promises.is_broken_by(read));
   raft::Message request = message(kVote, 3, 2, 4, 9);
   request.log_term = raft::Term(3);
   promises.record(request);

@@ -25,7 +25,8 @@ server::Config draw_member_settings(Dice& dice) {
   config.max_wals = dice.between(1, 5);
   config.max_snapshots = dice.between(1, 5);
   config.purge_interval = dice.one_of({500ms, 3000ms});
-  config.backend_batch_interval = dice.one_of({20ms, 100ms, 100ms, 1000ms});
+  // Zero is the default, with which small batches wait for seconds.
+  config.backend_batch_interval = dice.one_of({0ms, 0ms, 0ms, 20ms, 100ms, 1000ms});
   config.backend_batch_limit = dice.one_of({5, 50, 10'000});
   config.backend_freelist_map = dice.one_in(2);
   config.backend_initial_mmap_bytes = dice.one_of({32, 1024}) << 10;

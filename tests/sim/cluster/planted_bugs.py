@@ -38,6 +38,8 @@ BUGS = [
     Bug("raft-votes-twice", "libs/raft/src/election.cc", "vote_ == m.from ||", "BUG || vote_ == m.from ||"),
     Bug("raft-reads-without-quorum", "libs/raft/src/reading.cc",
         "if (config_.read_mode == ReadMode::kLease ||", "if (BUG || config_.read_mode == ReadMode::kLease ||"),
+    Bug("raft-reads-with-one-follower", "libs/raft/src/reading.cc",
+        "tracker_.is_quorum(id(), m.from)", "(BUG || tracker_.is_quorum(id(), m.from))"),
     Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/read_index.cc",
         "parked_.begin()->first <= index", "(BUG || parked_.begin()->first <= index)"),
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),

@@ -38,6 +38,10 @@ bool Promises::is_broken_by(const raft::Message& message) const {
   if (found == given_.end()) return false;
   const Given& given = found->second;
   const raft::NodeId candidate = chosen_candidate(message);
+  // The leader counts a read request that states a term like a response to its heartbeat.
+  if (message.type == kReadIndex) {
+    return message.log_term != raft::Term() && message.log_term < given.term;
+  }
   if (candidate == raft::kNoNode) {
     const bool follows = is_acknowledgement(message) || message.type == kHeartbeatResp;
     return follows && message.term < given.term;
