@@ -207,6 +207,18 @@ TEST_CASE("slow member: a membership change does not wait for the local WAL") {
   CHECK(c.add(c.others[0], "d", true));
 }
 
+TEST_CASE("slow member: a removal that a member shows survives a power failure") {
+  SlowCluster c(2, [](Config& config) { config.backend_batch_interval = 1h; });
+  c.settle();
+  const std::string kept = c.first;
+  c[kept]->cluster().remove(c.id(c.others[0]), [](const auto&) {});
+  REQUIRE(c.run_until([&] { return c[kept]->members()->size() == 1; }));
+  c.power_off(kept);
+  c.kill(c.others[0]);
+  REQUIRE(c.start(kept));
+  CHECK(c.run_until([&] { return c.leads(kept); }));
+}
+
 TEST_CASE("slow member: a leader whose database hangs hands over and keeps its clients") {
   SlowCluster c;
   c[c.first].hang_database(true);

@@ -509,3 +509,25 @@ TEST_CASE("a member with an empty database notices that its WAL has lost its end
   CHECK_FALSE(cluster.start(name));
   CHECK(cluster.error(name).find("start the other members") != std::string::npos);
 }
+
+TEST_CASE_FIXTURE(LoneMember,
+                  "a first member with a corrupt WAL knows that its cluster has grown") {
+  bool database_hangs = false;
+  SUBCASE("from its database") {}
+  SUBCASE("from its WAL") { database_hangs = true; }
+  cluster["a"].hang_database(database_hangs);
+  REQUIRE(cluster.add("a", "b", true));
+  REQUIRE_MESSAGE(cluster.join("b"), cluster.error("b"));
+  REQUIRE(cluster["b"].run_until_ready());
+  for (const std::string key : {"k0", "k1", "k2"}) put("a", key);
+  cluster.settle();
+  cluster.kill("a");
+  FileSystem& disk = cluster.disk("a");
+  corrupt_entry(disk, "k1");
+  if (!database_hangs) {
+    const std::size_t addition = read_file(disk, tail_segment(disk))->find("http://b:1");
+    overwrite_durably(disk, tail_segment(disk), "?", addition);
+  }
+  start({"a"});
+  check_serves("a", {"k0", "k1", "k2"});
+}

@@ -276,9 +276,9 @@ Result<> Node::make_loops(Opened opened) {
       new Snapshots({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
   make_requests();
   make_upkeep();
-  apply_.reset(
-      new ApplyLoop({*member_, *apply_executor_, waiters_, *backend_, *store_, *lessor_, *auth_,
-                     alarms_, *quota_, *raft_, *snapshots_, *removal_, *upkeep_, snapshot}));
+  apply_.reset(new ApplyLoop({*member_, *apply_executor_, waiters_, *wal_, *backend_, *store_,
+                              *lessor_, *auth_, alarms_, *quota_, *raft_, *snapshots_, *removal_,
+                              *upkeep_, snapshot}));
   raft_->apply_to(*apply_);
   if (opened.wal_repaired) ++repair_desk_.counts().wal_repairs;
   repair_desk_.counts().last_unix_seconds =

@@ -92,17 +92,44 @@ void ApplyLoop::turn() {
   if (paused_) return;
   ApplyJob job;
   {
-    std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     if (jobs_.empty()) {
       scheduled_ = !sends_.empty();
       if (scheduled_) schedule();
       return;
+    }
+    if (const raft::Index removal = unsynced_removal(jobs_.front()); removal != raft::Index()) {
+      lock.unlock();
+      return sync_removal(removal);
     }
     job = std::move(jobs_.front());
     jobs_.pop_front();
   }
   job.snapshot.empty() ? apply_job(job) : begin_install(std::move(job.snapshot));
   if (!paused_) schedule_next();
+}
+
+/// Returns the index of the job's last removal of another member, if a power failure could still
+/// make this member forget that the removal is committed. The member would then need the vote of
+/// the removed member, which no longer runs. Otherwise returns 0.
+raft::Index ApplyLoop::unsynced_removal(const ApplyJob& job) const {
+  for (auto entry = job.entries.rbegin(); entry != job.entries.rend(); ++entry) {
+    if (entry->type != raft::EntryType::kConfChange || entry->index <= synced_removal_) continue;
+    const auto change = raft::decode_conf_change(entry->data.view());
+    const bool removes = change && change->type == raft::ConfChangeType::kRemoveNode &&
+                         change->node_id != member_.id;
+    if (removes && entry->index.value() > p_.backend.consistent_index()) return entry->index;
+  }
+  return {};
+}
+
+void ApplyLoop::sync_removal(raft::Index index) {
+  p_.wal.when_synced(index.value(), [this, index] {
+    p_.executor.post([this, index] {
+      synced_removal_ = std::max(synced_removal_, index);
+      turn();
+    });
+  });
 }
 
 /// Clients should not wait for a slow disk, so the batch may then outgrow its usual limit.
@@ -139,6 +166,9 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   }
   if (several) p_.store.gather_events(false);
   p_.raft.applied(applied_, std::move(job.responses));
+  // Recovery from a corrupt WAL depends on the member list in the database. The flags describe
+  // the list of the first term.
+  if (!conf_responses_.empty() && attached_ && term_ > raft::Term{1}) p_.backend.commit([] {});
   for (auto& [id, response] : std::exchange(conf_responses_, {})) {
     p_.waiters.answer(id, std::move(response));
   }

@@ -10,6 +10,7 @@
 #include "start/bootstrap.h"
 #include "start/wal_location.h"
 #include "truss/bolt/verify.h"
+#include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
@@ -62,6 +63,17 @@ bool ends_like_a_copy(FileSystem& files, const std::string& dir) {
   };
   const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {}, on_fault, {}};
   return wal::inspect::scan(files, dir, *names, sink) && first_fits.value_or(true);
+}
+
+/// Applies `entry` to the IDs and roles in `members`, if it adds, promotes or removes a member.
+void replay_member_change(const raft::Entry& entry, std::vector<Member>& members) {
+  using enum raft::ConfChangeType;
+  if (entry.type != raft::EntryType::kConfChange) return;
+  const auto change = raft::decode_conf_change(entry.data.view());
+  if (!change || change->type == kUpdateNode) return;
+  std::erase_if(members, [&](const Member& m) { return m.id == change->node_id; });
+  if (change->type == kRemoveNode) return;
+  members.push_back({.id = change->node_id, .is_learner = change->type == kAddLearnerNode});
 }
 
 /// One attempt to repair a WAL from the database.
@@ -306,11 +318,22 @@ class WalRepair {
 
   /// A learner can return entries that are known to be lost, but it cannot prove that none are.
   bool is_alone() const {
-    const std::vector<Member>& members = db_.membership.members;
-    if (members.empty()) return config_.new_cluster && config_.initial_cluster.size() <= 1;
-    return std::ranges::none_of(members, [&](const Member& m) {
+    const bool bootstraps_alone = config_.new_cluster && config_.initial_cluster.size() <= 1;
+    if (db_.membership.members.empty() && !bootstraps_alone) return false;
+    return std::ranges::none_of(members_after_replay(), [&](const Member& m) {
       return m.id != log_.identity->node_id && (log_.end_known || !m.is_learner);
     });
+  }
+
+  /// Returns the IDs and roles that the member will know once it has applied the intact part of its
+  /// WAL.
+  std::vector<Member> members_after_replay() const {
+    std::vector<Member> members = db_.membership.members;
+    const raft::Index end = std::min(consecutive_end(applied_), log_.state.commit);
+    for (const raft::Entry& entry : log_.entries) {
+      if (entry.index > applied_ && entry.index <= end) replay_member_change(entry, members);
+    }
+    return members;
   }
 
   /// Counts the membership changes that the database has not applied.
