@@ -103,6 +103,29 @@ TEST_CASE(
   CHECK(value_of(fs, 500) == "changed");
 }
 
+TEST_CASE("bolt sound root: a meta page that was written over the other one loses no commit") {
+  truss::testing::SimFileSystem fs;
+  std::string before;
+  {
+    Options options;
+    options.page_checksums = true;
+    const auto db = open_db(fs, "/db", options);
+    fill(*db, "key", 0, 3000, "old");
+    fill(*db, "key", 0, 1, "earlier");
+    before = bytes_of(fs);
+    fill(*db, "key", 2999, 3000, "last");
+  }
+  std::string bytes = bytes_of(fs);
+  const std::uint64_t meant =
+      before.compare(0, kPageBytes, bytes, 0, kPageBytes) != 0 ? 0 : kPageBytes;
+  bytes.replace(kPageBytes - meant, kPageBytes, bytes.substr(meant, kPageBytes));
+  bytes.replace(meant, kPageBytes, before, meant, kPageBytes);
+  write_file(fs, bytes);
+  CHECK(must(find_sound_root(fs, "/db")).damage.empty());
+  CHECK(value_of(fs, 0) == "earlier");
+  CHECK(value_of(fs, 2999) == "last");
+}
+
 TEST_CASE("bolt sound root: without checksums, only structural corruption is found") {
   const LastCommit last = last_commit(false);
   for (const std::uint64_t page : last.pages) {

@@ -77,7 +77,9 @@ Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& 
   if (!walk_difference(older, older_meta.root, newest_pages, untouched, note)) return {};
   const char* wrong = nullptr;
   const auto as_written = [&](const PageRef& page) {
-    if (written_by(page) == meta.txid) return true;
+    // If the disk has lost a meta page, several commits lie between the two roots.
+    const std::uint64_t writer = written_by(page).value_or(0);
+    if (writer > older_meta.txid && writer <= meta.txid) return true;
     wrong = page.data;
     return false;
   };

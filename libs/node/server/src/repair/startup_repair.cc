@@ -13,6 +13,7 @@
 #include "repair/unreadable_pages.h"
 #include "snapshots/received_snapshot.h"
 #include "start/wal_location.h"
+#include "truss/bolt/sound_root.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/await.h"
 #include "truss/wal/maintenance.h"
@@ -97,6 +98,10 @@ class StartupRepair {
     if (views.empty()) return DatabaseDamage{dir_.db + ": the bucket meta cannot be decoded"};
     if (env_.files.stat(dir_.db).value_or(FileInfo()).size < views.front()->state().size_bytes) {
       return DatabaseDamage{dir_.db + ": the file is truncated"};
+    }
+    if (const auto root = bolt::find_sound_root(env_.files, dir_.db);
+        !root && root.error().code == Code::kCorruption) {
+      return DatabaseDamage{root.error().message};
     }
     const std::uint64_t index = views.front()->state().index;
     if (!wal_.intact || wal_.snapshots.empty() || fit_.replays_from(index)) return std::nullopt;
