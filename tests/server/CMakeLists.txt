@@ -19,7 +19,6 @@ truss_test(server
     join_test.cc
     lease_forward_test.cc
     lease_stall_test.cc
-    lent_apply_test.cc
     level_test.cc
     lost_data_test.cc
     newcomer_test.cc

@@ -74,6 +74,19 @@ struct Lagging {
 
 }  // namespace
 
+TEST_CASE("the commit index of the last put is on disk long before the database commits") {
+  PeerCluster cluster(3, [](Config& c) { c.backend_batch_interval = std::chrono::hours(1); });
+  const std::string leader = cluster.leader();
+  const std::string survivor = cluster.follower();
+  REQUIRE(*cluster[leader].put("last", "v"));
+  cluster.world.run_for(5 * cluster.config(leader).heartbeat_interval / 2);
+  for (const char* name : {"a", "b", "c"}) cluster.power_off(name);
+  cluster.config(survivor).force_new_cluster = true;
+  REQUIRE_MESSAGE(cluster.start(survivor), cluster.error(survivor));
+  REQUIRE(cluster[survivor].run_until_ready());
+  CHECK(cluster[survivor].get("last") == "v");
+}
+
 TEST_CASE("--force-new-cluster turns one member of a cluster into a cluster of one") {
   PeerCluster cluster;
   const std::string leader = cluster.leader();

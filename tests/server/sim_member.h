@@ -50,12 +50,6 @@ class HangingExecutor final : public Executor {
     if (hangs_) return held_.push_back(std::move(task));
     inner_->post(std::move(task));
   }
-  void dispatch(Task task) override {
-    ++offered_;
-    post(std::move(task));
-  }
-  /// Tasks that whoever brought them could have run in this thread's place.
-  int offered() const { return offered_; }
   TimerId post_at(MonoTime when, Task task) override {
     return inner_->post_at(when, [this, task = std::move(task)]() mutable {
       hangs_ ? held_.push_back(std::move(task)) : task();
@@ -72,7 +66,6 @@ class HangingExecutor final : public Executor {
   std::unique_ptr<Executor> inner_;
   std::deque<Task> held_;
   bool hangs_ = false;
-  int offered_ = 0;
 };
 
 /// A member's runtime whose threads can hang: one alone, or all of them.

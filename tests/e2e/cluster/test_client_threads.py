@@ -123,7 +123,7 @@ class TestClientThreads(Scenario):
 
     def test_every_client_thread_did_work(self):
         for member, before in self.wakeups.items():
-            assert len({name for (name, task), count in wakeups(member).items() if count > before[name, task] + 5}) == THREADS
+            assert len({name for (name, task), count in wakeups(member).items() if count > before.get((name, task), 0) + 5}) == THREADS
 
     def test_members_stop_cleanly_with_open_watches(self):
         for member in self.cluster:

@@ -108,10 +108,21 @@ void RaftLoop::tick() {
   tick_failover(now);
   compact_log();
   pump();
+  sync_commit_index();
   if (explainer_.due(now)) explainer_.look(node_->status(), now);
   // A late tick is not made up for: time that this thread did not see must not count.
   next_tick_ = std::max(next_tick_ + tick_, now);
   executor_.post_at(next_tick_, [this] { tick(); });
+}
+
+/// The commit index usually reaches the disk with the next entries. After a tick without any, it is
+/// synced by itself, because --force-new-cluster drops the entries beyond the stored commit index.
+void RaftLoop::sync_commit_index() {
+  const raft::Index commit = status_.committed_index();
+  const bool quiet = std::exchange(commit_at_tick_, commit) == commit;
+  if (quiet && std::exchange(synced_commit_, commit) != commit) {
+    wal_.when_synced(commit.value(), [] {});
+  }
 }
 
 /// Notes a gap between ticks: this member was suspended, and may have lost its role meanwhile.

@@ -169,6 +169,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void take_applied(raft::Index index, std::vector<raft::Message> responses);
   void turn();
   void tick();
+  void sync_commit_index();
   void note_tick(MonoTime now);
   void step(raft::Message message);
   void note_lost(std::uint64_t messages);
@@ -257,6 +258,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   MonoTime stranded_until_;  // proposals that were sent to earlier leaders fail after this time
   std::vector<Transfer> transfers_;
   MonoTime next_tick_;
+  raft::Index commit_at_tick_;
+  raft::Index synced_commit_;  // the last one that sync_commit_index() has asked for
 
   const Duration election_timeout_;
   Explainer explainer_;
