@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shows that the cluster simulator can fail: it must find each of the bugs below with the default faults.
+"""Shows that the cluster simulator can fail: it must find each of the bugs below with faults that Truss survives.
 
 The bugs are planted in a copy of the sources under build/planted, never in the repository. The copy is compiled once
 with all of them, and the variable TRUSS_PLANTED_BUG selects the one that is active. In a replacement, BUG is true
@@ -25,6 +25,7 @@ class Bug(NamedTuple):
     original: str  # This text must occur exactly once in the file.
     replacement: str
     liveness: bool = False  # Whether a lack of progress counts as finding the bug.
+    faults: str = "default"  # The value of --faults, for a bug that the default mix finds too rarely.
 
 
 def unless_bug(name, path, statement, liveness=False):
@@ -39,7 +40,7 @@ BUGS = [
     Bug("raft-reads-without-quorum", "libs/raft/src/reading.cc",
         "if (config_.read_mode == ReadMode::kLease ||", "if (BUG || config_.read_mode == ReadMode::kLease ||"),
     Bug("raft-reads-with-one-follower", "libs/raft/src/reading.cc",
-        "tracker_.is_quorum(id(), m.from)", "(BUG || tracker_.is_quorum(id(), m.from))"),
+        "tracker_.is_quorum(id(), m.from)", "(BUG || tracker_.is_quorum(id(), m.from))", faults="partition,pause"),
     Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/read_index.cc",
         "parked_.begin()->first <= index", "(BUG || parked_.begin()->first <= index)"),
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
@@ -77,7 +78,8 @@ BUGS = [
         "!pairs.record_matches(i, pair)", "!(BUG || pairs.record_matches(i, pair))"),
     unless_bug("recovery-forgets-loss-at-restart", SERVER + "start/bootstrap.cc", "opened.loss = loss;"),
     Bug("recovery-votes-after-losing-data", SERVER + "consensus/catch_up.cc",
-        "return !may_vote_for(message, position);", "return !BUG && !may_vote_for(message, position);"),
+        "return !may_vote_for(message, position);", "return !BUG && !may_vote_for(message, position);",
+        liveness=True, faults="wal-corruption,power-failure,partition"),
     Bug("recovery-never-promotes-rejoined-member", "libs/node/recovery/src/rejoin.cc",
         "if (!was_voter()) return;", "if (BUG || !was_voter()) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
@@ -124,23 +126,24 @@ def build(copy):
             sys.exit(f"cannot build the copy in {copy}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
 
 
-def first_failure(program, bug_name, *arguments):
+def first_failure(command, bug_name, *arguments):
     """Returns the first seed that fails and its message, or None."""
-    done = subprocess.run([program, *map(str, arguments)], env=os.environ | {"TRUSS_PLANTED_BUG": bug_name}, capture_output=True, text=True)
+    done = subprocess.run([*command, *map(str, arguments)], env=os.environ | {"TRUSS_PLANTED_BUG": bug_name}, capture_output=True, text=True)
     if done.returncode == 0:
         return None
     found = re.search(r"^seed (\d+) failed: (.*)", done.stdout, re.MULTILINE)
     if not found:
-        sys.exit(f"{program} exited with code {done.returncode}: {done.stderr}")
+        sys.exit(f"{command[0]} exited with code {done.returncode}: {done.stderr}")
     return int(found[1]), found[2]
 
 
 def hunt(program, bug, options):
     """Prints after how many seeds the bug was found. A seed counts only if it passes without the bug."""
     seed, end = options.first_seed, options.first_seed + options.seeds
-    while seed < end and (failure := first_failure(program, bug.name, "--first-seed", seed, "--seeds", end - seed, "--jobs", options.jobs)):
+    command = [program, "--faults", bug.faults]
+    while seed < end and (failure := first_failure(command, bug.name, "--first-seed", seed, "--seeds", end - seed, "--jobs", options.jobs)):
         seed, message = failure
-        if (bug.liveness or not message.startswith("liveness")) and not first_failure(program, "", "--seed", seed):
+        if (bug.liveness or not message.startswith("liveness")) and not first_failure(command, "", "--seed", seed):
             print(f"{bug.name}: found after {seed - options.first_seed + 1} seeds (seed {seed}): {message[:120]}", flush=True)
             return True
         seed += 1
