@@ -14,8 +14,11 @@ constexpr std::size_t kMostPollers = 3;
 constexpr std::size_t kEventsPerTurn = 32;
 /// A loop that has slept for less than this is busy. More input is then likely during a turn.
 constexpr Duration kBusySleep = std::chrono::microseconds(100);
-/// For how long a spare poller stays away from a loop that is so busy that it is only in the way.
-constexpr Duration kSpareRest = std::chrono::milliseconds(5);
+/// If pollers get in each other's way this often within the period, the loop is saturated.
+/// The spare ones then rest, and other threads do the blocking work in parallel.
+constexpr int kCrowdedHandovers = 8;
+constexpr Duration kHandoverPeriod = std::chrono::milliseconds(20);
+constexpr Duration kSpareRest = std::chrono::milliseconds(100);
 
 }  // namespace
 
@@ -36,7 +39,7 @@ void IoThread::Impl::poll() {
   while (!stopped_) {
     const auto events = sockets_.wait(buffer);
     if (!take_turn_for(events)) continue;
-    if (turn_end != nullptr) turn_end->open(available_pollers_ > 1 || may_add_poller_);
+    if (turn_end != nullptr) turn_end->open(can_spare_poller());
     handle_events(buffer, events.size());
     end_turn(turn_end);
     if (turn_end != nullptr) run_blocking_work(*turn_end);
@@ -50,18 +53,27 @@ bool IoThread::Impl::take_turn_for(std::span<const SocketSet::Event> events) {
   if (!poller_has_turn_) {
     turn_.take(lock);
     poller_has_turn_ = !stopped_;
-    handovers_ = 0;
     if (stopped_) turn_.end();
     return poller_has_turn_;
   }
   handed_over_.insert(handed_over_.end(), events.begin(), events.end());
-  const bool crowded = ++handovers_ > 1;
+  const MonoTime now = clock_.now();
+  if (now - handovers_since_ > kHandoverPeriod) {
+    handovers_since_ = now;
+    handovers_ = 0;
+  }
+  if (++handovers_ > kCrowdedHandovers) saturated_until_ = now + kSpareRest;
   lock.unlock();
-  if (crowded && leave_post()) {
-    std::this_thread::sleep_for(kSpareRest);
+  const Duration rest = saturated_until_.load() - now;
+  if (rest > Duration::zero() && leave_post()) {
+    std::this_thread::sleep_for(rest);
     ++available_pollers_;
   }
   return false;
+}
+
+bool IoThread::Impl::can_spare_poller() const {
+  return (available_pollers_ > 1 || may_add_poller_) && last_turn_ >= saturated_until_.load();
 }
 
 /// A busy loop goes on reading until the sockets are empty, so that all input is one batch.

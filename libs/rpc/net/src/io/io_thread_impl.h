@@ -100,6 +100,7 @@ class IoThread::Impl final : public Mailbox,
   void poll();
   bool take_turn_for(std::span<const SocketSet::Event> events);
   void handle_events(std::span<SocketSet::Event> buffer, std::size_t count);
+  bool can_spare_poller() const;
   bool leave_post();
   void run_blocking_work(TurnEnd& turn_end);
 
@@ -126,6 +127,7 @@ class IoThread::Impl final : public Mailbox,
   /// Pollers that wait for the sockets or handle them, rather than resting or doing blocking work.
   std::atomic<int> available_pollers_ = 0;
   std::atomic<bool> may_add_poller_ = true;
+  std::atomic<MonoTime> saturated_until_{};
 
   std::mutex mutex_;  ///< guards those below
   std::vector<Command> commands_;
@@ -136,7 +138,8 @@ class IoThread::Impl final : public Mailbox,
   LentTurn turn_;
   bool poller_has_turn_ = false;
   std::vector<SocketSet::Event> handed_over_;  ///< from other pollers to the one with the turn
-  int handovers_ = 0;                          ///< during the present turn
+  int handovers_ = 0;
+  MonoTime handovers_since_;
   std::vector<Thread> pollers_;
 
   std::uint64_t last_timer_ = 0;
