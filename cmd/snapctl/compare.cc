@@ -157,6 +157,7 @@ Result<snaptool::DbFile> open_file(Session& session, const CompareArguments& arg
     return Unexpected(
         about_file(opened.error(), snaptool::db_path_of(session.files, name).value_or(name)));
   snaptool::DbFile file = *std::move(opened);
+  warn_of_newer_entries(session, console, name);
   if (args.skip_hash_check) return file;
   TRUSS_TRY(snaptool::carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
   Bar bar(session, console, "checking " + name);

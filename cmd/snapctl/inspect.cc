@@ -95,6 +95,7 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
                                 tool::next_line({"boltctl", "buckets", db});
     return report(console, fail(Code::kFailedPrecondition, problem).value(), db);
   }
+  warn_of_newer_entries(session, console, args.file);
   switch (session.format()) {
     case tool::Format::kText:
       console.out << status_text(*got);
@@ -123,6 +124,7 @@ int hash_kv(Session& session, const InspectArguments& args, tool::Console& conso
   Bar bar(session, console, "checking");
   const auto got = read_hash(session, args, bar);
   if (!got) return report(console, got.error(), db_of(session, args.file));
+  warn_of_newer_entries(session, console, args.file);
   tool::Record record;
   record.add("hash", "hash", std::uint64_t{got->hash})
       .add("hash revision", "hashRevision", got->hash_revision)
@@ -193,6 +195,7 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
 }
 
 int verify(Session& session, const InspectArguments& args, tool::Console& console) {
+  warn_of_newer_entries(session, console, args.file);
   if (archive::names_archive(session.files, args.file))
     return archive_verify(session, args.file, console);
   constexpr std::size_t kShown = 100;

@@ -40,7 +40,7 @@ void warn_of_lost_meta(Session& session, tool::Console& console, const std::stri
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
   const std::uint64_t entries = snaptool::entries_only_in_wal(session.files, path);
   if (entries == 0) return;
-  console.err << "snapctl: " << path << ": the result lacks the last " << entries
+  console.err << "snapctl: " << path << ": the database lacks the last " << entries
               << " log entries, which are only in the member's WAL and may be acknowledged writes; "
                  "see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
 }

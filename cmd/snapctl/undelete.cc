@@ -125,6 +125,7 @@ Result<snaptool::DbFile> open_source(Session& session, const UndeleteArguments& 
   }
   if (archived) return args.place.open_db(session, args.from, args.at, args.revision, console);
   TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
+  warn_of_newer_entries(session, console, args.from);
   Bar bar(session, console, "checking");
   TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
   return file;

@@ -31,8 +31,10 @@ def killed_member(lab):
 
 def test_snapctl_reports_the_writes_that_are_only_in_the_wal(lab):
     member, _ = killed_member(lab)
-    assert "the result lacks the last" in snapctl("cut", member.data, lab.unique_path("cut")).err
-    assert "the result lacks the last" in snapctl("restore", member.db, "--skip-hash-check", "--data-dir", lab.unique_path("restored")).err
+    snapshot, restored = lab.unique_path("cut"), lab.unique_path("restored")
+    for command in (["cut", member.data, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", member.data],
+                    ["hashkv", member.data], ["verify", member.data, "--skip-hash-check"], ["diff", member.data, snapshot]):
+        assert "the database lacks the last" in snapctl(*command).err, command
     member.start().stop()
     assert "lacks" not in snapctl("cut", member.data, lab.unique_path("cut")).err
 

@@ -261,7 +261,20 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
   const bool succeeded = apply_request(*request, fresh);
   const Duration took = member_.clock().now() - start;
   status_.apply_times.add(op_of(*request), succeeded, took);
+  bound_replay_time(took);
   if (took > member_.config.warning_apply_duration) note_slow(entry, *request, took);
+}
+
+/// A restart repeats the work since the last database commit. Small requests can be expensive, so
+/// the size of the backend's batch does not bound that work.
+void ApplyLoop::bound_replay_time(Duration took) {
+  constexpr Duration kWorkPerCommit = std::chrono::milliseconds(150);
+  work_since_check_ += took;
+  if (work_since_check_ < kWorkPerCommit || member_.config.backend_batch_interval > Duration{})
+    return;
+  work_since_check_ = {};
+  const raft::Index stored(p_.backend.committed_consistent_index());
+  if (stored <= std::exchange(checked_at_, applied_)) p_.backend.commit([] {});
 }
 
 void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, Duration took) {

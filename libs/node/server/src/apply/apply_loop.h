@@ -102,6 +102,7 @@ class ApplyLoop final : public StateMachine {
   void apply_legacy(const LegacyRequest& request);
   void note_v2_key(const std::string& path);
   void snapshot_if_due();
+  void bound_replay_time(Duration took);
   void store_versions();
 
   // apply_snapshot.cc
@@ -141,6 +142,8 @@ class ApplyLoop final : public StateMachine {
   bool v2_key_seen_ = false;                // the warning about v2 keys was logged
   bool lowered_ = false;                    // the cluster version was lowered, so a snapshot is due
   bool paused_ = false;
+  Duration work_since_check_{};  // see bound_replay_time()
+  raft::Index checked_at_;
   std::uint64_t overdraft_bytes_ = 0;  // applied since the backend last had room
 
   std::mutex mutex_;  // guards the mailbox below
