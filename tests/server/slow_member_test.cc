@@ -219,6 +219,23 @@ TEST_CASE("slow member: a removal that a member shows survives a power failure")
   CHECK(c.run_until([&] { return c.leads(kept); }));
 }
 
+TEST_CASE("slow member: the only voter serves no stale read while it lags behind its learner") {
+  PeerCluster c(1);
+  REQUIRE(c["a"].run_until_ready());
+  REQUIRE(c.add("a", "b", true));
+  REQUIRE(c.join("b"));
+  REQUIRE(c["b"].run_until_ready());
+  c["a"].apply_thread().hang(true);
+  REQUIRE(*c["b"].put("key", "value"));
+  const auto answered = std::make_shared<bool>(false);
+  c["a"]->kv().linearizable_read_notify(
+      [answered](const Result<>& read) { *answered = read.has_value(); });
+  c.world.run_for(500ms);
+  CHECK_FALSE(*answered);
+  c["a"].apply_thread().hang(false);
+  CHECK(c.run_until([&] { return *answered; }));
+}
+
 TEST_CASE("slow member: a leader whose database hangs hands over and keeps its clients") {
   SlowCluster c;
   c[c.first].hang_database(true);

@@ -345,7 +345,9 @@ void RaftLoop::stand_if_alone() {
 
 void RaftLoop::note_alone() {
   const bool leads = soft_.role == raft::Role::kLeader;
-  status_.alone = leads && sole_voter() && applied_ >= first_own_;
+  // A learner can apply its promotion, and acknowledge later writes, before this member has applied
+  // them.
+  status_.alone = leads && sole_voter() && conf_.learners.empty() && applied_ >= first_own_;
 }
 
 void RaftLoop::check_transfers(bool give_up_all) {
