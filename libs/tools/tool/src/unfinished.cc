@@ -1,5 +1,6 @@
 #include "truss/tool/unfinished.h"
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <array>
@@ -21,7 +22,7 @@ struct ActiveOperations {
   std::mutex mutex;
   std::vector<std::string> paths;
   std::atomic<int> guard_count = 0;  ///< changed under the mutex, and read by the signal handler
-  std::array<int, 2> pipe{-1, -1};  ///< from the signal handler to the thread that cleans up
+  std::array<int, 2> pipe{-1, -1};   ///< from the signal handler to the thread that cleans up
 };
 
 ActiveOperations& active_operations() {
@@ -49,6 +50,11 @@ void on_signal(int) {
     std::error_code ignored;
     for (const std::string& path : active.paths) std::filesystem::remove_all(path, ignored);
   }
+  // Another thread may be about to open a removed file, which would create it again. Without any
+  // descriptors, it cannot.
+  const rlimit none{0, 0};
+  ::setrlimit(RLIMIT_NOFILE, &none);
+  for (const std::string& path : active.paths) ::unlink(path.c_str());
   ::_exit(exit_code);
 }
 
