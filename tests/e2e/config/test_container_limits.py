@@ -138,6 +138,12 @@ def test_only_the_member_that_was_asked_reads_the_ranges_of_a_write(lab):
     cluster.assert_same_hashes()
 
 
+def test_freed_memory_that_the_allocator_still_holds_rejects_no_write(lab):
+    member = start_in_container(lab, "v2", 64, env={"MALLOC_CONF": "dirty_decay_ms:-1"})
+    fill(member, 40)
+    assert member.metrics()["truss_memory_rejections_total"] == 0
+
+
 def test_large_values_cause_snapshots_even_across_short_runs(lab):
     member = start_in_container(lab, "v2", 48)
     fill(member, 13)

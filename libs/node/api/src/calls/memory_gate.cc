@@ -5,6 +5,9 @@
 
 #include "calls/api_errors.h"
 
+/// jemalloc defines this function. It is null in a program that uses another allocator.
+extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
+
 namespace truss::api {
 namespace {
 
@@ -26,6 +29,11 @@ constexpr Duration kGiveUpAfter = std::chrono::seconds(60);
 /// The allocator returns freed memory to the kernel within this time.
 constexpr Duration kAllocatorDecay = std::chrono::seconds(2);
 
+/// Makes the allocator return freed memory to the kernel now. 4096 stands for all arenas.
+void release_freed_memory() {
+  if (mallctl != nullptr) (void)mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+}
+
 }  // namespace
 
 MemoryGate::MemoryGate(Parts parts)
@@ -41,6 +49,10 @@ Result<> MemoryGate::admit_write(std::size_t bytes) {
   if (!is_set() || bytes <= kAlwaysAllowedBytes) return {};
   const std::lock_guard lock(mutex_);
   refresh(bytes);
+  if (!below_hard_limit(in_use() + bytes)) {
+    release_freed_memory();
+    sample(p_.clock.now());
+  }
   if (!below_hard_limit(in_use() + bytes)) return reject("request", bytes);
   unsampled_bytes_ += bytes;
   return {};
