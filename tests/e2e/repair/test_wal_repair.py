@@ -3,13 +3,22 @@ import zlib
 
 import pytest
 
-from harness import ETCD, truss, walctl
+from harness import ETCD, truss, wait_for, walctl
 from harness.faults import flip_bit, overwrite
 
 
 def offset_of(member, text):
     with open(member.wal_files[-1], "rb") as segment:
         return segment.read(1 << 20).rindex(text.encode())
+
+
+def wait_until_synced(member, text):
+    """Waits until the sync record covers `text`. A member can apply an entry that the others have committed before its own WAL has it."""
+    def covered():
+        synced = int.from_bytes((member.data / "member/wal/last-sync").read_bytes()[32:40], "little")
+        with open(member.wal_files[-1], "rb") as segment:
+            return text.encode() in segment.read(synced)
+    wait_for(covered, f"{member} to sync {text}")
 
 
 @pytest.mark.parametrize("others", [ETCD, truss("3.4")], ids=["etcd", "truss"])
@@ -19,6 +28,7 @@ def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
     member.restart("--backend-batch-interval=1h")
     cluster.make_leader(cluster[0])
     member.put("last", "acknowledged-value")
+    wait_until_synced(member, "acknowledged-value")
     member.kill()
     overwrite(member.wal_files[-1], offset_of(member, "acknowledged-value"), bytes(4096))
     assert walctl("fsck", member.data, code=12).out.startswith("LOST")
@@ -35,6 +45,8 @@ def cluster_with_entries_only_in_the_wal(lab):
     for number in range(3):
         cluster[0].put(f"key{number}", f"value-{number}")
     assert [member.count() for member in cluster] == [3] * 3
+    for member in cluster:
+        wait_until_synced(member, "value-2")
     cluster.kill()
     return cluster
 
