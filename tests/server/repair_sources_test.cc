@@ -55,6 +55,26 @@ TEST_CASE("database repair: a corrupt database never reaches a lagging follower"
   lab.check_intact();
 }
 
+TEST_CASE("database repair: a founder without a WAL or database finds the members added later") {
+  Lab lab(1, keep_whole_wal);
+  for (const std::string name : {"b", "c"}) {
+    REQUIRE(lab.add("a", name));
+    REQUIRE(lab.join(name));
+    REQUIRE(lab[name].run_until_ready());
+    lab.names.push_back(name);
+    lab.settle();
+  }
+  lab.stop("a");
+  const std::string wal = "/data/member/wal";
+  const std::string segment = wal::list_segments(lab.disk("a"), wal).value().front().file_name();
+  const auto file = lab.disk("a").open(join_path(wal, segment), {.write = true}).value();
+  REQUIRE(file->pwrite(std::string(file->size().value() - kPage, '\0'), kPage));
+  REQUIRE(lab.disk("a").remove(kDb));
+  lab.restart("a");
+  lab.world.run_for(30s);
+  lab.check_intact();
+}
+
 TEST_CASE("database repair: a received database is verified before it is installed") {
   Lab lab(1);
   lab.stop("a");

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "apply/unread_response.h"
+#include "repair/known_peers.h"
 #include "requests/v2_keys.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/log_text.h"
@@ -193,7 +194,7 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
     const bool fresh = entry.index.value() > p_.backend.consistent_index();
     if (fresh) enter_fresh(entry);
     if (entry.type == raft::EntryType::kConfChange) {
-      apply_conf_change(entry);
+      apply_conf_change(entry, fresh);
     } else if (entry.type == raft::EntryType::kNormal) {
       apply_normal(entry, request, fresh);
     } else {
@@ -403,7 +404,7 @@ void ApplyLoop::set_downgrade(const schema::Downgrade& info) {
   }
 }
 
-void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
+void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
   Result<raft::ConfChange> change = raft::decode_conf_change(entry.data.view());
   if (!change) diverged(entry, change.error().message);
   cluster::MemberContext context;
@@ -429,6 +430,12 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry) {
   if (context.is_promote && !attached_) promoted_before_.insert(change->node_id);
   context.member.id = change->node_id;
   if (!context.is_promote) note_peer(*change, context.member);
+  // A `.snap` file lists the members. If the WAL and the database become corrupt, the member needs
+  // that list to find a peer that its flags do not name.
+  if (fresh && !context.member.peer_urls.empty() && change->node_id != member_.id &&
+      !in_initial_cluster(member_.config, context.member)) {
+    status_.snapshot_wanted = true;
+  }
   p_.raft.apply_conf_change(*std::move(change));
   ApplyResponse response{p_.store.current_revision(),
                          MembersResult{*membership_.members(), context.member}};

@@ -26,10 +26,6 @@ namespace truss::server {
 /// Nothing is applied while a received database is being opened, or while a batch is being
 /// committed for an outgoing snapshot.
 ///
-/// To save a thread switch, the thread that committed a few small puts may apply them inline. That
-/// thread also sends heartbeats, so it does this only for puts that do not read the database, and
-/// only if the previous job took less than a millisecond.
-///
 /// Backpressure: the loop waits while the backend's batch is full, but see may_apply(). Raft's
 /// limit on unapplied bytes bounds the queue in the meantime. Lives on: apply executor; the
 /// functions of StateMachine may be called from any thread.
@@ -96,7 +92,7 @@ class ApplyLoop final : public StateMachine {
   bool apply_request(const LogRequest& request, bool fresh);
   bool apply_to_data(const LogRequest& request);
   void on_became_leader();
-  void apply_conf_change(const raft::Entry& entry);
+  void apply_conf_change(const raft::Entry& entry, bool fresh);
   void note_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
   void apply_legacy(const LegacyRequest& request);

@@ -99,4 +99,10 @@ std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSy
   return known_peers(dir, config, files, survey_wal(files, dir.wal));
 }
 
+bool in_initial_cluster(const Config& config, const Member& peer) {
+  return std::ranges::any_of(config.initial_cluster, [&](const auto& listed) {
+    return canonical_urls(listed.second) == canonical_urls(peer.peer_urls);
+  });
+}
+
 }  // namespace truss::server

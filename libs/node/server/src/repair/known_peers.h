@@ -15,4 +15,7 @@ std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSy
                                 const WalSurvey& wal);
 std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSystem& files);
 
+/// Whether `--initial-cluster` lists these peer URLs, so that they are known without any file.
+bool in_initial_cluster(const Config& config, const Member& peer);
+
 }  // namespace truss::server
