@@ -69,6 +69,8 @@ elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
     -fstack-protector-strong -fstack-clash-protection)
   target_compile_definitions(truss_flags INTERFACE _FORTIFY_SOURCE=2 _GLIBCXX_ASSERTIONS)
   target_link_options(truss_flags INTERFACE -Wl,-z,relro,-z,now)
+  # A library calls its own functions and template instances directly, instead of through the PLT.
+  target_link_options(truss_flags INTERFACE -Wl,-Bsymbolic-functions)
 endif()
 if(TRUSS_LTO)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)

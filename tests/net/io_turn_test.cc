@@ -87,7 +87,8 @@ std::vector<int> turns_of(int sockets) {
 
 /// A loop on which each byte dispatches `work` to an executor that may block.
 struct DiskLoop {
-  /// Repeats until the thread that has read the byte also runs `inline_work`.
+  /// Repeats until the thread that has read the byte also runs `inline_work`. The pause keeps the
+  /// attempts from saturating the loop.
   void run_inline(const std::function<void()>& inline_work) {
     for (bool ran_inline = false; !ran_inline;) {
       const auto outcome = std::make_shared<std::promise<bool>>();
@@ -99,6 +100,7 @@ struct DiskLoop {
       });
       source->send();
       ran_inline = outcome->get_future().get();
+      if (!ran_inline) std::this_thread::sleep_for(std::chrono::milliseconds(20));
     }
   }
 
@@ -122,6 +124,26 @@ TEST_CASE("events that are ready together make one turn, with one write at its e
 
 TEST_CASE("output waits for no more than 32 events") {
   CHECK(turns_of(80) == std::vector<int>{32, 32, 16});
+}
+
+TEST_CASE("a saturated loop adds the input that arrives during a turn to that turn") {
+  SystemClock clock;
+  IoThread thread("turns", clock);
+  std::shared_ptr<Output> output;
+  const auto second = source_on(thread, [&] { output->add(thread.impl()); });
+  const auto first = source_on(thread, [&] {
+    output->add(thread.impl());
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));  // This stands for slow work.
+    second->send();
+  });
+  const auto turns = [&] {
+    run_and_wait(thread.impl(), [&] { output = std::make_shared<Output>(2); });
+    first->send();
+    return output->turns().size();
+  };
+  CHECK(turns() == 2);
+  const MonoTime deadline = clock.now() + std::chrono::minutes(1);
+  while (turns() != 1) REQUIRE(clock.now() < deadline);
 }
 
 TEST_CASE("a poller runs blocking work itself, as that executor and without the loop's turn") {

@@ -15,6 +15,10 @@ constexpr std::uint64_t kFlushBytes = 1 << 20;
 constexpr std::uint64_t kAheadBytes = 128 << 10;
 /// Zeros double the bytes that are written, which pays off only if syncs share their blocks.
 constexpr std::uint64_t kSmallWriteBytes = 2 << 10;
+/// If this many entries wait for a sync, its latency limits the throughput. Zeros then also pay off
+/// for larger writes.
+constexpr std::uint64_t kBusyWriteEntries = 8;
+constexpr std::uint64_t kBusyWriteBytes = 16 << 10;
 constexpr std::uint64_t kRoomAfterClose = 2 << 20;
 
 }  // namespace
@@ -60,7 +64,9 @@ Result<> Wal::Impl::write_frames() {
   mean_write_bytes = (7 * mean_write_bytes + frames.bytes()) / 8;
   const std::uint64_t end = offset + frames.bytes();
   if (end <= filled_to) return frames.write_blocks_to(*direct, offset);
-  const std::uint64_t ahead = mean_write_bytes < kSmallWriteBytes ? kAheadBytes : 0;
+  const bool busy = last_index >= durable_index + kBusyWriteEntries;
+  const std::uint64_t limit = busy ? kBusyWriteBytes : kSmallWriteBytes;
+  const std::uint64_t ahead = mean_write_bytes < limit ? kAheadBytes : 0;
   filled_to = std::max(end, std::min(end + ahead, options.segment_bytes));
   return frames.write_blocks_to(*direct, offset, filled_to - end);
 }

@@ -12,12 +12,10 @@ namespace {
 constexpr std::size_t kMostPollers = 3;
 /// A turn handles no more events than this before it writes, so that no output waits for long.
 constexpr std::size_t kEventsPerTurn = 32;
-/// A loop that has slept for less than this is busy. More input is then likely during a turn.
-constexpr Duration kBusySleep = std::chrono::microseconds(100);
-/// If pollers get in each other's way this often within the period, the loop is saturated.
-/// The spare ones then rest, and other threads do the blocking work in parallel.
-constexpr int kCrowdedHandovers = 8;
-constexpr Duration kHandoverPeriod = std::chrono::milliseconds(20);
+/// A loop is saturated if its turns take more than a fifth of a period. Its spare pollers then
+/// rest, and other threads do the blocking work in parallel.
+constexpr Duration kLoadPeriod = std::chrono::milliseconds(20);
+constexpr Duration kSaturatedTime = kLoadPeriod / 5;
 constexpr Duration kSpareRest = std::chrono::milliseconds(100);
 
 }  // namespace
@@ -39,8 +37,9 @@ void IoThread::Impl::poll() {
   while (!stopped_) {
     const auto events = sockets_.wait(buffer);
     if (!take_turn_for(events)) continue;
-    if (turn_end != nullptr) turn_end->open(can_spare_poller());
-    handle_events(buffer, events.size());
+    const bool saturated = turn_start_ < saturated_until_.load();
+    if (turn_end != nullptr) turn_end->open(!saturated && can_spare_poller());
+    handle_events(buffer, events.size(), saturated);
     end_turn(turn_end);
     if (turn_end != nullptr) run_blocking_work(*turn_end);
   }
@@ -53,18 +52,13 @@ bool IoThread::Impl::take_turn_for(std::span<const SocketSet::Event> events) {
   if (!poller_has_turn_) {
     turn_.take(lock);
     poller_has_turn_ = !stopped_;
+    turn_start_ = clock_.now();
     if (stopped_) turn_.end();
     return poller_has_turn_;
   }
   handed_over_.insert(handed_over_.end(), events.begin(), events.end());
-  const MonoTime now = clock_.now();
-  if (now - handovers_since_ > kHandoverPeriod) {
-    handovers_since_ = now;
-    handovers_ = 0;
-  }
-  if (++handovers_ > kCrowdedHandovers) saturated_until_ = now + kSpareRest;
   lock.unlock();
-  const Duration rest = saturated_until_.load() - now;
+  const Duration rest = saturated_until_.load() - clock_.now();
   if (rest > Duration::zero() && leave_post()) {
     std::this_thread::sleep_for(rest);
     ++available_pollers_;
@@ -72,18 +66,28 @@ bool IoThread::Impl::take_turn_for(std::span<const SocketSet::Event> events) {
   return false;
 }
 
-bool IoThread::Impl::can_spare_poller() const {
-  return (available_pollers_ > 1 || may_add_poller_) && last_turn_ >= saturated_until_.load();
+/// Ends a poller's turn. The caller holds the lock.
+void IoThread::Impl::note_load() {
+  const MonoTime now = clock_.now();
+  if (turn_start_ - period_start_ > kLoadPeriod) {
+    period_start_ = turn_start_;
+    busy_time_ = {};
+  }
+  // One long turn is no saturation. The thread may only have waited for a CPU.
+  busy_time_ += std::min(now - turn_start_, kSaturatedTime / 4);
+  if (busy_time_ > kSaturatedTime) saturated_until_ = now + kSpareRest;
 }
 
-/// A busy loop goes on reading until the sockets are empty, so that all input is one batch.
-void IoThread::Impl::handle_events(std::span<SocketSet::Event> buffer, std::size_t count) {
-  const bool busy = clock_.now() - last_turn_ < kBusySleep;
+bool IoThread::Impl::can_spare_poller() const { return available_pollers_ > 1 || may_add_poller_; }
+
+/// A saturated loop goes on reading until the sockets are empty, so that all input is one batch.
+void IoThread::Impl::handle_events(std::span<SocketSet::Event> buffer, std::size_t count,
+                                   bool saturated) {
   std::size_t handled = 0;
   while (count > 0) {
     sockets_.deliver(buffer.first(count));
     handled += count;
-    count = busy && handled < buffer.size()
+    count = saturated && handled < buffer.size()
                 ? sockets_.check(buffer.subspan(0, buffer.size() - handled)).size()
                 : 0;
   }

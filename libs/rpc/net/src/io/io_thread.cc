@@ -146,7 +146,7 @@ bool IoThread::Impl::leave_turn(bool patience) {
   const bool more = has_queued() || !dirty_.empty();
   if (more && patience) return false;
   if (!timers_.empty() && (!armed_for_ || timers_.begin()->first.first < *armed_for_)) return false;
-  poller_has_turn_ = false;
+  if (std::exchange(poller_has_turn_, false)) note_load();
   turn_.end();
   const bool called = more && turn_.call();
   lock.unlock();
@@ -177,7 +177,7 @@ bool IoThread::Impl::run_queued() {
 }
 
 void IoThread::Impl::run_timers() {
-  const MonoTime now = last_turn_ = clock_.now();
+  const MonoTime now = clock_.now();
   std::vector<Task> due;
   {
     const std::lock_guard lock(mutex_);

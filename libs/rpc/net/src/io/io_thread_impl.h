@@ -99,7 +99,8 @@ class IoThread::Impl final : public Mailbox,
   void add_spare_poller();
   void poll();
   bool take_turn_for(std::span<const SocketSet::Event> events);
-  void handle_events(std::span<SocketSet::Event> buffer, std::size_t count);
+  void handle_events(std::span<SocketSet::Event> buffer, std::size_t count, bool saturated);
+  void note_load();
   bool can_spare_poller() const;
   bool leave_post();
   void run_blocking_work(TurnEnd& turn_end);
@@ -113,7 +114,6 @@ class IoThread::Impl final : public Mailbox,
   asio::steady_timer timer_;
   std::optional<MonoTime> armed_for_;
   SocketSet sockets_;
-  MonoTime last_turn_;  ///< when the last turn ran its timers
   std::vector<std::shared_ptr<Flushable>> dirty_;
   std::vector<std::shared_ptr<Flushable>> flushing_;
   TurnEnd* turn_end_ = nullptr;  ///< of Asio's thread
@@ -138,8 +138,9 @@ class IoThread::Impl final : public Mailbox,
   LentTurn turn_;
   bool poller_has_turn_ = false;
   std::vector<SocketSet::Event> handed_over_;  ///< from other pollers to the one with the turn
-  int handovers_ = 0;
-  MonoTime handovers_since_;
+  MonoTime turn_start_;                        ///< written only by the poller that has the turn
+  MonoTime period_start_;
+  Duration busy_time_{};  ///< of the pollers' turns since `period_start_`
   std::vector<Thread> pollers_;
 
   std::uint64_t last_timer_ = 0;
