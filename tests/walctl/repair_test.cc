@@ -130,6 +130,21 @@ TEST_CASE("repair: a rebuilt log commits what the db has applied, whatever the o
   CHECK(sweep_repair(one, waltool::Verdict::kCovered, 1) > 20);
 }
 
+TEST_CASE(
+    "repair: a trimmed segment keeps its space, so that the member can start on a full disk") {
+  const Case one = torn();
+  SimFileSystem disk;
+  make_member(disk, one.files, one.applied);
+  const auto dir = member_dir(disk);
+  const auto evidence = waltool::gather(disk, dir).value();
+  const std::uint64_t size = disk.stat(evidence.segments.back().path).value().size;
+  SimNames names(disk);
+  SystemProcess process;
+  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  CHECK(disk.stat(evidence.segments.back().path).value().size == size);
+  CHECK(waltool::judge(waltool::gather(disk, dir).value()).verdict == waltool::Verdict::kClean);
+}
+
 TEST_CASE("repair: a rebuilt log does not get large segments if the old one had small ones") {
   const Case one = covered();
   SimFileSystem disk;

@@ -45,8 +45,11 @@ Result<std::string> trim(FileSystem& fs, tool::Names& names, const DataDir& dir,
   TRUSS_TRY(names.keep_owner(path, kept));
   TRUSS_TRY(fs.sync_dir(dir.wal));
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
+  TRUSS_ASSIGN(const std::uint64_t size, file->size());
   TRUSS_TRY(file->truncate(offset));
   TRUSS_TRY(file->sync());
+  // The preallocated space lets the member write its WAL if it starts on a full disk.
+  if (file->allocate(size)) TRUSS_TRY(file->sync());
   return kept;
 }
 
