@@ -309,7 +309,10 @@ class Workloads::WatchWorkload final : public Client {
     if (log_ == nullptr) begin_log(2);
     const Connection connection(next_host());
     Host& host = connection.host();
-    if (host.paused()) return scheduler_.sleep(100ms);
+    // The stream requires a leader, so the API rejects it on a member that has none.
+    if (host.paused() || host.server()->maintenance().status().leader == raft::kNoNode) {
+      return scheduler_.sleep(100ms);
+    }
     const std::int64_t start = log_->complete_through + 1;
     note("-> " + host.name + ": watch from revision " + std::to_string(start));
     if (!log_->events.empty()) cluster_.trace.reach("watch resumed");
