@@ -66,6 +66,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
   std::string doubt;
   const auto copy = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
+    if (!wanted.out.in_place) warn_of_newer_entries(session.files, console, image);
     doubt = doubt_about_state(image);
     if (!doubt.empty() && wanted.out.in_place && wanted.out.discard) {
       return fail(Code::kFailedPrecondition,

@@ -3,12 +3,28 @@
 #include <algorithm>
 
 #include "truss/bolt/format.h"
+#include "truss/bolttool/summary.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::boltctl {
+
+void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image) {
+  const tool::MemberFiles member = tool::member_files(fs, image.path());
+  if (image.live() || member.wal.empty() || member.db != image.path()) return;
+  const auto synced = wal::read_sync_record(fs, member.wal);
+  if (!synced) return;
+  const auto summary = read_summary(image).value_or(std::nullopt);
+  const std::uint64_t last = synced->log.last_index.value();
+  if (!summary || summary->consistent_index >= last) return;
+  console.err << "boltctl: " << image.path() << ": the database lacks the last "
+              << last - summary->consistent_index
+              << " log entries, which are only in the member's WAL and may be acknowledged writes; "
+                 "the member applies them when it starts\n";
+}
 
 void add_state_option(tool::Command& command, std::int64_t* slot) {
   // Command::option() would print the initial value, -1, which only means "not given".
@@ -79,6 +95,8 @@ int with_image(Session& session, tool::Console& console, const std::string& path
       console.err << "boltctl: " << image->path() << ": " << other->what << "\n";
   } else if (const std::string doubt = doubt_about_state(*image); !doubt.empty()) {
     console.err << "boltctl: " << image->path() << ": " << doubt << "\n";
+  } else {
+    warn_of_newer_entries(session.files, console, *image);
   }
   auto code = body(*image);
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);

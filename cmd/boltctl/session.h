@@ -65,6 +65,9 @@ Error moved_on(const std::string& path);
 /// be the last committed one. Returns an empty string otherwise.
 std::string doubt_about_state(const Image& image);
 
+/// Warns if the file belongs to a crashed member whose latest writes are only in its WAL.
+void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image);
+
 /// Opens the file and runs `body`. Warns on stderr if another process is writing the file. Returns
 /// the exit code of `body`, or kFoundWrong if the file changed so that the output may mix two
 /// states.

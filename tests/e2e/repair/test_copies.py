@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness import ETCD, snapctl, truss, walctl
+from harness import ETCD, boltctl, snapctl, truss, walctl
 from harness.faults import flip_bit, overwrite
 
 SMALL = 1 << 16  # The tests' entries fit into this part of a segment.
@@ -29,13 +29,16 @@ def killed_member(lab):
     return member, end
 
 
-def test_snapctl_reports_the_writes_that_are_only_in_the_wal(lab):
+def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
     member, _ = killed_member(lab)
     snapshot, restored = lab.unique_path("cut"), lab.unique_path("restored")
     for command in (["cut", member.data, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", member.data],
                     ["hashkv", member.data], ["verify", member.data, "--skip-hash-check"], ["diff", member.data, snapshot]):
         assert "the database lacks the last" in snapctl(*command).err, command
+    for command in (["keys", member.data, "key"], ["info", member.db], ["compact", member.data, "--to", lab.unique_path("compacted")]):
+        assert "the database lacks the last" in boltctl(*command).err, command
     member.start().stop()
+    assert boltctl("keys", member.data, "key").err == ""
     assert "lacks" not in snapctl("cut", member.data, lab.unique_path("cut")).err
 
 
