@@ -37,7 +37,7 @@ def concatenate(lab, name, *sources):
 
 def test_chains_bundles_and_all_uses_are_listed(lab):
     pki = lab.certificates
-    root, other, ending = pki.ca("root"), pki.ca("other"), validity(-360, 5)
+    root, other, ending = pki.ca("root"), pki.ca("other"), validity(-360, 4.5)
     middle = pki.issue("middle", root, extensions=CA_EXTENSIONS, valid=ending)
     server = pki.issue("server", middle, valid=[ending[0], "99991231235959Z"])
     member = start(lab, *Certificate(concatenate(lab, "chain.pem", server.cert, middle.cert), server.key).flags(),
