@@ -54,6 +54,12 @@ def compact(member, revision):
     member.call("kv/compaction", revision=revision, physical=True)
 
 
+def freeze(process):
+    """Pauses a process and waits until all of its threads have stopped. They keep running until one thread has handled the signal."""
+    process.pause()
+    wait_for(lambda: os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT), "the process to stop")
+
+
 def new_member(lab, kind, *flags, **options):
     return lab.member(kind, "--heartbeat-interval=40", "--election-timeout=400", *flags, **options)
 

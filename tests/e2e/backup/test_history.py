@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from e2e.backup.archive import Archive, against_etcd, compact, leases, new_member, records, transact, twin_of
+from e2e.backup.archive import Archive, against_etcd, compact, freeze, leases, new_member, records, transact, twin_of
 from e2e.backup.relay import SentinelDropper
 from harness import BIN, TRUSS, b64, etcd, is_listening, wait_for
 
@@ -199,12 +199,12 @@ def test_a_destination_that_becomes_another_archive_is_left_alone(lab, member):
 
 def test_a_destination_that_is_rolled_back_is_filled_again(lab, member, archive):
     archiver = archive.follow(member)
-    archiver.pause()
+    freeze(archiver)
     shutil.copytree(archive.address, lab.dir / "copy")
     archiver.resume()
     archive.reaches(member.put("a", "1"))
     archive.caught_up()
-    archiver.pause()
+    freeze(archiver)
     archive.address.rename(lab.dir / "newer")
     (lab.dir / "copy").rename(archive.address)
     archiver.resume()

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from e2e.backup import s3
-from e2e.backup.archive import Clock, against_etcd, leases, records, utc
+from e2e.backup.archive import Clock, against_etcd, freeze, leases, records, utc
 from harness import b64, http, wait_for
 
 MONTH = 30 * 86400
@@ -53,7 +53,7 @@ def test_a_local_time_needs_an_installed_zone(lab, member, archive):
 @pytest.mark.parametrize("cause", ["frozen", "stopped"])
 def test_a_time_in_a_gap_causes_a_warning(member, archive, cause):
     archiver = archive.follow(member)
-    archiver.pause() if cause == "frozen" else archiver.stop()
+    freeze(archiver) if cause == "frozen" else archiver.stop()
     member.put("k", "1")
     moment = time.time() + 0.5
     wait_for(lambda: time.time() > moment + 0.5, "the gap to grow")
