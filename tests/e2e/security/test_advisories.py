@@ -121,7 +121,8 @@ def test_3p4g_the_keys_of_a_lease_require_read_permission(server, user, expected
 
 def test_vjg6_the_log_explains_why_a_user_without_a_password_was_rejected(server):
     server.post(None, "auth/authenticate", {"name": "carol", "password": ""})
-    assert "password was given for no password user" in str([record for record in server.member.records if record.get("user") == "carol"])
+    reason = "password was given for no password user"
+    wait_for(lambda: any(reason in str(record) for record in server.member.records if record.get("user") == "carol"), "the reason in the log")
 
 
 def test_h6xx_a_certificate_names_the_user_of_grpc_calls_only(server):

@@ -1,6 +1,4 @@
 """Requests that a web page can make a browser send, and logins to the status page /ui."""
-import re
-
 import pytest
 
 from e2e.security.exposure import NOT_SANITIZED, cpu_cost, member_with_metrics
@@ -64,7 +62,7 @@ class TestStatusPage:
     def test_failed_logins_are_logged(self, with_users, name, reason):
         member, metrics = with_users
         assert status_page(metrics, name, "pw-Qx7").status == 401
-        assert re.search(f'rejected a login to /ui.*"{name}".*127.0.0.1.*{reason}', member.log)
+        member.wait_for_log(f'rejected a login to /ui.*"{name}".*127.0.0.1.*{reason}')
         assert "pw-Qx7" not in member.log
 
     def test_unknown_names_cost_as_much(self, with_users):
