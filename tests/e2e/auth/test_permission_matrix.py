@@ -20,7 +20,8 @@ FIXED_SINCE = re.compile("|".join([
 
 
 def responses(lab, kind, every):
-    cluster = lab.cluster(kind, kind)
+    # An election would fail the requests in flight, so the timeout must be longer than the stalls of a busy machine.
+    cluster = lab.cluster(kind, kind, flags=["--election-timeout=2000"])
     cluster.make_leader(cluster[0])
     output = run(BIN / "truss_auth_matrix", "3.4", cluster[0].endpoint, cluster[1].endpoint, every, timeout=1800).out
     cluster.kill()
