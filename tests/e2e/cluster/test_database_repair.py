@@ -26,9 +26,12 @@ def fill(member, megabytes):
 
 
 def commit(cluster):
-    for member in cluster:
-        member.count()
-        member.call("maintenance/hash")
+    """Commits twice, because a member whose previous transaction lacks the corrupt record rolls back to it and asks no peer."""
+    for _ in range(2):
+        cluster[0].put("last")
+        for member in cluster:
+            member.count()
+            member.call("maintenance/hash")
 
 
 def corrupt(member, marker, distance=1):
