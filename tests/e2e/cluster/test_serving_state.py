@@ -28,7 +28,9 @@ def start_with_small_disk(lab, *flags, **options):
 
 
 def wait_until_not_serving(member):
+    """The metric changes before the client threads are told, and the member logs the change after that."""
     wait_for(lambda: member.metrics()[NOT_SERVING], f"{member} to turn clients away")
+    member.wait_for_log("turning clients away")
 
 
 def post(member, path, body):
@@ -105,6 +107,7 @@ class TestFullFollower(Scenario):
         self.cluster[1].put("k", "written meanwhile")
         self.disk.free()
         wait_for(lambda: self.sick.http("/readyz").status == 200, "the member to be ready")
+        self.sick.wait_for_log('"accepting clients again"')  # The probe passes before the client threads are told.
         assert self.sick.get("k", serializable=True) == "written meanwhile"
         self.grpc_watch.wait_for_log("written meanwhile")
 
@@ -192,7 +195,7 @@ def test_a_member_whose_log_output_hangs_still_turns_clients_away(lab):
         while True:
             os.write(descriptor, b"x")
     disk.fill()
-    wait_until_not_serving(cluster[0])
+    wait_for(lambda: cluster[0].metrics()[NOT_SERVING], "the member to turn clients away")
     disk.free()
     wait_for(lambda: cluster[0].put("k"), "the member to return")
 
