@@ -1,6 +1,6 @@
 """Whichever member of a mixed cluster changes users and roles, all members report and enforce the same permissions."""
 from e2e.cluster.workloads import assert_same_hashes, error_of
-from harness import ETCD, truss
+from harness import ETCD, truss, wait_for
 from harness.plugin import Scenario
 
 SETUP = """user add root:rootpw; user add alice:alicepw; user add carol --no-password; role add root; role add writers; role add readers
@@ -61,5 +61,7 @@ class TestUsersCreatedThrough(Scenario):
 
     def test_data_and_users_are_the_same_after_auth_is_disabled(self):
         self.admin.ctl("--user=root:rootpw", "auth", "disable")
+        for member in self.cluster:  # A member demands a user until it has applied this change, which does not raise the revision.
+            wait_for(member.revision, f"{member} to disable authentication")
         assert_same_hashes(self.cluster)
         self.assert_same_users(log_in=False)
