@@ -23,7 +23,12 @@ class TestRollingReplacement(Scenario):
         self.release, self.rounds = self.variant
         self.cluster = self.lab.cluster(*[etcd(self.release)] * 3)
         mix(self.cluster, 1000)
+        self.wait_for_cluster_version()
         self.load = Load(self.cluster)
+
+    def wait_for_cluster_version(self):
+        """If a member starts after the first election, the version is 3.0 until a later check of the leader reaches every member."""
+        wait_for(lambda: self.cluster[0].http("/version").json["etcdcluster"] == f"{self.release}.0", "the final cluster version")
 
     def replace(self, member, kind):
         member.kind = kind
@@ -61,6 +66,7 @@ class TestRollingReplacementWithTlsAndAuth(TestRollingReplacement):
         for member in self.cluster:
             member.client_tls = self.tls["root"]
         mix(self.cluster, 1000)
+        self.wait_for_cluster_version()
         for command in ("user add root --no-password", "user add client --no-password", "user add alice:pw0", "role add root",
                         "user grant-role root root", "role add load", "role grant-permission load readwrite load --prefix",
                         "user grant-role client load", "role add hers", "role grant-permission hers readwrite alice/ --prefix",
