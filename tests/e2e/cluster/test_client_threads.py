@@ -22,10 +22,10 @@ THREADS, GATEWAY_CLIENTS, GRPC_CLIENTS, WATCHERS, ROUNDS = 4, 18, 6, 9, 15
 
 
 def wakeups(member):
-    """Returns how often each poller of the client port has been woken, by the name of its event loop."""
+    """Returns how often each thread of the client port has been woken, by the name of its event loop."""
     tasks = {task: (task / "comm").read_text().strip() for task in Path(f"/proc/{member.pid}/task").iterdir()}
-    return {(name.removesuffix("-io"), task.name): int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text())[1])
-            for task, name in tasks.items() if re.fullmatch(r"net-\d+-io", name)}
+    return {(name, task.name): int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text())[1])
+            for task, name in tasks.items() if re.fullmatch(r"net-\d+", name)}
 
 
 def connect(member):

@@ -20,9 +20,9 @@ constexpr Duration kSpareRest = std::chrono::milliseconds(100);
 
 }  // namespace
 
-/// The caller holds the lock, or is the constructor.
+/// All threads of a loop have its name. The caller holds the lock, or is the constructor.
 void IoThread::Impl::add_poller() {
-  pollers_.emplace_back(name_ + "-io", [this] { poll(); });
+  pollers_.emplace_back(name_, [this] { poll(); });
 }
 
 void IoThread::Impl::join_pollers() {
