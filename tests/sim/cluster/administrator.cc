@@ -49,6 +49,7 @@ void update_useless_flags(Cluster& cluster, Host& host) {
 void wipe(Cluster& cluster, Host& host) {
   host.must_vote = host.must_vote || std::ranges::count(cluster.voters(), &host) > 0;
   host.lost_data = true;
+  host.corrupt = false;
   host.disk.wipe();
   update_useless_flags(cluster, host);
 }
