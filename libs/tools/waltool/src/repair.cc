@@ -48,8 +48,9 @@ Result<std::string> trim(FileSystem& fs, tool::Names& names, const DataDir& dir,
   TRUSS_ASSIGN(const std::uint64_t size, file->size());
   TRUSS_TRY(file->truncate(offset));
   TRUSS_TRY(file->sync());
-  // The preallocated space lets the member write its WAL if it starts on a full disk.
-  if (file->allocate(size)) TRUSS_TRY(file->sync());
+  // The preallocated space lets the member write its WAL if it starts on a full disk. Fewer zeros
+  // than a frame's length field has would be a torn write again.
+  if (size >= offset + sizeof(std::uint64_t) && file->allocate(size)) TRUSS_TRY(file->sync());
   return kept;
 }
 
