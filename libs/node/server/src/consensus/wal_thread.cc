@@ -132,7 +132,15 @@ void WalThread::sync() {
 }
 
 void WalThread::write(Job& job) {
-  if (!job.snapshot.empty()) write_snapshot(job.snapshot);
+  if (!job.snapshot.empty()) {
+    write_snapshot(job.snapshot);
+    // A start ignores a snapshot that no hard state has committed. If a power failure kept later
+    // entries but not their hard state, those entries would follow a gap.
+    if (!job.state.empty()) {
+      wal_->append({job.state.term, job.state.vote, job.snapshot.metadata.index}, {});
+      wal_->sync();
+    }
+  }
   const ScopedTime timed(clock_, status_.wal_write_durations);
   wal_->append(job.state, job.entries);
 }
