@@ -3,8 +3,11 @@
 #include "sim_cluster.h"
 #include "truss/bolt/bolt.h"
 #include "truss/mvcc/watch.h"
+#include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/revision.h"
+#include "truss/wal/log_reader.h"
+#include "truss/wal/segment.h"
 
 /// Snapshots between members.
 using namespace truss;
@@ -219,6 +222,36 @@ TEST_CASE("a follower whose apply thread hangs through two snapshots catches up"
   REQUIRE(f.cluster.run_until_same());
   f.cluster.put_many(f.leader, 20, "after");
   CHECK(f.cluster.run_until_same());
+}
+
+TEST_CASE("a hard state commits a received snapshot before any later entry is in the WAL") {
+  LeftBehind f(short_log());
+  f.follower().hang_disk(true);
+  f.cluster.wire.heal();
+  REQUIRE(f.cluster.world.run_until([&] { return f.cluster.wire.counts().snapshots_delivered > 0; },
+                                    std::chrono::minutes(1)));
+  f.cluster.put_many(f.leader, 5, "later");
+  f.cluster.world.run_for(std::chrono::milliseconds(300));
+  f.follower().hang_disk(false);
+  REQUIRE(f.catches_up());
+
+  const std::string path = "/data/member/wal/" + wal::SegmentName().file_name();
+  const auto file = f.cluster.disk(f.behind).open(path, {}).value();
+  wal::LogReader reader({{path, file.get()}});
+  raft::Index last;
+  raft::Index commit;
+  int gaps = 0;
+  for (wal::Record record; reader.next(record).value();) {
+    if (record.type == wal::RecordType::kState) {
+      commit = raft::decode_hard_state(record.data).value().commit;
+    }
+    if (record.type != wal::RecordType::kEntry) continue;
+    const raft::Index index = raft::decode_entry(record.data).value().index;
+    if (index <= std::exchange(last, index) + 1) continue;
+    ++gaps;
+    CHECK(commit + 1 >= index);
+  }
+  CHECK(gaps == 1);
 }
 
 TEST_CASE("a transfer that breaks off is tried again; nothing of it stays") {

@@ -138,7 +138,7 @@ void WalThread::write(Job& job) {
     // entries but not their hard state, those entries would follow a gap.
     if (!job.state.empty()) {
       wal_->append({job.state.term, job.state.vote, job.snapshot.metadata.index}, {});
-      wal_->sync();
+      if (!answer_before_sync_) wal_->sync();
     }
   }
   const ScopedTime timed(clock_, status_.wal_write_durations);
