@@ -104,6 +104,20 @@ TEST_CASE_FIXTURE(RecordedLog, "a misdirected write beyond the sync record does 
   CHECK(is_copy(fs, dir, copy));
 }
 
+TEST_CASE_FIXTURE(RecordedLog, "a stale copy of records beyond the end does not shorten the log") {
+  const std::string name = segments.back().file_name();
+  const std::string bytes = bytes_of(name);
+  const std::uint64_t end = read_sync_record(fs, dir).value().end.offset;
+  for (std::uint64_t length = 8; length < end; length += 8) {
+    CAPTURE(length);
+    const auto copy = fs.clone();
+    REQUIRE(copy->open(path(name), {.write = true}).value()->pwrite(bytes.substr(0, length), 8192));
+    const Salvage found = salvage(*copy, dir, {}).value();
+    REQUIRE(found.last == last());
+    check_entries(found);
+  }
+}
+
 TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the end known") {
   const auto exact = [&](FileSystem& copy) {
     const Salvage found = check_exact(copy);

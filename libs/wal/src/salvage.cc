@@ -79,7 +79,10 @@ class Salvager {
     if (!cut_short && !segments.empty() && is_end_unreadable(segments.back())) {
       out_.end_known = false;
     }
-    if (out_.record) use_record(cut_short, cut_short || (covered && entries_in_doubt_));
+    // A stale copy of entries that a later term had replaced looks like a truncation.
+    const bool set_back = out_.record && !out_.corruption.empty() && !outdates(*out_.record) &&
+                          is_behind(out_.last, out_.record->log.last());
+    if (out_.record) use_record(cut_short, cut_short || set_back || (covered && entries_in_doubt_));
     keep_proven_entries(out_.record && end <= out_.record->end);
     if (out_.last.term > out_.state.term) {
       out_.state = {out_.last.term, raft::kNoNode, out_.state.commit};
@@ -101,7 +104,20 @@ class Salvager {
            tail.unreadable_blocks.back() + kDirectAlign > tail.used_bytes;
   }
 
+  /// A misdirected write can leave a copy of earlier records after a fault. Raft never replaces an
+  /// entry that is committed, or with an entry of the same term.
+  bool is_stale_copy(const raft::Entry& entry) const {
+    if (fault_end_ == Position()) return false;
+    if (entry.index <= std::min(from_, out_.state.commit)) return true;
+    return std::ranges::any_of(runs_, [&](const EntryRun& run) {
+      const auto held = std::ranges::lower_bound(run.entries, entry.index, {}, &raft::Entry::index);
+      return held != run.entries.end() && held->index == entry.index &&
+             (held->term == entry.term || entry.index <= run.commit);
+    });
+  }
+
   void add_entry(raft::Entry entry) {
+    if (is_stale_copy(entry)) return;
     if (entry.index <= from_) runs_.clear();
     while (!runs_.empty() && runs_.back().entries.back().index >= entry.index) {
       runs_.back().entries.pop_back();

@@ -56,8 +56,9 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
 }
 
 TEST_CASE("the seeds that have found a bug pass") {
-  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191,
-                                   880'265, 1'000'982, 2'004'034, 2'004'368, 2'016'042}) {
+  for (const std::uint64_t seed :
+       {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191, 880'265, 1'000'982,
+        2'004'034, 2'004'368, 2'016'042, 5'007'052, 6'013'082}) {
     check_seeds("default", seed, 1);
   }
   for (const std::uint64_t seed : {220'467, 220'489}) {
