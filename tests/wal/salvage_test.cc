@@ -186,6 +186,50 @@ TEST_CASE_FIXTURE(RecordedLog, "a power failure or another writer raises no alar
   fs.observe({});
 }
 
+TEST_CASE_FIXTURE(RecordedLog, "a torn write is no corruption, whichever sectors have arrived") {
+  const std::string name = segments.back().file_name();
+  const std::string record = bytes_of(kSyncRecordName);
+  const std::uint64_t begin = read_sync_record(fs, dir).value().end.offset;
+  reopen();
+  wal->append({}, std::vector{entry(5, last().index.value() + 1, std::string(4000, 'x'))});
+  wal->close();
+  const std::string written = bytes_of(name);
+  REQUIRE(written.size() > options.segment_bytes);
+  REQUIRE(fs.remove(path(list_segments(fs, dir).value().back().file_name())));
+  overwrite(kSyncRecordName, record, 0);
+  const std::uint64_t first = begin / kSectorBytes;
+  const std::uint64_t sectors = (written.size() - 1) / kSectorBytes + 1 - first;
+  for (const std::uint64_t size : {options.segment_bytes, written.size()}) {
+    for (std::uint64_t missing = 1; missing < (std::uint64_t{1} << sectors); ++missing) {
+      CAPTURE(size);
+      CAPTURE(missing);
+      std::string torn = written;
+      for (std::uint64_t at = begin; at < torn.size(); ++at) {
+        if (((missing >> (at / kSectorBytes - first)) & 1U) != 0) torn[at] = '\0';
+      }
+      const auto copy = fs.clone();
+      const auto file = copy->open(path(name), {.write = true}).value();
+      REQUIRE(file->pwrite(torn, 0));
+      REQUIRE(file->truncate(size));
+      REQUIRE(check_exact(*copy).corruption.empty());
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(RecordedLog,
+                  "a stale copy of a replaced term's entries does not set the end back") {
+  const std::string older = bytes_of(segments[1].file_name());
+  for (std::uint64_t length = 8; length <= older.size(); length += 8) {
+    CAPTURE(length);
+    const auto copy = fs.clone();
+    const auto tail = copy->open(path(segments.back().file_name()), {.write = true}).value();
+    REQUIRE(tail->pwrite(older.substr(0, length), 8192));
+    const Salvage found = salvage(*copy, dir, {}).value();
+    REQUIRE(found.last == last());
+    check_entries(found);
+  }
+}
+
 TEST_CASE_FIXTURE(RecordedLog, "a failing write of the sync record does not stop the writer") {
   reopen();
   fs.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {

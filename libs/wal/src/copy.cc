@@ -53,8 +53,10 @@ bool is_copy(FileSystem& fs, const std::string& dir, const IdentifyFile& identif
 
 bool may_result_from_copying(const inspect::Fault& fault, std::size_t segments) {
   using enum inspect::FaultKind;
+  // The last record of a segment extends the file, and can lack both its end and the new file size.
+  const bool beyond_end = fault.kind == kCutShort || (fault.kind == kBadLength && !fault.resumed);
   return fault.segment + 1 == segments && fault.begin > 0 &&
-         (fault.kind == kTornTail || fault.kind == kZeroFill || fault.kind == kCutShort);
+         (fault.kind == kTornTail || fault.kind == kZeroFill || beyond_end);
 }
 
 }  // namespace truss::wal

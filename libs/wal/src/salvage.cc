@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/raft/codec.h"
+#include "truss/wal/copy.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/scan.h"
 
@@ -19,14 +20,11 @@ struct EntryRun {
   raft::Index commit;  ///< according to the hard states before the next lost record
 };
 
-/// Folds the records and faults of a scan into a Salvage.
+/// Folds the records and faults of a scan into a Salvage that has only its sync record yet.
 class Salvager {
  public:
-  Salvager(std::string dir, std::vector<SegmentName> names, raft::Index from,
-           std::optional<SyncRecord> record)
-      : dir_(std::move(dir)), names_(std::move(names)), from_(from) {
-    out_.record = std::move(record);
-  }
+  Salvager(std::string dir, std::vector<SegmentName> names, raft::Index from, Salvage& out)
+      : dir_(std::move(dir)), names_(std::move(names)), from_(from), out_(out) {}
 
   void add(const inspect::ScannedRecord& scanned) {
     if (scanned.trust != inspect::Trust::kGood) return;
@@ -66,7 +64,7 @@ class Salvager {
     if (out_.corruption.empty()) out_.corruption = std::move(what);
   }
 
-  Salvage finish(const std::vector<inspect::SegmentFacts>& segments) {
+  void finish(const std::vector<inspect::SegmentFacts>& segments) {
     Position end;
     for (const inspect::SegmentFacts& segment : segments) {
       if (segment.records > 0) end = {segment.name.sequence, segment.used_bytes};
@@ -87,16 +85,14 @@ class Salvager {
     if (out_.last.term > out_.state.term) {
       out_.state = {out_.last.term, raft::kNoNode, out_.state.commit};
     }
-    return std::move(out_);
   }
 
  private:
+  /// A crash and a copy leave the same traces of an unfinished write.
   bool may_be_torn(const inspect::Fault& fault) const {
     const Position begin{names_[fault.segment].sequence, fault.begin};
-    if (fault.segment + 1 != names_.size() || fault.begin == 0) return false;
     if (out_.record && begin < out_.record->end) return false;
-    return fault.kind == FaultKind::kTornTail || fault.kind == FaultKind::kZeroFill ||
-           fault.kind == FaultKind::kCutShort;
+    return may_result_from_copying(fault, names_.size());
   }
 
   static bool is_end_unreadable(const inspect::SegmentFacts& tail) {
@@ -200,7 +196,7 @@ class Salvager {
   const std::string dir_;
   const std::vector<SegmentName> names_;
   const raft::Index from_;
-  Salvage out_;
+  Salvage& out_;
   std::vector<EntryRun> runs_;  ///< none of them is empty
   bool run_ended_ = false;
   bool entries_in_doubt_ = false;  ///< no entry has followed the last lost record
@@ -225,16 +221,17 @@ std::optional<raft::Term> Salvage::term_at(raft::Index index) const {
 }
 
 Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from) {
-  std::optional<SyncRecord> record = read_sync_record(fs, dir);
+  Salvage out;
+  out.record = read_sync_record(fs, dir);
   auto names = inspect::segments_of(fs, dir);
-  if (!names && names.error().code == Code::kNotFound && record) names.emplace();
+  if (!names && names.error().code == Code::kNotFound && out.record) names.emplace();
   if (!names) return Unexpected(names.error());
-  Salvager salvager(dir, *names, from, std::move(record));
+  Salvager salvager(dir, *names, from, out);
   const inspect::ScanSink sink{[&](const inspect::ScannedRecord& r) { salvager.add(r); },
                                [&](const inspect::Fault& fault) { salvager.add(fault); },
                                {}};
   TRUSS_ASSIGN(const auto segments, inspect::scan(fs, dir, *names, sink));
-  Salvage out = salvager.finish(segments);
+  salvager.finish(segments);
   if (!out.corruption.empty() || !out.torn) return out;
   TRUSS_ASSIGN(const auto hole, find_hole(fs, dir));
   if (hole && hole->synced) {
