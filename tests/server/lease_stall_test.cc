@@ -137,6 +137,28 @@ TEST_CASE("a leader that is replaced at once promises no TTL that its successor 
   cluster.kill(cluster.first);
 }
 
+TEST_CASE("a replaced leader does not report the end of a lease that its successor keeps") {
+  LeasedCluster cluster;
+  cluster.world.run_for(4700ms);
+  REQUIRE(cluster.await<void>(
+      [&](auto done) { cluster[cluster.first]->kv().linearizable_read_notify(std::move(done)); }));
+  cluster.wire.isolate(PeerCluster::url(cluster.first));
+  for (const char* name : {"a", "b", "c"}) {
+    cluster.wire.report_down(PeerCluster::url(name), PeerCluster::url(cluster.first));
+  }
+  REQUIRE(cluster.run_until(
+      [&] { return cluster[cluster.first]->maintenance().counters().leases_expired == 2; }));
+  REQUIRE(cluster.renew(cluster.other) == 5);
+  SUBCASE("in a renewal") { CHECK(cluster.renew(cluster.first) != 0); }
+  SUBCASE("in a lookup") {
+    const auto info = cluster.await<lease::LeaseInfo>([&](auto done) {
+      cluster[cluster.first]->leases().time_to_live(kRenewedLease, false, std::move(done));
+    });
+    CHECK_FALSE((info && info->expired));
+  }
+  cluster.kill(cluster.first);
+}
+
 TEST_CASE("a revocation that waits during a leadership transfer does not reach the next leader") {
   LeasedCluster cluster;
   cluster.world.run_for(4900ms);

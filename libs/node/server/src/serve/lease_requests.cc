@@ -151,8 +151,11 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
   const auto renewal = p_.lessor.renew(lease::LeaseId{id});
   if (!renewal && renewal.error().code == Code::kAborted) {
     auto shared = std::make_shared<OnceCallback<std::int64_t>>(std::move(done));
-    return p_.lessor.when_gone(
-        lease::LeaseId{id}, [shared] { (*shared)(Unexpected(mvcc::errors::lease_not_found())); });
+    // The wait also ends when this member stops leading. Its successor may then keep the lease.
+    return p_.lessor.when_gone(lease::LeaseId{id}, [&lessor = p_.lessor, id, shared] {
+      (*shared)(Unexpected(lessor.contains(lease::LeaseId{id}) ? mvcc::errors::not_primary_lessor()
+                                                               : mvcc::errors::lease_not_found()));
+    });
   }
   if (!renewal) return done(Unexpected(renewal.error()));
   if (!renewal->clear_checkpoint) return done(renewal->ttl);
@@ -194,12 +197,15 @@ void LeaseRequests::time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallb
 }
 
 /// Does a linearizable read first if entries are unapplied, because the lease may have just been
-/// granted through another member.
+/// granted through another member. It also does so before it reports a lease as missing or expired,
+/// because this leader may have been replaced.
 void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
-  if (member_.status.applied >= member_.status.committed)
+  const auto known = p_.lessor.time_to_live(lease::LeaseId{id}, false);
+  if (known && !known->expired && member_.status.applied >= member_.status.committed) {
     return finish_look_up(id, keys, std::move(done));
+  }
   p_.proposer.linearizable_read_notify(
       [this, id, keys, done = std::move(done)](Result<> read) mutable {
         if (!read) return done(Unexpected(std::move(read).error()));

@@ -93,7 +93,7 @@ class Lessor final : public mvcc::LeaseLinks {
   /// Deletes the lease and its keys, sorted, in one revision of `store`. Errors: lease_not_found.
   Result<> revoke(LeaseId id, mvcc::Store& store);
   /// Starts the lease's time anew. Errors: lease_not_found; not_primary_lessor; kAborted if
-  /// take_expired() has returned it: wait with when_gone, then answer as for lease_not_found.
+  /// take_expired() has returned it: wait with when_gone, then see whether it still exists.
   Result<Renewal> renew(LeaseId id);
   /// renew() where that is all: the TTL, seconds; nullopt, and nothing done, where renew() would
   /// fail, wait for another thread or ask for more.
