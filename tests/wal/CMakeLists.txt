@@ -10,6 +10,7 @@ truss_test(wal BUSY
     repair_test.cc
     salvage_test.cc
     wal_test.cc
+    write_volume_test.cc
   LINK wal common_testing truss_test_support)
 
 truss_test(wal_crash BUSY

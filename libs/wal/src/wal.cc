@@ -15,9 +15,9 @@ constexpr std::uint64_t kFlushBytes = 1 << 20;
 constexpr std::uint64_t kAheadBytes = 128 << 10;
 /// Zeros double the bytes that are written, which pays off only if syncs share their blocks.
 constexpr std::uint64_t kSmallWriteBytes = 2 << 10;
-/// If this many entries wait for a sync, its latency limits the throughput. Zeros then also pay off
-/// for larger writes.
-constexpr std::uint64_t kBusyWriteEntries = 8;
+/// If the average sync covers this many entries, its latency limits the throughput. Zeros then also
+/// pay off for larger writes.
+constexpr double kBusyWriteEntries = 8;
 constexpr std::uint64_t kBusyWriteBytes = 16 << 10;
 constexpr std::uint64_t kRoomAfterClose = 2 << 20;
 
@@ -62,9 +62,12 @@ Result<> Wal::Impl::write_frames() {
     TRUSS_ASSIGN(direct, fs.open(tail().path, {.write = true, .direct = true}));
   }
   mean_write_bytes = (7 * mean_write_bytes + frames.bytes()) / 8;
+  const raft::Index waiting_from = std::min(durable_index, last_index);
+  const auto waiting = static_cast<double>(last_index - waiting_from);
+  mean_write_entries += (waiting - mean_write_entries) / 32;
   const std::uint64_t end = offset + frames.bytes();
   if (end <= filled_to) return frames.write_blocks_to(*direct, offset);
-  const bool busy = last_index >= durable_index + kBusyWriteEntries;
+  const bool busy = mean_write_entries >= kBusyWriteEntries;
   const std::uint64_t limit = busy ? kBusyWriteBytes : kSmallWriteBytes;
   const std::uint64_t ahead = mean_write_bytes < limit ? kAheadBytes : 0;
   filled_to = std::max(end, std::min(end + ahead, options.segment_bytes));

@@ -32,6 +32,7 @@ struct Wal::Impl {
   std::uint64_t offset = 0;      ///< file offset where `frames` will go
   std::uint64_t filled_to = 0;   ///< of the tail: blocks below were written to
   std::uint64_t mean_write_bytes = 0;  ///< a moving average
+  double mean_write_entries = 0;       ///< a moving average
   std::uint64_t stray_bytes = 0;  ///< non-zero bytes after `offset` to be cleared before writing
   Preallocator next;
   SpaceClaims* const claims = dynamic_cast<SpaceClaims*>(&fs);  ///< null: a full disk is fatal
