@@ -126,24 +126,24 @@ TEST_CASE("output waits for no more than 32 events") {
   CHECK(turns_of(80) == std::vector<int>{32, 32, 16});
 }
 
-TEST_CASE("a saturated loop adds the input that arrives during a turn to that turn") {
-  SystemClock clock;
-  IoThread thread("turns", clock);
-  std::shared_ptr<Output> output;
-  const auto second = source_on(thread, [&] { output->add(thread.impl()); });
-  const auto first = source_on(thread, [&] {
-    output->add(thread.impl());
+TEST_CASE("a loop leaves blocking work to the executor's thread for as long as it is saturated") {
+  DiskLoop loop;
+  loop.run_inline([] {});
+  std::shared_ptr<std::promise<bool>> on_poller;
+  const auto slow = source_on(loop.thread, [&] {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));  // This stands for slow work.
-    second->send();
+    loop.disk->dispatch([outcome = on_poller, poller = std::this_thread::get_id()] {
+      outcome->set_value(poller == std::this_thread::get_id());
+    });
   });
-  const auto turns = [&] {
-    run_and_wait(thread.impl(), [&] { output = std::make_shared<Output>(2); });
-    first->send();
-    return output->turns().size();
-  };
-  CHECK(turns() == 2);
-  const MonoTime deadline = clock.now() + std::chrono::minutes(1);
-  while (turns() != 1) REQUIRE(clock.now() < deadline);
+  const MonoTime deadline = loop.runtime.clock().now() + std::chrono::minutes(1);
+  for (int in_a_row = 0; in_a_row < 20;) {
+    REQUIRE(loop.runtime.clock().now() < deadline);
+    run_and_wait(loop.thread.impl(), [&] { on_poller = std::make_shared<std::promise<bool>>(); });
+    slow->send();
+    in_a_row = on_poller->get_future().get() ? 0 : in_a_row + 1;
+  }
+  loop.run_inline([] {});
 }
 
 TEST_CASE("a poller runs blocking work itself, as that executor and without the loop's turn") {

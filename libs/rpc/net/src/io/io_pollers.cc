@@ -39,7 +39,7 @@ void IoThread::Impl::poll() {
     if (!take_turn_for(events)) continue;
     const bool saturated = turn_start_ < saturated_until_.load();
     if (turn_end != nullptr) turn_end->open(!saturated && can_spare_poller());
-    handle_events(buffer, events.size(), saturated);
+    sockets_.deliver(events);
     end_turn(turn_end);
     if (turn_end != nullptr) run_blocking_work(*turn_end);
   }
@@ -58,12 +58,17 @@ bool IoThread::Impl::take_turn_for(std::span<const SocketSet::Event> events) {
   }
   handed_over_.insert(handed_over_.end(), events.begin(), events.end());
   lock.unlock();
-  const Duration rest = saturated_until_.load() - clock_.now();
-  if (rest > Duration::zero() && leave_post()) {
-    std::this_thread::sleep_for(rest);
-    ++available_pollers_;
-  }
+  rest_while_saturated();
   return false;
+}
+
+/// A spare poller would be woken for events that it can only hand over. It therefore stays away for
+/// the whole period of saturation, which also keeps the loop on one thread.
+void IoThread::Impl::rest_while_saturated() {
+  const auto saturated = [this] { return !stopped_ && clock_.now() < saturated_until_.load(); };
+  if (!saturated() || !leave_post()) return;
+  while (saturated()) std::this_thread::sleep_for(saturated_until_.load() - clock_.now());
+  ++available_pollers_;
 }
 
 /// Ends a poller's turn. The caller holds the lock.
@@ -79,19 +84,6 @@ void IoThread::Impl::note_load() {
 }
 
 bool IoThread::Impl::can_spare_poller() const { return available_pollers_ > 1 || may_add_poller_; }
-
-/// A saturated loop goes on reading until the sockets are empty, so that all input is one batch.
-void IoThread::Impl::handle_events(std::span<SocketSet::Event> buffer, std::size_t count,
-                                   bool saturated) {
-  std::size_t handled = 0;
-  while (count > 0) {
-    sockets_.deliver(buffer.first(count));
-    handled += count;
-    count = saturated && handled < buffer.size()
-                ? sockets_.check(buffer.subspan(0, buffer.size() - handled)).size()
-                : 0;
-  }
-}
 
 /// Returns true if another poller remains for the sockets. The caller then no longer counts.
 bool IoThread::Impl::leave_post() {

@@ -99,7 +99,7 @@ class IoThread::Impl final : public Mailbox,
   void add_spare_poller();
   void poll();
   bool take_turn_for(std::span<const SocketSet::Event> events);
-  void handle_events(std::span<SocketSet::Event> buffer, std::size_t count, bool saturated);
+  void rest_while_saturated();
   void note_load();
   bool can_spare_poller() const;
   bool leave_post();
