@@ -7,7 +7,7 @@
 extern "C" {
 extern const char* malloc_conf;
 const char* malloc_conf =
-    "narenas:2,lg_tcache_max:15,tcache_nslots_large:4,tcache_nslots_small_max:32,"
-    "dirty_decay_ms:1000,"
+    "narenas:2,lg_tcache_max:15,tcache_nslots_large:2,tcache_nslots_small_max:32,"
+    "tcache_nslots_small_min:2,lg_tcache_nslots_mul:-1,dirty_decay_ms:1000,"
     "background_thread:true,max_background_threads:1";
 }

@@ -31,8 +31,8 @@ class Arena {
     return std::exchange(next_, next_ + size);
   }
   ByteView copy(ByteView source);
-  /// Gives everything back, keeping some chunks for the next transaction.
-  void reset();
+  /// Frees everything. The allocator keeps the chunks for as long as transactions follow quickly.
+  void reset() { *this = {}; }
 
  private:
   struct Chunk {
@@ -43,7 +43,6 @@ class Arena {
 
   std::vector<Chunk> chunks_;  // of growing size, used in order
   std::vector<Chunk> large_;   // one piece each
-  std::size_t used_ = 0;       // chunks in use
   char* next_ = nullptr;
   std::size_t left_ = 0;
 };

@@ -85,8 +85,6 @@ Result<> Database::take_turn() {
 }
 
 void Database::prepare_writer() {
-  writer_->objects.reset();
-  writer_->bytes.reset();
   writer_->freelist.release(readers(), state_.meta.txid);
   count_pages();
 }
@@ -129,6 +127,8 @@ Result<bool> Database::defragment(std::uint64_t pages, bool from_start) {
 }
 
 void Database::end_write() {
+  writer_->objects.reset();
+  writer_->bytes.reset();
   count_pages();
   {
     std::lock_guard lock(mutex_);
