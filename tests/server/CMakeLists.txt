@@ -46,6 +46,9 @@ truss_test(server
     applier_test.cc
     proposal_queue_test.cc
     no_snap_files_test.cc
+    commit_timing_test.cc
+    lone_wal_repair_test.cc
+    sole_voter_test.cc
   LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

@@ -74,37 +74,6 @@ struct Lagging {
 
 }  // namespace
 
-TEST_CASE("small requests that take long to apply are committed early, to bound the replay") {
-  PeerCluster cluster(1, [](Config& c) { c.backend_batch_interval = {}; });
-  const std::string name = cluster.leader();
-  cluster.world.run_for(std::chrono::seconds(5));
-  const std::uint64_t before = marks_of(cluster.disk(name)).applied;
-  for (int i = 0; i < 8; ++i) {
-    bool answered = false;
-    cluster[name]->kv().propose(Op::kPut, SimServer::put_body(key(i), "v"),
-                                [&](const Result<ApplyResponse>&) {
-                                  cluster.world.clock().advance(std::chrono::milliseconds(50));
-                                  answered = true;
-                                });
-    REQUIRE(cluster.run_until([&] { return answered; }));
-  }
-  cluster.world.run_for(std::chrono::milliseconds(20));
-  CHECK(marks_of(cluster.disk(name)).applied > before);
-}
-
-TEST_CASE("the commit index of the last put is on disk long before the database commits") {
-  PeerCluster cluster(3, [](Config& c) { c.backend_batch_interval = std::chrono::hours(1); });
-  const std::string leader = cluster.leader();
-  const std::string survivor = cluster.follower();
-  REQUIRE(*cluster[leader].put("last", "v"));
-  cluster.world.run_for(5 * cluster.config(leader).heartbeat_interval / 2);
-  for (const char* name : {"a", "b", "c"}) cluster.power_off(name);
-  cluster.config(survivor).force_new_cluster = true;
-  REQUIRE_MESSAGE(cluster.start(survivor), cluster.error(survivor));
-  REQUIRE(cluster[survivor].run_until_ready());
-  CHECK(cluster[survivor].get("last") == "v");
-}
-
 TEST_CASE("--force-new-cluster turns one member of a cluster into a cluster of one") {
   PeerCluster cluster;
   const std::string leader = cluster.leader();

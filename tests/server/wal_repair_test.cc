@@ -1,113 +1,15 @@
-#include <doctest/doctest.h>
-
-#include <algorithm>
 #include <cerrno>
 
 #include "disk_tools.h"
-#include "peer_cluster.h"
 #include "truss/bolt/bolt.h"
-#include "truss/server/lost_data.h"
 #include "truss/wal/maintenance.h"
-#include "truss/wal/segment.h"
 #include "truss/wal/sync_record.h"
+#include "wal_cluster.h"
 
-using namespace truss;
-using namespace truss::server;
-using namespace truss::server::testing;
+/// The repair of a corrupt WAL from the other members.
+namespace truss::server::testing {
+
 using namespace std::chrono_literals;
-
-namespace {
-
-constexpr const char* kWalDir = "/data/member/wal";
-
-std::string value_of(const std::string& key) { return "<" + key + ">" + std::string(900, 'x'); }
-
-std::string tail_segment(FileSystem& disk) {
-  return join_path(kWalDir, wal::list_segments(disk, kWalDir)->back().file_name());
-}
-
-void overwrite_durably(FileSystem& disk, const std::string& path, ByteView bytes, std::size_t at) {
-  const auto file = disk.open(path, {.write = true}).value();
-  REQUIRE(file->pwrite(bytes, at));
-  REQUIRE(file->sync());
-}
-
-/// Changes one byte of the entry that wrote `key`, or zeroes the WAL from there to its end.
-void corrupt_entry(FileSystem& disk, const std::string& key, bool to_end = false) {
-  const std::string path = tail_segment(disk);
-  const std::string bytes = read_file(disk, path).value();
-  const std::size_t at = bytes.rfind("<" + key + ">");
-  REQUIRE(at != std::string::npos);
-  overwrite_durably(disk, path, std::string(to_end ? bytes.size() - at : 1, '\0'), at);
-}
-
-/// Changes one byte of every copy of the value of `key` in the database.
-void corrupt_stored_value(FileSystem& disk, const std::string& key) {
-  const std::string path = "/data/member/snap/db";
-  const std::string bytes = read_file(disk, path).value();
-  const std::string text = "<" + key + ">";
-  REQUIRE(bytes.find(text) != std::string::npos);
-  for (auto at = bytes.find(text); at != std::string::npos; at = bytes.find(text, at + 1)) {
-    overwrite_durably(disk, path, "?", at);
-  }
-}
-
-/// Members whose databases commit only at a clean stop, so that later entries are only in the WAL.
-struct WalCluster {
-  explicit WalCluster(std::size_t size = 3)
-      : cluster(size, [](Config& config) { config.backend_batch_interval = 1h; }) {
-    for (std::size_t i = 0; i < size; ++i) names.emplace_back(1, static_cast<char>('a' + i));
-    for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
-    put("a", "applied");
-    cluster.settle();
-    for (const auto& name : names) cluster.stop(name);
-    start(names);
-    for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
-    std::iter_swap(names.begin(), std::ranges::find(names, cluster.leader()));
-  }
-
-  void put(const std::string& name, const std::string& key) {
-    REQUIRE(*cluster[name].put(key, value_of(key)));
-  }
-  void start(const std::vector<std::string>& some) {
-    for (const auto& name : some) REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
-  }
-  void kill_all() {
-    for (const auto& name : names) cluster.kill(name);
-  }
-  /// Stops all members with "applied" in a leaf that their last commits did not write.
-  void fill_and_stop() {
-    for (int round = 0; round < 3; ++round) {
-      if (round > 0) start(names);
-      for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
-      for (int i = 0; i < 8; ++i) put(names[0], "k" + std::to_string(round * 8 + i));
-      cluster.settle();
-      for (const auto& name : names) cluster.stop(name);
-    }
-  }
-  bool has_marker(const std::string& name) {
-    return load_lost_data(cluster.disk(name), cluster.config(name))->has_value();
-  }
-  void check_serves(const std::string& name, const std::vector<std::string>& keys) {
-    CAPTURE(name);
-    REQUIRE(cluster.run_until([&] { return !has_marker(name) && cluster[name].get(keys.back()); }));
-    for (const auto& key : keys) CHECK(cluster[name].get(key) == value_of(key));
-    CHECK(cluster[name].run_until_ready());
-  }
-  void check_no_leader(const std::string& name) {
-    const auto elected = [&] { return cluster[name]->maintenance().status().is_leader; };
-    CHECK_FALSE(cluster.run_until(elected, 15s));
-  }
-
-  PeerCluster cluster;
-  std::vector<std::string> names;  ///< the leader comes first
-};
-
-struct LoneMember : WalCluster {
-  LoneMember() : WalCluster(1) {}
-};
-
-}  // namespace
 
 TEST_CASE_FIXTURE(WalCluster, "a member that lost the end of its WAL elects no one who lacks it") {
   cluster.kill(names[2]);
@@ -293,80 +195,6 @@ TEST_CASE("a member that lost its whole log before its first database commit fin
   CHECK(cluster.run_until([&] { return cluster[name].get("key") == "value"; }));
 }
 
-TEST_CASE_FIXTURE(LoneMember, "entries that the database covers are repaired without a peer") {
-  cluster.config("a").snapshot_count = 2;
-  cluster.stop("a");
-  start({"a"});
-  for (const std::string key : {"k0", "k1", "k2", "last"}) put("a", key);
-  cluster.stop("a");
-  SimFileSystem& disk = cluster.disk("a");
-  SUBCASE("an old entry") { corrupt_entry(disk, "applied"); }
-  SUBCASE("the end") { corrupt_entry(disk, "last", true); }
-  SUBCASE("the first records") {
-    overwrite_durably(disk, tail_segment(disk), std::string(512, 0), 0);
-  }
-  SUBCASE("an unreadable block") {
-    disk.inject([path = tail_segment(disk)](const truss::testing::SimOp& op) {
-      const bool hit =
-          op.kind == truss::testing::OpKind::kRead && op.path == path && op.offset < 99;
-      return hit ? std::optional(truss::testing::SimFault::error(EIO)) : std::nullopt;
-    });
-  }
-  SUBCASE("an old entry and every .snap file") {
-    corrupt_entry(disk, "applied");
-    const auto files = disk.list("/data/member/snap").value();
-    for (const std::string& name : files) {
-      if (name.ends_with(".snap")) overwrite_durably(disk, "/data/member/snap/" + name, "junk", 9);
-    }
-  }
-  const std::string corrupt = tail_segment(disk) + ".corrupt";
-  start({"a"});
-  check_serves("a", {"applied", "last"});
-  CHECK(exists(disk, corrupt));
-  cluster.power_off("a");
-  start({"a"});
-  CHECK_FALSE(cluster["a"].logger().contains("repaired a corrupt WAL"));
-}
-
-TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and changes nothing") {
-  put("a", "kept");
-  const std::string older = read_file(cluster.disk("a"), tail_segment(cluster.disk("a"))).value();
-  put("a", "last");
-  const std::string index = std::to_string(cluster["a"]->maintenance().status().applied.value());
-  cluster.kill("a");
-  SUBCASE("the WAL ends inside a record") { corrupt_entry(cluster.disk("a"), "last", true); }
-  SUBCASE("the WAL ends between two records") {
-    overwrite_durably(cluster.disk("a"), tail_segment(cluster.disk("a")),
-                      older + std::string(4096, '\0'), 0);
-  }
-  const auto before = fingerprint(cluster.disk("a"), "/data");
-  REQUIRE_FALSE(cluster.start("a"));
-  CHECK(cluster.error("a").find("entry " + index + " is lost") != std::string::npos);
-  CHECK(cluster.error("a").find("--force-new-cluster") != std::string::npos);
-  CHECK(fingerprint(cluster.disk("a"), "/data") == before);
-  cluster.config("a").force_new_cluster = true;
-  start({"a"});
-  check_serves("a", {"applied", "kept"});
-}
-
-TEST_CASE_FIXTURE(LoneMember, "a WAL is not replaced on the strength of a corrupt database") {
-  fill_and_stop();
-  corrupt_stored_value(cluster.disk("a"), "applied");
-  corrupt_entry(cluster.disk("a"), "applied");
-  const auto before = fingerprint(cluster.disk("a"), "/data");
-  REQUIRE_FALSE(cluster.start("a"));
-  CHECK(fingerprint(cluster.disk("a"), "/data") == before);
-}
-
-TEST_CASE_FIXTURE(LoneMember, "the only member combines the good parts of its WAL and database") {
-  fill_and_stop();
-  corrupt_stored_value(cluster.disk("a"), "applied");
-  corrupt_stored_value(cluster.disk("a"), "k13");
-  corrupt_entry(cluster.disk("a"), "k12");
-  start({"a"});
-  check_serves("a", {"applied", "k12", "k13", "k23"});
-}
-
 TEST_CASE_FIXTURE(WalCluster, "a member repairs its database first, and then its WAL") {
   fill_and_stop();
   FileSystem& disk = cluster.disk(names[1]);
@@ -389,21 +217,6 @@ TEST_CASE_FIXTURE(WalCluster, "in a cluster, an intact WAL with a newer sync rec
   CHECK(has_marker(names[1]));
   start({names[0], names[2]});
   check_serves(names[1], {"applied", "last"});
-}
-
-TEST_CASE_FIXTURE(LoneMember, "a repaired WAL begins at a snapshot, as earlier releases require") {
-  cluster.stop("a");
-  SimFileSystem& disk = cluster.disk("a");
-  const auto has_snapshot = [&] {
-    return wal::valid_snapshots(disk, kWalDir)->back().mark.index > raft::Index();
-  };
-  REQUIRE_FALSE(has_snapshot());
-  overwrite_durably(disk, tail_segment(disk), "?", 40);
-  start({"a"});
-  CHECK(cluster["a"].logger().contains("repaired a corrupt WAL"));
-  check_serves("a", {"applied"});
-  cluster.stop("a");
-  CHECK(has_snapshot());
 }
 
 TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker was truncated") {
@@ -510,24 +323,4 @@ TEST_CASE("a member with an empty database notices that its WAL has lost its end
   CHECK(cluster.error(name).find("start the other members") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(LoneMember,
-                  "a first member with a corrupt WAL knows that its cluster has grown") {
-  bool database_hangs = false;
-  SUBCASE("from its database") {}
-  SUBCASE("from its WAL") { database_hangs = true; }
-  cluster["a"].hang_database(database_hangs);
-  REQUIRE(cluster.add("a", "b", true));
-  REQUIRE_MESSAGE(cluster.join("b"), cluster.error("b"));
-  REQUIRE(cluster["b"].run_until_ready());
-  for (const std::string key : {"k0", "k1", "k2"}) put("a", key);
-  cluster.settle();
-  cluster.kill("a");
-  FileSystem& disk = cluster.disk("a");
-  corrupt_entry(disk, "k1");
-  if (!database_hangs) {
-    const std::size_t addition = read_file(disk, tail_segment(disk))->find("http://b:1");
-    overwrite_durably(disk, tail_segment(disk), "?", addition);
-  }
-  start({"a"});
-  check_serves("a", {"k0", "k1", "k2"});
-}
+}  // namespace truss::server::testing

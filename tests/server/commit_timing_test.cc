@@ -1,0 +1,47 @@
+#include <doctest/doctest.h>
+
+#include "peer_cluster.h"
+#include "start/data_dir.h"
+
+/// When the database and raft's commit index reach the disk.
+namespace truss::server::testing {
+namespace {
+
+std::uint64_t applied_on_disk(SimFileSystem& disk) {
+  return read_db_summary(*disk.clone(), "/data/member/snap/db").value().meta.consistent_index;
+}
+
+}  // namespace
+
+TEST_CASE("small requests that take long to apply are committed early, to bound the replay") {
+  PeerCluster cluster(1, [](Config& c) { c.backend_batch_interval = {}; });
+  const std::string name = cluster.leader();
+  cluster.world.run_for(std::chrono::seconds(5));
+  const std::uint64_t before = applied_on_disk(cluster.disk(name));
+  for (int i = 0; i < 8; ++i) {
+    bool answered = false;
+    cluster[name]->kv().propose(Op::kPut, SimServer::put_body(std::to_string(i), "v"),
+                                [&](const Result<ApplyResponse>&) {
+                                  cluster.world.clock().advance(std::chrono::milliseconds(50));
+                                  answered = true;
+                                });
+    REQUIRE(cluster.run_until([&] { return answered; }));
+  }
+  cluster.world.run_for(std::chrono::milliseconds(20));
+  CHECK(applied_on_disk(cluster.disk(name)) > before);
+}
+
+TEST_CASE("the commit index of the last put is on disk long before the database commits") {
+  PeerCluster cluster(3, [](Config& c) { c.backend_batch_interval = std::chrono::hours(1); });
+  const std::string leader = cluster.leader();
+  const std::string survivor = cluster.follower();
+  REQUIRE(*cluster[leader].put("last", "v"));
+  cluster.world.run_for(5 * cluster.config(leader).heartbeat_interval / 2);
+  for (const char* name : {"a", "b", "c"}) cluster.power_off(name);
+  cluster.config(survivor).force_new_cluster = true;
+  REQUIRE_MESSAGE(cluster.start(survivor), cluster.error(survivor));
+  REQUIRE(cluster[survivor].run_until_ready());
+  CHECK(cluster[survivor].get("last") == "v");
+}
+
+}  // namespace truss::server::testing

@@ -1,0 +1,74 @@
+#pragma once
+
+#include <doctest/doctest.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "peer_cluster.h"
+#include "truss/server/lost_data.h"
+
+/// Helpers for the tests of members that have lost their data.
+namespace truss::server::testing {
+
+inline bool has_exited(PeerCluster& cluster, const std::string& name) {
+  return !cluster[name].member().alive();
+}
+
+inline std::optional<LostData> marker(PeerCluster& cluster, const std::string& name) {
+  return load_lost_data(cluster.disk(name), cluster.config(name)).value();
+}
+
+inline bool has_logged(PeerCluster& cluster, const std::string& name, const std::string& text) {
+  return cluster[name].logger().text().find(text) != std::string::npos;
+}
+
+/// A copy of the files of a stopped member.
+class Backup {
+ public:
+  Backup(PeerCluster& cluster, std::string name) : cluster_(cluster), name_(std::move(name)) {
+    for (const std::string dir : {"/data/member/snap", "/data/member/wal"}) {
+      const auto names = cluster_.disk(name_).list(dir).value();
+      for (const std::string& file : names) {
+        const std::string path = join_path(dir, file);
+        files_[path] = read_file(cluster_.disk(name_), path, 1U << 30).value();
+      }
+    }
+  }
+
+  void put_back() {
+    cluster_.wipe(name_);
+    FileSystem& disk = cluster_.disk(name_);
+    for (const auto& [path, bytes] : files_) {
+      REQUIRE(make_dirs(disk, parent_path(path)));
+      const auto file = disk.open(path, {.write = true, .create = true}).value();
+      REQUIRE(file->pwrite(bytes, 0));
+      REQUIRE(file->sync());
+      for (std::string dir = path; dir != "/";) REQUIRE(disk.sync_dir(dir = parent_path(dir)));
+    }
+  }
+
+ private:
+  PeerCluster& cluster_;
+  const std::string name_;
+  std::map<std::string, std::string> files_;
+};
+
+/// Adds a learner through `a` and promotes it.
+inline void grow(PeerCluster& cluster, const std::string& name) {
+  cluster.settle();
+  REQUIRE(cluster.add("a", name, true));
+  cluster.settle();
+  REQUIRE_MESSAGE(cluster.join(name), cluster.error(name));
+  REQUIRE(cluster[name].run_until_ready());
+  cluster.settle();
+  REQUIRE(cluster.promote("a", cluster.id(name)));
+}
+
+inline void start_until_ready(PeerCluster& cluster, const std::string& name) {
+  REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
+  REQUIRE(cluster[name].run_until_ready());
+}
+
+}  // namespace truss::server::testing
