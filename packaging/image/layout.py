@@ -11,10 +11,12 @@ import sys
 import tarfile
 import time
 
+Descriptor = dict[str, object]
+
 MEDIA = "application/vnd.oci.image."
 
 # Like etcd's image, this image has no entry point, because manifests name the program in their command.
-CONFIG = {
+CONFIG: dict[str, object] = {
     "Cmd": ["/usr/local/bin/etcd"],
     "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
     "ExposedPorts": {"2379/tcp": {}, "2380/tcp": {}},
@@ -22,33 +24,34 @@ CONFIG = {
 }
 
 
-def digest(data):
+def digest(data: bytes) -> str:
     return "sha256:" + hashlib.sha256(data).hexdigest()
 
 
-def add_file(tar, name, data):
+def add_file(tar: tarfile.TarFile, name: str, data: bytes) -> None:
     entry = tarfile.TarInfo(name)
     entry.size = len(data)
     tar.addfile(entry, io.BytesIO(data))
 
 
-def add_blob(tar, kind, data):
+def add_blob(tar: tarfile.TarFile, kind: str, data: bytes) -> Descriptor:
     """Adds a blob to the tar file and returns its OCI descriptor."""
     name = digest(data)
     add_file(tar, "blobs/" + name.replace(":", "/"), data)
     return {"mediaType": MEDIA + kind, "digest": name, "size": len(data)}
 
 
-def document(kind, **fields):
+def document(kind: str, **fields: object) -> bytes:
     return json.dumps({"schemaVersion": 2, "mediaType": MEDIA + kind, **fields}).encode()
 
 
-def add_image(tar, arch, layer, version, created):
+def add_image(tar: tarfile.TarFile, arch: str, layer: bytes, version: str, created: str) -> Descriptor:
     platform = {"architecture": arch, "os": "linux"}
-    config = {
+    labels: object = {"org.opencontainers.image.title": "Truss", "org.opencontainers.image.version": version}
+    config: dict[str, object] = {
         **platform,
         "created": created,
-        "config": {**CONFIG, "Labels": {"org.opencontainers.image.title": "Truss", "org.opencontainers.image.version": version}},
+        "config": {**CONFIG, "Labels": labels},
         "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
         "history": [{"created": created, "created_by": "scripts/image"}],
     }
@@ -60,7 +63,7 @@ def add_image(tar, arch, layer, version, created):
     return {**add_blob(tar, "manifest.v1+json", manifest), "platform": platform}
 
 
-def main(file, name, version, seconds, *layers):
+def main(file: str, name: str, version: str, seconds: str, *layers: str) -> None:
     created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(int(seconds)))
     with tarfile.open(file, "w") as tar:
         images = [
