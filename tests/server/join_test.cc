@@ -230,7 +230,8 @@ TEST_CASE("a joiner refuses with etcd's words, and leaves no directory behind") 
 
 TEST_CASE("a joiner refuses a cluster of a version that it can't present") {
   const std::string incompatible = "incompatible with current running cluster";
-  CHECK(try_to_join(fake_cluster("not_decided")) == incompatible);
+  CHECK(try_to_join(fake_cluster("not_decided"), [](Config& c) { c.compat = CompatLevel::k35; }) ==
+        incompatible);
   CHECK(try_to_join(fake_cluster("2.3.0")) == incompatible);
   CHECK(try_to_join(fake_cluster("3.8.0")) == incompatible);
   CHECK(try_to_join(fake_cluster("3.6.0"), [](Config& c) { c.compat = CompatLevel::k35; }) ==
@@ -238,6 +239,10 @@ TEST_CASE("a joiner refuses a cluster of a version that it can't present") {
   FakePeer downgrading = fake_cluster();
   downgrading.downgrade_enabled = true;
   CHECK(try_to_join(downgrading).find("being downgraded") != std::string::npos);
+}
+
+TEST_CASE("a joiner accepts a cluster that may need it to decide on a version") {
+  CHECK(try_to_join(fake_cluster("not_decided")).empty());
 }
 
 TEST_CASE("peer URLs match by what their hosts resolve to") {

@@ -126,13 +126,20 @@ std::optional<CompatLevel> level_of(const PolledVersions& answers) {
 
 /// At least one member names a cluster version, and none a version outside of the window.
 /// Source: etcdserver.isCompatibleWithVers.
+///
+/// Unlike etcd, this also accepts a cluster that has no version yet, because it may need the new
+/// member for the quorum that sets one. Its version cannot exceed that of any of its servers.
 bool compatible(const PolledVersions& answers, const Version& highest) {
+  const auto fits = [&](const Version& v) {
+    return v >= kOldestCluster && v.minor_only() <= highest;
+  };
   bool some = false;
   for (const auto& answer : answers) {
-    const auto version = answer ? parse_version(answer->cluster) : std::nullopt;
-    if (!version) continue;
-    if (*version < kOldestCluster || version->minor_only() > highest) return false;
-    some = true;
+    if (!answer) continue;
+    const auto cluster = parse_version(answer->cluster);
+    if (cluster && !fits(*cluster)) return false;
+    const auto server = parse_version(answer->server);
+    some = some || cluster || (server && fits(*server));
   }
   return some;
 }
