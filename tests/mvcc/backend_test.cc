@@ -275,6 +275,28 @@ TEST_CASE("the file grows small by itself though nobody writes any more, also af
   CHECK(f.store->hash_kv(0).value().hash == hash);
 }
 
+TEST_CASE("the file shrinks soon after a compaction, with a few small writes or without any") {
+  const auto time_to_shrink = [](bool writes) {
+    Fixture f;
+    f.backend_options.small_batch_bytes = 512 << 10;
+    f.reopen();
+    for (int i = 0; i < 4000; ++i) f.put("k" + std::to_string(i % 50), std::string(1000, 'v'));
+    f.backend->force_commit();
+    const std::uint64_t size = f.backend->size_bytes();
+    f.compact(4001);
+    const MonoTime start = f.world.clock().now();
+    while (f.backend->size_bytes() >= size / 4) {
+      CAPTURE(writes);
+      REQUIRE(f.world.clock().now() - start < std::chrono::minutes(10));
+      if (writes) f.put("small", "v");
+      f.world.run_for(std::chrono::milliseconds(100));
+    }
+    return f.world.clock().now() - start;
+  };
+  CHECK(time_to_shrink(false) < std::chrono::seconds(10));
+  CHECK(time_to_shrink(true) <= time_to_shrink(false) + std::chrono::seconds(1));
+}
+
 TEST_CASE("leftovers of an interrupted defragmentation are removed at open") {
   Fixture f;
   f.shut();

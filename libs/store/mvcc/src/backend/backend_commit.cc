@@ -168,6 +168,7 @@ void Backend::Impl::run_update(const std::function<Result<>(bolt::Tx&)>& change,
   Result<> outcome = attempt();
   drop_file_view();
   if (!outcome && is_out_of_space(outcome.error())) free_pending_pages();
+  defragment_when_idle();
   done(std::move(outcome));
 }
 

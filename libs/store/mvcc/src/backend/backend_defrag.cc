@@ -100,8 +100,8 @@ void Backend::Impl::defragment_idly() {
   {
     std::shared_lock lock(mutex);
     if (shut) return;
-    // otherwise, the next batch commit performs the step.
-    idle = idle && !committing && !open->dirty();
+    // Otherwise, the next batch commit performs the step. That of a small batch is seconds away.
+    idle = idle && !committing && (!open->dirty() || is_small_locked());
   }
   if (idle) {
     drop_file_view();
