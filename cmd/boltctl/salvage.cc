@@ -269,6 +269,10 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
     TRUSS_ASSIGN(const Written written,
                  write_output(session, console, arguments.file, arguments.out, write));
     console.err << "boltctl: wrote " << written.path << "\n";
+    if (const auto source = Image::open(session.files, arguments.file, {});
+        source && !arguments.out.in_place) {
+      warn_of_newer_entries(session.files, console, *source);
+    }
     salvaged.made = written.path;
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);

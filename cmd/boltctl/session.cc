@@ -8,22 +8,19 @@
 #include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
-#include "truss/wal/sync_record.h"
+#include "truss/waltool/newer_entries.h"
 
 namespace truss::boltctl {
 
 void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image) {
-  const tool::MemberFiles member = tool::member_files(fs, image.path());
-  if (image.live() || member.wal.empty() || member.db != image.path()) return;
-  const auto synced = wal::read_sync_record(fs, member.wal);
-  if (!synced) return;
+  if (image.live() || tool::member_files(fs, image.path()).db.empty()) return;
   const auto summary = read_summary(image).value_or(std::nullopt);
-  const std::uint64_t last = synced->log.last_index.value();
-  if (!summary || summary->consistent_index >= last) return;
-  console.err << "boltctl: " << image.path() << ": the database lacks the last "
-              << last - summary->consistent_index
-              << " log entries, which are only in the member's WAL and may be acknowledged writes; "
-                 "the member applies them when it starts\n";
+  if (!summary) return;
+  const std::string warning =
+      waltool::warning_of_newer_entries(fs, image.path(), summary->consistent_index);
+  if (warning.empty()) return;
+  console.err << "boltctl: " << image.path() << ": " << warning
+              << "; the member applies the committed ones when it starts\n";
 }
 
 void add_state_option(tool::Command& command, std::int64_t* slot) {

@@ -306,6 +306,7 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     if (image.live() && look == 1)
       console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
                   << "\n";
+    if (look == 1) warn_of_newer_entries(session.files, console, image);
     auto seen = top_of(session, image, wanted, console);
     const bool still = !image.moved_on();
     if (still && !seen) return Unexpected(seen.error());

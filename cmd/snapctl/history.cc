@@ -96,12 +96,13 @@ Result<> history_of_file(const Session& session, const std::string& path,
   return file.if_unchanged(archive::history(file, range, sink));
 }
 
-Result<> run_history(const Session& session, const HistoryArguments& args,
+Result<> run_history(Session& session, const HistoryArguments& args,
                      const archive::KeyChangeSink& sink, tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
   TRUSS_ASSIGN(const bool archived, is_archive(session, args.source, args.since));
   if (!archived) {
     const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
+    warn_of_newer_entries(session, console, args.source);
     return history_of_file(session, args.source, range, sink).map_error([&](const Error& error) {
       return about_file(error, db);
     });
@@ -111,7 +112,7 @@ Result<> run_history(const Session& session, const HistoryArguments& args,
   return archive::history(from, {range, since.time, since.timeline}, sink);
 }
 
-int history(const Session& session, const HistoryArguments& args, tool::Console& console) {
+int history(Session& session, const HistoryArguments& args, tool::Console& console) {
   ChangePrinter printer(session.format(), args.redact, console.out);
   const auto shown = run_history(
       session, args, [&](const archive::KeyChange& change) { return printer.show(change); },

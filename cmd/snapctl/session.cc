@@ -5,10 +5,12 @@
 #include <cstdio>
 
 #include "truss/bolt/meta_pages.h"
-#include "truss/snaptool/cut.h"
+#include "truss/schema/meta.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
+#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/newer_entries.h"
 
 namespace truss::snapctl {
 
@@ -38,11 +40,16 @@ void warn_of_lost_meta(Session& session, tool::Console& console, const std::stri
 }
 
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
-  const std::uint64_t entries = snaptool::entries_only_in_wal(session.files, path);
-  if (entries == 0) return;
-  console.err << "snapctl: " << path << ": the database lacks the last " << entries
-              << " log entries, which are only in the member's WAL and may be acknowledged writes; "
-                 "see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
+  if (tool::member_files(session.files, path).db.empty()) return;
+  auto file = snaptool::DbFile::open(session.files, path, snaptool::DbFile::Lock::kNone);
+  if (!file) return;
+  const auto meta = schema::read_meta(file->tx());
+  if (!meta) return;
+  const std::string warning =
+      waltool::warning_of_newer_entries(session.files, file->path(), meta->consistent_index);
+  if (warning.empty()) return;
+  console.err << "snapctl: " << path << ": " << warning
+              << "; see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
 }
 
 int report(tool::Console& console, Error error, const std::string& path) {

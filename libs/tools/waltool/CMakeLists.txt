@@ -30,5 +30,6 @@ truss_library(waltool
     src/start.cc
     src/survey.cc
     src/undo_file.cc
+    src/newer_entries.cc
   PUBLIC common raft cluster snap tool wal
   PRIVATE bolt schema mvcc lease proto)

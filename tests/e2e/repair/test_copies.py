@@ -29,14 +29,26 @@ def killed_member(lab):
     return member, end
 
 
-def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
-    member, _ = killed_member(lab)
+def check_tools_warn(lab, member, warning):
     snapshot, restored = lab.unique_path("cut"), lab.unique_path("restored")
     for command in (["cut", member.data, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", member.data],
-                    ["hashkv", member.data], ["verify", member.data, "--skip-hash-check"], ["diff", member.data, snapshot]):
-        assert "the database lacks the last" in snapctl(*command).err, command
-    for command in (["keys", member.data, "key"], ["info", member.db], ["compact", member.data, "--to", lab.unique_path("compacted")]):
-        assert "the database lacks the last" in boltctl(*command).err, command
+                    ["hashkv", member.data], ["verify", member.data, "--skip-hash-check"], ["diff", member.data, snapshot],
+                    ["history", member.data]):
+        assert warning in snapctl(*command).err, command
+    for command in (["keys", member.data, "key"], ["info", member.db], ["top", member.db],
+                    ["compact", member.data, "--to", lab.unique_path("compacted")], ["salvage", member.data, "--to", lab.unique_path("salvaged")]):
+        assert warning in boltctl(*command).err, command
+
+
+def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
+    member, _ = killed_member(lab)
+    shutil.move(member.data / "member/wal", lab.unique_path("wal-dir"))
+    check_tools_warn(lab, member, "the database can lack the last five seconds")
+
+
+def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
+    member, _ = killed_member(lab)
+    check_tools_warn(lab, member, "the database lacks the last")
     member.start().stop()
     assert boltctl("keys", member.data, "key").err == ""
     assert "lacks" not in snapctl("cut", member.data, lab.unique_path("cut")).err

@@ -3,10 +3,8 @@
 #include "truss/schema/meta.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snaptool/records.h"
-#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
-#include "truss/wal/sync_record.h"
 
 namespace truss::snaptool {
 namespace {
@@ -82,17 +80,6 @@ Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progr
               options.source + ": the database changed during each of " + std::to_string(kTries) +
                   " attempts to copy it; use `snapctl save` to back up a running member" +
                   tool::next_line({"snapctl", "save", "--help"}));
-}
-
-std::uint64_t entries_only_in_wal(FileSystem& fs, const std::string& source) {
-  const tool::MemberFiles member = tool::member_files(fs, source);
-  if (member.wal.empty() || db_path_of(fs, source) != member.db) return 0;
-  const auto synced = wal::read_sync_record(fs, member.wal);
-  auto file = DbFile::open(fs, source, DbFile::Lock::kNone);
-  if (!synced || !file) return 0;
-  const auto meta = schema::read_meta(file->tx());
-  const std::uint64_t last = synced->log.last_index.value();
-  return meta && meta->consistent_index < last ? last - meta->consistent_index : 0;
 }
 
 }  // namespace truss::snaptool

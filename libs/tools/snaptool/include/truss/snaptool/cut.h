@@ -31,8 +31,4 @@ struct Cut {
 /// try); kCorruption; I/O. *Durability:* file and name are on disk when it returns.
 Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progress = {});
 
-/// Returns how many entries the WAL of the member that owns `source` has synced after the last one
-/// that its database holds. Returns 0 if that is unknown, as with a WAL that etcd has written.
-std::uint64_t entries_only_in_wal(FileSystem& fs, const std::string& source);
-
 }  // namespace truss::snaptool
