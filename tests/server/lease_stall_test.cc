@@ -159,6 +159,20 @@ TEST_CASE("a replaced leader does not report the end of a lease that its success
   cluster.kill(cluster.first);
 }
 
+TEST_CASE("a leader that was suspended does not report a lease that its successor has revoked") {
+  LeasedCluster cluster;
+  cluster[cluster.first].pause(true);
+  cluster.wire.isolate(PeerCluster::url(cluster.first));
+  cluster.world.run_for(3s);
+  REQUIRE(cluster.await<ApplyResponse>(
+      [&](auto done) { cluster[cluster.other]->leases().revoke(kIdleLease, std::move(done)); }));
+  cluster[cluster.first].pause(false);
+  CHECK_FALSE(cluster.await<lease::LeaseInfo>([&](auto done) {
+    cluster[cluster.first]->leases().time_to_live(kIdleLease, false, std::move(done));
+  }));
+  cluster.kill(cluster.first);
+}
+
 TEST_CASE("a revocation that waits during a leadership transfer does not reach the next leader") {
   LeasedCluster cluster;
   cluster.world.run_for(4900ms);

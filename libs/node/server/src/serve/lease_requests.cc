@@ -197,13 +197,14 @@ void LeaseRequests::time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallb
 }
 
 /// Does a linearizable read first if entries are unapplied, because the lease may have just been
-/// granted through another member. It also does so before it reports a lease as missing or expired,
-/// because this leader may have been replaced.
+/// granted through another member. It also does so if no quorum has confirmed this leader recently,
+/// and before it reports a lease as missing or expired, because this leader may have been replaced.
 void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
   const auto known = p_.lessor.time_to_live(lease::LeaseId{id}, false);
-  if (known && !known->expired && member_.status.applied >= member_.status.committed) {
+  if (known && !known->expired && is_confirmed_leader() &&
+      member_.status.applied >= member_.status.committed) {
     return finish_look_up(id, keys, std::move(done));
   }
   p_.proposer.linearizable_read_notify(
