@@ -297,6 +297,26 @@ TEST_CASE("the file shrinks soon after a compaction, with a few small writes or 
   CHECK(time_to_shrink(true) <= time_to_shrink(false) + std::chrono::seconds(1));
 }
 
+TEST_CASE("an idle file shrinks once a snapshot that overlapped the compaction has ended") {
+  Fixture f;
+  for (int round = 0; round < 2; ++round) {
+    for (int i = 0; i < 4000; ++i) f.put("k" + std::to_string(i % 50), std::string(1000, 'v'));
+    f.backend->force_commit();
+    const std::uint64_t size = f.backend->size_bytes();
+    {
+      const auto snapshot = f.backend->snapshot();
+      REQUIRE(snapshot);
+      f.compact(f.store->current_revision());
+      f.world.run_for(std::chrono::seconds(5));
+      const std::uint64_t commits = f.backend->stats().commits;
+      f.world.run_for(std::chrono::seconds(60));
+      CHECK(f.backend->stats().commits == commits);
+    }
+    f.world.run_for(std::chrono::seconds(10));
+    CHECK(f.backend->size_bytes() < size / 4);
+  }
+}
+
 TEST_CASE("leftovers of an interrupted defragmentation are removed at open") {
   Fixture f;
   f.shut();

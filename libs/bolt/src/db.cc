@@ -85,7 +85,10 @@ Result<> Database::take_turn() {
 }
 
 void Database::prepare_writer() {
-  writer_->freelist.release(readers(), state_.meta.txid);
+  const std::vector<std::uint64_t> reading = readers();
+  writer_->freelist.release(reading, state_.meta.txid);
+  writer_->defragmentation.note_old_reader(
+      !reading.empty() && Defragmentation::is_old_reader(reading.front(), state_.meta.txid + 1));
   count_pages();
 }
 
@@ -155,6 +158,8 @@ Stats Database::stats() const {
   out.pages_written = pages_written_.load(std::memory_order_relaxed);
   std::lock_guard lock(mutex_);
   for (const Reader& reader : readers_) out.open_readers += reader.count;
+  out.old_reader =
+      !readers_.empty() && Defragmentation::is_old_reader(readers_.front().txid, state_.meta.txid);
   out.size_bytes = state_.meta.high_water * page_size_;
   const std::uint64_t unused = (out.free_pages + out.pending_pages) * page_size_;
   out.in_use_bytes = out.size_bytes > unused ? out.size_bytes - unused : 0;

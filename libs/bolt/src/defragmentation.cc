@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "bucket_impl.h"
@@ -238,6 +239,18 @@ void Defragmentation::begin(Freelist& list) {
   settling_ = waited_ = 0;
 }
 
+bool Defragmentation::is_old_reader(std::uint64_t reader_txid, std::uint64_t txid) {
+  return reader_txid + kSettling <= txid;
+}
+
+void Defragmentation::note_old_reader(bool present) {
+  if (active()) {
+    blocked_ = blocked_ || present;
+  } else if (!present && std::exchange(blocked_, false)) {
+    rest_ = 0;
+  }
+}
+
 /// Whether to start a pass now. Recently freed pages cannot be reused yet, so this waits a few
 /// commits for them. It does not wait longer, because readers may hold them indefinitely.
 bool Defragmentation::due(const Freelist& list) {
@@ -266,6 +279,7 @@ void Defragmentation::settle(Freelist& list) {
   if (--settling_ > 0) return;
   const bool smaller = list.high_water() < high_water_ - high_water_ / 16;
   rest_ = smaller ? 0 : next_rest_;
+  blocked_ = blocked_ && !smaller;
   next_rest_ = smaller ? kFirstRest : std::min(2 * next_rest_, kLongestRest);
   limit_ = 0;
   list.prefer_below(0);

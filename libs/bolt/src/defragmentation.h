@@ -29,11 +29,15 @@ class Defragmentation {
   /// before the nodes are written. Returns whether any page was loaded.
   /// Errors: kCorruption, after which the commit must fail.
   Result<bool> advance(Tx::Impl& tx, std::uint64_t pages);
+  /// Whether a reader of `reader_txid` holds pages that would otherwise be free at `txid`.
+  static bool is_old_reader(std::uint64_t reader_txid, std::uint64_t txid);
+  /// Call it before each commit. The delay after a pass that an old reader blocked ends with it.
+  void note_old_reader(bool present);
   /// Whether a pass is running, or the pages that it released are not yet free.
   bool active() const { return limit_ > 0; }
-  /// Whether the next commit would start or continue a pass.
+  /// Whether the next commit would start or continue a pass, unless an old reader is present.
   bool wanted(const Freelist& list) const {
-    return active() || (by_itself_ && rest_ == 0 && worthwhile(list));
+    return active() || (by_itself_ && (rest_ == 0 || blocked_) && worthwhile(list));
   }
 
  private:
@@ -55,6 +59,7 @@ class Defragmentation {
   unsigned settling_ = 0;         ///< commits left until all moved pages are free
   unsigned waited_ = 0;           ///< commits spent waiting for pending pages to become free
   std::uint64_t rest_ = 0;        ///< commits left before the next pass may start
+  bool blocked_ = false;          ///< an old reader was present during the last pass
   std::uint64_t next_rest_ = 16;  ///< the value of `rest_` after an unsuccessful pass
 };
 

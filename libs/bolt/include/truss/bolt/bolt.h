@@ -102,6 +102,7 @@ struct Stats {
   std::uint64_t pages_written = 0;
   bool damaged_meta = false;  ///< one of the two meta pages was unreadable at open; the next
                               ///< commit heals it
+  bool old_reader = false;    ///< a reader is several commits behind, so the file cannot shrink
 };
 
 struct KeyValue {

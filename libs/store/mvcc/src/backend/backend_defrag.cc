@@ -103,8 +103,8 @@ void Backend::Impl::defragment_idly() {
     // Otherwise, the next batch commit performs the step. That of a small batch is seconds away.
     idle = idle && !committing && (!open->dirty() || is_small_locked());
   }
-  if (idle) {
-    drop_file_view();
+  if (idle) drop_file_view();
+  if (idle && !db->stats().old_reader) {
     if (const auto step = db->defragment(options.bolt.defragment_pages, false); !step) {
       return logger.warn("failed to shrink the database file",
                          {{"path", std::string_view(options.path)},
