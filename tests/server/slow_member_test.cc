@@ -236,6 +236,27 @@ TEST_CASE("slow member: the only voter serves no stale read while it lags behind
   CHECK(c.run_until([&] { return *answered; }));
 }
 
+TEST_CASE("slow member: a promotion that a member shows survives a power failure") {
+  SlowCluster c(2, [](Config& config) { config.backend_batch_interval = 1h; });
+  c.settle();
+  const std::string kept = c.others[0];
+  REQUIRE(c.add(c.first, "c", true));
+  REQUIRE(c.join("c"));
+  REQUIRE(c["c"].run_until_ready());
+  c.settle();
+  c[c.first]->cluster().promote(c.id("c"), [](const auto&) {});
+  REQUIRE(c.run_until([&] {
+    const auto members = c[kept]->members();
+    return std::ranges::none_of(*members, &Member::is_learner);
+  }));
+  c.power_off(kept);
+  c.kill(c.first);
+  c.power_off("c");
+  REQUIRE(c.start(kept));
+  REQUIRE(c.start("c"));
+  CHECK(c.run_until([&] { return c.leads(kept) || c.leads("c"); }));
+}
+
 TEST_CASE("slow member: a leader whose database hangs hands over and keeps its clients") {
   SlowCluster c;
   c[c.first].hang_database(true);

@@ -99,9 +99,9 @@ void ApplyLoop::turn() {
       if (scheduled_) schedule();
       return;
     }
-    if (const raft::Index removal = unsynced_removal(jobs_.front()); removal != raft::Index()) {
+    if (const raft::Index change = unsynced_change(jobs_.front()); change != raft::Index()) {
       lock.unlock();
-      return sync_removal(removal);
+      return sync_change(change);
     }
     job = std::move(jobs_.front());
     jobs_.pop_front();
@@ -110,24 +110,27 @@ void ApplyLoop::turn() {
   if (!paused_) schedule_next();
 }
 
-/// Returns the index of the job's last removal of another member, if a power failure could still
-/// make this member forget that the removal is committed. The member would then need the vote of
-/// the removed member, which no longer runs. Otherwise returns 0.
-raft::Index ApplyLoop::unsynced_removal(const ApplyJob& job) const {
+/// Returns the index of the job's last new voter or removal of another member, if a power failure
+/// could still make this member forget that the change is committed. The member would then need the
+/// votes of the old voters, which the operator considers dispensable. Otherwise returns 0.
+raft::Index ApplyLoop::unsynced_change(const ApplyJob& job) const {
   for (auto entry = job.entries.rbegin(); entry != job.entries.rend(); ++entry) {
-    if (entry->type != raft::EntryType::kConfChange || entry->index <= synced_removal_) continue;
+    if (entry->type != raft::EntryType::kConfChange || entry->index <= synced_change_) continue;
     const auto change = raft::decode_conf_change(entry->data.view());
-    const bool removes = change && change->type == raft::ConfChangeType::kRemoveNode &&
-                         change->node_id != member_.id;
-    if (removes && entry->index.value() > p_.backend.consistent_index()) return entry->index;
+    if (!change) continue;
+    const bool adds_voter = change->type == raft::ConfChangeType::kAddNode;
+    const bool removes =
+        change->type == raft::ConfChangeType::kRemoveNode && change->node_id != member_.id;
+    if ((adds_voter || removes) && entry->index.value() > p_.backend.consistent_index())
+      return entry->index;
   }
   return {};
 }
 
-void ApplyLoop::sync_removal(raft::Index index) {
+void ApplyLoop::sync_change(raft::Index index) {
   p_.wal.when_synced(index.value(), [this, index] {
     p_.executor.post([this, index] {
-      synced_removal_ = std::max(synced_removal_, index);
+      synced_change_ = std::max(synced_change_, index);
       turn();
     });
   });

@@ -75,8 +75,8 @@ class ApplyLoop final : public StateMachine {
  private:
   void turn();
   bool may_apply();
-  raft::Index unsynced_removal(const ApplyJob& job) const;
-  void sync_removal(raft::Index index);
+  raft::Index unsynced_change(const ApplyJob& job) const;
+  void sync_change(raft::Index index);
   void schedule_next();
   void schedule();
   /// Nothing is applied until resume().
@@ -131,7 +131,7 @@ class ApplyLoop final : public StateMachine {
   raft::Index applied_;
   raft::Term term_;  // of the last entry applied
   raft::Index snapshot_index_;
-  raft::Index synced_removal_;              // the WAL durably records that this entry is committed
+  raft::Index synced_change_;               // the WAL durably records that this entry is committed
   bool attached_ = false;                   // whether membership changes are written to bolt
   std::set<raft::NodeId> promoted_before_;  // learners promoted by replayed entries
   bool legacy_seen_ = false;                // the log has a v2 request after the snapshot
