@@ -1,4 +1,7 @@
 #include "lost_data_tools.h"
+#include "truss/wal/maintenance.h"
+#include "truss/wal/segment.h"
+#include "truss/wal/wal.h"
 
 /// Members that start on a wiped or outdated data directory.
 namespace truss::server::testing {
