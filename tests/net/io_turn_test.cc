@@ -126,6 +126,26 @@ TEST_CASE("output waits for no more than 32 events") {
   CHECK(turns_of(80) == std::vector<int>{32, 32, 16});
 }
 
+TEST_CASE("a saturated loop adds the input that arrives during a turn to that turn") {
+  SystemClock clock;
+  IoThread thread("turns", clock);
+  std::shared_ptr<Output> output;
+  const auto second = source_on(thread, [&] { output->add(thread.impl()); });
+  const auto first = source_on(thread, [&] {
+    output->add(thread.impl());
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));  // This stands for slow work.
+    second->send();
+  });
+  const auto turns = [&] {
+    run_and_wait(thread.impl(), [&] { output = std::make_shared<Output>(2); });
+    first->send();
+    return output->turns().size();
+  };
+  CHECK(turns() == 2);
+  const MonoTime deadline = clock.now() + std::chrono::minutes(1);
+  while (turns() != 1) REQUIRE(clock.now() < deadline);
+}
+
 TEST_CASE("a loop leaves blocking work to the executor's thread for as long as it is saturated") {
   DiskLoop loop;
   loop.run_inline([] {});

@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t kMostPollers = 3;
 /// A turn handles no more events than this before it writes, so that no output waits for long.
 constexpr std::size_t kEventsPerTurn = 32;
+/// A saturated loop looks for more input until a turn has this many events.
+constexpr std::size_t kSmallestBatch = 4;
 /// A loop is saturated if its turns take more than a fifth of a period. Its spare pollers then
 /// rest, and other threads do the blocking work in parallel.
 constexpr Duration kLoadPeriod = std::chrono::milliseconds(20);
@@ -40,6 +42,7 @@ void IoThread::Impl::poll() {
     const bool saturated = turn_start_ < saturated_until_.load();
     if (turn_end != nullptr) turn_end->open(!saturated && can_spare_poller());
     sockets_.deliver(events);
+    if (saturated) add_late_events(buffer, events.size());
     end_turn(turn_end);
     if (turn_end != nullptr) run_blocking_work(*turn_end);
   }
@@ -84,6 +87,17 @@ void IoThread::Impl::note_load() {
 }
 
 bool IoThread::Impl::can_spare_poller() const { return available_pollers_ > 1 || may_add_poller_; }
+
+/// A few writers then share one batch, and their watchers get one response. Larger batches would
+/// make the stages wait for each other.
+void IoThread::Impl::add_late_events(std::span<SocketSet::Event> buffer, std::size_t handled) {
+  while (handled < kSmallestBatch) {
+    const auto late = sockets_.check(buffer.first(buffer.size() - handled));
+    if (late.empty()) return;
+    sockets_.deliver(late);
+    handled += late.size();
+  }
+}
 
 /// Returns true if another poller remains for the sockets. The caller then no longer counts.
 bool IoThread::Impl::leave_post() {

@@ -100,6 +100,7 @@ class IoThread::Impl final : public Mailbox,
   void poll();
   bool take_turn_for(std::span<const SocketSet::Event> events);
   void rest_while_saturated();
+  void add_late_events(std::span<SocketSet::Event> buffer, std::size_t handled);
   void note_load();
   bool can_spare_poller() const;
   bool leave_post();

@@ -28,9 +28,10 @@ SocketSet::~SocketSet() {
   ::close(epoll_);
 }
 
-std::span<const SocketSet::Event> SocketSet::wait(std::span<Event> buffer) const {
+std::span<const SocketSet::Event> SocketSet::collect(std::span<Event> buffer,
+                                                     int timeout_ms) const {
   const int size = static_cast<int>(buffer.size());
-  const int count = ::epoll_wait(epoll_, buffer.data(), size, -1);
+  const int count = ::epoll_wait(epoll_, buffer.data(), size, timeout_ms);
   return buffer.first(static_cast<std::size_t>(std::max(count, 0)));
 }
 

@@ -32,7 +32,9 @@ class SocketSet {
   SocketSet& operator=(const SocketSet&) = delete;
 
   /// Waits for events, and returns the part of `buffer` that holds them.
-  std::span<const Event> wait(std::span<Event> buffer) const;
+  std::span<const Event> wait(std::span<Event> buffer) const { return collect(buffer, -1); }
+  /// Like wait(), but returns at once.
+  std::span<const Event> check(std::span<Event> buffer) const { return collect(buffer, 0); }
   /// Makes one present or future wait() return.
   void interrupt() const;
 
@@ -55,6 +57,7 @@ class SocketSet {
     bool ends = false;          ///< after a hangup or urgent data, a short read proves nothing
   };
 
+  std::span<const Event> collect(std::span<Event> buffer, int timeout_ms) const;
   void arm(int fd, const Entry& entry) const;
   void deliver_input(int fd, std::uint32_t flags);
   void deliver_room(int fd, std::uint32_t flags);
