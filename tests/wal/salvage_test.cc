@@ -230,6 +230,18 @@ TEST_CASE_FIXTURE(RecordedLog,
   }
 }
 
+TEST_CASE_FIXTURE(RecordedLog, "a misplaced copy of later records revives no replaced entry") {
+  const std::string later = bytes_of(segments.back().file_name());
+  for (std::size_t from = 0; from < later.find_last_not_of('\0'); from += kSectorBytes) {
+    CAPTURE(from);
+    const auto misdirect = [&](File& file, const std::string&, std::size_t at) {
+      REQUIRE(file.pwrite(later.substr(from, kSectorBytes), at));
+    };
+    sweep(kSectorBytes, misdirect,
+          [&](FileSystem& copy) { check_entries(salvage(copy, dir, {}).value()); });
+  }
+}
+
 TEST_CASE_FIXTURE(RecordedLog, "a failing write of the sync record does not stop the writer") {
   reopen();
   fs.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {

@@ -17,7 +17,9 @@ raft::SnapshotMark mark_of(const raft::Entry& entry) { return {entry.index, entr
 /// Consecutive entries with no lost record between them.
 struct EntryRun {
   std::vector<raft::Entry> entries;
-  raft::Index commit;  ///< according to the hard states before the next lost record
+  /// Only the hard states inside the run count. A misdirected write can put a later hard state
+  /// before entries that were replaced and never committed.
+  raft::Index commit;
 };
 
 /// Folds the records and faults of a scan into a Salvage that has only its sync record yet.
@@ -125,13 +127,13 @@ class Salvager {
       runs_.emplace_back();
     }
     runs_.back().entries.push_back(std::move(entry));
-    runs_.back().commit = out_.state.commit;
     run_ended_ = entries_in_doubt_ = false;
   }
 
   void add_state(const raft::HardState& state) {
     merge_state(state);
-    if (!run_ended_ && !runs_.empty()) runs_.back().commit = out_.state.commit;
+    if (!run_ended_ && !runs_.empty())
+      runs_.back().commit = std::max(runs_.back().commit, state.commit);
     state_in_doubt_ = false;
   }
 
