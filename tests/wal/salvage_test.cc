@@ -191,7 +191,10 @@ TEST_CASE_FIXTURE(RecordedLog, "a torn write is no corruption, whichever sectors
   const std::string record = bytes_of(kSyncRecordName);
   const std::uint64_t begin = read_sync_record(fs, dir).value().end.offset;
   reopen();
-  wal->append({}, std::vector{entry(5, last().index.value() + 1, std::string(4000, 'x'))});
+  std::vector batch{entry(5, last().index.value() + 1, std::string(4000, 'x'))};
+  SUBCASE("one record") {}
+  SUBCASE("two records") { batch.push_back(entry(5, last().index.value() + 2, "y")); }
+  wal->append({}, batch);
   wal->close();
   const std::string written = bytes_of(name);
   REQUIRE(written.size() > options.segment_bytes);
@@ -211,7 +214,9 @@ TEST_CASE_FIXTURE(RecordedLog, "a torn write is no corruption, whichever sectors
       const auto file = copy->open(path(name), {.write = true}).value();
       REQUIRE(file->pwrite(torn, 0));
       REQUIRE(file->truncate(size));
-      REQUIRE(check_exact(*copy).corruption.empty());
+      const Salvage found =
+          batch.size() == 1 ? check_exact(*copy) : salvage(*copy, dir, {}).value();
+      REQUIRE(found.corruption == "");
     }
   }
 }

@@ -217,7 +217,10 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
   }
   if (ends_segment) crc_ = stored;
   if (framed && (ends_segment || (resume && resume->verified))) {
-    fault.kind = FaultKind::kBitFlip;
+    // A torn write can lack a sector in the middle of a record.
+    TRUSS_ASSIGN(const bool zeros, zero_sector(offset_ + wal::kFrameHeaderBytes, shape.end));
+    const bool tearable = zeros && last_ && !(resume && resume->damaged_is_good);
+    fault.kind = tearable ? FaultKind::kZeroFill : FaultKind::kBitFlip;
   } else {
     TRUSS_ASSIGN(fault.kind, kind_of(shape, fault));
   }
