@@ -134,6 +134,38 @@ TEST_CASE("a former leader does not pass on a proposal that reaches it long afte
   CHECK(!cluster[at].get("old"));
 }
 
+TEST_CASE("a leader that lost its quorum proposes a late write only if it wins the next term") {
+  Duration wait = 100ms;
+  bool is_replaced = false;
+  SUBCASE("it is elected again") {}
+  SUBCASE("it is elected after the request timeout") { wait = 8s; }
+  SUBCASE("another member leads in between") { is_replaced = true; }
+  FailoverCluster cluster;
+  const std::string first = cluster.first;
+  const raft::Term term = cluster[first]->term();
+  // Only proposals are delivered, and they arrive after the leader has stepped down.
+  cluster.wire.route = [](const std::string&, const std::string&, const raft::Message& m) {
+    return m.type == raft::MessageType::kProp ? std::optional<Duration>(4s) : std::nullopt;
+  };
+  (void)cluster.put_later(cluster.others.front(), "late");
+  cluster.world.run_for(4s + wait);
+  REQUIRE(cluster[first]->maintenance().status().leader == raft::kNoNode);
+
+  const std::string winner = is_replaced ? cluster.others.back() : first;
+  cluster.wire.route = [&](const std::string& from, const std::string&, const raft::Message& m) {
+    const bool rival = m.type == raft::MessageType::kPreVote && from != PeerCluster::url(winner);
+    return rival ? std::nullopt : std::optional<Duration>(1ms);
+  };
+  REQUIRE(cluster.leader() == winner);
+  REQUIRE(cluster[winner]->term() == term + 1);
+  if (is_replaced) {
+    cluster[winner]->cluster().move_leader(cluster.id(first), [](const Result<>&) {});
+  }
+  cluster.world.run_for(1s);
+  REQUIRE(cluster.leader() == first);
+  CHECK(cluster[first].get("late").has_value() == (!is_replaced && wait < 1s));
+}
+
 TEST_CASE("forwarded writes survive a leadership transfer") {
   FailoverCluster cluster;
   cluster[cluster.first]->cluster().move_leader(cluster.id(cluster.others.back()),

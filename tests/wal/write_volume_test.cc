@@ -43,6 +43,7 @@ TEST_CASE("small writes get zeros ahead, and large writes do not") {
 TEST_CASE("medium writes get zeros ahead only if many entries wait for most syncs") {
   CHECK(writes_with_zeros({32}, 300) > 0);
   CHECK(writes_with_zeros({3, 3, 3, 12}, 1000) == 0);
+  CHECK(writes_with_zeros({10}, 1000) == 0);
 }
 
 }  // namespace truss::wal

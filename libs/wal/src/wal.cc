@@ -17,7 +17,7 @@ constexpr std::uint64_t kAheadBytes = 128 << 10;
 constexpr std::uint64_t kSmallWriteBytes = 2 << 10;
 /// If the average sync covers this many entries, its latency limits the throughput. Zeros then also
 /// pay off for larger writes.
-constexpr double kBusyWriteEntries = 8;
+constexpr double kBusyWriteEntries = 16;
 constexpr std::uint64_t kBusyWriteBytes = 16 << 10;
 constexpr std::uint64_t kRoomAfterClose = 2 << 20;
 

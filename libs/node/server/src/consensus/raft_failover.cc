@@ -40,7 +40,7 @@ void RaftLoop::note_new_leader() {
     stranded_until_ = now - leader_down_at_ < election_timeout_ ? now : now + election_timeout_;
     leader_term_ = term;
   }
-  if (soft_.leader == self_) forwarded_.elected(now);
+  if (soft_.leader == self_) forwarded_.elected(now, term);
   reads_.leader_changed();
   run([this] { step_forwarded(); });  // That turn also proposes the parked proposals.
 }
@@ -77,7 +77,10 @@ bool RaftLoop::is_resuming() {
 bool RaftLoop::withholds_proposal(raft::Message& message) {
   const raft::BasicStatus status = node_->basic_status();
   const bool leads = status.soft_state.role == raft::Role::kLeader;
-  if (!leads && !forwarded_.may_relay(clock_.now())) return true;
+  if (const MonoTime now = clock_.now(); !leads && !forwarded_.may_relay(now)) {
+    if (status.soft_state.leader == raft::kNoNode) forwarded_.keep(std::move(message), now);
+    return true;
+  }
   const bool in_transfer =
       leads ? status.leader_transferee != raft::kNoNode : status.soft_state.leader == raft::kNoNode;
   if (!in_transfer || !forwarded_.has_room()) return false;

@@ -28,26 +28,56 @@ void RaftLoop::schedule(Hurry hurry) {
 /// Proposals wait for the previous batch, so that they share their messages and syncs. That batch
 /// is done when this member has synced it or when it is committed, so a slow disk delays no client.
 /// The caller holds the mailbox's lock.
-bool RaftLoop::round_is_open() const { return appends_out_ > 0 && has_uncommitted_; }
+bool RaftLoop::round_is_open() const {
+  return collecting_ || (appends_out_ > 0 && has_uncommitted_);
+}
 
 void RaftLoop::note_round() {
   const bool uncommitted = last_appended_ > status_.committed_index();
   {
     const std::lock_guard lock(mutex_);
     has_uncommitted_ = uncommitted;
-    const bool waiting = !inbox_.proposals.empty() || !inbox_.messages.empty();
-    if (!waiting || round_is_open() || std::exchange(scheduled_, true)) return;
+    if (inbox_.batch.empty() || round_is_open() || std::exchange(scheduled_, true)) return;
   }
   schedule(Hurry::kYes);
+}
+
+/// Keeps further proposals in the mailbox for as long as BatchPace says. A cluster of one sends no
+/// messages, and has its own rule in propose_entries().
+void RaftLoop::pace_batches(raft::Index appended_before) {
+  if (pace_.ends_timed_batch(status_.committed_index())) pace_.note_commit(clock_.now());
+  if (last_appended_ <= appended_before || !status_.is_leader || status_.alone) return;
+  const MonoTime now = clock_.now();
+  const Duration interval = pace_.note_batch(now, last_appended_ - appended_before, last_appended_);
+  if (interval == Duration{}) return;
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(collecting_, true)) return;
+  }
+  executor_.post_at(now + interval, [this] {
+    {
+      const std::lock_guard lock(mutex_);
+      collecting_ = false;
+    }
+    if (has_waiting_work()) turn();
+  });
+}
+
+RaftLoop::Inbox RaftLoop::take_inbox() {
+  const std::lock_guard lock(mutex_);
+  Inbox in = std::exchange(inbox_, {});
+  if (collecting_) std::swap(in.batch, inbox_.batch);
+  scheduled_ = false;
+  return in;
 }
 
 bool RaftLoop::propose(ProposalQueue::Proposal proposal) {
   bool taken = true;
   const auto add = [&](Inbox& in) {
-    taken = queued_bytes_ + proposal.data.size() <= kMaxQueuedBytes;
+    taken = in.batch.own_bytes + proposal.data.size() <= kMaxQueuedBytes;
     if (!taken) return;
-    queued_bytes_ += proposal.data.size();
-    in.proposals.push_back(std::move(proposal));
+    in.batch.own_bytes += proposal.data.size();
+    in.batch.own.push_back(std::move(proposal));
   };
   (void)put(add, Hurry::kWithRound);
   return taken;
@@ -76,8 +106,7 @@ void RaftLoop::defer(Task task) {
 
 bool RaftLoop::has_waiting_work() {
   const std::lock_guard lock(mutex_);
-  return !scheduled_ &&
-         !(inbox_.tasks.empty() && inbox_.proposals.empty() && inbox_.messages.empty());
+  return !scheduled_ && !(inbox_.tasks.empty() && inbox_.batch.empty());
 }
 
 void RaftLoop::receive(raft::Message message) {
@@ -89,14 +118,15 @@ void RaftLoop::queue(Inbox& in, raft::Message message) {
   if (message.type == raft::MessageType::kSnap) return;  // without a database: see step_snapshot()
   std::size_t bytes = 0;
   for (const raft::Entry& entry : message.entries) bytes += entry.data.size();
-  const bool full = in.messages.size() >= kMaxQueuedMessages ||
-                    (bytes > 0 && in.message_bytes + bytes > kMaxQueuedBytes);
+  MessageQueue& to = message.type == raft::MessageType::kProp ? in.batch.forwarded : in.received;
+  const bool full =
+      to.messages.size() >= kMaxQueuedMessages || (bytes > 0 && to.bytes + bytes > kMaxQueuedBytes);
   if (full) {
     ++in.messages_lost;
     return;
   }
-  in.message_bytes += bytes;
-  in.messages.push_back(std::move(message));
+  to.bytes += bytes;
+  to.messages.push_back(std::move(message));
 }
 
 void RaftLoop::receive_all(std::vector<raft::Message> messages) {
@@ -109,7 +139,7 @@ void RaftLoop::receive_all(std::vector<raft::Message> messages) {
 }
 
 void RaftLoop::step_snapshot(raft::Message message) {
-  (void)put([&](Inbox& in) { in.messages.push_back(std::move(message)); });
+  (void)put([&](Inbox& in) { in.received.messages.push_back(std::move(message)); });
 }
 
 void RaftLoop::report_unreachable(raft::NodeId peer) {

@@ -71,20 +71,15 @@ void RaftLoop::transfer_leader(raft::NodeId target, ReadIndexRounds::Callback do
 // --- Turns -----------------------------------------------------------------------------------
 
 void RaftLoop::turn() {
-  Inbox in;
-  {
-    std::lock_guard lock(mutex_);
-    std::swap(in, inbox_);
-    scheduled_ = false;
-    queued_bytes_ = 0;
-  }
+  Inbox in = take_inbox();
   for (Task& task : in.tasks) task();
   if (in.messages_lost > 0) note_lost(in.messages_lost);
-  for (raft::Message& message : in.messages) {
+  for (raft::Message& message : in.received.messages) {
     if (message.from == soft_.leader) heard_leader_ = true;
     step(std::move(message));
   }
-  admit_proposals(std::move(in.proposals));
+  for (raft::Message& message : in.batch.forwarded.messages) step(std::move(message));
+  admit_proposals(std::move(in.batch.own));
   propose_entries();
   heard_leader_ = false;
   if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
@@ -184,6 +179,7 @@ void RaftLoop::propose_changes() {
 }
 
 void RaftLoop::pump() {
+  const raft::Index appended_before = last_appended_;
   restrict_early_apply();
   for (;;) {
     while (node_->has_ready()) handle(node_->ready());
@@ -193,6 +189,7 @@ void RaftLoop::pump() {
     if (!node_->has_ready()) break;
   }
   note_alone();
+  pace_batches(appended_before);
   note_round();
 }
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "consensus/batch_pace.h"
 #include "consensus/explainer.h"
 #include "consensus/fault_detector.h"
 #include "consensus/forwarded_proposals.h"
@@ -134,12 +135,23 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void appended(std::vector<WalThread::Job> jobs) override;
 
  private:
+  struct MessageQueue {
+    std::vector<raft::Message> messages;
+    std::size_t bytes = 0;  // payload
+  };
+  /// The proposals of the next batch.
+  struct Batch {
+    std::vector<ProposalQueue::Proposal> own;
+    std::size_t own_bytes = 0;
+    MessageQueue forwarded;
+
+    bool empty() const { return own.empty() && forwarded.messages.empty(); }
+  };
   struct Inbox {
     std::vector<Task> tasks;
-    std::vector<raft::Message> messages;
-    std::vector<ProposalQueue::Proposal> proposals;
+    MessageQueue received;
+    Batch batch;
     std::vector<ReadIndexRounds::Callback> reads;
-    std::size_t message_bytes = 0;    // payload
     std::uint64_t messages_lost = 0;  // there was no room
   };
   struct Transfer {
@@ -162,6 +174,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   static void queue(Inbox& in, raft::Message message);
   bool round_is_open() const;
   void note_round();
+  void pace_batches(raft::Index appended_before);
+  Inbox take_inbox();
   void schedule(Hurry hurry);
   bool has_waiting_work();
 
@@ -243,6 +257,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   raft::SoftState soft_;
   RepeatedAcks repeated_acks_;
+  BatchPace pace_;
   std::map<raft::NodeId, MonoTime> heartbeats_;  // the last one sent to each, while leading
   raft::ConfState conf_;
   raft::Index replayed_;       // committed at start: conf changes up to here may be missing
@@ -250,7 +265,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index last_appended_;  // the last entry that was passed to the WAL thread
   raft::Index first_own_;      // first entry of the term that this member leads
   bool heard_leader_ = false;  // in this turn
-  ForwardedProposals forwarded_{tick_ * election_ticks_};
+  ForwardedProposals forwarded_{tick_ * election_ticks_, request_timeout_};
   raft::Term leader_term_;   // the last term in which a leader was known
   MonoTime leader_down_at_;  // the last report that the leader is down
   MonoTime proposed_at_;     // the last call of propose_entries()
@@ -280,9 +295,9 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   std::mutex mutex_;  // guards the mailbox below
   Inbox inbox_;
-  std::size_t queued_bytes_ = 0;
   int appends_out_ = 0;           // jobs that the WAL thread will bring back
   bool has_uncommitted_ = false;  // among the entries of those jobs
+  bool collecting_ = false;       // the next batch must not start yet
   bool scheduled_ = false;
   bool shut_ = false;
 };
