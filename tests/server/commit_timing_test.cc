@@ -31,6 +31,26 @@ TEST_CASE("small requests that take long to apply are committed early, to bound 
   CHECK(applied_on_disk(cluster.disk(name)) > before);
 }
 
+TEST_CASE("a member that has a long log to replay serves as soon as the replay has finished") {
+  using std::chrono::milliseconds;
+  PeerCluster cluster(1, [](Config& c) { c.snapshot_count = 100'000; });
+  const std::string name = cluster.leader();
+  for (int i = 0; i < 6000; ++i) {
+    cluster[name]->kv().propose(Op::kPut, SimServer::put_body("k", "v"), [](const auto&) {});
+    if (i % 500 == 0) cluster.world.run_for(milliseconds(10));
+  }
+  REQUIRE(*cluster[name].put("last", "v"));
+  cluster.kill(name);
+  REQUIRE(cluster.start(name));
+  cluster[name].apply_thread().hang(true);
+  cluster.world.run_for(milliseconds(50));
+  cluster[name].apply_thread().hang(false);
+  const MonoTime replay_start = cluster.world.clock().now();
+  REQUIRE(cluster[name].run_until_ready());
+  CHECK(cluster.world.clock().now() - replay_start < milliseconds(100));
+  CHECK(cluster[name].get("last") == "v");
+}
+
 TEST_CASE("the commit index of the last put is on disk long before the database commits") {
   PeerCluster cluster(3, [](Config& c) { c.backend_batch_interval = std::chrono::hours(1); });
   const std::string leader = cluster.leader();

@@ -5,6 +5,7 @@
 
 #include "truss/cluster/member_json.h"
 #include "truss/common/coding.h"
+#include "truss/server/errors.h"
 #include "truss/server/lost_data.h"
 
 namespace truss::server {
@@ -78,9 +79,10 @@ void Publisher::propose(VersionForm form) {
 void Publisher::finish(const Result<ApplyResponse>& response) {
   if (member_.stopping || done_) return;
   if (!response) {
+    // The member is still replaying its log, and should serve as soon as that has finished.
+    if (response.error() == errors::too_many_requests()) return again(kLook);
     member_.logger().warn("failed to publish local member to cluster through raft",
                           {{"error", response.error().message}});
-    // Behind a fresh snapshot it is refused until the log is nearly caught up with.
     return again(replaced_ ? kLook : kPublishRetry);
   }
   succeed();
