@@ -235,6 +235,19 @@ TEST_CASE_FIXTURE(RecordedLog,
   }
 }
 
+TEST_CASE_FIXTURE(TestLog, "a stale copy does not undo a replacement that is not committed yet") {
+  create(encode_identity(kOwner));
+  wal->record_syncs();
+  save({entry(2, 1, "kept"), entry(2, 2, "old"), entry(2, 3, "old")}, hard_state(2, 1, 1));
+  const std::string older = bytes_of(kFirstSegment).substr(0, kSectorBytes);
+  save({entry(3, 2, "new")}, hard_state(3, 1, 1));
+  wal->close();
+  overwrite(kFirstSegment, older, 8192);
+  const Salvage found = salvage(fs, dir, {}).value();
+  CHECK(found.last == mark(2, 3));
+  for (const raft::Entry& one : found.entries) CHECK(one.data.view() != "old");
+}
+
 TEST_CASE_FIXTURE(RecordedLog, "a misplaced copy of later records revives no replaced entry") {
   const std::string later = bytes_of(segments.back().file_name());
   for (std::size_t from = 0; from < later.find_last_not_of('\0'); from += kSectorBytes) {
