@@ -53,6 +53,18 @@ TEST_CASE_FIXTURE(LoneMember, "entries that the database covers are repaired wit
   CHECK_FALSE(cluster["a"].logger().contains("repaired a corrupt WAL"));
 }
 
+TEST_CASE_FIXTURE(LoneMember, "a stale block after the end of the WAL loses nothing") {
+  for (int i = 0; i < 20; ++i) put("a", "k" + std::to_string(i));
+  SUBCASE("after a clean stop") { cluster.stop("a"); }
+  SUBCASE("after a crash") { cluster.kill("a"); }
+  SimFileSystem& disk = cluster.disk("a");
+  const std::string bytes = read_file(disk, tail_segment(disk)).value();
+  const std::size_t unused = (bytes.find_last_not_of('\0') / 4096 + 2) * 4096;
+  overwrite_durably(disk, tail_segment(disk), bytes.substr(512, 1024), unused);
+  start({"a"});
+  check_serves("a", {"applied", "k0", "k19"});
+}
+
 TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and changes nothing") {
   put("a", "kept");
   const std::string older = read_file(cluster.disk("a"), tail_segment(cluster.disk("a"))).value();

@@ -118,6 +118,34 @@ TEST_CASE_FIXTURE(RecordedLog, "a stale copy of records beyond the end does not 
   }
 }
 
+TEST_CASE_FIXTURE(RecordedLog, "a stale sector in the unused space leaves the end known") {
+  const std::string name = segments.back().file_name();
+  const std::string bytes = bytes_of(name);
+  const std::uint64_t end = read_sync_record(fs, dir).value().end.offset;
+  SUBCASE("with the sync record") {}
+  SUBCASE("without it") { REQUIRE(fs.remove(path(kSyncRecordName))); }
+  for (std::uint64_t from = 0; from < end; from += kSectorBytes) {
+    for (const std::uint64_t to : {(end / kSectorBytes + 1) * kSectorBytes, std::uint64_t{8192}}) {
+      CAPTURE(from);
+      CAPTURE(to);
+      const auto copy = fs.clone();
+      const auto file = copy->open(path(name), {.write = true}).value();
+      REQUIRE(file->pwrite(bytes.substr(from, kSectorBytes), to));
+      check_exact(*copy);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(TestLog, "a stale sector over the last records leaves the end unknown") {
+  create(encode_identity(kOwner));
+  for (std::uint64_t i = 1; i <= 40; ++i) save({entry(2, i, "value")}, hard_state(2, 1, i));
+  wal->close();
+  const std::string bytes = bytes_of(kFirstSegment);
+  const std::uint64_t last_sector = bytes.find_last_not_of('\0') / kSectorBytes * kSectorBytes;
+  overwrite(kFirstSegment, bytes.substr(kSectorBytes, kSectorBytes), last_sector);
+  CHECK_FALSE(salvage(fs, dir, {}).value().end_known);
+}
+
 TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the end known") {
   const auto exact = [&](FileSystem& copy) {
     const Salvage found = check_exact(copy);

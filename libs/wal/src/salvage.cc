@@ -1,6 +1,7 @@
 #include "truss/wal/salvage.h"
 
 #include <algorithm>
+#include <cstdint>
 
 #include "truss/raft/codec.h"
 #include "truss/wal/copy.h"
@@ -47,6 +48,10 @@ class Salvager {
     const SegmentName& name = names_[fault.segment];
     const bool tearable = may_be_torn(fault);
     out_.torn = out_.torn || tearable;
+    if (tail_ == Tail::kNewRecord) {
+      const bool complete = !entries_in_doubt_ && !state_in_doubt_;
+      tail_ = tearable && complete ? Tail::kOrdinaryEnd : Tail::kCorruption;
+    }
     if (!tearable) {
       note_corruption(join_path(dir_, name.file_name()) + ": " + fault.detail + " at offset " +
                       std::to_string(fault.begin));
@@ -75,7 +80,8 @@ class Salvager {
     if (out_.record && end < out_.record->end && outdates(*out_.record)) out_.record.reset();
     const bool covered = out_.record && fault_end_ <= out_.record->end;
     const bool cut_short = out_.record && end < out_.record->end;
-    out_.end_known = covered || (!entries_in_doubt_ && !state_in_doubt_);
+    out_.end_known =
+        covered || tail_ == Tail::kOrdinaryEnd || (!entries_in_doubt_ && !state_in_doubt_);
     if (!cut_short && !segments.empty() && is_end_unreadable(segments.back())) {
       out_.end_known = false;
     }
@@ -90,6 +96,13 @@ class Salvager {
   }
 
  private:
+  /// What follows the last record that was no stale copy of an earlier one.
+  enum class Tail : std::uint8_t {
+    kNewRecord,    ///< nothing
+    kOrdinaryEnd,  ///< zeros or a torn write, so stale copies after them hide no lost record
+    kCorruption,
+  };
+
   /// A crash and a copy leave the same traces of an unfinished write.
   bool may_be_torn(const inspect::Fault& fault) const {
     const Position begin{names_[fault.segment].sequence, fault.begin};
@@ -116,6 +129,7 @@ class Salvager {
 
   void add_entry(raft::Entry entry) {
     if (is_stale_copy(entry)) return;
+    tail_ = Tail::kNewRecord;
     if (entry.index <= from_) runs_.clear();
     while (!runs_.empty() && runs_.back().entries.back().index >= entry.index) {
       runs_.back().entries.pop_back();
@@ -131,7 +145,9 @@ class Salvager {
   }
 
   void add_state(const raft::HardState& state) {
+    const raft::HardState before = out_.state;
     merge_state(state);
+    if (out_.state != before) tail_ = Tail::kNewRecord;
     if (!run_ended_ && !runs_.empty())
       runs_.back().commit = std::max(runs_.back().commit, state.commit);
     state_in_doubt_ = false;
@@ -147,6 +163,7 @@ class Salvager {
 
   /// A snapshot beyond the commit index came from a leader, and replaces the entries before it.
   void add_snapshot(raft::SnapshotMark mark) {
+    if (std::ranges::count(out_.snapshots, mark) == 0) tail_ = Tail::kNewRecord;
     out_.snapshots.push_back(mark);
     if (mark.index > out_.state.commit) run_ended_ = true;
   }
@@ -204,6 +221,7 @@ class Salvager {
   bool entries_in_doubt_ = false;  ///< no entry has followed the last lost record
   bool state_in_doubt_ = false;    ///< no hard state has followed it
   Position fault_end_;
+  Tail tail_ = Tail::kNewRecord;
 };
 
 }  // namespace
