@@ -78,10 +78,21 @@ class Simulation {
     check_corruption_has_not_spread();
   }
 
-  /// Only then may the cluster stay down. A member that is still down must have said so.
+  /// Only then may the cluster stay down. A member must have said that it has no good copy.
   bool last_copy_is_gone() const {
     return faults_.beyond_redundancy() &&
-           stuck_.find("the data directory was not changed") != std::string::npos;
+           (awaits_copy_ || stuck_.find("the data directory was not changed") != std::string::npos);
+  }
+
+  /// A running member keeps retrying its repair for as long as a peer is down, because that peer
+  /// may return with a good copy.
+  bool member_awaits_copy() {
+    const auto hosts = cluster_.active_hosts();
+    const auto is_down = [](const Host* host) { return host->server() == nullptr; };
+    const auto retries = [&](const Host* host) {
+      return !is_down(host) && host->logger.lacks_good_copy();
+    };
+    return std::ranges::any_of(hosts, retries) && std::ranges::any_of(hosts, is_down);
   }
 
   void check_corruption_has_not_spread() {
@@ -116,6 +127,7 @@ class Simulation {
     std::string last;
     if (scheduler_.poll([&] { return (last = obstacle()).empty(); }, limit)) return true;
     stuck_ = "after " + std::to_string(limit / 1s) + " s, " + last;
+    awaits_copy_ = member_awaits_copy();
     for (const Host* host : cluster_.active_hosts()) {
       if (host->failures_in_a_row == 0 || host->server() != nullptr) continue;
       stuck_ += "; " + host->name + " keeps exiting: " + host->last_error();
@@ -225,7 +237,8 @@ class Simulation {
   Workloads workloads_{cluster_};
   KvClient prober_{cluster_, "probe"};
   bool administering_ = false;
-  std::string stuck_;  ///< the liveness check that failed
+  std::string stuck_;         ///< the liveness check that failed
+  bool awaits_copy_ = false;  ///< see member_awaits_copy(); at the time of that failure
 };
 
 }  // namespace

@@ -107,9 +107,14 @@ void TraceLogger::write(LogLevel level, std::string_view message, std::span<cons
       trace_.reach(state.name);
     }
   }
-  if (!trace_.enabled()) return;
+  const bool retries = message == "cannot repair the database yet; retrying";
+  if (message == "repaired the database" || message == "started the server") {
+    lacks_good_copy_ = false;
+  }
+  if (!trace_.enabled() && !retries) return;
   testing::MemoryLogger formatter;
   formatter.write(level, message, fields, by);
+  if (retries) lacks_good_copy_ = formatter.contains("no reachable member has an intact copy");
   trace_.note(member_, formatter.lines().front());
 }
 

@@ -74,10 +74,13 @@ class TraceLogger final : public Logger {
   bool enabled(LogLevel level) const override { return level >= LogLevel::kInfo; }
   void write(LogLevel level, std::string_view message, std::span<const LogField> fields,
              LogCaller by) override;
+  /// Whether the running member's last attempt to repair its database found no good copy.
+  bool lacks_good_copy() const { return lacks_good_copy_; }
 
  private:
   Trace& trace_;
   const std::string member_;
+  bool lacks_good_copy_ = false;
 };
 
 }  // namespace truss::simulator
