@@ -139,6 +139,48 @@ TEST_CASE_FIXTURE(ReservedVolume, "after a restart, a full WAL continues in its 
             .contents.entries.size() == 2);
 }
 
+TEST_CASE_FIXTURE(ReservedVolume, "a power failure during a cut leaves the WAL a reserve") {
+  struct Crashed {
+    std::unique_ptr<truss::testing::SimFileSystem> disk;
+    truss::testing::SimVolume volume;
+  };
+  truss::testing::SimRuntime world(1);
+  truss::testing::SimMember member(world, "m");
+  const auto allocator = member.make_executor("allocator");
+  const wal::Options options{.segment_bytes = 64 << 10, .limits = {}, .allocator = allocator.get()};
+  const auto write = [](wal::Wal& log, std::uint64_t index, std::size_t bytes) {
+    const raft::Entry entry{raft::Term(1), raft::Index(index), raft::EntryType::kNormal,
+                            SharedBytes::copy(std::string(bytes, 'x'))};
+    log.save({raft::Term(1), raft::kNoNode, entry.index}, {&entry, 1});
+  };
+  files->hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
+  const auto log = wal::Wal::create(*files, member.process(), "/wal", "metadata", options).value();
+  write(*log, 1, 100);
+  world.run_for(std::chrono::seconds(1));
+  files->hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
+  volume.fill(true);
+  SeededRandom random(1);
+  std::vector<Crashed> crashes;
+  disk.observe([&](const truss::testing::SimOp&) {
+    for (int i = 0; i < 8; ++i) crashes.push_back({disk.crashed(random), volume});
+  });
+  write(*log, 2, options.segment_bytes);
+  disk.observe({});
+
+  for (Crashed& crash : crashes) {
+    crash.volume.recount(*crash.disk);
+    crash.disk->inject([&](const auto& op) { return crash.volume.account(*crash.disk, op); });
+    ReservingFiles restarted(*crash.disk, crash.volume, on_pause);
+    restarted.hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
+    wal::Options reopening = options;
+    reopening.allocator = nullptr;
+    auto opened = wal::open_and_read(restarted, member.process(), "/wal", {}, reopening).value();
+    opened.wal->save_snapshot({raft::Index(1), raft::Term(1)}, nullptr);
+    write(*opened.wal, opened.contents.entries.size() + 1, 8192);
+    CHECK(opened.wal->durable_index() == raft::Index(opened.contents.entries.size() + 1));
+  }
+}
+
 TEST_CASE_FIXTURE(ReservedVolume, "the reserve never fills the disk itself") {
   files->hold(GrowingFile::kDatabase, "/", {kVolumeBytes, 0, kMiB});
   CHECK(usage().free_bytes == kMiB);

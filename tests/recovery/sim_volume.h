@@ -40,12 +40,17 @@ class SimVolume : public recovery::Volumes {
     } else if (op.kind == OpKind::kRename) {
       shrink(op.to, 0);
       move(op.path, op.to);
+      renamed_[op.path] = op.to;
     }
     return std::nullopt;
   }
   /// Counts the blocks again, after a crash or a restore has replaced the files.
   void recount(SimFileSystem& files) {
-    const auto before = std::exchange(blocks_, {});
+    auto before = std::exchange(blocks_, {});
+    // A file keeps its blocks if the crash has undone its renaming.
+    for (const auto& [from, to] : std::exchange(renamed_, {})) {
+      if (before.contains(to) && !files.stat(to)) before.emplace(from, before.at(to));
+    }
     recount(files, "/", before);
     if (greedy_) fill(true);
   }
@@ -132,6 +137,7 @@ class SimVolume : public recovery::Volumes {
 
   const std::uint64_t capacity_bytes_;
   BlocksByPath blocks_;
+  std::map<std::string, std::string> renamed_;  ///< the latest new name of each old one
   std::uint64_t filler_bytes_ = 0;
   bool greedy_ = false;
   int unnamed_files_ = 0;

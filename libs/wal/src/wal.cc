@@ -122,6 +122,11 @@ void Wal::Impl::make_room(std::span<const raft::Entry> entries) {
 bool Wal::Impl::cut() {
   auto ready = next.take();
   if (!ready && claims != nullptr && is_out_of_space(ready.error())) return false;
+  // The truncation frees the old tail's disk reserve, so the new one must survive a power failure.
+  if (ready && claims != nullptr) {
+    sync_file(*ready->file);
+    sync_directory(dir);
+  }
   // The old tail ends at its last record, for good, before a newer segment can be seen.
   must(tail().file->truncate(offset), "truncate");
   sync_file(*tail().file);
@@ -186,6 +191,7 @@ bool Wal::save(const raft::HardState& state, std::span<const raft::Entry> entrie
 void Wal::save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_state) {
   Impl& w = *impl_;
   TRUSS_CHECK(!w.readable && !w.closed, "save_snapshot requires a WAL that is open for writing");
+  w.make_room({});
   SnapshotRecord record{mark, std::nullopt};
   if (conf_state != nullptr) record.conf_state = *conf_state;
   w.frames.add(RecordType::kSnapshot, encode_snapshot_record(record));

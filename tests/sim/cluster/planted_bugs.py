@@ -44,7 +44,7 @@ BUGS = [
     Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/read_index.cc",
         "parked_.begin()->first <= index", "(BUG || parked_.begin()->first <= index)"),
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
-    Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "  sync_directory(dir);", "  if (!BUG) sync_directory(dir);"),
+    Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "if (options.sync) must(fs.sync_dir", "if (!BUG && options.sync) must(fs.sync_dir"),
     Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
     unless_bug("database-does-not-wait-for-wal", SERVER + "node.cc", "backend_->set_wal_gate(wal_.get());"),
     Bug("leader-with-fault-stays", SERVER + "consensus/handover.cc", "if (member_.status.is_leader &&",
