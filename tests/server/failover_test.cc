@@ -166,6 +166,31 @@ TEST_CASE("a leader that lost its quorum proposes a late write only if it wins t
   CHECK(cluster[first].get("late").has_value() == (!is_replaced && wait < 1s));
 }
 
+TEST_CASE("a follower that restarts without pre-vote waits for the leader's heartbeats") {
+  const auto without_pre_vote = [](Config& config) {
+    config.pre_vote = false;
+    config.election_timeout = 5 * config.heartbeat_interval;
+  };
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    CAPTURE(seed);
+    PeerCluster cluster(3, without_pre_vote, seed);
+    const std::string leader = cluster.leader();
+    const std::string follower = cluster.follower();
+    cluster.world.run_for(1s);
+    const raft::Term term = cluster[leader]->term();
+    const MonoTime deaf_until = cluster.world.clock().now() + 150ms;
+    cluster.wire.route = [&](const std::string&, const std::string& to, const raft::Message&) {
+      const bool lost =
+          cluster.world.clock().now() < deaf_until && to == PeerCluster::url(follower);
+      return lost ? std::nullopt : std::optional<Duration>(1ms);
+    };
+    cluster.kill(follower);
+    REQUIRE(cluster.start(follower));
+    cluster.world.run_for(1s);
+    CHECK(cluster[leader]->term() == term);
+  }
+}
+
 TEST_CASE("forwarded writes survive a leadership transfer") {
   FailoverCluster cluster;
   cluster[cluster.first]->cluster().move_leader(cluster.id(cluster.others.back()),

@@ -114,7 +114,13 @@ void Upkeep::advance_election(int tries) {
   const auto active = std::count_if(others.begin(), others.end(), [this](const Member& m) {
     return member_.env.transport.active_since(m.id) != MonoTime{};
   });
-  if (active > 1) return p_.raft.advance_election();
+  if (active > 1 && member_.config.pre_vote.value_or(true)) return p_.raft.advance_election();
+  if (active > 1) {
+    // Without pre-vote, a campaign deposes a working leader, so its heartbeats get time to arrive.
+    executor_.post_at(member_.clock().now() + 3 * member_.config.heartbeat_interval,
+                      [this] { p_.raft.advance_election(); });
+    return;
+  }
   executor_.post_at(member_.clock().now() + kAdvanceCheck,
                     [this, tries] { advance_election(tries - 1); });
 }
