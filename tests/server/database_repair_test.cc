@@ -3,6 +3,7 @@
 #include "database_repair_lab.h"
 #include "disk_tools.h"
 #include "repair/wal_survey.h"
+#include "truss/server/lost_data.h"
 #include "truss/wal/maintenance.h"
 
 /// Starting members repair their corrupt databases from their peers and from their WALs.
@@ -59,6 +60,30 @@ TEST_CASE("database repair: the start of the WAL, which has the member's ID, is 
   lab.restart(name);
   CHECK(lab.counters(name).database_repairs >= 1);
   lab.check_intact();
+}
+
+TEST_CASE("database repair: a removed member that has lost data can still use --rejoin") {
+  Lab lab;
+  const std::string name = lab.follower();
+  const std::string leader = lab.leader();
+  const raft::NodeId id = lab.id(name);
+  lab.stop(name);
+  lab.settle();
+  REQUIRE(lab.remove(leader, id));
+  lab.settle();
+  bool wiped = true;
+  SUBCASE("the marker is the one that a repair writes for a WAL with only bootstrap entries") {
+    REQUIRE(record_lost_entries(lab.disk(name), lab.config(name), {}, {}));
+  }
+  SUBCASE("a directory with the member's own history is kept") { wiped = false; }
+  REQUIRE(lab.disk(name).remove(kDb));
+  REQUIRE_MESSAGE(lab.start(name), lab.error(name));
+  REQUIRE(lab.counters(name).repair_fetched_bytes > 0);
+  lab.wire.dial(Lab::url(name), Lab::url(leader));
+  lab.settle();
+  const auto marker = load_lost_data(lab.disk(name), lab.config(name)).value();
+  CHECK_MESSAGE((marker && marker->kind == LostData::Kind::kWiped) == wiped,
+                lab[name].logger().text());
 }
 
 TEST_CASE("database repair: the peers have compacted further") {

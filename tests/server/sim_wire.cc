@@ -133,6 +133,16 @@ void Wire::report_down(const std::string& from, const std::string& to) {
   }
 }
 
+void Wire::dial(const std::string& from, const std::string& to) {
+  const Endpoint* dialer = find(from);
+  Server* const peer = reach(from, to);
+  if (dialer == nullptr || dialer->server == nullptr || peer == nullptr) return;
+  if (!peer->for_peers().is_removed(dialer->server->member_id())) return;
+  for (const auto& [id, url] : dialer->transport->peers()) {
+    if (resolve(url) == to) return dialer->sink->removed();
+  }
+}
+
 // --- Snapshots -------------------------------------------------------------------------------
 
 void Wire::stream(const std::string& from, const std::string& to, raft::Message message,

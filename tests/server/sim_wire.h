@@ -69,6 +69,8 @@ class Wire {
   void break_off(const std::string& from, raft::NodeId to);
   /// Tells the member at `from` that the connections to `to` are closed and new ones are refused.
   void report_down(const std::string& from, const std::string& to);
+  /// Opens a stream from `from` to its peer at `to`, which rejects a removed member.
+  void dial(const std::string& from, const std::string& to);
   /// Whether a process has the address, even if it is cut off or paused.
   bool is_listening(const std::string& url) const { return endpoints_.contains(resolve(url)); }
   /// Between two pieces of 4 KiB of a database.

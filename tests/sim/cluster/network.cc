@@ -39,6 +39,7 @@ void Network::dial_peers() {
       const bool refused = path.cut > 0 || cut_back ? firewalls_reject_ && path.cut > 0 && cut_back
                                                     : !wire_.is_listening(to);
       if (refused) wire_.report_down(from, to);
+      if (path.cut == 0 && !cut_back) wire_.dial(from, to);
     }
   }
   wire_.after(dice_.between(kDialInterval / 10, kDialInterval), [this] { dial_peers(); });

@@ -226,9 +226,12 @@ void LostDataGuard::check_responses(const Responses& responses) {
 }
 
 /// A member that was replaced earlier and then wiped bootstraps with its first, removed ID. The
-/// marker tells --rejoin that this directory holds nothing.
+/// marker tells --rejoin that this directory holds nothing of its own. That is also true after a
+/// repair has copied a peer's database, which lists the ID as removed.
 void LostDataGuard::on_removed() {
-  if (holds_only_bootstrap_entries()) (void)save_lost_data(member_.env.files, member_.config, {});
+  const bool has_peer_copy = catch_up_.active() && removed_.contains(member_.id);
+  if (!holds_only_bootstrap_entries() && !has_peer_copy) return;
+  (void)save_lost_data(member_.env.files, member_.config, {});
 }
 
 // --- A log that lacks acknowledged entries ---------------------------------------------------
