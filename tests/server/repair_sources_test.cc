@@ -2,6 +2,7 @@
 
 #include "database_repair_lab.h"
 #include "repair/database_protocol.h"
+#include "repair/log_fit.h"
 #include "snapshots/received_snapshot.h"
 #include "truss/bolt/intact_reader.h"
 #include "truss/bolt/meta_pages.h"
@@ -96,6 +97,26 @@ TEST_CASE("database repair: a message with a changed byte is rejected") {
     std::string changed = bytes;
     changed[i] ^= 1;
     CHECK_FALSE(decode_database_response(changed));
+  }
+}
+
+TEST_CASE("database repair: a state just before the oldest WAL segment is not used") {
+  Lab lab;
+  const std::string name = lab.follower();
+  lab.stop(name);
+  const DataDir dir(lab.config(name));
+  const WalSurvey survey = survey_wal(lab.disk(name), dir.wal);
+  const auto segments = wal::list_segments(lab.disk(name), dir.wal).value();
+  const raft::Index first = segments.front().first_index;
+  REQUIRE(survey.first == first);
+  const LogFit fit(survey, dir, lab.disk(name));
+  for (const raft::Index index : {first - 1, first}) {
+    DatabaseState state;
+    state.index = index.value();
+    state.term = survey.hard_state.term.value();
+    const bool opens = wal::select_segments(dir.wal, segments, index).has_value();
+    CHECK(opens == (index == first));
+    CHECK(fit.snapshot_for(state).has_value() == opens);
   }
 }
 

@@ -105,7 +105,8 @@ LogFit::LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files) : wa
 }
 
 bool LogFit::has_entries_after(raft::Index index) const {
-  return index >= superseded_ && (wal_.first <= index + 1 || wal_.last <= index);
+  return index >= std::max(superseded_, wal_.oldest_start) &&
+         (wal_.first <= index + 1 || wal_.last <= index);
 }
 
 bool LogFit::replays_from(std::uint64_t index) const {

@@ -97,6 +97,7 @@ bool has_synced_hole(FileSystem& files, const std::string& wal_dir) {
 Result<> survey_segments(FileSystem& files, const std::string& wal_dir, WalSurvey& survey) {
   TRUSS_ASSIGN(const auto names, wal::list_segments(files, wal_dir));
   survey.has_first_segment = names.front().sequence == 0;
+  survey.oldest_start = names.front().first_index;
   std::vector<std::unique_ptr<File>> opened;
   std::vector<wal::SegmentSource> sources;
   for (const wal::SegmentName& name : names) {

@@ -22,6 +22,7 @@ struct WalSurvey {
   std::optional<wal::Identity> identity;
   bool intact = false;  ///< nothing that is known to have been synced is missing
   bool has_first_segment = false;
+  raft::Index oldest_start;  ///< the lowest index of a snapshot at which the WAL can be opened
   raft::HardState hard_state;
   std::vector<raft::SnapshotMark> snapshots;  ///< above index 0, in log order
   std::vector<raft::Entry> conf_changes;      ///< by index
