@@ -266,6 +266,26 @@ TEST_CASE("slow member: a leader whose database hangs hands over and keeps its c
   CHECK(!c.logged(c.first, kTurnsAway));
 }
 
+TEST_CASE("slow member: a leader hands over if its hung database cannot send a needed snapshot") {
+  SlowCluster c(5, [](Config& config) {
+    config.snapshot_count = 10;
+    config.snapshot_catchup_entries = 1;
+  });
+  c.kill(c.others[0]);
+  c.kill(c.others[1]);
+  c.load({c.first}, 5s);
+  REQUIRE(c.all_succeed());
+  c.world.run_for(10s);
+  c[c.first].hang_database(true);
+  c.kill(c.others[2]);
+  REQUIRE(c.start(c.others[0]));
+  REQUIRE(c.start(c.others[1]));
+  c.world.run_for(10s);
+  c.load({c.others[3]}, 1s);
+  CHECK(c.all_succeed());
+  CHECK(!c.leads(c.first));
+}
+
 TEST_CASE("slow member: a member that cannot apply turns its clients away") {
   SlowCluster c;
   c[c.others[0]].apply_thread().hang(true);

@@ -42,7 +42,7 @@ FaultDetector::FaultDetector(ThisMember& member, Database database)
 void FaultDetector::tick(const Sample& sample) {
   check_cpu(sample.lateness);
   check_wal(sample.unsynced);
-  check_database();
+  check_database(sample.sends_snapshot);
   disk_is_slow_.store(wal_.was_slow() || backend_.was_slow() || backend_.stalled() > 0,
                       std::memory_order_relaxed);
   check_backlog(sample);
@@ -80,8 +80,8 @@ void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
 
 /// Clients do not wait for the database's disk. If it makes the apply loop wait, check_backlog()
 /// reports that.
-void FaultDetector::check_database() {
-  probe_database();
+void FaultDetector::check_database(bool sends_snapshot) {
+  probe_database(sends_snapshot);
   const std::uint64_t run = probes_run_.load(std::memory_order_relaxed);
   backend_.sample(run < probes_sent_ && !member_.status.applying_snapshot, run);
   member_.health.report(Fault::kSlowDatabase, condition_of(backend_.is_slow(), false),
@@ -90,12 +90,14 @@ void FaultDetector::check_database() {
 
 /// An overdue commit does not prove a slow disk: the batch may be waiting for the WAL, or the
 /// entries may have changed nothing. An empty task shows whether the backend's thread is blocked.
-void FaultDetector::probe_database() {
+/// A snapshot needs that thread too, and no entry may be committed until a follower has it.
+void FaultDetector::probe_database(bool sends_snapshot) {
   const raft::Index applied = member_.status.applied_index();
   const std::uint64_t commits = count_of(database_.metrics.commits);
   const bool committed = std::exchange(commits_, commits) != commits;
   if (committed) probed_ = applied;
-  without_commit_ = committed || probed_ == applied ? 0 : without_commit_ + 1;
+  const bool has_work = probed_ != applied || sends_snapshot;
+  without_commit_ = committed || !has_work ? 0 : without_commit_ + 1;
   const Duration interval = std::max(member_.config.backend_batch_interval, kProbeAfter);
   if (without_commit_ * tick_ <= interval + tick_ || probes_run_ < probes_sent_) return;
   probed_ = applied;

@@ -28,6 +28,7 @@ class FaultDetector {
     const UnsyncedAppends& unsynced;
     raft::Index cluster_commit;  ///< the commit index that the leader last mentioned
     bool hears_leader;           ///< also true on the leader itself
+    bool sends_snapshot = false;
   };
 
   FaultDetector(ThisMember& member, Database database);
@@ -43,8 +44,8 @@ class FaultDetector {
  private:
   void check_cpu(Duration lateness);
   void check_wal(const UnsyncedAppends& unsynced);
-  void check_database();
-  void probe_database();
+  void check_database(bool sends_snapshot);
+  void probe_database(bool sends_snapshot);
   void check_backlog(const Sample& sample);
 
   ThisMember& member_;

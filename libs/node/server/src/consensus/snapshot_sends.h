@@ -39,6 +39,10 @@ class SnapshotSends {
       sends_.erase(it);
     }
   }
+  /// Whether a snapshot is being prepared or transferred.
+  bool is_sending() const {
+    return std::ranges::any_of(sends_, [](const auto& send) { return !send.second.gone_at; });
+  }
   /// Entries above the index must stay; nullopt if none must.
   std::optional<raft::Index> floor(MonoTime now) {
     std::erase_if(sends_, [now](const auto& s) {
