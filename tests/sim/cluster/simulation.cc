@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <sstream>
+#include <utility>
 
 #include "administrator.h"
 #include "faults.h"
@@ -158,6 +159,14 @@ class Simulation {
     });
   }
 
+  /// A leader tests its links only when it has a large entry, and a link that loses large messages
+  /// also loses those that the followers forward.
+  void send_large_entry_to_leader() {
+    if (!cluster_.configuration.uses(Fault::kLastingLargeMessageLoss)) return;
+    Host* const leader = cluster_.leader();
+    if (leader != nullptr && leader != std::exchange(probed_leader_, leader)) (void)probe(*leader);
+  }
+
   bool check_majority_serves() {
     // The delay lets the faults take effect, so that the probes cannot slip in before them.
     scheduler_.sleep(3 * cluster_.configuration.election_timeout());
@@ -167,6 +176,7 @@ class Simulation {
       std::string errors;
       for (Host* host : voters) {
         if (served.contains(host->name)) continue;
+        send_large_entry_to_leader();
         const std::string error = probe(*host);
         if (error.empty()) served.insert(host->name);
         if (2 * served.size() > voters.size()) return "";
@@ -239,6 +249,7 @@ class Simulation {
   bool administering_ = false;
   std::string stuck_;         ///< the liveness check that failed
   bool awaits_copy_ = false;  ///< see member_awaits_copy(); at the time of that failure
+  Host* probed_leader_ = nullptr;
 };
 
 }  // namespace
