@@ -112,6 +112,12 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
     return table(titles, (row(case, figure) for case in results.cases for figure in figures))
 
 
+def overloads(results: Results) -> str:
+    """Returns a sentence for each load at which a server's requests queued up for more than a second."""
+    return "".join(f" At the {case} load, {SERVERS[server]} was overloaded on the test machine, which distorts the ratios of that load."
+                   for case in results.cases for server in ("truss", "etcd") if (results.median(case, server, "write_p99_ms") or 0) > 1000)
+
+
 def headline(results: Results) -> str:
     """Returns the README's summary of the production section."""
     def span(figure: str) -> str:
@@ -119,7 +125,7 @@ def headline(results: Results) -> str:
         return " to ".join(dict.fromkeys([ratio(min(values, default=None)), ratio(max(values, default=None))]))
     text = (f"At equal request rates, a three-member cluster with mutual TLS uses {span('cpu_ms_per_s')} times as much CPU as "
             f"{results.versions['etcd']}, depending on the [load](#performance). It writes {span('disk_kb_per_s')} times as many bytes to disk, "
-            f"and uses {span('anonymous_mb')} times as much anonymous memory (memory that is not backed by files).")
+            f"and uses {span('anonymous_mb')} times as much anonymous memory (memory that is not backed by files).{overloads(results)}")
     return "\n" + textwrap.fill(text, 140, initial_indent="  ", subsequent_indent="  ") + " "
 
 
@@ -127,7 +133,8 @@ def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
     found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "million", "large-objects", "idle")}
     production = found["production"]
-    blocks = {"production": production_ratios(production), "production_values": production_values(production),
+    blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
+              "production_values": production_values(production),
               "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
               "idle": comparison(found["idle"], IDLE)}
