@@ -114,7 +114,7 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
 
 def overloads(results: Results) -> str:
     """Returns a sentence for each load at which a server's requests queued up for more than a second."""
-    return "".join(f" At the {case} load, {SERVERS[server]} was overloaded on the test machine, which distorts the ratios of that load."
+    return "".join(f' {SERVERS[server]} could not keep up with the load "{case}" on the test machine, which distorts the ratios for that load.'
                    for case in results.cases for server in ("truss", "etcd") if (results.median(case, server, "write_p99_ms") or 0) > 1000)
 
 

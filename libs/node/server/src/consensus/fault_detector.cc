@@ -90,7 +90,7 @@ void FaultDetector::check_database(bool sends_snapshot) {
 
 /// An overdue commit does not prove a slow disk: the batch may be waiting for the WAL, or the
 /// entries may have changed nothing. An empty task shows whether the backend's thread is blocked.
-/// A snapshot needs that thread too, and no entry may be committed until a follower has it.
+/// Sending a snapshot needs that thread too, even while the cluster cannot commit any entry.
 void FaultDetector::probe_database(bool sends_snapshot) {
   const raft::Index applied = member_.status.applied_index();
   const std::uint64_t commits = count_of(database_.metrics.commits);
