@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Shows that the cluster simulator can fail: it must find each of the bugs below with faults that Truss survives.
+A bug in code that the simulator does not run names the model-based test that must find it instead.
 
 The bugs are planted in a copy of the sources under build/planted, never in the repository. The copy is compiled once
 with all of them, and the variable TRUSS_PLANTED_BUG selects the one that is active. In a replacement, BUG is true
@@ -26,6 +27,7 @@ class Bug(NamedTuple):
     replacement: str
     liveness: bool = False  # Whether a lack of progress counts as finding the bug.
     faults: str = "default"  # The value of --faults, for a bug that the default mix finds too rarely.
+    test: tuple[str, str] | None = None  # A doctest program and a pattern of its test cases, which replace the simulator.
 
 
 def unless_bug(name, path, statement, liveness=False):
@@ -108,8 +110,8 @@ def patched_files():
     return files
 
 
-def build(copy):
-    """Copies the sources, plants the bugs and compiles the simulator. Unchanged files are not compiled again."""
+def build(copy, targets):
+    """Copies the sources, plants the bugs and compiles the targets. Unchanged files are not compiled again."""
     listed = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True)
     files = {path: (ROOT / path).read_bytes() for path in listed.split("\0") if (ROOT / path).is_file()}
     files |= {path: text.encode() for path, text in patched_files().items()}
@@ -120,7 +122,7 @@ def build(copy):
             target.write_bytes(content)
             target.chmod(0o755 if os.access(ROOT / path, os.X_OK) else 0o644)
     environment = os.environ | {"CCACHE_BASEDIR": str(copy), "CCACHE_NOHASHDIR": "1"}
-    for command in ["cmake", "--preset", "release"], ["cmake", "--build", "--preset", "release", "--target", "simulate"]:
+    for command in ["cmake", "--preset", "release"], ["cmake", "--build", "--preset", "release", "--target", *targets]:
         done = subprocess.run(command, cwd=copy, env=environment, capture_output=True, text=True)
         if done.returncode != 0:
             sys.exit(f"cannot build the copy in {copy}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
@@ -151,6 +153,19 @@ def hunt(program, bug, options):
     return False
 
 
+def run_test(directory, bug):
+    """Prints whether the bug's test found it, which means that the test fails with the bug and passes without it."""
+    program, cases = bug.test
+    with_bug, without_bug = (
+        subprocess.run([directory / program, f"--test-case={cases}", "--abort-after=1"], env=os.environ | {"TRUSS_PLANTED_BUG": name},
+                       capture_output=True, text=True, errors="replace") for name in (bug.name, ""))
+    if without_bug.returncode != 0:
+        sys.exit(f"{program} fails without a planted bug:\n{without_bug.stdout[-4000:]}")
+    found = with_bug.returncode != 0
+    print(f"{bug.name}: {'found' if found else 'NOT FOUND'} by {program}", flush=True)
+    return found
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="BUG", help="the bugs to look for (default: all)")
@@ -167,10 +182,12 @@ def main():
         print(f"all {len(BUGS)} planted bugs apply")
         return 0
     copy = ROOT / "build/planted"
-    build(copy)
+    bugs = [bug for bug in BUGS if not options.names or bug.name in options.names]
+    build(copy, sorted({bug.test[0] if bug.test else "simulate" for bug in bugs}))
     if options.build_only:
         return 0
-    found = [hunt(copy / "build/release/bin/simulate", bug, options) for bug in BUGS if not options.names or bug.name in options.names]
+    programs = copy / "build/release/bin"
+    found = [run_test(programs, bug) if bug.test else hunt(programs / "simulate", bug, options) for bug in bugs]
     print(f"{sum(found)} of {len(found)} planted bugs found")
     return 0 if all(found) else 1
 
