@@ -17,8 +17,11 @@ install(FILES ${packaging}/truss-member.default DESTINATION /etc/default RENAME 
 # The alert rules link to alerts.md, which refers to the guides after it.
 install(FILES docs/guides/run-a-cluster.md docs/guides/alerts.md docs/guides/monitoring.md docs/guides/troubleshooting.md
   docs/guides/disk-space.md docs/guides/hardware.md docs/guides/membership.md docs/guides/repair.md
-  docs/guides/rotate-certificates.md docs/guides/snapshots.md docs/guides/tls.md docs/guides/tuning.md
+  docs/guides/kubeadm.md docs/guides/rotate-certificates.md docs/guides/snapshots.md docs/guides/tls.md docs/guides/tuning.md
   DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/guides
+  COMPONENT member EXCLUDE_FROM_ALL)
+install(FILES docs/reference/failure-behavior.md docs/reference/guarantees.md
+  DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/reference
   COMPONENT member EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/truss-archive.service ${packaging}/truss-drill.service ${packaging}/truss-drill.timer
   DESTINATION lib/systemd/system COMPONENT tools EXCLUDE_FROM_ALL)

@@ -1,4 +1,4 @@
-"""kubeadm renders etcd's pod from the settings in docs/guides/deployment-tools.md, and the pod's command runs in the image."""
+"""kubeadm renders etcd's pod from the settings in docs/guides/kubeadm.md, and the pod's command runs in the image."""
 import shutil
 
 import pytest

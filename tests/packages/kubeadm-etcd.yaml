@@ -29,6 +29,10 @@ spec:
     livenessProbe: {httpGet: {host: 127.0.0.1, path: /livez, port: 2381}}
     name: etcd
     readinessProbe: {httpGet: {host: 127.0.0.1, path: /readyz, port: 2381}}
+    startupProbe:
+      failureThreshold: 24
+      httpGet: {host: 127.0.0.1, path: /readyz, port: 2381}
+      periodSeconds: 10
     volumeMounts:
     - {mountPath: /var/lib/etcd, name: etcd-data}
     - {mountPath: /etc/kubernetes/pki/etcd, name: etcd-certs}

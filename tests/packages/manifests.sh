@@ -1,6 +1,6 @@
 #!/bin/bash
 # manifests.sh IMAGE: skopeo and umoci unpack the image, and its containers do what the compose file, the StatefulSet and kubeadm's
-# pod of docs/guides/{containers,kubernetes}.md say. containers.py stands in for the engine and the kubelet. Needs root.
+# pod of docs/guides/{containers,kubernetes,kubeadm}.md say. containers.py stands in for the engine and the kubelet. Needs root.
 [ "$(id -u)" = 0 ] || { echo "SKIPPED: containers are run by root here"; exit 0; }
 source "$(dirname "$0")/../scripts/isolated.sh"
 source "$(dirname "$0")/../scripts/lib.sh"
@@ -32,7 +32,7 @@ install -D "$here/kubeadm-etcd.yaml" "$pod"
 choose_ports
 TRUSS_LEVEL=3.5 start_server member "$WORK/var/lib/etcd" && put greeting hello || exit 1
 stop_server
-on_node() { block guides/kubernetes "$1" | sed "s| /etc/| $WORK/etc/|" | bash -e; }
+on_node() { block guides/kubeadm "$1" | sed "s| /etc/| $WORK/etc/|g" | bash -e; }
 in_pod() { containers "$pod" etcdctl --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key "$@"; }
 on_node kubeadm
 check "kubeadm: the pod stays at 3.5" says '"version":"3.5' in_pod endpoint status -w json

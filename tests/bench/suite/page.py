@@ -13,6 +13,7 @@ from .production import LOADS
 from .results import Results
 
 NOISY_CORES = 0.35
+COMMIT = re.compile(r" \(commit [^)]*\)")
 README_FIGURES = re.compile(r"(<!-- tests/bench/report: begin -->).*?(<!-- end -->)", re.DOTALL)
 
 # These dictionaries map the name of a figure to its title.
@@ -31,7 +32,7 @@ LARGE_OBJECTS = {"fill_mb_per_s": "Initial load (MB/s)", "db_gb": "Database size
                  "anonymous_mb": "Anonymous memory (MB)", "restart_seconds": "Time until healthy after `kill -9` (s)"}
 IDLE = {"elections": "Leader elections", "median_anonymous_mb": "Anonymous memory of the median member at the end (MB)",
         "peak_anonymous_mb": "Highest anonymous memory of any member (MB)", "cpu_ms_per_s": "CPU time of all members together (ms/s)"}
-SERVERS = {"truss": "Truss", "etcd": "etcd", "before": "Earlier Truss"}
+SERVERS = {"truss": "Truss", "etcd": "etcd"}
 
 
 def number(value: float | None) -> str:
@@ -55,12 +56,10 @@ def servers_of(results: Results) -> list[str]:
 
 
 def provenance(section: str, results: Results) -> str:
-    """Returns the paragraph that says how, when and where a section was measured."""
+    """Returns the paragraph that says how a section was measured."""
     options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items())
-    options += " --before PROGRAM" * ("before" in results.versions)
-    versions = [f"the earlier {results.versions[server]}" if server == "before" else results.versions[server] for server in servers_of(results)]
-    lines = [f"Measured on {results.date} with `tests/bench/report {section}{options}`.", f"Servers: {', '.join(versions)}.",
-             f"Machine: {results.machine}."]
+    versions = " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
+    lines = [f"Measured with `tests/bench/report {section}{options}`, on {versions}."]
     if results.other_cores > NOISY_CORES:
         lines.append(f"Other processes used {results.other_cores} cores on average.")
     for server in servers_of(results):
@@ -69,6 +68,13 @@ def provenance(section: str, results: Results) -> str:
         if any(run["server"] == server and run.get("compaction_finished") == 0 for run in results.runs):
             lines.append(f"{SERVERS[server]} was still compacting when the measurement ended.")
     return "\n".join(lines)
+
+
+def machines(found: dict[str, Results]) -> str:
+    """Returns one sentence for each machine that was used. It names the sections only if there are several machines."""
+    used = dict.fromkeys(results.machine for results in found.values())
+    sections = {machine: ", ".join(name for name in found if found[name].machine == machine) for machine in used}
+    return "\n".join(f"Machine{f' for {names}' * (len(used) > 1)}: {machine}." for machine, names in sections.items())
 
 
 def load_ratio(results: Results, case: str, figure: str) -> float | None:
@@ -108,7 +114,7 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
         ratios = (None if figure.endswith("_percent") else results.ratio(case, figure, baseline=server) for server in servers[1:])
         return [f"{case}: {figures[figure]}" if len(results.cases) > 1 else figures[figure],
                 *(number(results.median(case, server, figure)) for server in servers), *map(ratio, ratios)]
-    titles = ["Measurement", *(SERVERS[server] for server in servers), *(f"Truss ÷ {SERVERS[server].replace('E', 'e')}" for server in servers[1:])]
+    titles = ["Measurement", *(SERVERS[server] for server in servers), *(f"Truss ÷ {SERVERS[server]}" for server in servers[1:])]
     return table(titles, (row(case, figure) for case in results.cases for figure in figures))
 
 
@@ -119,13 +125,9 @@ def overloads(results: Results) -> str:
 
 
 def headline(results: Results) -> str:
-    """Returns the README's summary of the production section."""
-    def span(figure: str) -> str:
-        values = [value for case in results.cases if (value := load_ratio(results, case, figure)) is not None]
-        return " to ".join(dict.fromkeys([ratio(min(values, default=None)), ratio(max(values, default=None))]))
-    text = (f"At equal request rates, a three-member cluster with mutual TLS uses {span('cpu_ms_per_s')} times as much CPU as "
-            f"{results.versions['etcd']}, depending on the [load](#performance). It writes {span('disk_kb_per_s')} times as many bytes to disk, "
-            f"and uses {span('anonymous_mb')} times as much anonymous memory (memory that is not backed by files).{overloads(results)}")
+    """Returns the README's sentence about CPU time, with the least favorable of the production loads."""
+    highest = max((value for case in results.cases if (value := load_ratio(results, case, "cpu_ms_per_s")) is not None), default=None)
+    text = f"At equal request rates, a cluster with mutual TLS uses at most {ratio(highest)} times etcd's [CPU time](#performance)."
     return "\n" + textwrap.fill(text, 140, initial_indent="  ", subsequent_indent="  ") + " "
 
 
@@ -137,7 +139,7 @@ def generate() -> dict[Path, str]:
               "production_values": production_values(production),
               "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
-              "idle": comparison(found["idle"], IDLE)}
+              "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)

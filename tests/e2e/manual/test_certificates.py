@@ -25,10 +25,11 @@ class TestNewClusterWithTls(Scenario):
         *self.members, self.ca = machines(self.lab, 1, 2, 3, 9)
         self.m1 = self.members[0]
         create_certificates(self.ca, self.members)
-        on_each(self.members, "settings", "tls", "tls-new-cluster", "cluster-restart")
+        on_each(self.members, "settings", "metrics-enable", "tls", "tls-new-cluster", "cluster-restart")
         for machine in self.members:
             machine.profile = block("tls-client").text
         self.m1.repeat("tls-check", until=lambda output: output.count("is healthy") == 3)
+        self.m1.follow("metrics-check")
 
     def test_only_the_right_certificates_are_accepted(self):
         assert self.m1.attempt(f"{CURL} https://127.0.0.1:2379/version")[0] != 0

@@ -3,11 +3,13 @@ import collections
 import os
 import re
 import sys
+import textwrap
 from pathlib import Path
 
+from e2e.config import flag_table
 from e2e.manual.pages import GUIDES, MANUAL, anchors, blocks, local_links
 from harness import run
-from harness.programs import SOURCE
+from harness.programs import SOURCE, etcd_program
 
 COMMAND = re.compile(r"^ *(member|walctl|snapctl|boltctl|peerbench|etcdctl|apt|systemctl|cmake|curl|export|podman|\./scripts/\S*|tests/\S*) ",
                      re.MULTILINE)
@@ -34,6 +36,31 @@ def test_links_and_anchors_resolve():
 
 def test_performance_figures_match_the_saved_results():
     run(sys.executable, SOURCE / "tests/bench/report", "--check")
+
+
+def flags_that_etcd_rejects():
+    """Returns the flags that etcd 3.4 does not know, except those that the flag table attributes to later releases."""
+    entries = [entry for path in (SOURCE / "cmd/member/flags").glob("*.cc") for entry in flag_table.ENTRY.findall(path.read_text())]
+    names = sorted(name for name, _, _, rest in entries if not flag_table.LEVEL.search(rest.rpartition('"')[2]))
+    names.remove("listen-client-http-urls")  # Later patch releases of etcd 3.4 have this flag.
+    # With --version, etcd parses its flags and exits.
+    return [name for name in names if "provided but not defined" in run(etcd_program("etcd"), "--version", f"--{name}=", code=None).err]
+
+
+def test_the_list_of_flags_that_only_truss_has_is_current():
+    page, flags = SOURCE / "docs/reference/configuration.md", flags_that_etcd_rejects()
+    assert "compat" in flags and "data-dir" not in flags
+    listed = textwrap.fill(", ".join(f"`--{name}`" for name in flags), 140, break_on_hyphens=False)
+    expected, count = re.subn(r"(?s)(?<=test_pages.py: begin -->\n).*?(?=<!-- end -->)", listed + "\n", page.read_text())
+    if os.environ.get("TRUSS_REWRITE"):
+        page.write_text(expected)
+    assert count == 1 and page.read_text() == expected, "run TRUSS_REWRITE=1 ./scripts/e2e tests/e2e/manual/test_pages.py"
+
+
+def test_pages_that_the_programs_name_exist():
+    sources = "".join(path.read_text() for top in ("libs", "cmd", "packaging") for path in files(SOURCE / top, ".cc", ".h", ".yml"))
+    named = set(re.findall(r"docs/[\w/-]+\.md", re.sub(r'"\s+"', "", sources)))
+    assert named and [name for name in named if not (SOURCE / name).exists()] == []
 
 
 def test_the_index_lists_every_guide():

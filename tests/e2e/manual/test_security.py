@@ -12,7 +12,7 @@ class TestRunningCluster(Scenario):
     def test_browsers(self):
         *self.members, self.ca = machines(self.lab, 1, 2, 3, 9)
         self.m1 = self.members[0]
-        start_cluster(self.members, "browsers")
+        start_cluster(self.members, "browsers", "metrics-enable")
         assert self.m1.follow("browsers-check") == "403\n"
         assert self.m1.shell(block("browsers-check").text.replace("other.example.com", "console.example.com:443")) == "200\n"
 
@@ -26,6 +26,7 @@ class TestRunningCluster(Scenario):
             machine.profile = block("tls-client").text
         await_health(self.m1)
         assert "http://" not in self.m1.shell("etcdctl member list")
+        self.m1.follow("metrics-check")
 
     def test_authentication(self):
         self.m1.profile += "ROOT_PASSWORD=first APP_PASSWORD=second\n"
