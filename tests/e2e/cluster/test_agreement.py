@@ -31,6 +31,12 @@ def assert_equal(values, about):
     assert values == values[:1] * len(values), about
 
 
+def without_leases(value):
+    if isinstance(value, dict):
+        return {name: without_leases(item) for name, item in value.items() if name != "lease"}
+    return [without_leases(item) for item in value] if isinstance(value, list) else value
+
+
 class TestAgreement(Scenario):
     variants = [pytest.param(("3.4", 3, int(os.environ.get("TRUSS_SEED", 1))), id="3.4"),
                 *(pytest.param((release, LONG_ROUNDS, SEED), id=f"{release}-long", marks=pytest.mark.long) for release in ["3.4", *ETCD_VERSIONS])]
@@ -102,7 +108,10 @@ class TestAgreement(Scenario):
         self.assert_same_hashes()
         for _ in range(40):
             path, request = self.random.read()
-            assert_equal(self.responses(path, request), request)
+            responses = self.responses(path, request)
+            # etcd 3.7.1 omits the leases from a keys-only read, and Truss does not reproduce that bug.
+            omits_leases = self.release == "3.7" and "'keys_only': True" in repr(request)
+            assert_equal(without_leases(responses) if omits_leases else responses, request)
         self.compact()
         member = self.random.choice(self.cluster)
         (member.kill if member is self.truss else member.stop)()

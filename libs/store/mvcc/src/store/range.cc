@@ -110,12 +110,11 @@ void sort(const RangeRequest& r, GoRelease go, std::vector<KeyValue>& kvs) {
   }
 }
 
-void strip_values(std::vector<KeyValue>& kvs, bool leases_too) {
+void strip_values(std::vector<KeyValue>& kvs) {
   for (KeyValue& kv : kvs) {
-    if (kv->value.empty() && !leases_too) continue;
+    if (kv->value.empty()) continue;
     schema::KeyValueView bare = kv.kv;
     bare.value = {};
-    if (leases_too) bare.lease = 0;
     kv = KeyValue::encode(bare);
   }
 }
@@ -129,9 +128,7 @@ void finish(const RangeRequest& request, cluster::CompatLevel level, RangeResult
     result.kvs.resize(static_cast<std::size_t>(request.limit));
     result.more = true;
   }
-  // 3.7 answers from its index, which knows no leases, unless it has to sort by value.
-  const bool from_index = level >= k37 && request.sort_target != SortTarget::kValue;
-  if (request.keys_only) strip_values(result.kvs, from_index);
+  if (request.keys_only) strip_values(result.kvs);
 }
 
 }  // namespace
