@@ -50,3 +50,10 @@ def test_the_unit_does_not_restart_after_an_invalid_config_file(lab):
 def test_the_unit_restarts_if_a_port_is_in_use(lab):
     with socket.create_server(("127.0.0.1", port := lab.port())):
         assert exit_code(lab, flags=[f"--listen-peer-urls=http://127.0.0.1:{port}"], variables=UNIT_VARIABLES) == 1
+
+
+@pytest.mark.parametrize("name", ["truss-member.service", "etcd-by-truss.conf"])
+def test_every_member_unit_lets_a_member_exit_and_repair_itself(name):
+    """The member exits with code 1, and reports that it is ready only after the repair."""
+    lines = set((SOURCE / "packaging" / name).read_text().splitlines())
+    assert lines >= {"Restart=on-failure", "TimeoutStartSec=infinity", "RestartPreventExitStatus=2", "Environment=TRUSS_WRONG_SETTING_EXITS_2=true"}
