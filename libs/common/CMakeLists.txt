@@ -36,6 +36,8 @@ truss_library(common
     src/version.cc
     src/cgroup.cc
     src/resource_limits.cc
+    src/byte_size.cc
+    src/pem.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)
 

@@ -1,6 +1,7 @@
 truss_test(common
   SOURCES
     base64_test.cc
+    byte_size_test.cc
     coding_test.cc
     error_test.cc
     file_system_test.cc
@@ -9,6 +10,7 @@ truss_test(common
     log_outputs_test.cc
     log_test.cc
     memory_ceiling_test.cc
+    pem_test.cc
     resource_limits_test.cc
     text_test.cc
     url_test.cc
