@@ -2,13 +2,22 @@
 
 #include <utility>
 
+#include "truss/common/pem.h"
 #include "truss/net/certificate_subject.h"
+#include "truss/net/revocation.h"
 
 namespace truss::member {
 namespace {
 
 constexpr Duration kReloadInterval = std::chrono::seconds(1);
 constexpr Duration kExpiryCheckInterval = std::chrono::minutes(1);
+
+void warn_of_skipped_pem(Logger& logger, const std::string& path, const std::string& text) {
+  const std::string skipped = decode_pem(text).skipped;
+  if (skipped.empty()) return;
+  logger.warn("ignored a malformed part of a PEM file, as etcd does",
+              {{"path", std::string_view(path)}, {"reason", std::string_view(skipped)}});
+}
 
 }  // namespace
 
@@ -52,6 +61,8 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
         {{"cert-file", std::string_view(options_.cert_file)},
          {"digest", std::string_view(digest)}});
   }
+  warn_of_skipped_pem(logger_, options_.cert_file, fresh.certificate);
+  warn_of_skipped_pem(logger_, options_.ca_file, fresh.authorities);
   list(uses_.certificate, options_.cert_file, fresh.certificate);
   // A CA that is no longer in the file has been retired, so its expiry needs no warning.
   list(uses_.authorities, options_.ca_file, fresh.authorities);
@@ -78,10 +89,19 @@ void RenewedTls::reload_if_changed() {
                                           {"trusted-ca-file", std::string_view(options_.ca_file)}});
     }
   }
+  const char* message = "failed to reload TLS files; still using the previous certificates";
+  // Unlike a new certificate, a revocation must not wait until all files are usable again.
+  if (!options_.crl_file.empty() && (!status || !last_error_.empty())) {
+    if (auto revoked = net::reload_revocations(*current(), files_, options_.crl_file); !revoked) {
+      message =
+          "failed to reload the certificate revocation list; rejecting new connections until "
+          "the file is corrected";
+      status = std::move(revoked);
+    }
+  }
   std::string error = status ? std::string() : std::move(status).error().message;
   if (error != last_error_ && !error.empty()) {
-    logger_.warn("failed to reload TLS files; still using the previous certificates",
-                 {{"error", std::string_view(error)}});
+    logger_.warn(message, {{"error", std::string_view(error)}});
   }
   last_error_ = std::move(error);
 }

@@ -296,7 +296,7 @@ TEST_CASE("files that are no certificate or key are named") {
   const std::string key = write_text(dir / "a.key", one.key_pem());
   const std::string other_key = write_text(dir / "b.key", other.key_pem());
   std::string damaged = one.certificate_pem();
-  damaged[damaged.size() / 2] = '!';
+  damaged[damaged.find('\n') + 1] = 'A';  // valid base64, but not a DER sequence
   const std::string bad = write_text(dir / "bad.pem", one.certificate_pem() + damaged);
   const auto why = [](const TlsOptions& options) {
     const auto made = TlsContext::load(disk, options);

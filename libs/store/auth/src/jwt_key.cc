@@ -5,11 +5,12 @@
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/hmac.h>
-#include <openssl/pem.h>
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
 #include <array>
+
+#include "truss/common/pem.h"
 
 namespace truss::auth {
 namespace {
@@ -39,33 +40,37 @@ struct Freer {
     Free(object);
   }
 };
-using Bio = std::unique_ptr<BIO, Freer<BIO_free>>;
 using Certificate = std::unique_ptr<X509, Freer<X509_free>>;
 using Context = std::unique_ptr<EVP_MD_CTX, Freer<EVP_MD_CTX_free>>;
 using EcSignature = std::unique_ptr<ECDSA_SIG, Freer<ECDSA_SIG_free>>;
 using Number = std::unique_ptr<BIGNUM, Freer<BN_free>>;
 
-Bio reading(std::string_view pem) {
-  return Bio(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+using KeyDecoder = EVP_PKEY* (*)(const unsigned char* der, long size);
+
+EVP_PKEY* decode_private_key(const unsigned char* der, long size) {
+  return d2i_AutoPrivateKey(nullptr, &der, size);
 }
 
-int no_passphrase(char*, int, int, void*) { return -1; }
-
-std::shared_ptr<EVP_PKEY> shared(EVP_PKEY* key) {
-  ERR_clear_error();
-  return {key, EVP_PKEY_free};
-}
-
-std::shared_ptr<EVP_PKEY> private_key(std::string_view pem) {
-  return shared(PEM_read_bio_PrivateKey(reading(pem).get(), nullptr, no_passphrase, nullptr));
-}
-
-std::shared_ptr<EVP_PKEY> public_key(std::string_view pem) {
-  if (auto* key = PEM_read_bio_PUBKEY(reading(pem).get(), nullptr, nullptr, nullptr)) {
-    return shared(key);
+/// Accepts a PKIX public key, a certificate or a PKCS #1 public key.
+EVP_PKEY* decode_public_key(const unsigned char* der, long size) {
+  const unsigned char* at = der;
+  if (EVP_PKEY* key = d2i_PUBKEY(nullptr, &at, size)) return key;
+  at = der;
+  if (const Certificate certificate{d2i_X509(nullptr, &at, size)}) {
+    return X509_get_pubkey(certificate.get());
   }
-  const Certificate certificate(PEM_read_bio_X509(reading(pem).get(), nullptr, nullptr, nullptr));
-  return shared(certificate ? X509_get_pubkey(certificate.get()) : nullptr);
+  return d2i_PublicKey(EVP_PKEY_RSA, nullptr, &der, size);
+}
+
+/// Returns the first key in `pem`, or null. Like etcd's JWT library, it ignores the blocks' labels.
+std::shared_ptr<EVP_PKEY> first_key(std::string_view pem, KeyDecoder decode) {
+  for (const PemBlock& block : decode_pem(pem).blocks) {
+    EVP_PKEY* const key = decode(reinterpret_cast<const unsigned char*>(block.bytes.data()),
+                                 static_cast<long>(block.bytes.size()));
+    ERR_clear_error();
+    if (key != nullptr) return {key, EVP_PKEY_free};
+  }
+  return nullptr;
 }
 
 int key_type(const SignMethod& method) {
@@ -163,11 +168,11 @@ Result<JwtKey> JwtKey::make(const SignMethod& method, std::string_view public_pe
   }
   std::shared_ptr<EVP_PKEY> verify_key;
   if (!public_pem.empty()) {
-    verify_key = public_key(public_pem);
+    verify_key = first_key(public_pem, decode_public_key);
     TRUSS_TRY(check_kind(method, verify_key, "pub-key"));
   }
   if (!private_pem.empty()) {
-    key.key_ = private_key(private_pem);
+    key.key_ = first_key(private_pem, decode_private_key);
     TRUSS_TRY(check_kind(method, key.key_, "priv-key"));
     if (verify_key && EVP_PKEY_eq(verify_key.get(), key.key_.get()) != 1) {
       return fail(Code::kInvalidArgument, "auth: public and private keys don't match");

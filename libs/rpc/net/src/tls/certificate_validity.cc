@@ -56,7 +56,7 @@ std::string LoadedCertificate::expiry_text() const {
 
 std::vector<LoadedCertificate> list_certificates(const std::string& use, const std::string& file,
                                                  const std::string& pem) {
-  const auto parsed = parse_certificates(pem, file);
+  const auto parsed = parse_authorities(pem, file);
   if (!parsed) return {};
   std::vector<LoadedCertificate> all;
   for (const Certificate& one : *parsed) {

@@ -19,7 +19,7 @@ Result<> set_trusted_cas(SSL_CTX* ssl, const TlsFiles& files, const std::string&
     SSL_CTX_set_default_verify_paths(ssl);
     return {};
   }
-  TRUSS_ASSIGN(const auto authorities, parse_certificates(files.authorities, path));
+  TRUSS_ASSIGN(const auto authorities, parse_authorities(files.authorities, path));
   for (const Certificate& one : authorities) {
     X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), one.get());
     // Advertised so that clients can choose among their certificates.
@@ -135,7 +135,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files
   TRUSS_TRY(set_trusted_cas(impl->ssl.get(), files, options.ca_file));
   if (impl->has_certificate) TRUSS_TRY(set_certificate(impl->ssl.get(), files, options));
   if (!options.crl_file.empty()) {
-    TRUSS_ASSIGN(impl->revoked, parse_revoked(files.revoked, options.crl_file));
+    TRUSS_ASSIGN(auto serials, parse_revoked(files.revoked, options.crl_file));
+    impl->revoked.replace(std::move(serials));
   }
   return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));
 }

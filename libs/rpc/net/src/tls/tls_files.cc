@@ -9,17 +9,36 @@
 #include <cstring>
 #include <utility>
 
+#include "tls/tls_context.h"
+#include "truss/common/pem.h"
+#include "truss/net/revocation.h"
 #include "truss/net/tls.h"
 
 namespace truss::net {
 namespace {
 
-using PemReader = OpensslPtr<BIO, BIO_free_all>;
+using RevocationList = OpensslPtr<X509_CRL, X509_CRL_free>;
 
 constexpr std::uint64_t kMaxPemBytes = 16u << 20;
 
-PemReader pem_reader(const std::string& text) {
-  return PemReader(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+/// Decodes the object at the start of `der` with one of OpenSSL's d2i functions, and removes it.
+/// Returns null and leaves `der` unchanged if there is no such object.
+template <class T>
+T* take_der(T* (*d2i)(T**, const unsigned char**, long), std::string_view& der) {
+  const auto* const start = reinterpret_cast<const unsigned char*>(der.data());
+  const unsigned char* end = start;
+  ERR_clear_error();
+  T* const object = d2i(nullptr, &end, static_cast<long>(der.size()));
+  if (object != nullptr) der.remove_prefix(static_cast<std::size_t>(end - start));
+  return object;
+}
+
+bool is_certificate(const PemBlock& block) {
+  return block.label == "CERTIFICATE" || block.label == "X509 CERTIFICATE";
+}
+
+bool is_private_key(const PemBlock& block) {
+  return block.label == "PRIVATE KEY" || block.label.ends_with(" PRIVATE KEY");
 }
 
 std::string openssl_reason() {
@@ -32,18 +51,59 @@ Unexpected bad(const std::string& path, const std::string& why) {
 }
 
 /// Explains why `text` contains no PEM block of the `expected` type.
-std::string explain_missing_pem(const std::string& text, const char* expected) {
+std::string explain_missing_pem(const std::string& text, const PemFile& pem, const char* expected) {
   if (text.find_first_not_of(" \t\r\n") == text.npos) return "the file is empty";
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
     return "the file is encoded as UTF-16; save it as ASCII or UTF-8";
   }
-  const std::size_t label = text.find("-----BEGIN ");
-  if (label == text.npos) return std::string("the file contains no ") + expected + " in PEM format";
-  if (label > 0 && text[label - 1] != '\n')
+  if (text.find("-----\r") != text.npos && text.find('\n') == text.npos) {
+    return "the lines end with a carriage return only; save the file with Unix line endings";
+  }
+  if (text.find(" -----BEGIN ") != text.npos && pem.blocks.empty()) {
     return "the PEM lines are indented; remove the leading whitespace";
-  const std::size_t from = label + std::strlen("-----BEGIN ");
-  const std::string kind = text.substr(from, std::min(text.find("-----", from), from + 64) - from);
-  return "the file contains a " + kind + " block instead of a " + expected;
+  }
+  if (!pem.skipped.empty()) return pem.skipped;
+  if (pem.blocks.empty()) return std::string("the file contains no ") + expected + " in PEM format";
+  return "the file contains a " + pem.blocks.front().label.substr(0, 64) + " block instead of a " +
+         expected;
+}
+
+enum class Labels : std::uint8_t { kCertificateOnly, kAny };
+
+Result<std::vector<Certificate>> certificates_in(const std::string& text, const std::string& path,
+                                                 const std::string& go_words, Labels labels) {
+  const PemFile pem = decode_pem(text);
+  std::vector<Certificate> out;
+  for (const PemBlock& block : pem.blocks) {
+    const bool labelled = is_certificate(block);
+    if (!labelled && labels == Labels::kCertificateOnly) continue;
+    std::string_view der = block.bytes;
+    Certificate next(take_der(d2i_X509, der));
+    if (next == nullptr && labelled) {
+      return bad(path, "certificate " + std::to_string(out.size() + 1) +
+                           " cannot be decoded: " + openssl_reason());
+    }
+    // In a TRUSTED CERTIFICATE block, the data after the certificate can forbid trusting it.
+    if (next != nullptr && (labelled || der.empty())) out.push_back(std::move(next));
+  }
+  ERR_clear_error();
+  if (!out.empty()) return out;
+  return bad(path, go_words + explain_missing_pem(text, pem, "certificate"));
+}
+
+/// Adds the serial numbers of the DER lists at the start of `der` to `serials`, and removes those
+/// lists. Returns whether there was one.
+bool take_revocation_lists(std::string_view& der, std::set<std::string>& serials) {
+  bool found = false;
+  while (const RevocationList list{take_der(d2i_X509_CRL, der)}) {
+    found = true;
+    STACK_OF(X509_REVOKED)* const all = X509_CRL_get_REVOKED(list.get());
+    for (int i = 0; i < sk_X509_REVOKED_num(all); ++i) {
+      serials.insert(serial_of(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(all, i))));
+    }
+  }
+  ERR_clear_error();
+  return found;
 }
 
 /// Reads a file. Errors are worded as by Go's os.ReadFile: `open ca.pem: no such file or
@@ -72,8 +132,8 @@ Result<TlsFiles> TlsFiles::read(FileSystem& files, const TlsOptions& options) {
 
 std::size_t TlsFiles::keep_authorities(const TlsFiles& former) {
   if (authorities.empty() || former.authorities.empty()) return 0;
-  const auto current = parse_certificates(authorities, "");
-  const auto previous = parse_certificates(former.authorities, "");
+  const auto current = parse_authorities(authorities, "");
+  const auto previous = parse_authorities(former.authorities, "");
   if (!current || !previous) return 0;  // the error is reported when the certificates are loaded
   std::size_t kept = 0;
   const OpensslPtr<BIO, BIO_free_all> out(BIO_new(BIO_s_mem()));
@@ -94,39 +154,29 @@ std::size_t TlsFiles::keep_authorities(const TlsFiles& former) {
 Result<std::vector<Certificate>> parse_certificates(const std::string& text,
                                                     const std::string& path,
                                                     const std::string& go_words) {
-  const PemReader pem = pem_reader(text);
-  std::vector<Certificate> out;
-  ERR_clear_error();
-  while (Certificate next{PEM_read_bio_X509(pem.get(), nullptr, nullptr, nullptr)}) {
-    out.push_back(std::move(next));
-  }
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return bad(path, (out.empty() ? go_words : "") + "certificate " +
-                         std::to_string(out.size() + 1) +
-                         " cannot be decoded: " + openssl_reason());
-  }
-  if (!out.empty()) return out;
-  return bad(path, go_words + explain_missing_pem(text, "certificate"));
+  return certificates_in(text, path, go_words, Labels::kCertificateOnly);
+}
+
+Result<std::vector<Certificate>> parse_authorities(const std::string& text,
+                                                   const std::string& path) {
+  return certificates_in(text, path, {}, Labels::kAny);
 }
 
 Result<PrivateKey> parse_private_key(const std::string& text, const std::string& path) {
-  const PemReader pem = pem_reader(text);
-  const auto no_password = [](char*, int, int, void*) { return -1; };
+  const PemFile pem = decode_pem(text);
+  const auto block = std::ranges::find_if(pem.blocks, is_private_key);
+  if (block == pem.blocks.end()) {
+    return bad(path, "tls: failed to find any PEM data in key input: " +
+                         explain_missing_pem(text, pem, "private key"));
+  }
+  std::string_view der = block->bytes;
+  PrivateKey key(take_der(d2i_AutoPrivateKey, der));
   ERR_clear_error();
-  PrivateKey key(PEM_read_bio_PrivateKey(pem.get(), nullptr, no_password, nullptr));
   if (key != nullptr) return key;
-  if (text.find("ENCRYPTED") != text.npos) {
-    return bad(
-        path, "tls: failed to parse private key: the key is encrypted; save it without a password");
-  }
-  if (text.find("-----BEGIN ") != text.npos && text.find("-----END ") == text.npos) {
-    return bad(path, "tls: failed to find any PEM data in key input: the file is truncated");
-  }
-  if (text.find("PRIVATE KEY-----") != text.npos) {
-    return bad(path, "tls: failed to parse private key: " + openssl_reason());
-  }
-  return bad(path, "tls: failed to find any PEM data in key input: " +
-                       explain_missing_pem(text, "private key"));
+  return bad(path, std::string("tls: failed to parse private key: ") +
+                       (text.find("ENCRYPTED") != text.npos
+                            ? "the key is encrypted; save it without a password"
+                            : "the key is not in PKCS #1, PKCS #8 or SEC 1 format"));
 }
 
 std::string serial_of(const ASN1_INTEGER* serial) {
@@ -140,21 +190,37 @@ std::string serial_of(const ASN1_INTEGER* serial) {
 }
 
 Result<std::set<std::string>> parse_revoked(const std::string& text, const std::string& path) {
-  const PemReader reader = pem_reader(text);
-  const bool is_pem = text.find("-----BEGIN ") != text.npos;
-  ERR_clear_error();
-  const OpensslPtr<X509_CRL, X509_CRL_free> list(
-      is_pem ? PEM_read_bio_X509_CRL(reader.get(), nullptr, nullptr, nullptr)
-             : d2i_X509_CRL_bio(reader.get(), nullptr));
-  if (list == nullptr) {
-    return bad(path, "the file contains no certificate revocation list in DER or PEM format");
+  const auto incomplete = [&](const std::string& why) {
+    return bad(path, why + "; revocations could be missed, so correct or remove that part");
+  };
+  std::set<std::string> serials;
+  std::string_view rest = text;
+  bool found = take_revocation_lists(rest, serials);
+  const PemFile pem = decode_pem(rest);
+  for (const PemBlock& block : pem.blocks) {
+    std::string_view der = block.bytes;
+    if (take_revocation_lists(der, serials) && der.empty()) {
+      found = true;
+    } else if (!is_certificate(block) && !is_private_key(block)) {
+      return incomplete("line " + std::to_string(block.line) + ": the " +
+                        block.label.substr(0, 64) + " block is not a valid revocation list");
+    }
   }
-  std::set<std::string> out;
-  STACK_OF(X509_REVOKED)* const all = X509_CRL_get_REVOKED(list.get());
-  for (int i = 0; i < sk_X509_REVOKED_num(all); ++i) {
-    out.insert(serial_of(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(all, i))));
+  if (!found) {
+    return bad(path, "the file contains no certificate revocation list in DER or PEM format: " +
+                         explain_missing_pem(text, pem, "revocation list"));
   }
-  return out;
+  if (!pem.skipped.empty()) return incomplete(pem.skipped);
+  return serials;
+}
+
+Result<> reload_revocations(const TlsContext& context, FileSystem& files, const std::string& path) {
+  auto serials = read_text(files, path).and_then([&](const std::string& text) {
+    return parse_revoked(text, path);
+  });
+  const Result<> status = serials.map([](const auto&) {});
+  context.impl().revoked.replace(std::move(serials));
+  return status;
 }
 
 }  // namespace truss::net

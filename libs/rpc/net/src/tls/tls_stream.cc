@@ -164,10 +164,17 @@ bool TlsStream::is_welcome(X509_STORE_CTX& chain) {
     return refuse(chain, X509_V_ERR_CERT_REJECTED, std::move(why),
                   "client certificate authentication failed");
   }
+  const auto revoked = rules.revoked.current();
+  if (revoked == nullptr) return true;
+  if (!*revoked) {
+    const std::string& why = revoked->error().message;
+    return refuse(chain, X509_V_ERR_UNABLE_TO_GET_CRL, "the revocation list is unusable: " + why,
+                  why);
+  }
   STACK_OF(X509)* const sent = X509_STORE_CTX_get0_untrusted(&chain);
-  for (int i = 0; !rules.revoked.empty() && i < sk_X509_num(sent); ++i) {
+  for (int i = 0; i < sk_X509_num(sent); ++i) {
     const std::string serial = serial_of(X509_get0_serialNumber(sk_X509_value(sent, i)));
-    if (!rules.revoked.contains(serial)) continue;
+    if (!(*revoked)->contains(serial)) continue;
     return refuse(chain, X509_V_ERR_CERT_REVOKED, "its certificate " + serial + " is revoked",
                   "transport: certificate serial " + serial + " revoked");
   }
