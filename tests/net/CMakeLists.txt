@@ -18,6 +18,7 @@ truss_test(net
     http1_session_test.cc
     http2_web_test.cc
     http_url_test.cc
+    long_headers_test.cc
     malformed_call_test.cc
     malformed_test.cc
     redirect_test.cc

@@ -35,7 +35,11 @@ GrpcServerSession::GrpcServerSession(const ServiceTable& table, const ServerOpti
 Result<void> GrpcServerSession::receive(ByteView bytes) {
   now_ = clock_.now();
   ping_sent_.reset();
-  return http2_.receive(bytes);
+  TRUSS_TRY(http2_.receive(bytes));
+  if (!account_.hold(header_share_, http2_.buffered_header_bytes())) {
+    http2_.goaway(Http2Code::kEnhanceYourCalm, "no_memory_for_header");
+  }
+  return {};
 }
 
 void GrpcServerSession::pull(std::string& out, std::size_t limit_bytes) {
@@ -183,6 +187,7 @@ void GrpcServerSession::begin_shutdown() {
 }
 
 void GrpcServerSession::lost(const Error& why) {
+  account_.release(header_share_);
   http2_.abandon_streams([&](Http2Stream& stream) { forget(call_of(stream), why); });
 }
 

@@ -134,6 +134,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   BandwidthPing bandwidth_ping_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
   RequestAccount account_{options_, table_.lent_bytes()};
+  std::size_t header_share_ = 0;        ///< of `account_`, for an incomplete header field
   std::size_t queued_reply_bytes_ = 0;  ///< sum of CallState::charged_bytes
   MonoTime now_;                        ///< of the latest receive()
   std::optional<MonoTime> handshake_deadline_;

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "http/header_rules.h"
+#include "http/long_headers.h"
 #include "io/block_pool.h"
 #include "truss/common/check.h"
 
@@ -79,16 +81,25 @@ std::uint64_t opaque_value(const std::uint8_t* bytes) {
 
 }  // namespace
 
-struct Http2Session::Native {
+struct Http2Session::Native final : LongHeaders::Sink {
+  bool feed(ByteView bytes) override {
+    const auto* data = reinterpret_cast<const std::uint8_t*>(bytes.data());
+    const ssize_t taken = nghttp2_session_mem_recv(session, data, bytes.size());
+    if (taken < 0) error = static_cast<int>(taken);
+    return taken >= 0;
+  }
+
   BlockPool memory;
   nghttp2_session* session = nullptr;
+  std::optional<LongHeaders> long_headers;  ///< servers only
+  int error = 0;                            ///< of feed()
   HeaderRules rules;               ///< of the block being received: blocks never interleave
   std::size_t block_bytes = 0;     ///< of that block, unpacked
   std::size_t inflated_bytes = 0;  ///< of all streams
   std::uint32_t provoked_resets = 0;
   std::size_t pull_limit_bytes = 0;  ///< of the present call of pull()
   bool server = true;
-  ~Native() { nghttp2_session_del(session); }
+  ~Native() override { nghttp2_session_del(session); }
 };
 
 /// nghttp2's callbacks, each a thin turn to the handler.
@@ -149,11 +160,17 @@ struct Http2Session::Callbacks {
       refuse(session, *s, NGHTTP2_ENHANCE_YOUR_CALM);
       return 0;
     }
-    if (!me.native_->rules.accept(view(name, name_size), view(value, value_size))) {
+    ByteView real_name = view(name, name_size);
+    ByteView real_value = view(value, value_size);
+    if (const auto& long_headers = me.native_->long_headers) {
+      real_name = long_headers->name(real_name);
+      real_value = long_headers->value(real_value);
+    }
+    if (!me.native_->rules.accept(real_name, real_value)) {
       refuse(session, *s);
       return 0;
     }
-    me.handler_.on_header(*s, view(name, name_size), view(value, value_size));
+    me.handler_.on_header(*s, real_name, real_value);
     return 0;
   }
 
@@ -325,6 +342,14 @@ Http2Session::Http2Session(const Http2Options& options, Http2Handler& handler)
   native_->server = options.server;
   nghttp2_session_callbacks* callbacks = Callbacks::table();
   nghttp2_option* native_options = Callbacks::options();
+  // A header list that is moderately above the limit fails only its own request.
+  const std::size_t max_block_bytes = 2 * std::size_t{options.max_header_list_bytes} + (128u << 10);
+  if (options.server) {
+    native_->long_headers.emplace(max_block_bytes, *native_);
+    nghttp2_option_set_max_continuations(native_options, SIZE_MAX);  // LongHeaders limits them.
+  } else {
+    nghttp2_option_set_max_send_header_block_length(native_options, max_block_bytes);
+  }
   nghttp2_mem memory = native_->memory.interface();
   const auto make = options.server ? nghttp2_session_server_new3 : nghttp2_session_client_new3;
   const int made = make(&native_->session, callbacks, this, native_options, &memory);
@@ -369,11 +394,23 @@ void Http2Session::unlink(Http2Stream& stream) {
 
 Result<void> Http2Session::receive(ByteView bytes) {
   if (failed_) return fail(Code::kInternal, "http2: session already failed");
-  const auto* data = reinterpret_cast<const std::uint8_t*>(bytes.data());
-  const ssize_t taken = nghttp2_session_mem_recv(native_->session, data, bytes.size());
-  if (taken >= 0) return {};
+  if (native_->long_headers) {
+    const LongHeaders::Status status = native_->long_headers->receive(bytes);
+    if (status == LongHeaders::Status::kTooLarge) {
+      goaway(Http2Code::kEnhanceYourCalm, "header_list_too_large");
+    } else if (status == LongHeaders::Status::kMalformed) {
+      goaway(Http2Code::kCompressionError, {});
+    }
+  } else {
+    native_->feed(bytes);
+  }
+  if (native_->error == 0) return {};
   failed_ = true;
-  return fail(Code::kInternal, std::string("http2: ") + nghttp2_strerror(static_cast<int>(taken)));
+  return fail(Code::kInternal, std::string("http2: ") + nghttp2_strerror(native_->error));
+}
+
+std::size_t Http2Session::buffered_header_bytes() const {
+  return native_->long_headers ? native_->long_headers->buffered_bytes() : 0;
 }
 
 void Http2Session::pull(std::string& out, std::size_t limit_bytes) {

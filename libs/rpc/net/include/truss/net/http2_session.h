@@ -27,6 +27,7 @@ enum class Http2Code : std::uint32_t {
   kInternalError = 2,
   kRefusedStream = 7,
   kCancel = 8,
+  kCompressionError = 9,
   kEnhanceYourCalm = 11,
 };
 
@@ -113,6 +114,8 @@ class Http2Session {
   /// and the connection must be closed after what pull() still gives. Violations that HTTP/2
   /// answers with GOAWAY succeed here and show in finished().
   Result<void> receive(ByteView bytes);
+  /// Returns the size of a header field that has arrived only in part.
+  std::size_t buffered_header_bytes() const;
   /// Appends output to `out` until there is none or `out` holds `limit_bytes` (exceeded by at most
   /// one frame).
   void pull(std::string& out, std::size_t limit_bytes);
