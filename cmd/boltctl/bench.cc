@@ -2,6 +2,7 @@
 
 #include "session.h"
 #include "truss/bolttool/svg.h"
+#include "truss/tool/size_option.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::boltctl {
@@ -202,7 +203,8 @@ void add_bench(tool::Command& root, Session& session) {
       .choice("--freelist-type", "TYPE", "data structure that tracks free pages in memory",
               &wanted->freelist_type, {"hashmap", "array"})
       .option("--keys", "N", "number of keys in the benchmark database", &wanted->churn.keys)
-      .option("--value-bytes", "N", "size of each value, in bytes", &wanted->churn.value_bytes)
+      .add(tool::size_option("--value-bytes", "N", "size of each value, in bytes",
+                             &wanted->churn.value_bytes))
       .option("--commits", "N",
               "number of commits in the key-overwrite benchmark (--no-freelist-sync)",
               &wanted->churn.commits)

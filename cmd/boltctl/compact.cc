@@ -6,6 +6,7 @@
 #include "session.h"
 #include "truss/bolttool/census.h"
 #include "truss/tool/next.h"
+#include "truss/tool/size_option.h"
 
 namespace truss::boltctl {
 namespace {
@@ -110,9 +111,10 @@ void add_compact(tool::Command& root, Session& session) {
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile);
   wanted->out.add_to(command);
   command
-      .option("--page-size", "BYTES",
-              "page size of the new file, in bytes; the default, 0, keeps the current page size",
-              &wanted->page_size)
+      .add(tool::size_option(
+          "--page-size", "BYTES",
+          "page size of the new file, in bytes; the default, 0, keeps the current page size",
+          &wanted->page_size))
       .option("--fill", "SHARE", "fraction of each page to fill, from 0.1 to 1.0", &wanted->fill)
       .choice("--freelist", "FORM",
               "whether the new file stores its list of free pages (synced) or omits the list "

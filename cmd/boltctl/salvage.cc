@@ -7,6 +7,7 @@
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
 #include "truss/tool/next.h"
+#include "truss/tool/size_option.h"
 
 namespace truss::boltctl {
 namespace {
@@ -303,10 +304,11 @@ void add_salvage(tool::Command& root, Session& session) {
       .flag("--no-stale",
             "do not recover missing keys from unreferenced pages, which may hold outdated data",
             &arguments->no_stale)
-      .option("--page-size", "BYTES",
-              "page size, in bytes, to assume if both meta pages are corrupt; the default, 0, "
-              "detects the page size from the file",
-              &arguments->page_size)
+      .add(tool::size_option(
+          "--page-size", "BYTES",
+          "page size, in bytes, to assume if both meta pages are corrupt; the default, 0, "
+          "detects the page size from the file",
+          &arguments->page_size))
       .example("Recover data from a database that makes etcd panic:",
                "boltctl salvage member/snap/db --to salvaged.db")
       .run([&session, arguments](tool::Console& console) {

@@ -149,7 +149,7 @@ bool is_one_of(std::string_view text, std::initializer_list<std::string_view> wo
 
 bool is_number(FlagType type) {
   return type == FlagType::kInt || type == FlagType::kUint || type == FlagType::kUint32 ||
-         type == FlagType::kDuration;
+         type == FlagType::kIntSize || type == FlagType::kUintSize || type == FlagType::kDuration;
 }
 
 bool is_list(FlagType type) {

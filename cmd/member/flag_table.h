@@ -16,6 +16,8 @@ enum class FlagType : std::uint8_t {
   kInt,
   kUint,
   kUint32,
+  kIntSize,   ///< a kInt, or a size with a unit such as `8GB`
+  kUintSize,  ///< a kUint, or a size with a unit
   kDuration,
   kUrls,        ///< comma-separated, each with scheme, host and port
   kUrlsOrStar,  ///< likewise, or `*` alone

@@ -1,8 +1,10 @@
 #include "go_args.h"
 
+#include <cctype>
 #include <limits>
 #include <optional>
 
+#include "truss/common/byte_size.h"
 #include "truss/common/bytes.h"
 #include "truss/common/go_duration.h"
 
@@ -30,6 +32,19 @@ unsigned take_base(std::string_view& text, bool& underscores) {
   }
   underscores = false;
   return 10;
+}
+
+/// Returns `integer` if it is valid, and otherwise parses `text` as a size with a unit.
+template <class Integer>
+Result<Integer> or_size(Result<Integer> integer, std::string_view text) {
+  if (integer) return integer;
+  const bool has_unit = !text.empty() && std::isalpha(static_cast<unsigned char>(text.back())) != 0;
+  const auto bytes = parse_byte_size(text);
+  if (!has_unit || !bytes) {
+    return bad(integer.error().message + " (examples: 1048576, 2Gi, 8GB)");
+  }
+  if (*bytes > std::numeric_limits<std::int64_t>::max()) return bad("value out of range");
+  return static_cast<Integer>(*bytes);
 }
 
 }  // namespace
@@ -104,6 +119,14 @@ Result<std::int64_t> parse_go_int(std::string_view text) {
   const auto most = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
   if (value > most + (negative ? 1 : 0)) return bad("value out of range");
   return negative ? static_cast<std::int64_t>(~value + 1) : static_cast<std::int64_t>(value);
+}
+
+Result<std::int64_t> parse_int_or_size(std::string_view text) {
+  return or_size(parse_go_int(text), text);
+}
+
+Result<std::uint64_t> parse_uint_or_size(std::string_view text) {
+  return or_size(parse_go_uint(text), text);
 }
 
 Result<std::int64_t> parse_go_duration(std::string_view text) {

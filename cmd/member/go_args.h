@@ -32,6 +32,10 @@ Result<bool> parse_go_bool(std::string_view text);
 /// As strconv.ParseInt(text, 0, 64): decimal, 0x, 0o, 0b, leading 0 as octal, underscores.
 Result<std::int64_t> parse_go_int(std::string_view text);
 Result<std::uint64_t> parse_go_uint(std::string_view text);
+/// These accept what parse_go_int and parse_go_uint accept, and also a size with a unit, such as
+/// `8GB` or `2Gi`, which they return in bytes.
+Result<std::int64_t> parse_int_or_size(std::string_view text);
+Result<std::uint64_t> parse_uint_or_size(std::string_view text);
 /// As time.ParseDuration: `1h30m`, `1.5s`, `100ms`, `-2us`, `0`. Nanoseconds.
 Result<std::int64_t> parse_go_duration(std::string_view text);
 

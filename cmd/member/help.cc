@@ -54,6 +54,9 @@ std::string value_name(const Flag& flag) {
     case FlagType::kUint:
     case FlagType::kUint32:
       return "NUMBER";
+    case FlagType::kIntSize:
+    case FlagType::kUintSize:
+      return "SIZE";
     case FlagType::kDuration:
       return "TIME";
     case FlagType::kUrls:
@@ -89,7 +92,9 @@ constexpr const char* kWhatItIs =
     "Runs one member of a cluster. The member serves etcd's v3 API, uses etcd's data directory "
     "format, and accepts etcd's flags, environment variables and config file. As in etcd, `-name "
     "x`, `--name=x` and `--name x` are equivalent, a boolean flag takes a value only after an "
-    "equals sign (--pre-vote=false), and a TIME value needs a unit (500ms, 10s, 1h). Every flag "
+    "equals sign (--pre-vote=false), and a TIME value needs a unit (500ms, 10s, 1h). A SIZE value "
+    "can have a unit: kB, MB, GB and TB are powers of 1000, and Ki, Mi, Gi and Ti (or KiB, or K) "
+    "are powers of 1024. Every flag "
     "has an environment variable, such as ETCD_DATA_DIR for --data-dir; setting both is an error. "
     "With --config-file, all other flags and variables are ignored.";
 constexpr const char* kFiles =
@@ -116,7 +121,7 @@ void add_texts(tool::Command& root) {
                "member --listen-client-urls http://10.0.0.1:2379 --advertise-client-urls "
                "http://10.0.0.1:2379")
       .example("Keep one hour of history and limit the database to 8 GiB:",
-               "member --auto-compaction-retention 1 --quota-backend-bytes 8589934592")
+               "member --auto-compaction-retention 1 --quota-backend-bytes 8GiB")
       .example("Configure the member with environment variables, as in a container:",
                "ETCD_NAME=s1 ETCD_DATA_DIR=/data member");
 }

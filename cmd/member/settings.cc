@@ -246,6 +246,10 @@ Result<> Settings::check(const Flag& flag, std::string_view text) {
       return parse_go_uint(text).map(drop);
     case FlagType::kUint32:
       return check_uint32(text);
+    case FlagType::kIntSize:
+      return parse_int_or_size(text).map(drop);
+    case FlagType::kUintSize:
+      return parse_uint_or_size(text).map(drop);
     case FlagType::kDuration:
       return parse_go_duration(text).map(drop);
     case FlagType::kFeatureGates:
@@ -281,13 +285,13 @@ bool Settings::flag(std::string_view name, std::string_view old_name) const {
   return parse_go_bool(text(name, old_name)).value_or(false);
 }
 std::int64_t Settings::integer(std::string_view name, std::string_view old_name) const {
-  return parse_go_int(text(name, old_name)).value_or(0);
+  return parse_int_or_size(text(name, old_name)).value_or(0);
 }
 std::uint64_t Settings::number(std::string_view name, std::string_view old_name) const {
-  return parse_go_uint(text(name, old_name)).value_or(0);
+  return parse_uint_or_size(text(name, old_name)).value_or(0);
 }
 std::uint32_t Settings::number32(std::string_view name) const {
-  const auto given = parse_go_uint(text(name));
+  const auto given = parse_uint_or_size(text(name));
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(given.value_or(0), UINT32_MAX));
 }
 std::int64_t Settings::duration(std::string_view name, std::string_view old_name) const {

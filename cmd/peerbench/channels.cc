@@ -97,9 +97,13 @@ void add_channels(tool::Command& root, Session& session) {
       command, "--saturation",
       "how long to run each kind of peer connection at full load to find its maximum throughput",
       &session.channels.saturation);
-  add_count(command, "--append-bytes", "BYTES",
-            "size, in bytes, of each Raft log entry that peerbench sends",
-            &session.channels.append_bytes, {0, 1u << 20});
+  command.parsed(
+      "--append-bytes", "BYTES", "size, in bytes, of each Raft log entry that peerbench sends",
+      [to = &session.channels.append_bytes](const std::string& text) -> Result<> {
+        TRUSS_ASSIGN(*to, parse_bytes(text, {0, 1u << 20}));
+        return {};
+      },
+      std::to_string(session.channels.append_bytes));
   add_bytes(command, "--snapshot-size", "size of each test snapshot, such as 64MiB",
             &session.channels.snapshot_bytes);
   add_count(command, "--snapshots", "NUMBER", "number of test snapshots to send",

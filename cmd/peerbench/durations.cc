@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "truss/common/byte_size.h"
 #include "truss/common/url.h"
 
 namespace truss::peerbench {
@@ -17,16 +18,7 @@ struct Unit {
 
 constexpr std::array<Unit, 5> kTimes = {
     {{"us", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}}};
-constexpr std::array<Unit, 8> kSizes = {{{"", 1},
-                                         {"B", 1},
-                                         {"K", 1024.0},
-                                         {"KiB", 1024.0},
-                                         {"M", 1048576.0},
-                                         {"MiB", 1048576.0},
-                                         {"G", 1073741824.0},
-                                         {"GiB", 1073741824.0}}};
 constexpr double kDay = 24 * 3600e9;
-constexpr double kTebi = 1099511627776.0;
 
 /// The number times its unit; negative if it is neither.
 template <std::size_t N>
@@ -49,11 +41,12 @@ Result<Duration> parse_duration(const std::string& text) {
               "invalid duration \"" + text + "\" (examples: 250us, 10ms, 1.5s, 2m)");
 }
 
-Result<std::uint64_t> parse_bytes(const std::string& text) {
-  const double bytes = parse(text, kSizes);
-  if (bytes >= 1 && bytes <= kTebi) return static_cast<std::uint64_t>(bytes);
-  return fail(Code::kInvalidArgument,
-              "invalid size \"" + text + "\" (examples: 4096, 64MiB, 1GiB)");
+Result<std::uint64_t> parse_bytes(const std::string& text, Bounds bounds) {
+  TRUSS_ASSIGN(const std::uint64_t bytes, parse_byte_size(text));
+  if (bytes >= bounds.least && bytes <= bounds.most) return bytes;
+  return fail(Code::kInvalidArgument, "invalid size \"" + text + "\" (expected " +
+                                          std::to_string(bounds.least) + " to " +
+                                          std::to_string(bounds.most) + " bytes)");
 }
 
 Result<double> parse_rate(const std::string& text) {

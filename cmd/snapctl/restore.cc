@@ -12,6 +12,7 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/tool/size_option.h"
 
 namespace truss::snapctl {
 namespace {
@@ -260,8 +261,9 @@ Holder add_restore_command(tool::Command& root, Session& session) {
             "mark all earlier revisions as compacted, so that watch clients reload their data; use "
             "together with --bump-revision",
             &to.mark_compacted)
-      .option("--initial-memory-map-size", "BYTES",
-              "accepted for compatibility with etcdutl; has no effect", &args->memory_map_size)
+      .add(tool::size_option("--initial-memory-map-size", "BYTES",
+                             "accepted for compatibility with etcdutl; has no effect",
+                             &args->memory_map_size))
       .option("--timeout", "TIME",
               "if another process is still writing the snapshot file, wait up to this long "
               "(default: fail immediately)",

@@ -58,6 +58,7 @@ TEST_CASE("times and sizes") {
   CHECK(parse_bytes("4096").value() == 4096);
   CHECK(parse_bytes("64MiB").value() == 64u << 20);
   CHECK(parse_bytes("1G").value() == 1u << 30);
+  CHECK(parse_bytes("8GB").value() == 8'000'000'000);
   for (const char* text : {"", "0", "-1", "1X", "2000GiB", "GiB"}) {
     CAPTURE(text);
     CHECK_FALSE(parse_bytes(text).has_value());

@@ -66,11 +66,11 @@ constexpr Flag kMaintenanceFlags[] = {
      "Report NOT_SERVING in the gRPC health service during defragmentation, so that clients switch "
      "to another member. Equivalent to the feature gate StopGRPCServiceOnDefrag.",
      k35, k36},
-    {"bootstrap-defrag-threshold-megabytes", kUint, "0", kHonoured,
+    {"bootstrap-defrag-threshold-megabytes", kUintSize, "0", kHonoured,
      "Defragment the database at startup if that would free at least this many MiB. 0 disables "
      "defragmentation at startup.",
      k36},
-    {"experimental-bootstrap-defrag-threshold-megabytes", kUint, "0", kHonoured,
+    {"experimental-bootstrap-defrag-threshold-megabytes", kUintSize, "0", kHonoured,
      "Deprecated alias of --bootstrap-defrag-threshold-megabytes: defragment at startup if that "
      "would free at least this many MiB. 0 disables it.",
      k35, k36},
@@ -90,12 +90,12 @@ constexpr Flag kMaintenanceFlags[] = {
      "Number of threads that serve client connections, at most 64. 0 means one thread for every "
      "two CPUs, at most 16. The CPU count comes from GOMAXPROCS, or else from the CPU affinity and "
      "the cgroup's CPU limit."},
-    {"memory-limit", kUint, "0", kHonoured,
+    {"memory-limit", kUintSize, "0", kHonoured,
      "Memory budget of the process, in bytes, not counting memory-mapped files. Near the budget, "
      "large reads wait for each other, and requests that cannot fit are rejected. If the flag is "
      "not set, the budget is the cgroup's memory limit or GOMEMLIMIT. An explicit 0 means no "
      "limit."},
-    {"disk-reserve-bytes", kInt, "-1", kHonoured,
+    {"disk-reserve-bytes", kIntSize, "-1", kHonoured,
      "Disk space, in bytes, reserved so that deletes and compactions still work when the disk is "
      "full. -1 reserves 16 MiB plus at least a tenth of the database size; 0 disables the "
      "reserve."},

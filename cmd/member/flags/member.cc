@@ -34,7 +34,7 @@ constexpr Flag kMemberFlags[] = {
      "Deprecated alias of --snapshot-catchup-entries: the number of log entries kept in memory for "
      "slow followers.",
      k35, k36},
-    {"snapshot-send-rate", kUint, "0", kHonoured,
+    {"snapshot-send-rate", kUintSize, "0", kHonoured,
      "Maximum rate, in bytes per second, at which a database snapshot is sent to one peer. 0 means "
      "no limit."},
     {"heartbeat-interval", kUint, "100", kHonoured,
@@ -65,7 +65,7 @@ constexpr Flag kMemberFlags[] = {
      k36},
     {"experimental-memory-mlock", kBool, "false", kHonoured,
      "Deprecated alias of --memory-mlock: lock the member's memory pages in RAM.", k35, k36},
-    {"quota-backend-bytes", kInt, "0", kHonoured,
+    {"quota-backend-bytes", kIntSize, "0", kHonoured,
      "Maximum size of the database file, in bytes. Above this size, the member raises the NOSPACE "
      "alarm and the cluster rejects puts. 0 means 2 GiB; a negative value disables the quota."},
     {"backend-bbolt-freelist-type", kString, "map", kHonoured,
@@ -82,13 +82,13 @@ constexpr Flag kMemberFlags[] = {
     {"auto-defrag", kBool, "true", kHonoured,
      "Shrink the database file automatically, in the background, when at least a fifth of it is "
      "free."},
-    {"scrub-bytes-per-second", kUint, "2097152", kHonoured,
+    {"scrub-bytes-per-second", kUintSize, "2097152", kHonoured,
      "Maximum rate, in bytes per second, at which the member reads its database from the disk in "
      "the background to verify the checksums. 0 disables this check; reads are still verified."},
     {"map-populate", kBool, "true", kHonoured,
      "Read the whole database file into the page cache when it is memory-mapped (MAP_POPULATE)."},
     {"max-txn-ops", kUint, "128", kHonoured, "Maximum number of operations in one transaction."},
-    {"max-request-bytes", kUint, "1572864", kHonoured,
+    {"max-request-bytes", kUintSize, "1572864", kHonoured,
      "Maximum size of a client request, in bytes."},
     {"max-concurrent-streams", kUint32, "4294967295", kHonoured,
      "Maximum number of concurrent HTTP/2 streams (requests and watch streams) on one client "

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "go_args.h"
+
 namespace truss::member {
 namespace {
 
@@ -25,8 +27,9 @@ void set_process(const Settings& settings, Options& out) {
   out.server.auto_disarm = settings.flag("auto-disarm");
   out.server.auto_repair = settings.flag("auto-repair");
   out.enable_pprof = settings.flag("enable-pprof");
-  out.bootstrap_defrag_threshold_bytes = settings.number("bootstrap-defrag-threshold-megabytes")
-                                         << 20;
+  constexpr std::string_view kThreshold = "bootstrap-defrag-threshold-megabytes";
+  const auto megabytes = parse_go_uint(settings.text(kThreshold));  // fails if there is a unit
+  out.bootstrap_defrag_threshold_bytes = megabytes ? *megabytes << 20 : settings.number(kThreshold);
 }
 
 }  // namespace truss::member

@@ -81,7 +81,7 @@ bool ProxyFlags::flag(std::string_view name) const {
   return parse_go_bool(text(name)).value_or(false);
 }
 std::int64_t ProxyFlags::integer(std::string_view name) const {
-  return parse_go_int(text(name)).value_or(0);
+  return parse_int_or_size(text(name)).value_or(0);
 }
 Duration ProxyFlags::duration(std::string_view name) const {
   return Duration(parse_go_duration(text(name)).value_or(0));

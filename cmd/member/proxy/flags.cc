@@ -73,9 +73,9 @@ constexpr Flag kGrpcProxy[] = {
     {"permit-without-stream", FlagType::kBool, "false", kYes,
      "Lets etcd's proxy ping members on idle connections. Truss ignores this flag and pings "
      "members only while a request is pending."},
-    {"max-send-bytes", FlagType::kInt, "1572864", kYes,
+    {"max-send-bytes", FlagType::kIntSize, "1572864", kYes,
      "Maximum size, in bytes, of a request that the proxy forwards to a member."},
-    {"max-recv-bytes", FlagType::kInt, "2147483647", kYes,
+    {"max-recv-bytes", FlagType::kIntSize, "2147483647", kYes,
      "Maximum size, in bytes, of a response that the proxy accepts from a member."},
     {"grpc-keepalive-min-time", FlagType::kDuration, "5s", kYes,
      "Minimum time that a client must wait between keepalive pings. Clients that ping more often "
