@@ -40,6 +40,16 @@ std::size_t op_of(const LogRequest& request) {
   return request.op.index() <= kAuth ? request.op.index() - 1 : ApplyTimes::kOps.size();
 }
 
+/// Returns whether a change to the member `id` calls for a new `.snap` file. If the WAL and the
+/// database become corrupt, only that file lists a peer that the flags do not name. A learner is
+/// normally promoted soon, so it waits for that or for the next regular file, unless none exists.
+bool needs_listing(const Config& config, const std::vector<Member>& members, raft::NodeId id,
+                   raft::Index last_snapshot) {
+  const auto peer = std::ranges::find(members, id, &Member::id);
+  if (peer == members.end() || in_initial_cluster(config, *peer)) return false;
+  return !peer->is_learner || last_snapshot == raft::Index();
+}
+
 std::uint64_t snapshot_count(const ThisMember& member) {
   if (member.config.snapshot_count > 0) return member.config.snapshot_count;
   return member.level >= CompatLevel::k36 ? 10'000 : 100'000;
@@ -433,10 +443,8 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
   if (context.is_promote && !attached_) promoted_before_.insert(change->node_id);
   context.member.id = change->node_id;
   if (!context.is_promote) note_peer(*change, context.member);
-  // A `.snap` file lists the members. If the WAL and the database become corrupt, the member needs
-  // that list to find a peer that its flags do not name.
-  if (fresh && !context.member.peer_urls.empty() && change->node_id != member_.id &&
-      !in_initial_cluster(member_.config, context.member)) {
+  if (fresh && change->node_id != member_.id &&
+      needs_listing(member_.config, *membership_.members(), change->node_id, snapshot_index_)) {
     status_.snapshot_wanted = true;
   }
   p_.raft.apply_conf_change(*std::move(change));
