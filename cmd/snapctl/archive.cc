@@ -5,6 +5,7 @@
 #include <array>
 #include <optional>
 #include <ostream>
+#include <thread>
 
 #include "archive_monitor.h"
 #include "archive_options.h"
@@ -79,14 +80,18 @@ Result<> run_archive(const Session& session, const ArchiveArguments& args, tool:
   ::mallopt(M_MMAP_THRESHOLD, 256 << 10);
   const tool::InterruptFlag interrupted;
   tool::outlive_closed_pipes();
-  options.stop = [&] { return interrupted.raised(); };
+  archive::Monitor monitor(session.clock, options.every, options.base_every);
+  // Every loop of the archiver and of its store polls this function, which shows that it is alive.
+  options.stop = [&, archiver_thread = std::this_thread::get_id()] {
+    if (std::this_thread::get_id() == archiver_thread) monitor.on_activity();
+    return interrupted.raised();
+  };
   options.log = [&](bool warning, const std::string& message) {
     console.err << log_line(session, warning, message) << std::flush;
   };
   const archive::Host host = archiver_host(session, args);
   TRUSS_ASSIGN(const auto store,
                archive::open_store(host, args.to, {.stop = options.stop, .random = entropy64}));
-  archive::Monitor monitor(session.clock, options.every, options.base_every);
   std::optional<MetricsServer> server;
   if (!args.listen_metrics.empty()) {
     const auto bound = server.emplace(session.clock, monitor).listen(args.listen_metrics);
@@ -121,7 +126,9 @@ void add_archive(tool::Command& root, Session& session,
           "Runs the archiver until you stop it. The archiver stores a base backup (a full copy of "
           "the database), and then every change with its time. After an interruption, the archiver "
           "resumes from the last archived revision. If it cannot resume, it logs the reason and "
-          "begins a new timeline (an unbroken run of revisions) with a new base backup. If "
+          "begins a new timeline (an unbroken run of revisions) with a new base backup. No "
+          "revision "
+          "is missing unless the cluster has compacted it. If "
           "authentication is enabled, the archiver needs a user with the root role. The commands "
           "restore, status, verify, drill, history, diff, extract and undelete read the archive.")
       .describe(
@@ -147,7 +154,8 @@ void add_archive(tool::Command& root, Session& session,
              "how often to write new changes to the archive; a shorter period loses less data if "
              "the cluster is destroyed",
              &to.every, "5s");
-  add_retention(command, &to.retention);
+  add_retention(command, &to.retention, "7d, or the archive's recorded period if that is longer",
+                "2, or the archive's recorded number if that is higher");
   add_period(command, "--base-every",
              "how often to take a new base backup (a full copy of the database)", &to.base_every,
              "6h");

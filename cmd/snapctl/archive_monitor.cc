@@ -107,7 +107,7 @@ void SystemdNotifier::run() {
     if (host_.clock.now() < next) continue;
     next = host_.clock.now() + interval;
     ready = ready || send_to_systemd(socket, "READY=1");
-    if (timeout_us > 0 && monitor_.making_progress()) send_to_systemd(socket, "WATCHDOG=1");
+    if (timeout_us > 0 && monitor_.is_responsive()) send_to_systemd(socket, "WATCHDOG=1");
     const std::string problem = monitor_.health_problem();
     const std::string status =
         "STATUS=" + (problem.empty() ? "the backup is current" : tool::printable(problem));

@@ -30,8 +30,8 @@ class MetricsServer {
   std::unique_ptr<net::Server> server_;
 };
 
-/// Reports an archiver's state to systemd, if NOTIFY_SOCKET is set. It feeds the watchdog only
-/// while the archive advances, so a stalled backup makes the unit fail. Both arguments are
+/// Reports an archiver's state to systemd, if NOTIFY_SOCKET is set. It feeds the watchdog unless
+/// the archiver hangs, and reports a stalled backup in the unit's status. Both arguments are
 /// borrowed.
 class SystemdNotifier {
  public:

@@ -106,13 +106,27 @@ void add_period(tool::Command& command, const std::string& name, const std::stri
   command.parsed(name, "PERIOD", help, parse, shown);
 }
 
-void add_retention(tool::Command& command, archive::Retention* to) {
-  add_period(command, "--keep",
-             "how far back in time you can restore; older backup data is deleted", &to->keep, "7d");
+void add_retention(tool::Command& command, archive::RetentionFlags* to,
+                   const std::string& default_keep, const std::string& default_bases) {
+  const auto parse = [to](const std::string& text) -> Result<> {
+    TRUSS_ASSIGN(to->keep, archive::parse_period(text));
+    return {};
+  };
+  command.parsed("--keep", "PERIOD",
+                 "how far back in time you can restore; older backup data is deleted (default: " +
+                     default_keep + ")",
+                 parse);
   command.option("--keep-bases", "N",
                  "minimum number of base backups (full copies of the database) to keep, however "
-                 "old they are; the changes made after them are kept too",
+                 "old they are; the changes made after them are kept too (default: " +
+                     default_bases + ")",
                  &to->keep_bases);
+}
+
+void add_retention(tool::Record& record, const archive::Retention& retention) {
+  record.add("retention", "retention", archive::retention_text(retention))
+      .also("keepSeconds", std::chrono::duration<double>(retention.keep).count())
+      .also("keepBases", retention.keep_bases);
 }
 
 }  // namespace truss::snapctl

@@ -7,6 +7,7 @@
 #include "session.h"
 #include "truss/archive/restore.h"
 #include "truss/archive/retention.h"
+#include "truss/tool/report.h"
 
 namespace truss::snapctl {
 
@@ -49,8 +50,11 @@ inline constexpr const char* kArchiveHelp = "backup archive: a directory or s3:/
 /// Adds an option that takes a period such as `5s` or `7d`. \param shown  the default, for the help
 void add_period(tool::Command& command, const std::string& name, const std::string& help,
                 Duration* to, const std::string& shown);
-/// Adds --keep and --keep-bases.
-void add_retention(tool::Command& command, archive::Retention* to);
+/// Adds --keep and --keep-bases. The strings describe their defaults in the help.
+void add_retention(tool::Command& command, archive::RetentionFlags* to,
+                   const std::string& default_keep, const std::string& default_bases);
+/// Adds a retention to the output of a command.
+void add_retention(tool::Record& record, const archive::Retention& retention);
 
 /// Runs `status` on an archive and returns the exit code. \param max_age  zero for no limit
 int archive_status(const Session& session, const std::string& address, Duration max_age,

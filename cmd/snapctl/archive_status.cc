@@ -100,6 +100,9 @@ int archive_status(const Session& session, const std::string& address, Duration 
   if (!catalog.spans.empty()) {
     end = end_record(session, catalog.spans.back().end);
     end.add(cold == 0 ? "" : "old objects in cold storage", "coldObjects", std::uint64_t{cold});
+    if (const auto kept =
+            archive::recorded_retention(catalog.last_segment.value_or(archive::Head{})))
+      add_retention(end, *kept);
     const auto current = archive::check_age(catalog.spans.back().end.time,
                                             archive::time_now(session.clock), max_age);
     if (max_age != Duration() && !current) problems.push_back(current.error().message);

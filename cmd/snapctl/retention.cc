@@ -1,4 +1,5 @@
 // The commands prune and base, which let an operator manage an archive's contents.
+#include <algorithm>
 #include <ostream>
 
 #include "archive_options.h"
@@ -10,26 +11,55 @@ namespace {
 
 struct RetentionArguments {
   std::string address;
-  archive::PruneOptions prune;
+  archive::RetentionFlags retention;
+  bool trust_clock = false;
   bool dry_run = false;
   Duration timeout = std::chrono::hours(1);
 };
+
+/// Returns nullopt if the retention period is unknown, because guessing it could delete backups.
+std::optional<archive::Retention> retention_of(const archive::Archive& opened,
+                                               const archive::RetentionFlags& flags) {
+  const archive::Head end = opened.catalog.last_segment.value_or(archive::Head{});
+  const bool is_last =
+      std::ranges::none_of(opened.catalog.problems,
+                           [&](const archive::Problem& problem) { return problem.id > end.id; });
+  const auto recorded = archive::recorded_retention(end);
+  if (recorded && is_last) return flags.over(*recorded);
+  const std::string cause =
+      "the archive does not record its retention, because a release before 0.5 wrote its last "
+      "segment or that segment cannot be read; ";
+  if (!flags.keep) {
+    opened.warn(cause + "no backup is deleted unless you pass --keep");
+    return std::nullopt;
+  }
+  const archive::Retention retention = flags.over(recorded.value_or(archive::Retention{}));
+  if (!flags.keep_bases) opened.warn(cause + "using " + archive::retention_text(retention));
+  return retention;
+}
 
 Result<tool::Record> run_prune(const Session& session, const RetentionArguments& args,
                                tool::Console& console) {
   TRUSS_ASSIGN(const archive::Archive opened,
                ArchiveOptions().open(session, args.address, console));
-  archive::PruneOptions options = args.prune;
-  options.now = archive::time_now(session.clock);
-  const archive::PrunePlan plan = archive::plan_prune(opened.catalog, options);
+  for (const archive::Problem& problem : opened.catalog.problems) {
+    if (!problem.in_cold_storage()) opened.warn(problem.what);
+  }
+  const auto retention = retention_of(opened, args.retention);
+  const archive::PrunePlan plan =
+      retention ? archive::plan_prune(opened.catalog, {.retention = *retention,
+                                                       .now = archive::time_now(session.clock),
+                                                       .trust_clock = args.trust_clock})
+                : archive::PrunePlan{};
   if (!args.dry_run) TRUSS_TRY(archive::prune(*opened.store, plan, [] { return false; }));
   tool::Record record;
   record.add("expired bases", "bases", std::uint64_t{plan.bases.size()})
       .add("expired segments", "segments", std::uint64_t{plan.segments.size()})
       .add("deleted", "deleted", !args.dry_run);
+  if (retention) add_retention(record, *retention);
   if (opened.catalog.spans.empty()) return record;
   const archive::Head oldest = plan.oldest_kept.value_or(opened.catalog.spans.front().base);
-  record.add("oldest remaining base", "oldestBase", oldest.id.name())
+  record.add("oldest readable base", "oldestBase", oldest.id.name())
       .add("restorable from", "firstTime", archive::time_text(oldest.time))
       .add("restorable from revision", "firstRevision", oldest.revision);
   return record;
@@ -63,19 +93,22 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
   prune
       .describe(
           "Deletes expired base backups and changes. You can still restore to any time in the "
-          "retention period (--keep). The archiver also deletes expired data after each base "
+          "retention period (--keep), which by default is the archiver's. If the archiver is older "
+          "than release 0.5, nothing is deleted without --keep. The archiver also deletes expired "
+          "data after each base "
           "backup. This command can run while an archiver is writing, and needs no encryption key. "
           "The age of a backup is counted back from the archive's last update, and includes only "
           "the time when an archiver was running, so a wrong clock cannot cause recent backups to "
           "be deleted.")
       .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder);
-  add_retention(prune, &args->prune.retention);
+  add_retention(prune, &args->retention, "the period that the archiver has recorded in the archive",
+                "the number that the archiver has recorded in the archive");
   prune
       .flag("--trust-clock",
             "use this machine's clock to decide how old each backup is. If the clock is wrong, "
             "recent backups can be deleted. By default, a backup ages only while `snapctl archive` "
             "is running",
-            &args->prune.trust_clock)
+            &args->trust_clock)
       .flag("--dry-run", "show which backup data has expired, without deleting it", &args->dry_run)
       .example("See what a retention period of two days would delete:",
                "snapctl prune /mnt/backup/etcd --keep 2d --dry-run")

@@ -128,11 +128,14 @@ TEST_CASE("the monitor reports a stall within a minute, whatever the wall clock 
   clock.elapsed += seconds(20);
   clock.wall_offset -= std::chrono::hours(1);
   CHECK(has(monitor.health_problem(), "40s old"));
-  CHECK_FALSE(monitor.making_progress());
+  CHECK(monitor.is_responsive());
   CHECK(has(monitor.metrics_text(), "\ntruss_archiver_healthy 0\n"));
   monitor.on_segment({}, std::nullopt);  // The archiver stores a backlog.
-  CHECK(monitor.making_progress());
   CHECK_FALSE(monitor.health_problem().empty());
+  clock.elapsed += std::chrono::minutes(10);
+  CHECK_FALSE(monitor.is_responsive());
+  monitor.on_activity();
+  CHECK(monitor.is_responsive());
 }
 
 }  // namespace

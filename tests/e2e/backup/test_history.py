@@ -4,7 +4,8 @@ import time
 
 import pytest
 
-from e2e.backup.archive import Archive, against_etcd, compact, freeze, leases, new_member, records, transact, twin_of
+from e2e.backup import s3
+from e2e.backup.archive import Archive, against_etcd, compact, freeze, leases, new_member, records, transact, twin_of, utc
 from e2e.backup.relay import SentinelDropper
 from harness import BIN, TRUSS, b64, etcd, is_listening, wait_for
 
@@ -372,6 +373,50 @@ def test_a_hash_alone_tells_two_compacted_histories_apart(member, archive):
     archive.finish(archiver)
     assert "is not the one archived" in archiver.log
     assert (len(archive.reasons()), archive.records()) == (2, records(member))
+
+
+@against_etcd()
+@pytest.mark.parametrize("cause", ["encryption", "compaction"])
+def test_a_new_timeline_leaves_no_gap_while_the_cluster_has_the_revisions(member, archive, cause):
+    encrypt, decrypt = archive.keygen() if cause == "encryption" else ((), ())
+    member.put("kept", "1")
+    states = {}
+    for life in range(3):
+        archiver = archive.follow(member, *encrypt)
+        last = archive.reaches([member.put("a", str(number)) for number in range(3)][-1])["revision"]
+        archiver.kill()
+        member.put("missed", str(life))
+        moment = utc(time.time() + 0.002)
+        transact(member, {"b": str(life)}, "missed")
+        states |= {revision: records(member, revision) for revision in range(last, last + 3)}
+        if cause == "compaction":
+            compact(member, last - 1)
+    archive.finish(archive.follow(member, *encrypt))
+    assert len(archive.reasons()) > 1
+    assert {revision: archive.records("--rev", revision, *decrypt) for revision in states} == states
+    result, found = archive.extract("--at", moment, *decrypt)
+    assert found == states[last] and "use --revision" in result.err
+    archive.drill(member, *decrypt)
+    keys = records(member)
+    assert records(archive.replace(member, archive.address, *decrypt)) == keys
+
+
+@pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])
+def test_a_second_crash_before_the_new_base_leaves_no_gap(member, bucket, bucket_archive, encrypted):
+    archive = bucket_archive
+    encrypt, decrypt = archive.keygen() if encrypted else ((), ())
+    last = [member.put("a", str(number)) for number in range(4)][-1]
+    archive.follow(member, *encrypt).kill()
+    missed = member.put("a", "missed")
+    member.put("a", "later")
+    compact(member, last - 1)
+    bucket.backend.rule = lambda method, key, *_: method == "PUT" and key.endswith(".base") and s3.error(403, "AccessDenied")
+    archiver = archive.spawn([member], *encrypt)
+    archiver.wait_for_log("AccessDenied")
+    archiver.kill()
+    bucket.backend.rule = lambda *_: None
+    archive.finish(archive.follow(member, *encrypt))
+    assert archive.records("--rev", missed, *decrypt) == records(member, missed)
 
 
 def test_restarts_with_encryption_do_not_push_out_older_bases(member, archive):

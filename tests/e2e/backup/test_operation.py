@@ -1,11 +1,11 @@
 """Clocks, retention, monitoring and leases of a running archiver."""
-import socket
 import time
 
 import pytest
 
 from e2e.backup import s3
 from e2e.backup.archive import Clock, against_etcd, freeze, leases, records, utc
+from e2e.backup.service import Watchdog
 from harness import b64, http, wait_for
 
 MONTH = 30 * 86400
@@ -125,13 +125,10 @@ def test_a_full_store_is_pruned(member, bucket, bucket_archive):
     archive.reaches(2)
 
 
-def test_a_stall_shows_in_health_metrics_watchdog_and_status(lab, member, bucket, bucket_archive):
-    systemd, url = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), f"127.0.0.1:{lab.port()}"
-    lab.defer(systemd.close)
-    systemd.bind(str(lab.dir / "notify"))
-    systemd.settimeout(120)
-    bucket_archive.follow(member, "--listen-metrics", url, env={"NOTIFY_SOCKET": lab.dir / "notify", "WATCHDOG_USEC": 400_000})
-    assert [systemd.recv(4096) for _ in range(2)] == [b"READY=1", b"WATCHDOG=1"]
+def test_a_stall_shows_in_health_metrics_and_status_but_causes_no_restart(lab, member, bucket, bucket_archive):
+    systemd, url = Watchdog(lab, speedup=50), f"127.0.0.1:{lab.port()}"
+    bucket_archive.follow(member, "--listen-metrics", url, env=systemd.env)
+    assert [systemd.receive() for _ in range(2)] == ["READY=1", "WATCHDOG=1"]
     wait_for(lambda: http(f"http://{url}/health").status == 200, "the archiver to be healthy")
     assert "\ntruss_archiver_is_writer 1\n" in http(f"http://{url}/metrics").text
     bucket.backend.rule = lambda method, *_: method == "PUT" and s3.error(403, "AccessDenied")
@@ -139,10 +136,18 @@ def test_a_stall_shows_in_health_metrics_watchdog_and_status(lab, member, bucket
     assert http(f"http://{url}/health").status == 503
     assert "\ntruss_archiver_healthy 0\n" in http(f"http://{url}/metrics").text
     assert "exceeds --max-age" in bucket_archive.command("status", "--max-age=1s", code=1).out
-    wait_for(lambda: b"AccessDenied" in systemd.recv(4096), "the status for systemd to name the cause")
-    wait_for(lambda: b"WATCHDOG=1" not in [systemd.recv(4096) for _ in range(2)], "two statuses without a watchdog message between them")
-    bucket.backend.rule = lambda *_: None
-    wait_for(lambda: systemd.recv(4096) == b"WATCHDOG=1", "the watchdog to be fed again")
+    wait_for(lambda: "AccessDenied" in systemd.receive(), "the status for systemd to name the cause")
+    assert systemd.is_fed_after(seconds=0)
+
+
+def test_a_slow_listing_feeds_the_watchdog_and_can_be_stopped(lab, member, bucket, bucket_archive):
+    systemd = Watchdog(lab, speedup=50)
+    bucket_archive.finish(bucket_archive.follow(member))
+    bucket.backend.objects |= {f"etcd/timeline-000001/foreign-{number}": b"" for number in range(5000)}
+    bucket.backend.page, bucket.backend.rule = 1, lambda *_: time.sleep(0.1)
+    archiver = bucket_archive.spawn([member], env=systemd.env)
+    assert systemd.is_fed_after(seconds=3)  # The health check fails after 2.3 seconds without a segment.
+    assert archiver.stop() == 0 and "following" not in archiver.log
 
 
 @against_etcd(everyday=False)

@@ -68,6 +68,8 @@ void fuzz(ByteView input) {
   if (const auto marker = decode_restore_marker(input))
     TRUSS_CHECK(decode_restore_marker(encode_restore_marker(*marker)).has_value());
   (void)revision_digest(input, Detail::kShape);
+  const BaseTimes times = decode_base_times(input);
+  TRUSS_CHECK(decode_base_times(encode_base_times(times)).size() == times.size());
   if (const auto head = decode_head(input)) {
     TRUSS_CHECK(encode_head(decode_head(encode_head(*head)).value()) == encode_head(*head));
   }

@@ -65,18 +65,23 @@ void for_each_head_field(SomeHead& head, Visit visit) {
   visit(36, head.held);
   visit(37, head.withdrawn_after);
   visit(38, head.surplus);
+  visit(39, head.keep_ms);
+  visit(40, head.keep_bases);
+  visit(41, head.earlier_bases);
+  visit(42, head.adjoins);
+}
+
+constexpr std::int64_t kMaxMs = std::int64_t{1} << 43;  // The year 2248, which fits in nanoseconds.
+
+bool is_valid_time(Time time) {
+  return time >= Time() && time.time_since_epoch().count() <= kMaxMs;
 }
 
 bool is_plausible(const Head& head) {
   constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // A restore must be able to add to it.
-  constexpr std::int64_t kMaxMs = std::int64_t{1}
-                                  << 43;  // The year 2248, which fits in nanoseconds.
-  const auto valid = [](Time time) {
-    return time >= Time() && time.time_since_epoch().count() <= kMaxMs;
-  };
   return head.revision_before >= 0 && head.revision_before <= head.revision &&
-         head.revision <= kMaxRevision && valid(head.time) && valid(head.steady_time) &&
-         valid(head.epoch_start) &&
+         head.revision <= kMaxRevision && is_valid_time(head.time) &&
+         is_valid_time(head.steady_time) && is_valid_time(head.epoch_start) &&
          head.epoch <= head.id.number + (head.id.kind == ObjectKind::kBase ? UINT32_MAX : 0) &&
          head.clock_step_ms >= -kMaxMs && head.clock_step_ms <= kMaxMs &&
          head.witnesses.size() % kShortDigestBytes == 0 &&
@@ -127,6 +132,38 @@ std::string encode_head(const Head& head) {
     }
   });
   return bytes;
+}
+
+std::string encode_base_times(const BaseTimes& times) {
+  std::string bytes;
+  for (const BaseTime& base : times) {
+    std::string entry;
+    PbWriter out(entry);
+    out.put_varint(1, base.id.timeline);
+    out.put_varint(2, base.id.number);
+    out.put_varint(3, static_cast<std::uint64_t>(base.time.time_since_epoch().count()));
+    out.put_varint(4, static_cast<std::uint64_t>(base.steady_time.time_since_epoch().count()));
+    PbWriter(bytes).put_bytes(1, entry);
+  }
+  return bytes;
+}
+
+BaseTimes decode_base_times(ByteView bytes) {
+  BaseTimes times;
+  for (FieldReader list(bytes); times.size() < kMaxBaseTimes && list.next();) {
+    if (list.field() != 1) continue;
+    BaseTime base{{.kind = ObjectKind::kBase}, Time::max(), Time::max()};
+    FieldReader in(list.bytes());
+    while (in.next()) {
+      if (in.field() == 1) base.id.timeline = in.uint64();
+      if (in.field() == 2) base.id.number = in.uint64();
+      if (in.field() == 3) base.time = Time(Time::duration(in.int64()));
+      if (in.field() == 4) base.steady_time = Time(Time::duration(in.int64()));
+    }
+    if (in.ok() && is_valid_time(base.time) && is_valid_time(base.steady_time))
+      times.push_back(base);
+  }
+  return times;
 }
 
 Result<Head> decode_head(ByteView bytes) {

@@ -1,6 +1,7 @@
 #include "truss/archive/catalog.h"
 
 #include <algorithm>
+#include <map>
 
 #include "format/object.h"
 #include "read/problems.h"
@@ -13,11 +14,20 @@ namespace {
 /// When the last segments of a span are unreadable, at most this many are tried.
 constexpr std::uint64_t kMaxEndAttempts = 64;
 
+bool remove_suffix(std::string& name, ByteView suffix) {
+  if (!name.ends_with(suffix)) return false;
+  name.resize(name.size() - suffix.size());
+  return true;
+}
+
+/// Ignores every name that an archiver would not have chosen, so that pruning leaves it alone.
 void add_name(Timeline& timeline, const std::string& name) {
-  const bool extra = name.ends_with(kUnfinishedSuffix) || name.ends_with(kRequestSuffix);
-  const std::size_t extension = name.find('.', name.find('.') + 1);
-  const auto id = parse_object_name(timeline.number, extra ? name.substr(0, extension) : name);
-  if (!id) return;
+  std::string stem = name;
+  const bool unfinished = remove_suffix(stem, kUnfinishedSuffix);
+  const bool request = remove_suffix(stem, kRequestSuffix);
+  const bool extra = unfinished || request;
+  const auto id = parse_object_name(timeline.number, stem);
+  if (!id || (request && id->kind != ObjectKind::kBase)) return;
   if (extra) {
     timeline.extras.push_back({*id, timeline_directory(timeline.number) + "/" + name});
   } else if (id->kind == ObjectKind::kBase) {
@@ -45,7 +55,7 @@ void sort_names(Timeline& timeline) {
 
 class CatalogReader {
  public:
-  explicit CatalogReader(Store& store) : store_(store) {}
+  CatalogReader(Store& store, const std::function<bool()>& stop) : store_(store), stop_(stop) {}
 
   Result<Catalog> read() {
     std::vector<std::uint64_t> numbers;
@@ -130,6 +140,7 @@ class CatalogReader {
     for (const Problem& known : catalog_.problems) {
       if (known.id == id) return std::nullopt;
     }
+    if (stop_ && stop_()) return fail(Code::kCanceled, "the archiver was stopped");
     auto head = read_head(store_, id);
     if (head && id.kind == ObjectKind::kSegment) cached_ = *head;
     if (head) return *std::move(head);
@@ -139,9 +150,52 @@ class CatalogReader {
   }
 
   Store& store_;
+  const std::function<bool()>& stop_;
   Catalog catalog_;
   std::optional<Head> cached_;  ///< The segment that was read last. Most spans share their end.
 };
+
+/// Returns the timelines whose last backup must stay.
+std::vector<std::uint64_t> held_timelines(const Catalog& catalog) {
+  std::vector<std::uint64_t> all, held;
+  for (const Timeline& timeline : catalog.timelines) {
+    if (!timeline.segments.empty()) all.push_back(timeline.number);
+  }
+  if (all.empty()) return held;
+  const auto& last = catalog.last_segment;
+  // Only the segments of the newest timeline say what is held.
+  if (!last || last->id.timeline != all.back()) return {all.begin(), all.end() - 1};
+  if (!last->unconfirmed) return held;
+  for (FieldReader in(last->held); in.next();) held.push_back(in.uint64());
+  held.push_back(last->id.timeline - 1);
+  return held;
+}
+
+/// Returns whether a span's last segment was read, and so whether its withdrawals are known.
+bool has_known_end(const Catalog& catalog, const Span& span) {
+  return std::ranges::none_of(catalog.problems, [&](const Problem& problem) {
+    return problem.id.timeline == span.end.id.timeline && problem.id > span.end.id &&
+           problem.id.kind == ObjectKind::kSegment;
+  });
+}
+
+/// Adds the last base up to `timeline`. If that base may not lead to the last revision that was
+/// not withdrawn, adds the base before it, and the newest readable base that does.
+void hold_last_backup(const Catalog& catalog, std::uint64_t timeline, std::vector<ObjectId>& held) {
+  std::vector<ObjectId> bases = catalog.bases();
+  std::erase_if(bases, [&](const ObjectId& id) { return id.timeline > timeline; });
+  for (auto base = bases.rbegin(); base != bases.rend(); ++base) {
+    const bool is_last = base == bases.rbegin();
+    const bool is_spare = base - bases.rbegin() == 1 && base->timeline == bases.back().timeline;
+    const Span* span = catalog.span_of(*base);
+    if (span || is_last || is_spare) held.push_back(*base);
+    if (!span) continue;
+    const Head& end = span->end;
+    const bool withdrawn = end.withdrawn_after != 0 && span->base.revision > end.withdrawn_after;
+    const bool in_doubt = withdrawn || (is_last && !has_known_end(catalog, *span));
+    if (!in_doubt || base + 1 == bases.rend() || base[1].timeline != base->timeline) return;
+  }
+}
 
 }  // namespace
 
@@ -153,23 +207,42 @@ std::vector<Span> Catalog::longest_spans() const {
   return out;
 }
 
-std::vector<Span> Catalog::held_spans() const {
-  std::vector<Span> out;
-  if (!last_segment || !last_segment->unconfirmed) return out;
-  const auto hold = [&](std::uint64_t timeline) {
-    auto last = std::find_if(spans.rbegin(), spans.rend(),
-                             [&](const Span& span) { return span.base.id.timeline <= timeline; });
-    // The backup that is kept must lead to the last revision that was not withdrawn.
-    while (last != spans.rend() && last->end.withdrawn_after != 0 &&
-           last->base.revision > last->end.withdrawn_after && last + 1 != spans.rend() &&
-           last[1].end.id == last->end.id)
-      ++last;
-    if (last != spans.rend() && (out.empty() || out.back().base.id != last->base.id))
-      out.push_back(*last);
-  };
-  for (FieldReader in(last_segment->held); in.next();) hold(in.uint64());
-  hold(last_segment->id.timeline - 1);
+std::vector<ObjectId> Catalog::bases() const {
+  std::vector<ObjectId> out;
+  for (const Timeline& timeline : timelines) {
+    for (const std::uint64_t number : timeline.bases)
+      out.push_back({timeline.number, number, ObjectKind::kBase});
+  }
   return out;
+}
+
+const Span* Catalog::span_of(const ObjectId& base) const {
+  const auto found =
+      std::ranges::lower_bound(spans, base, {}, [](const Span& span) { return span.base.id; });
+  return found != spans.end() && found->base.id == base ? &*found : nullptr;
+}
+
+BaseTimes Catalog::base_times() const {
+  std::map<ObjectId, BaseTime> known;
+  for (const Span& span : spans) {
+    const Head& base = span.base;
+    known.emplace(base.id, BaseTime{base.id, base.time, base.steady_time});
+    for (const BaseTime& earlier : decode_base_times(base.earlier_bases)) {
+      if (earlier.id < base.id) known.emplace(earlier.id, earlier);
+    }
+  }
+  BaseTimes out;
+  for (const auto& entry : known) out.push_back(entry.second);
+  return out;
+}
+
+std::vector<ObjectId> Catalog::held_bases() const {
+  std::vector<ObjectId> held;
+  for (const std::uint64_t timeline : held_timelines(*this))
+    hold_last_backup(*this, timeline, held);
+  std::ranges::sort(held);
+  held.erase(std::unique(held.begin(), held.end()), held.end());
+  return held;
 }
 
 std::vector<Head> Catalog::withdrawals() const {
@@ -186,6 +259,8 @@ std::string Catalog::alert() const {
          std::to_string(last_segment->revision) + ": " + tool::printable(last_segment->alert);
 }
 
-Result<Catalog> read_catalog(Store& store) { return CatalogReader(store).read(); }
+Result<Catalog> read_catalog(Store& store, const std::function<bool()>& stop) {
+  return CatalogReader(store, stop).read();
+}
 
 }  // namespace truss::archive

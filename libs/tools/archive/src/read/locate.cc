@@ -80,8 +80,20 @@ Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>
     return is_after(span.base, point) || is_before(span.end, point);
   });
   if (holding.empty()) return not_held(catalog, spans, point);
-  if (holding.front().base.id.timeline == holding.back().base.id.timeline) return Location{holding};
-  return in_two_timelines(holding.back().base, holding.front().base, point);
+  // An adjoining timeline begins with the revision that the timeline before it ends with.
+  Location found;
+  while (holding.front().base.id.timeline != holding.back().base.id.timeline) {
+    const std::uint64_t newest = holding.front().base.id.timeline;
+    const auto in_newest = [&](const Span& span) { return span.base.id.timeline == newest; };
+    const auto older = std::ranges::find_if_not(holding, in_newest);
+    if (!older[-1].base.adjoins || older[-1].base.revision != point.revision)
+      return in_two_timelines(holding.back().base, holding.front().base, point);
+    holding.erase(holding.begin(), older);
+    found.warnings = {"timeline " + std::to_string(newest) + " begins with " + point_text(point) +
+                      " too; using the earliest timeline that holds that revision"};
+  }
+  found.spans = std::move(holding);
+  return found;
 }
 
 /// The part of a span that one epoch covers: the wall times [start, last.time].
@@ -102,7 +114,11 @@ class TimeLocator {
 
   Result<Location> run() {
     for (const Span& span : catalog_.longest_spans()) {
-      if (in_timeline(span.base.id, point_)) TRUSS_TRY(visit_epochs(span));
+      if (!in_timeline(span.base.id, point_)) continue;
+      if (span.base.adjoins && preceding_ && !preceding_->resumed && span.base.time > time_ &&
+          preceding_->last.revision == span.base.revision)
+        preceding_->resumed = span.base.time;
+      TRUSS_TRY(visit_epochs(span));
     }
     if (holding_.size() > 1) return ambiguous();
     if (holding_.size() == 1) return select(holding_.front(), {});

@@ -1,6 +1,7 @@
 #include "read/restore_plan.h"
 
 #include <algorithm>
+#include <map>
 
 #include "read/segment_cache.h"
 
@@ -65,14 +66,19 @@ class PlanBuilder final : public SegmentVisitor {
 
 /// An archiver can mistake a copy or a rebuilt cluster for the successor of the archived one.
 void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
-  for (const Span& span : archive.catalog.held_spans()) {
-    if (span.base.id.timeline >= timeline) continue;
-    const std::string number = std::to_string(span.base.id.timeline);
+  std::map<std::uint64_t, const Span*> held;
+  for (const ObjectId& base : archive.catalog.held_bases()) {
+    const Span* span = archive.catalog.span_of(base);
+    if (base.timeline < timeline && !held[base.timeline]) held[base.timeline] = span;
+  }
+  for (const auto& [number, span] : held) {
     archive.warn("this state is from timeline " + std::to_string(timeline) +
                  ", which the archiver began automatically; if it is not the cluster that you "
                  "want, --timeline " +
-                 number + " selects the earlier history, which ends with revision " +
-                 std::to_string(span.end.revision) + " at " + time_text(span.end.time));
+                 std::to_string(number) + " selects the earlier history, " +
+                 (span ? "which ends with revision " + std::to_string(span->end.revision) + " at " +
+                             time_text(span->end.time)
+                       : "whose base backup cannot be read at present"));
   }
 }
 

@@ -1,4 +1,7 @@
+#include <sys/stat.h>
+
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "truss/archive/store.h"
@@ -8,6 +11,21 @@ namespace {
 
 std::string unfinished_path(const std::string& path) {
   return path + std::string(kUnfinishedSuffix);
+}
+
+/// Describes a directory entry without following a link. Only a PosixFileSystem has links.
+std::optional<struct stat> entry_status(FileSystem& fs, const std::string& path) {
+  struct stat info {};
+  if (dynamic_cast<PosixFileSystem*>(&fs) == nullptr || ::lstat(path.c_str(), &info) != 0)
+    return std::nullopt;
+  return info;
+}
+
+/// Returns whether `path` exists with another type than `type`, which is S_IFREG or S_IFDIR.
+/// The store never creates links, so such an entry belongs to the operator.
+bool is_foreign_entry(FileSystem& fs, const std::string& path, mode_t type) {
+  const auto info = entry_status(fs, path);
+  return info && (info->st_mode & S_IFMT) != type;
 }
 
 /// Writes NAME.part and renames it. The lock on that file keeps other writers away from NAME.
@@ -22,7 +40,7 @@ class FileUpload final : public Upload {
   }
 
   Result<> begin() {
-    if (!exists(fs_, path_)) return file_->truncate(0);
+    if (!exists(fs_, path_) && !entry_status(fs_, path_)) return file_->truncate(0);
     TRUSS_TRY(
         fs_.sync_dir(parent_path(path_)));  // The process that renamed it may not have synced.
     return fail(Code::kAlreadyExists, path_ + " already exists");
@@ -75,6 +93,10 @@ class DirectoryStore final : public Store {
   Result<std::unique_ptr<Upload>> create(const std::string& name) override {
     const std::string path = join_path(path_, name);
     TRUSS_TRY(make_durably(parent_path(path)));
+    // Writing through a link would change another file.
+    if (const auto left = entry_status(fs_, unfinished_path(path));
+        left && (S_ISLNK(left->st_mode) || (S_ISREG(left->st_mode) && left->st_nlink > 1)))
+      TRUSS_TRY(fs_.remove(unfinished_path(path)));
     TRUSS_ASSIGN(auto file, fs_.open(unfinished_path(path), {.write = true, .create = true}));
     // A file system without locks is accepted, because a single archiver needs none.
     const auto locked = file->try_lock(LockKind::kFlock, true);
@@ -86,9 +108,11 @@ class DirectoryStore final : public Store {
 
   Result<> remove(const std::string& name) override {
     const std::string path = join_path(path_, name);
+    if (is_foreign_entry(fs_, path, S_IFREG)) return {};
     auto removed = fs_.remove(path);
     if (!removed && removed.error().code != Code::kNotFound) return removed;
-    (void)fs_.remove(parent_path(path));  // This succeeds only if the directory is now empty.
+    // This succeeds only if the directory is now empty.
+    if (!is_foreign_entry(fs_, parent_path(path), S_IFDIR)) (void)fs_.remove(parent_path(path));
     return {};
   }
 

@@ -45,6 +45,8 @@ class S3Bucket {
   S3Bucket(Host host, std::unique_ptr<Http> http, S3Config config, RetryPolicy retries);
 
   const S3Config& config() const { return config_; }
+  /// Returns whether the policy's `stop` asks to cancel long operations.
+  bool stopping() const { return retries_.stop && retries_.stop(); }
   /// *Errors:* those of S3Error::to_error(); kDeadlineExceeded after the last attempt.
   Result<HttpResponse> send(const S3Call& call);
 

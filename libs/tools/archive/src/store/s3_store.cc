@@ -165,6 +165,7 @@ class S3Store final : public Store {
     const std::string prefix = directory.empty() ? prefix_ : prefix_ + directory + "/";
     std::string token;
     do {
+      if (bucket_->stopping()) return fail(Code::kCanceled, "the listing was canceled");
       TRUSS_ASSIGN(token, list_page(prefix, start, token, sink));
     } while (!token.empty());
     return {};

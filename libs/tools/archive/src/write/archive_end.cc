@@ -8,7 +8,7 @@ namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
   const std::optional<Tip> before = appender_.tip();
-  TRUSS_ASSIGN(catalog, read_catalog(context_.store));
+  TRUSS_ASSIGN(catalog, context_.read_catalog());
   // A directory that holds only unfinished files is left from a timeline that never began.
   while (!catalog.timelines.empty() && catalog.timelines.back().segments.empty() &&
          catalog.timelines.back().bases.empty())
@@ -52,6 +52,8 @@ Result<> ArchiveEnd::find_defect() {
   if (last && last->key_id != context_.options.key.id()) defect = "the encryption key has changed";
   if (last && last->writer_state == WriterState::kClosed)
     defect = "the previous timeline was closed";
+  // A base that is taken later would leave the timeline's first revisions unrestorable.
+  if (last && last->adjoins && timeline.bases.empty()) defect = "the previous timeline had no base";
   if (timeline.segments.empty()) defect = timeline_directory(timeline.number) + " has no segment";
   const ObjectId end{timeline.number,
                      timeline.segments.empty() ? 0 : timeline.segments.back().last};

@@ -173,7 +173,8 @@ class Archiver {
     if (!appender_.is_writer()) {
       const bool has_base =
           !end_.catalog.spans.empty() && end_.catalog.spans.back().end.id == tip->head.id;
-      state_.bases.reset(has_base ? std::optional(end_.catalog.spans.back().base) : std::nullopt);
+      state_.bases.reset(has_base ? std::optional(end_.catalog.spans.back().base) : std::nullopt,
+                         end_.catalog.base_times());
     }
     // A hash soon after each reconnect lets a drill check the revisions on both sides of it.
     state_.next_hash = std::min(state_.next_hash, context_.now() + 2 * options_.every);
@@ -182,7 +183,7 @@ class Archiver {
   }
 
   Result<> stand_by(Connection& connection) {
-    state_.bases.reset(std::nullopt);
+    state_.bases.reset(std::nullopt, {});
     connection.stream.reset();
     if (connection.diverged) {
       TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, *connection.source));
@@ -212,7 +213,7 @@ class Archiver {
     TRUSS_TRY(succession_.close_timeline(connection.obstacle));
     committed_ = true;
     end_.defect.clear();
-    state_.bases.reset(std::nullopt);
+    state_.bases.reset(std::nullopt, end_.catalog.base_times());
     context_.monitor.count(&Monitor::Counters::timelines);
     Follower follower(context_, state_, source, *connection.stream);
     if (snapshot_usable) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "format/records.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/revision.h"
 #include "write/snapshot.h"
 
 namespace truss::archive {
@@ -19,7 +21,7 @@ class BaseWriter {
     bolt::Cursor buckets = tx_.cursor();
     TRUSS_ASSIGN(auto bucket, buckets.first());
     while (bucket) {
-      TRUSS_TRY(write_bucket(bucket->key));
+      TRUSS_TRY(write_bucket(bucket->key, head.revision));
       TRUSS_ASSIGN(bucket, buckets.next());
     }
     TRUSS_TRY(close_block());
@@ -29,17 +31,19 @@ class BaseWriter {
   }
 
  private:
-  Result<> write_bucket(ByteView name) {
+  Result<> write_bucket(ByteView name, std::int64_t revision) {
     TRUSS_ASSIGN(const auto bucket, tx_.bucket(name));
     if (!bucket) return corrupt_bucket(name);
     add_record(records_, Tag::kBucket, name);
     bolt::Cursor pairs = bucket->cursor();
+    const bool holds_changes = name == schema::bucket_name(schema::BucketId::kKey);
+    const schema::RevisionKey first_omitted({revision + 1, 0});
     std::string key_before;
     TRUSS_ASSIGN(auto pair, pairs.first());
     while (pair) {
       if (pair->is_bucket || pair->key <= key_before) return corrupt_bucket(name);
       key_before = pair->key;
-      TRUSS_TRY(write_pair(*pair));
+      if (!holds_changes || pair->key < first_omitted.view()) TRUSS_TRY(write_pair(*pair));
       TRUSS_ASSIGN(pair, pairs.next());
     }
     return {};

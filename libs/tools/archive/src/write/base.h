@@ -7,7 +7,8 @@
 
 namespace truss::archive {
 
-/// Stores every pair of `db` as a base. Returns: the base's size in bytes.
+/// Stores the pairs of `db` as a base, except the changes after `head.revision`.
+/// Returns: the base's size in bytes.
 /// \param before_commit  called last; an error from it discards the upload
 /// *Errors:* kCorruption if `db` is corrupt; kCanceled once `stop` returns true; the store's
 /// errors.

@@ -14,6 +14,7 @@ constexpr int kLongestRestPeriods = 12;
 void BaseFetch::adopt(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus) {
   prepare_head(writer_.head(), writer_.head().id.number, std::move(reason));
   head_.surplus = surplus;
+  head_.adjoins = writer_.head().adjoins;
   accept(std::move(snapshot));
 }
 
@@ -21,9 +22,10 @@ void BaseFetch::on_stored() {
   if (download_ || hash_call_ || (audit_ && !snapshot_)) return;
   const Head& end = writer_.last();
   if (snapshot_) {
+    // A rewound base is older than its snapshot, but its time claims all of the snapshot's writes.
     if (end.id.number >= head_.id.number &&
-        end.revision >= std::max(head_.revision, hashed_revision_))
-      state_.bases.upload(std::move(snapshot_), head_);
+        end.revision >= std::max(snapshot_->revision(), hashed_revision_))
+      state_.bases.upload(std::move(snapshot_), head_, end);
   } else if (std::string reason = state_.bases.reason_for_base(end); !reason.empty()) {
     prepare_head(end, end.id.number + 1, std::move(reason));
     auto download = SnapshotDownload::begin(context_, source_);

@@ -32,8 +32,9 @@ void BaseUploader::cancel() {
   canceled_ = false;
 }
 
-void BaseUploader::reset(std::optional<Head> newest) {
+void BaseUploader::reset(std::optional<Head> newest, BaseTimes earlier) {
   cancel();
+  earlier_ = std::move(earlier);
   missing_reason_ = "the timeline had no base";
   backoff_ = {};
   not_before_ = {};
@@ -72,7 +73,7 @@ void BaseUploader::check_if_due(const ObjectId& end) {
   // Listing a bucket is slow, so segments do not wait for it.
   thread_ = Thread("listing", [this, end] {
     const auto loss = find_loss(end);
-    if (!loss) context_.warn("failed to check the archive: " + loss.error().message);
+    if (!loss && !canceled()) context_.warn("failed to check the archive: " + loss.error().message);
     if (loss && !loss->empty()) {
       missing_reason_ = *loss;
       context_.warn(missing_reason_);
@@ -91,7 +92,8 @@ Result<std::string> BaseUploader::find_loss(const ObjectId& end) const {
   const ObjectId& base = newest_->id;
   if (const auto head = read_head(context_.store, base); !head) {
     const Code code = head.error().code;
-    if (code == Code::kCorruption || code == Code::kUnavailable) return head.error().message;
+    if (code == Code::kCorruption || code == Code::kUnavailable || head.error().sys_errno == EIO)
+      return head.error().message;
     return Unexpected(head.error());
   }
   std::uint64_t present = 0;
@@ -103,7 +105,7 @@ Result<std::string> BaseUploader::find_loss(const ObjectId& end) const {
                                           ++present;
                                       }));
   if (base.number + present == end.number + 1) return "";
-  TRUSS_ASSIGN(const Catalog catalog, read_catalog(context_.store));
+  TRUSS_ASSIGN(const Catalog catalog, context_.read_catalog());
   return why_not_restorable(catalog, end);
 }
 
@@ -117,8 +119,11 @@ void BaseUploader::failed(const Error& error) {
   context_.warn("failed to take a base backup: " + error.message + "; retrying");
 }
 
-void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head) {
+void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end) {
   thread_.join();
+  const Duration keep = archiver_retention(context_.options.retention, end).keep;
+  thin_base_times(earlier_, head.steady_time - std::chrono::ceil<Time::duration>(keep));
+  head.earlier_bases = encode_base_times(earlier_);
   snapshot_ = std::move(snapshot);
   busy_ = true;
   thread_ = Thread("base", [this, base = std::move(head)]() mutable {
@@ -162,6 +167,7 @@ Result<> BaseUploader::store_with_retries(Head& head) {
       const auto stored = read_head(context_.store, head.id);
       if (!stored && stored.error().code == Code::kCorruption) return Unexpected(stored.error());
       set_newest(head);
+      earlier_.push_back({head.id, head.time, head.steady_time});
       context_.monitor.count(&Monitor::Counters::bases);
       context_.log("stored " + head.id.name() + " at revision " + std::to_string(head.revision) +
                    (size ? ", " + binary_size_text(*size) : ""));

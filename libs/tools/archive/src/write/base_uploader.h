@@ -22,14 +22,15 @@ class BaseUploader {
   ~BaseUploader() { cancel(); }
 
   /// Cancels any upload, and sets the base that leads to the archive's end, if there is one.
-  void reset(std::optional<Head> newest);
+  /// \param earlier  the times of the archive's bases, which each new base passes on
+  void reset(std::optional<Head> newest, BaseTimes earlier);
   /// Returns why a base should be taken after the segment `end`, or "" if none is due.
   std::string reason_for_base(const Head& end);
   /// Checks in the background, at most 30 seconds after the last check, that the newest base and
   /// the segments up to the stored segment `end` still exist. If not, a base becomes due.
   void check_if_due(const ObjectId& end);
-  /// Starts the upload of a base.
-  void upload(std::unique_ptr<Snapshot> snapshot, Head head);
+  /// Starts the upload of a base. \param end  the last stored segment
+  void upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end);
   /// Reports a failed attempt. Each failure doubles the delay, because snapshots load the cluster.
   void failed(const Error& error);
 
@@ -51,6 +52,7 @@ class BaseUploader {
   std::unique_ptr<Snapshot> snapshot_;
   std::string missing_reason_;
   std::optional<Head> newest_;
+  BaseTimes earlier_;
   Duration backoff_{};
   MonoTime not_before_;
   MonoTime next_check_;

@@ -32,6 +32,9 @@ class Context {
   Time steady_now() const { return Time(mono_ms() + steady_offset_.load()); }
   void set_steady_now(Time time) { steady_offset_ = time.time_since_epoch() - mono_ms(); }
 
+  /// Reads the catalog, which takes minutes in a large bucket. *Errors:* also kCanceled at a stop.
+  Result<Catalog> read_catalog() const { return archive::read_catalog(store, options.stop); }
+
   /// Returns this archiver's value of Head::site.
   std::string site() const {
     return short_digest({}, options.host_name + " " + options.from.address);

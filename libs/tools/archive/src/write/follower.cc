@@ -42,12 +42,24 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       static_cast<std::uint64_t>(context.options.every / std::chrono::milliseconds(1));
   head.writer_state = WriterState::kActive;
   head.alert.clear();
+  adopt_retention();
   if (context.options.new_timeline == head.id.timeline) {
     head.unconfirmed = false;
     head.held.clear();
   }
   const bool jumped = state.clock.has_jumped();
   if (jumped || head.id.number == 1 || !state.appender.is_writer()) begin_epoch();
+}
+
+void Follower::adopt_retention() {
+  const Head before = state_.appender.tip() ? state_.appender.tip()->head : Head{};
+  const Retention retention = archiver_retention(context_.options.retention, before);
+  Head& head = writer_.head();
+  record_retention(retention, head);
+  const auto recorded = recorded_retention(before);
+  if (recorded && (head.keep_ms < before.keep_ms || head.keep_bases < before.keep_bases))
+    context_.warn("this archiver shortens the archive's retention from " +
+                  retention_text(*recorded) + " to " + retention_text(retention));
 }
 
 Result<> Follower::begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete,

@@ -156,6 +156,7 @@ Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail d
       keys;  // Holds one more than the window, which shows where the window is complete.
   std::deque<std::int64_t> newest;
   TRUSS_TRY(for_each_put(db, [&](const schema::KeyValueView& kv) {
+    if (kv.mod_revision > revision) return;
     if (out.oldest_puts.size() < kBaseSamples || kv.mod_revision == out.oldest_puts.to)
       out.oldest_puts.add(kv.mod_revision, put_digest(kv, detail), kBaseSamples);
     if (keys.size() <= kBaseSamples || kv.create_revision < keys.rbegin()->first) {
@@ -172,7 +173,9 @@ Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail d
   if (out.oldest_puts.size() < kBaseSamples) out.oldest_puts.to = revision;
   TRUSS_TRY(for_each_put(
       db,
-      [&](const schema::KeyValueView& kv) { out.newest_puts.digests += put_digest(kv, detail); },
+      [&](const schema::KeyValueView& kv) {
+        if (kv.mod_revision <= revision) out.newest_puts.digests += put_digest(kv, detail);
+      },
       out.newest_puts.from));
   return out;
 }

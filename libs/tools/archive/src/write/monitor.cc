@@ -5,6 +5,8 @@
 namespace truss::archive {
 namespace {
 
+constexpr Duration kLongestBlocked = std::chrono::minutes(10);
+
 std::string age_of(Duration age) { return age_text(std::chrono::floor<Time::duration>(age)); }
 double in_seconds(std::chrono::duration<double> time) { return time.count(); }
 
@@ -15,15 +17,13 @@ Monitor::Monitor(const Clock& clock, Duration every, Duration base_every)
       base_every_(base_every),
       started_(clock.now()),
       every_(every),
-      progress_at_(started_) {}
+      active_at_(started_) {}
 
 void Monitor::on_segment(const Head& head, std::optional<MonoTime> complete_at) {
   const std::lock_guard lock(mutex_);
   end_ = head;
   if (head.interval_ms != 0) every_ = writer_interval(head);
-  if (!head.alert.empty()) return;
-  progress_at_ = clock_.now();
-  if (complete_at) complete_at_ = complete_at;
+  if (head.alert.empty() && complete_at) complete_at_ = complete_at;
 }
 
 void Monitor::on_base(std::optional<Duration> age) {
@@ -31,9 +31,9 @@ void Monitor::on_base(std::optional<Duration> age) {
   base_at_ = age ? std::optional(clock_.now() - *age) : std::nullopt;
 }
 
-void Monitor::on_progress() {
+void Monitor::on_activity() {
   const std::lock_guard lock(mutex_);
-  progress_at_ = clock_.now();
+  active_at_ = clock_.now();
 }
 
 void Monitor::on_warning(const std::string& message) {
@@ -74,9 +74,9 @@ std::string Monitor::health_problem() const {
                                                   : problem + "; last warning: " + last_warning_;
 }
 
-bool Monitor::making_progress() const {
+bool Monitor::is_responsive() const {
   const std::lock_guard lock(mutex_);
-  return clock_.now() - progress_at_ <= stall_limit();
+  return clock_.now() - active_at_ <= kLongestBlocked;
 }
 
 std::string Monitor::metrics_text() const {

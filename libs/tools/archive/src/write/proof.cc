@@ -35,12 +35,10 @@ Result<std::unique_ptr<Feed>> Proof::run(Context& context, Source& source, const
                         : "the hashes in an encrypted archive need the private key");
   }
   TRUSS_ASSIGN(const auto proof, begin(context.host.clock, source, *tip.anchor, tip.head.revision));
-  for (const MonoTime start = context.now(); !context.options.stop();) {
+  while (!context.options.stop()) {
     TRUSS_ASSIGN(const bool complete, proof->step());
     if (complete) return std::move(proof->feed_);
     proof->hash_call_ ? proof->hash_call_->wait(kProofWait) : proof->feed_->wait(kProofWait);
-    // The watchdog must not interrupt a long proof, because the restart would begin it again.
-    if (context.now() - start > context.options.every) context.monitor.on_progress();
   }
   return fail(Code::kCanceled, "the archiver was stopped");
 }

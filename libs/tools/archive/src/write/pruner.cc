@@ -6,7 +6,7 @@ void Pruner::run(const Head& own) {
   const std::unique_lock lock(mutex_, std::try_to_lock);
   if (!lock) return;
   backoff_ = {};
-  if (const auto removed = prune_expired(own); !removed)
+  if (const auto removed = prune_expired(own); !removed && !context_.options.stop())
     context_.warn("failed to delete expired objects from the archive: " + removed.error().message);
 }
 
@@ -27,15 +27,16 @@ void Pruner::after_failed_write(const Head& own, const Error& error) {
 }
 
 Result<std::uint64_t> Pruner::prune_expired(const Head& own) {
-  TRUSS_ASSIGN(const Catalog catalog, read_catalog(context_.store));
+  TRUSS_ASSIGN(const Catalog catalog, context_.read_catalog());
   if (!catalog.last_segment || catalog.last_segment->timeline_uid != own.timeline_uid) return 0;
-  const PrunePlan plan = plan_prune(
-      catalog, {context_.options.retention, time_now(context_.host.clock), context_.steady_now()});
+  const Retention retention = archiver_retention(context_.options.retention, *catalog.last_segment);
+  const PrunePlan plan =
+      plan_prune(catalog, {retention, time_now(context_.host.clock), context_.steady_now()});
   TRUSS_ASSIGN(const std::uint64_t removed, prune(context_.store, plan, context_.options.stop));
   if (removed == 0) return 0;
   context_.monitor.count(&Monitor::Counters::pruned_objects, removed);
   context_.log("removed " + std::to_string(removed) +
-               " expired objects; the oldest base backup is now from " +
+               " expired objects; the oldest readable base backup is now from " +
                time_text(plan.oldest_kept->time));
   return removed;
 }

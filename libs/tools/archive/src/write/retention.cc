@@ -1,6 +1,7 @@
 #include "truss/archive/retention.h"
 
 #include <algorithm>
+#include <set>
 
 #include "format/object.h"
 
@@ -9,30 +10,60 @@ namespace {
 
 constexpr std::uint64_t kDeletionsPerCheck = 256;
 
-/// Returns the base that was the newest one when the retention period began, or an older one if the
-/// minimum number of bases requires it. That base stays even if its timeline had already ended,
-/// because it was the latest backup at that time. Returns null if no base is that old.
-const Head* oldest_needed(const Catalog& catalog, const PruneOptions& options) {
-  const auto keep = std::chrono::ceil<Time::duration>(options.retention.keep);
+/// What retention knows about one listed base.
+struct BaseFacts {
+  ObjectId id;
+  bool usable = false;  ///< A restore can use it, if necessary after a retrieval from cold storage.
+  bool counts = false;  ///< It counts toward Retention::keep_bases.
+  Time::duration age{};  ///< A lower bound.
+};
+
+/// An unreadable base is dated by the first known time at or after it.
+std::vector<BaseFacts> facts_of_bases(const Catalog& catalog, const PruneOptions& options) {
   const Time steady_now =
       options.steady_now.value_or(catalog.last_segment ? catalog.last_segment->steady_time
                                                        : catalog.spans.back().end.steady_time);
-  const std::uint64_t minimum = std::max<std::uint64_t>(options.retention.keep_bases, 1);
-  const Head* oldest = nullptr;
-  auto remaining = static_cast<std::uint64_t>(
-      std::ranges::count_if(catalog.spans, [](const Span& span) { return !span.base.surplus; }));
-  for (const Span& span : catalog.spans) {
-    if (remaining < minimum) break;
-    const Head& base = span.base;
-    if (!base.surplus) --remaining;
-    const bool old_by_wall = base.time <= options.now - keep;
-    // The steady time of a base from release 0.3 is its wall time, so both clocks must agree on it.
-    const bool old_by_steady =
-        base.steady_time <= steady_now - keep && (base.epoch != 0 || old_by_wall);
-    if (!(options.trust_clock ? old_by_wall : old_by_steady)) break;
-    oldest = &base;
+  const BaseTimes times = catalog.base_times();
+  std::set<ObjectId> cold;
+  for (const Problem& problem : catalog.problems) {
+    if (problem.in_cold_storage()) cold.insert(problem.id);
   }
-  return oldest;
+  std::vector<BaseFacts> all;
+  for (const ObjectId& id : catalog.bases()) {
+    const Span* span = catalog.span_of(id);
+    BaseFacts& base = all.emplace_back(BaseFacts{id, span || cold.contains(id)});
+    // Only a base that began its timeline can be surplus.
+    base.counts = base.usable && (span ? !span->base.surplus : id.number > 1);
+    const auto taken = std::ranges::lower_bound(times, id, {}, &BaseTime::id);
+    if (taken == times.end()) continue;
+    const auto by_wall = options.now - taken->time;
+    base.age = options.trust_clock ? by_wall : steady_now - taken->steady_time;
+    // The steady time of a base from release 0.3 is its wall time, so both clocks must agree on it.
+    if (span && span->base.epoch == 0) base.age = std::min(base.age, by_wall);
+  }
+  return all;
+}
+
+/// Returns the index of the oldest base that stays. That is the base that was the newest one when
+/// the retention period began, or an older one if the minimum number of bases requires it. That
+/// base stays even if its timeline had already ended, because it was the latest backup at that
+/// time.
+std::optional<std::size_t> oldest_needed(const std::vector<BaseFacts>& bases,
+                                         const Retention& retention) {
+  const auto keep = std::chrono::ceil<Time::duration>(retention.keep);
+  const std::uint64_t minimum = std::max<std::uint64_t>(retention.keep_bases, 1);
+  auto remaining = static_cast<std::uint64_t>(std::ranges::count_if(bases, &BaseFacts::counts));
+  std::optional<std::size_t> oldest, oldest_usable;
+  for (std::size_t i = 0; i < bases.size() && remaining >= minimum && bases[i].age >= keep; ++i) {
+    oldest = i;
+    if (bases[i].usable) oldest_usable = i;
+    if (bases[i].counts) --remaining;
+  }
+  if (!oldest_usable || oldest_usable == oldest) return oldest;
+  // The base may be lost for good, so the last usable one stands in for it. A fault that hits
+  // every old base must not stop retention, so that ends after a second retention period.
+  const std::size_t next = *oldest_usable + 1;
+  return next == oldest || bases[next].age < 2 * keep ? oldest_usable : oldest;
 }
 
 /// Fails if the destination no longer holds the archive that the plan was made for.
@@ -47,15 +78,59 @@ Result<> check_still_present(Store& store, const Head& base) {
 
 }  // namespace
 
+std::optional<Retention> recorded_retention(const Head& segment) {
+  if (segment.keep_ms == 0) return std::nullopt;
+  constexpr std::uint64_t kLongestMs = Duration::max() / std::chrono::milliseconds(1);
+  return Retention{Time::duration(std::min(segment.keep_ms, kLongestMs)), segment.keep_bases};
+}
+
+void record_retention(const Retention& retention, Head& segment) {
+  segment.keep_ms =
+      static_cast<std::uint64_t>(std::chrono::ceil<Time::duration>(retention.keep).count());
+  segment.keep_bases = retention.keep_bases;
+}
+
+Retention archiver_retention(const RetentionFlags& flags, const Head& segment) {
+  const Retention standard, recorded = recorded_retention(segment).value_or(standard);
+  return flags.over(
+      {std::max(recorded.keep, standard.keep), std::max(recorded.keep_bases, standard.keep_bases)});
+}
+
+std::string retention_text(const Retention& retention) {
+  return "--keep " + age_text(std::chrono::ceil<Time::duration>(retention.keep)) +
+         " --keep-bases " + std::to_string(retention.keep_bases);
+}
+
+void thin_base_times(BaseTimes& times, Time horizon) {
+  // The newest expired entry shows that all bases before it have expired too.
+  const auto live =
+      std::ranges::find_if(times, [&](const BaseTime& base) { return base.steady_time > horizon; });
+  if (live != times.begin()) times.erase(times.begin(), live - 1);
+  while (times.size() > kMaxBaseTimes) {
+    const auto gap_without = [](auto entry) {
+      return entry[1].steady_time - entry[-1].steady_time;
+    };
+    auto densest = times.begin() + 1;
+    for (auto entry = densest; entry + 1 != times.end(); ++entry) {
+      if (gap_without(entry) < gap_without(densest)) densest = entry;
+    }
+    times.erase(densest);
+  }
+}
+
 PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options) {
   PrunePlan plan;
   if (catalog.spans.empty()) return plan;
-  const Head* kept = oldest_needed(catalog, options);
-  const std::vector<Span> held = catalog.held_spans();
+  const std::vector<BaseFacts> bases = facts_of_bases(catalog, options);
+  const auto needed = oldest_needed(bases, options.retention);
+  // The newest readable base always stays, because no later base can be dated or verified.
+  const ObjectId kept =
+      needed ? std::min(bases[*needed].id, catalog.spans.back().base.id) : ObjectId{};
+  const std::vector<ObjectId> held = catalog.held_bases();
   for (const Timeline& timeline : catalog.timelines) {
-    ObjectId limit = kept ? kept->id : ObjectId{};
-    for (const Span& span : held) {
-      if (span.base.id.timeline == timeline.number) limit = std::min(limit, span.base.id);
+    ObjectId limit = kept;
+    for (const ObjectId& base : held) {
+      if (base.timeline == timeline.number) limit = std::min(limit, base);
     }
     for (const std::uint64_t number : timeline.bases) {
       if (const ObjectId id{timeline.number, number, ObjectKind::kBase}; id < limit)
@@ -70,7 +145,10 @@ PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options) {
       if (extra.id < catalog.spans.back().base.id) plan.extras.push_back(extra.name);
     }
   }
-  if (!plan.bases.empty() || !plan.segments.empty()) plan.oldest_kept = *kept;
+  if (plan.bases.empty() && plan.segments.empty()) return plan;
+  plan.oldest_kept = std::ranges::find_if(catalog.spans, [&](const Span& span) {
+                       return span.base.id >= kept;
+                     })->base;
   return plan;
 }
 

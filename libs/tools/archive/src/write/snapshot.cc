@@ -104,7 +104,7 @@ Result<> Snapshot::finish() {
 }
 
 void Snapshot::describe(Head& head) const {
-  head.revision = revision_;
+  head.revision = base_revision();
   head.compact_revision = compact_revision_;
   head.db_bytes = size_;
   head.origin = marker_ ? marker_->timeline_uid : "";
@@ -141,15 +141,10 @@ Result<std::unique_ptr<SnapshotDownload>> SnapshotDownload::begin(Context& conte
 
 Result<std::unique_ptr<Snapshot>> SnapshotDownload::run(Context& context, Source& source) {
   TRUSS_ASSIGN(const auto download, begin(context, source));
-  const MonoTime start = context.now();
   while (!context.options.stop()) {
     download->wait(std::chrono::milliseconds(50));
-    const MonoTime before = download->last_heard_;
     TRUSS_ASSIGN(auto snapshot, download->step());
     if (snapshot) return snapshot;
-    // The watchdog must not interrupt a long download. Short ones may be repeated in vain.
-    if (download->last_heard_ != before && before - start > context.options.every)
-      context.monitor.on_progress();
   }
   return fail(Code::kCanceled, "the archiver was stopped");
 }

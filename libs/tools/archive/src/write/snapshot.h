@@ -24,6 +24,10 @@ class Snapshot {
   bolt::DB& db() { return *db_; }
   std::int64_t revision() const { return revision_; }
   const std::optional<RestoreMarker>& marker() const { return marker_; }
+  /// Makes the base hold the keys as of an earlier revision, which must not have been compacted.
+  void rewind(std::int64_t revision) { rewound_to_ = revision; }
+  /// Returns the revision of the base that is made from this snapshot.
+  std::int64_t base_revision() const { return rewound_to_.value_or(revision_); }
   /// Sets the fields of a base's head that describe the database.
   void describe(Head& head) const;
   /// Checks that `source` serves the snapshot's keys. A proxy with --namespace does not: it filters
@@ -41,6 +45,7 @@ class Snapshot {
   std::unique_ptr<FileSystem> opener_;
   std::unique_ptr<bolt::DB> db_;
   std::int64_t revision_ = 0;
+  std::optional<std::int64_t> rewound_to_;
   std::int64_t compact_revision_ = 0;
   std::optional<RestoreMarker> marker_;
 };

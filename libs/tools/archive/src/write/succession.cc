@@ -20,7 +20,7 @@ Unexpected Succession::not_this_cluster(const Connection& connection,
 
 Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
   if (appender_.is_writer()) {
-    TRUSS_ASSIGN(end_.catalog, read_catalog(context_.store));
+    TRUSS_ASSIGN(end_.catalog, context_.read_catalog());
   }
   if (end_.catalog.timelines.empty() || context_.options.new_timeline == end_.next_timeline())
     return {};
@@ -40,6 +40,17 @@ Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
   return not_this_cluster(connection, reason);
 }
 
+/// A snapshot holds the cluster's history back to its last compaction. The new timeline can
+/// therefore begin where the archive ends, and still takes all of its data from one cluster.
+Result<bool> Succession::rewind(Connection& connection, Snapshot& snapshot) const {
+  if (connection.diverged || end_.catalog.spans.empty()) return false;
+  const std::int64_t restorable = end_.catalog.spans.back().end.revision;
+  if (restorable > snapshot.revision()) return false;
+  TRUSS_ASSIGN(const bool retained, connection.source->has(restorable));
+  if (retained) snapshot.rewind(restorable);
+  return retained;
+}
+
 Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot) {
   Source& source = *connection.source;
   TRUSS_ASSIGN(const Position now, source.position());
@@ -47,7 +58,8 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
       {.cluster_id = connection.position.cluster_id, .revision = snapshot.revision()}, now));
   TRUSS_ASSIGN(const bool retained, source.has(snapshot.revision()));
   const bool usable = retained && snapshot.revision() >= connection.position.revision;
-  std::int64_t start = usable ? snapshot.revision() : now.revision;
+  TRUSS_ASSIGN(const bool rewound, usable ? rewind(connection, snapshot) : Result<bool>(false));
+  std::int64_t start = usable ? snapshot.base_revision() : now.revision;
   // Starting one revision earlier provides a witness before the next change arrives.
   TRUSS_ASSIGN(const bool with_witness, start > 1 ? source.has(start - 1) : Result<bool>(false));
   start -= with_witness ? 1 : 0;
@@ -55,7 +67,8 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
             .timeline_uid = random_bytes(8),
             .cluster_id = now.cluster_id,
             .revision = start,
-            .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}})};
+            .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}}),
+            .adjoins = rewound && connection.reproduces_end};
   if (appender_.tip() && context_.options.new_timeline != head.id.timeline)
     succeed(head, appender_.tip()->head, connection.reproduces_end);
   connection.stream =

@@ -19,6 +19,7 @@ class Succession {
   Unexpected not_this_cluster(const Connection& connection, const std::string& reason) const;
   /// Opens the watch of a new timeline. Returns: whether the watch continues `snapshot`. It cannot
   /// if the cluster was compacted during the download, and a later snapshot then becomes the base.
+  /// Rewinds `snapshot` to the last restorable revision if the cluster still has that revision.
   Result<bool> open_stream(Connection& connection, Snapshot& snapshot);
   /// Takes the last timeline's next name, so that no other archiver can continue that timeline.
   Result<> close_timeline(const std::string& reason);
@@ -30,6 +31,8 @@ class Succession {
   bool seen_empty = false;  ///< An endpoint has been empty since the cluster was last followed.
 
  private:
+  Result<bool> rewind(Connection& connection, Snapshot& snapshot) const;
+
   Context& context_;
   ArchiveEnd& end_;
   Appender& appender_;

@@ -21,11 +21,12 @@ struct ArchiverOptions {
   Duration every = std::chrono::seconds(5);  ///< Each change is stored within this time.
   Duration base_every = std::chrono::hours(6);
   Duration hash_every = std::chrono::hours(1);
-  Retention retention;
+  RetentionFlags retention;
   /// Allows a cluster that is unrelated to the archive to begin the timeline with this number. The
   /// permission expires with its use, so a flag that stays in a unit file does no harm.
   std::uint64_t new_timeline = 0;
-  /// Polled often, from two threads. Once it has returned true, it must keep returning true.
+  /// Polled often, from two threads, also while the archiver waits or retries. Once it has returned
+  /// true, it must keep returning true.
   std::function<bool()> stop;
   /// Receives each log message. Calls do not overlap.
   std::function<void(bool warning, const std::string& message)> log;

@@ -62,8 +62,15 @@ struct Catalog {
 
   /// Returns the spans that are not part of a longer span.
   std::vector<Span> longest_spans() const;
-  /// Returns the last span of each timeline that an unconfirmed timeline has superseded.
-  std::vector<Span> held_spans() const;
+  /// Returns the ID of every listed base, readable or not.
+  std::vector<ObjectId> bases() const;
+  /// Returns the span that begins with `base`, or null if that base's head cannot be read.
+  const Span* span_of(const ObjectId& base) const;
+  /// Returns the known times of bases: those in their own heads, and those that later bases record.
+  BaseTimes base_times() const;
+  /// Returns the bases that make up the last backup of each timeline that an unconfirmed timeline
+  /// has superseded. Whatever cannot be read is assumed to be needed.
+  std::vector<ObjectId> held_bases() const;
   /// Returns the last segment of each timeline that has withdrawn revisions.
   std::vector<Head> withdrawals() const;
   /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
@@ -72,8 +79,8 @@ struct Catalog {
 /// Lists the store and reads the heads of the bases and of the last segments. An object that
 /// cannot be read becomes a Problem, so it blocks only the restores that need it.
 /// *Errors:* those of a store that cannot be listed or reached; kFailedPrecondition for a newer
-/// format.
-Result<Catalog> read_catalog(Store& store);
+/// format; kCanceled once the optional `stop` returns true.
+Result<Catalog> read_catalog(Store& store, const std::function<bool()>& stop = {});
 
 /// Selects a past state. Without a time or revision, it selects the latest state.
 struct Point {

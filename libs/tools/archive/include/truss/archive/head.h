@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "truss/archive/times.h"
 #include "truss/common/bytes.h"
@@ -63,6 +64,9 @@ struct Head {
   /// Wall times are comparable only within an epoch.
   std::uint64_t epoch = 0;
   std::string fingerprint{};  ///< An encoded Fingerprint, which identifies the cluster's history.
+  /// The timeline begins at the last restorable revision before it, and the cluster has repeated
+  /// the last archived revisions. A base has this flag only if it is its timeline's first one.
+  bool adjoins = false;
 
   // Segments only.
   std::int64_t revision_before = 0;  ///< The segment holds (revision_before, revision].
@@ -89,6 +93,8 @@ struct Head {
   std::string held{};  ///< More timelines whose last backup stays, as a repeated varint field 1.
   /// If not 0, the timeline has ended, and its revisions after this one may mix two histories.
   std::int64_t withdrawn_after = 0;
+  std::uint64_t keep_ms = 0;     ///< The writer's --keep, or 0 if a release before 0.5 wrote this.
+  std::uint64_t keep_bases = 0;  ///< The writer's --keep-bases.
 
   // Bases only.
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
@@ -97,7 +103,22 @@ struct Head {
   std::string origin{};  ///< The timeline UID in the database's RestoreMarker, if it has one.
   /// The base was taken early because a timeline began, so it does not count for --keep-bases.
   bool surplus = false;
+  std::string earlier_bases{};  ///< Encoded BaseTimes, which date the bases that become unreadable.
 };
+
+/// When a base was taken. Every base with a lower ID was taken earlier.
+struct BaseTime {
+  ObjectId id;
+  Time time;
+  Time steady_time;
+};
+using BaseTimes = std::vector<BaseTime>;
+/// The number of entries in Head::earlier_bases is limited, so that one small read fetches a head.
+inline constexpr std::size_t kMaxBaseTimes = 96;
+
+std::string encode_base_times(const BaseTimes& times);
+/// Skips invalid entries, which can only make a base expire later.
+BaseTimes decode_base_times(ByteView bytes);
 
 /// Returns a line that says which revisions the segment `end` withdraws.
 std::string withdrawal_text(const Head& end);

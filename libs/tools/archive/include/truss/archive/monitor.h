@@ -31,16 +31,17 @@ class Monitor {
   void on_segment(const Head& head, std::optional<MonoTime> complete_at);
   /// Records the age of the current timeline's newest base; nullopt if the timeline has none.
   void on_base(std::optional<Duration> age);
-  /// Records work that stores no segment yet, such as the download of the first snapshot.
-  void on_progress();
+  /// Records that the archiver's thread is running, whether it is working, waiting or retrying.
+  void on_activity();
   void on_warning(const std::string& message);
   void set_writer(bool writer);
   void count(std::uint64_t Counters::*counter, std::uint64_t amount = 1);
 
   /// Returns why the backup is not current, or "" if it is. A standby reports on the writer's work.
   std::string health_problem() const;
-  /// Returns whether the archive has advanced recently, even if it has not caught up yet.
-  bool making_progress() const;
+  /// Returns false if the archiver's thread has been blocked for longer than any request may take.
+  /// A restart fixes only that. It would undo a slow start, and cannot end an outage of the store.
+  bool is_responsive() const;
   /// Returns the metrics in the Prometheus text format.
   std::string metrics_text() const;
 
@@ -54,7 +55,7 @@ class Monitor {
   mutable std::mutex mutex_;  ///< Guards the members below.
   Duration every_;            ///< The interval of the archiver that writes.
   Counters counters_;
-  MonoTime progress_at_;
+  MonoTime active_at_;
   std::optional<MonoTime> complete_at_;
   std::optional<MonoTime> base_at_;
   Head end_;

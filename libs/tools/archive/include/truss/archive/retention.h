@@ -13,6 +13,26 @@ struct Retention {
   std::uint64_t keep_bases = 2;                ///< This many bases stay, whatever their age.
 };
 
+/// The retention flags of a command. An omitted flag must never shorten the archive's retention.
+struct RetentionFlags {
+  std::optional<Duration> keep{};
+  std::optional<std::uint64_t> keep_bases{};
+
+  /// Returns `fallback`, overridden by the flags that were given.
+  Retention over(const Retention& fallback) const {
+    return {keep.value_or(fallback.keep), keep_bases.value_or(fallback.keep_bases)};
+  }
+};
+
+/// Returns the retention that the writer of `segment` used. Releases before 0.5 recorded none.
+std::optional<Retention> recorded_retention(const Head& segment);
+void record_retention(const Retention& retention, Head& segment);
+/// Returns the retention of an archiver that continues after `segment`. An omitted flag takes the
+/// recorded value or the default, whichever keeps more.
+Retention archiver_retention(const RetentionFlags& flags, const Head& segment);
+/// Returns the retention in the form `--keep 7d --keep-bases 2`, with a rounded period.
+std::string retention_text(const Retention& retention);
+
 struct PruneOptions {
   Retention retention{};
   Time now{};  ///< The wall time.
@@ -24,14 +44,22 @@ struct PruneOptions {
 
 /// The objects that have expired.
 struct PrunePlan {
-  std::optional<Head> oldest_kept;  ///< The oldest base that stays; nullopt if nothing has expired.
+  /// The oldest readable base that stays, apart from held ones; nullopt if nothing has expired.
+  std::optional<Head> oldest_kept;
   std::vector<ObjectId> bases;
   std::vector<ObjectId> segments;
   std::vector<std::string> extras;
 };
+/// Decides what has expired, without accessing the store. A base that cannot be read expires no
+/// earlier than a readable one would, and delays the expiry of others only for a bounded time.
 PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options);
 
-/// Verifies the oldest base that stays, and then deletes the plan's objects. Bases go first, so an
+/// Reduces `times` to the at most kMaxBaseTimes entries that a new base records. A base without an
+/// entry is dated by the next entry, so it expires late rather than early.
+/// \param horizon  the steady time at which the retention period begins
+void thin_base_times(BaseTimes& times, Time horizon);
+
+/// Verifies PrunePlan::oldest_kept, and then deletes the plan's objects. Bases go first, so an
 /// interruption never leaves a base without its segments. Returns early when `stop` returns true.
 /// Returns: the number of deleted bases and segments.
 /// *Errors:* kCorruption if the base that stays is corrupt or has been replaced; the store's

@@ -63,7 +63,7 @@ Result<std::unique_ptr<Http>> curl_http();
 struct RetryPolicy {
   /// Further attempts are made for this long, provided that the server has responded at least once.
   Duration keep_trying_for{};
-  std::function<bool()> stop{};                    ///< Returning true cancels the retries.
+  std::function<bool()> stop{};                    ///< Returning true cancels retries and listings.
   std::function<void(const std::string&)> warn{};  ///< Reports that a request is being retried.
   std::function<std::uint64_t()> random{};         ///< The source of jitter.
 };

@@ -49,7 +49,8 @@ class Store {
   /// *Errors:* kAlreadyExists, here or from commit(); kUnavailable if another process has locked
   /// the object's unfinished file.
   virtual Result<std::unique_ptr<Upload>> create(const std::string& name) = 0;
-  /// Deletes an object. Succeeds if the object does not exist.
+  /// Deletes an object. Succeeds if the object does not exist. A link or a directory with the
+  /// object's name stays, because the store did not create it.
   virtual Result<> remove(const std::string& name) = 0;
   /// Tests whether create() is atomic between processes, which fencing relies on.
   /// \param name, bytes  an existing object and its content, which the test may store again
