@@ -3,6 +3,9 @@
 #
 # The rules recognize Truss by its metrics, so they work under any job name and ignore etcd members. Each alert keeps the labels of
 # its target, so one Prometheus can monitor several clusters. The ranges need a scrape interval of at most one minute.
+#
+# A failed scrape ends all series of its target, which would reset the `for` of their alerts. A process that keeps restarting could
+# then hide any fault, so the rules use last_over_time to keep the last sample until the target's own down alert has fired.
 groups:
   - name: truss-members
     rules:
@@ -12,8 +15,16 @@ groups:
           up and on (job, instance) truss_member_info
           or (up == 0 and last_over_time(truss:member:up[1d]))
 
+      # The number of recent restarts, if there were any. Faults that a restart may end are remembered only for such a member, so
+      # that one slow reboot does not fire their alerts.
+      - record: truss:member:restarts
+        expr: changes(process_start_time_seconds[30m]) > 0 and on (job, instance) truss:member:up
+
+      # The second condition covers a member that is down most of the time, but never for long.
       - alert: TrussMemberDown
-        expr: truss:member:up == 0
+        expr: |
+          truss:member:up == 0
+          or (avg_over_time(truss:member:up[10m]) < 0.5 and changes(truss:member:up[10m]) > 2)
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -21,14 +32,16 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemberdown
 
       - alert: TrussMemberRestarting
-        expr: changes(process_start_time_seconds[30m]) > 3 and on (job, instance) truss:member:up
+        expr: truss:member:restarts > 3
         labels: {severity: warning}
         annotations:
           summary: The member {{ $labels.instance }} has restarted {{ $value }} times in 30 minutes.
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemberrestarting
 
       - alert: TrussNoLeader
-        expr: etcd_server_has_leader == 0 and on (job, instance) truss:member:up
+        expr: |
+          (etcd_server_has_leader or last_over_time(etcd_server_has_leader[5m]) and on (job, instance) truss:member:restarts) == 0
+          and on (job, instance) truss:member:up
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -36,7 +49,9 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussnoleader
 
       - alert: TrussPeerUnreachable
-        expr: etcd_network_active_peers == 0 and on (job, instance) truss:member:up
+        expr: |
+          (etcd_network_active_peers or last_over_time(etcd_network_active_peers[5m]) and on (job, instance) truss:member:restarts) == 0
+          and on (job, instance) truss:member:up
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -53,7 +68,9 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussfrequentelections
 
       - alert: TrussNotServing
-        expr: truss_serving_state{state="not_serving"} == 1
+        expr: |
+          truss_serving_state{state="not_serving"} == 1
+          or last_over_time(truss_serving_state{state="not_serving"}[5m]) == 1 and on (job, instance) truss:member:restarts
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -61,7 +78,8 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussnotserving
 
       - alert: TrussLocalFault
-        expr: truss_local_fault > 0
+        expr: |
+          (truss_local_fault or last_over_time(truss_local_fault[5m]) and on (job, instance) truss:member:restarts) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -84,11 +102,11 @@ groups:
           summary: Writes through the member {{ $labels.instance }} keep failing.
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussfailedwrites
 
-      # A repair or a defragmentation needs space for a second copy of the database.
+      # A repair or a received snapshot needs space for a second copy of the database.
       - alert: TrussLowDiskSpace
         expr: |
-          truss_disk_free_bytes < etcd_mvcc_db_total_size_in_use_in_bytes
-          or (truss_disk_free_bytes and truss_disk_low == 1)
+          last_over_time(truss_disk_free_bytes[5m]) < last_over_time(etcd_mvcc_db_total_size_in_use_in_bytes[5m])
+          or (last_over_time(truss_disk_free_bytes[5m]) and last_over_time(truss_disk_low[5m]) == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -96,7 +114,7 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusslowdiskspace
 
       - alert: TrussDiskFull
-        expr: truss_disk_full == 1
+        expr: last_over_time(truss_disk_full[5m]) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -104,7 +122,9 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdiskfull
 
       - alert: TrussDatabaseNearQuota
-        expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8 and on (job, instance) truss:member:up
+        expr: |
+          last_over_time(etcd_mvcc_db_total_size_in_bytes[5m]) / (last_over_time(etcd_server_quota_backend_bytes[5m]) > 0) > 0.8
+          and on (job, instance) truss:member:up
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -112,7 +132,7 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdatabasenearquota
 
       - alert: TrussAlarmActive
-        expr: truss_alarm_active == 1
+        expr: last_over_time(truss_alarm_active[5m]) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -123,21 +143,22 @@ groups:
       - alert: TrussCorruptDatabase
         expr: |
           increase(truss_db_corrupt_pages_total[1h]) > 0
-          or (truss_db_corrupt_pages_total > 0 and time() - process_start_time_seconds < 3600)
+          or (last_over_time(truss_db_corrupt_pages_total[5m]) > 0 and time() - last_over_time(process_start_time_seconds[5m]) < 3600)
         labels: {severity: warning}
         annotations:
           summary: The member {{ $labels.instance }} has found corrupt pages in its database.
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trusscorruptdatabase
 
       - alert: TrussStorageRepaired
-        expr: time() - truss_storage_last_repair_timestamp_seconds < 3600
+        expr: time() - last_over_time(truss_storage_last_repair_timestamp_seconds[5m]) < 3600
         labels: {severity: warning}
         annotations:
           summary: The member {{ $labels.instance }} repaired corrupt files {{ $value | humanizeDuration }} ago.
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussstoragerepaired
 
       - alert: TrussDataDiffers
-        expr: truss_diverging_keys > 0
+        expr: |
+          (truss_diverging_keys or last_over_time(truss_diverging_keys[5m]) and on (job, instance) truss:member:restarts) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -145,15 +166,18 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdatadiffers
 
       - alert: TrussMemoryNearLimit
-        expr: truss_memory_used_bytes / (truss_memory_limit_bytes > 0) > 0.9
+        expr: last_over_time(truss_memory_used_bytes[5m]) / (last_over_time(truss_memory_limit_bytes[5m]) > 0) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: The member {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussmemorynearlimit
 
+      # The second condition covers requests that the member rejected before the first scrape of its process.
       - alert: TrussMemoryRejections
-        expr: increase(truss_memory_rejections_total[10m]) > 0
+        expr: |
+          increase(truss_memory_rejections_total[10m]) > 0
+          or (last_over_time(truss_memory_rejections_total[5m]) > 0 and time() - last_over_time(process_start_time_seconds[5m]) < 600)
         labels: {severity: warning}
         annotations:
           summary: The member {{ $labels.instance }} has rejected requests for lack of memory.
@@ -191,8 +215,11 @@ groups:
           up and on (job, instance) truss_archiver_healthy
           or (up == 0 and last_over_time(truss:archiver:up[1d]))
 
+      # The second condition covers an archiver that is down most of the time, but never for long.
       - alert: TrussArchiverDown
-        expr: truss:archiver:up == 0
+        expr: |
+          truss:archiver:up == 0
+          or (avg_over_time(truss:archiver:up[10m]) < 0.5 and changes(truss:archiver:up[10m]) > 2)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -200,15 +227,19 @@ groups:
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussarchiverdown
 
       - alert: TrussBackupUnhealthy
-        expr: truss_archiver_healthy == 0
+        expr: last_over_time(truss_archiver_healthy[7m]) == 0
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: The continuous backup of the archiver {{ $labels.instance }} is not current.
           runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussbackupunhealthy
 
+      # An archiver that starts on an emptied destination counts no change, but its archive begins with timeline 1 again. The
+      # second condition finds that, unless the archive never had another timeline.
       - alert: TrussBackupDestinationChanged
-        expr: increase(truss_archiver_destination_changes_total[1h]) > 0
+        expr: |
+          increase(truss_archiver_destination_changes_total[1h]) > 0
+          or (truss_archiver_timeline > 0) < max_over_time(truss_archiver_timeline[1h])
         labels: {severity: warning}
         annotations:
           summary: The destination of the archiver {{ $labels.instance }} was emptied or replaced.

@@ -259,6 +259,20 @@ def test_an_archiver_that_loses_its_destination_and_its_cluster_and_then_crashes
     prometheus.wait_until_firing("TrussArchiverDown", address)
 
 
+def test_an_archiver_that_keeps_restarting_without_its_cluster(lab):
+    member, archive, address = lab.member(), Archive(lab), f"127.0.0.1:{lab.port()}"
+    archiver = archive.follow(member, "--listen-metrics", address, every="500ms")
+    prometheus = watch(lab, address)
+    member.kill()
+
+    def restart():
+        archiver.kill()
+        wait_for(lambda: prometheus.query("up == 0"), "a failed scrape")
+        archiver.launch()
+        wait_for(lambda: prometheus.query("up == 1"), "a scrape of the new process")
+    prometheus.wait_until_firing("TrussBackupUnhealthy", address, meanwhile=restart)
+
+
 def test_a_drill_that_fails_and_one_that_ran_long_ago(lab):
     member, archive, (exporter, drill_file) = lab.member(), Archive(lab), textfile_exporter(lab)
     member.put("key", "value")

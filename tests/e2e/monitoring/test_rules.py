@@ -12,7 +12,7 @@ INSTALLED_DOCS = "file:///usr/share/doc/truss/"
 
 
 def test_the_rules_are_valid():
-    assert f"{len(ALERTS) + 2} rules found" in promtool("check", "rules", "--lint-fatal", RULES).out
+    assert f"{len(ALERTS) + 3} rules found" in promtool("check", "rules", "--lint-fatal", RULES).out
 
 
 def test_the_unit_tests_of_the_rules_pass():
