@@ -72,10 +72,13 @@ Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& di
 /// the cluster's smaller one.
 void discard_database(std::unique_ptr<member::Member> running, Logger& logger) {
   const std::string dir = join_path(running->options.server.data_dir, "member/snap");
+  const Result<> same = running->pinned_directories.check(dir);
   running.reset();
   PosixFileSystem files;
   const auto removed =
-      files.remove(join_path(dir, "db")).and_then([&] { return files.sync_dir(dir); });
+      same.and_then([&] { return files.remove(join_path(dir, "db")); }).and_then([&] {
+        return files.sync_dir(dir);
+      });
   if (!removed) logger.warn("failed to delete the database", {{"error", removed.error().message}});
 }
 

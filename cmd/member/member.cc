@@ -178,6 +178,12 @@ Result<> Member::start_server() {
                    options.server, {runtime, data_files, random, logger, process, peers, queries,
                                     *tokens, &data_files, free_bytes_in, &early_peer_port, download,
                                     discard_database, identify_file}));
+  const std::string member_dir = join_path(options.server.data_dir, "member");
+  const std::string& wal_dir = options.server.wal_dir;
+  for (const std::string& dir : {member_dir, join_path(member_dir, "snap"),
+                                 wal_dir.empty() ? join_path(member_dir, "wal") : wal_dir}) {
+    pinned_directories.pin(dir);
+  }
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

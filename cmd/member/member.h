@@ -24,6 +24,7 @@
 #include "truss/peer/queries.h"
 #include "truss/peer/transport.h"
 #include "truss/recovery/gradual_removal.h"
+#include "truss/recovery/pinned_directories.h"
 #include "truss/recovery/rejoin.h"
 #include "truss/recovery/reserving_files.h"
 #include "truss/server/server.h"
@@ -43,10 +44,12 @@ struct Member {
   ThreadRuntime runtime;
   PosixFileSystem files;
   recovery::GradualRemoval gradual_removal{files, runtime};
+  recovery::PinnedDirectories pinned_directories{gradual_removal};
   recovery::PosixVolumes volumes;
   /// Only the WAL and the database use the disk reserve.
-  recovery::ReservingFiles data_files{
-      gradual_removal, volumes, [] { std::this_thread::sleep_for(std::chrono::milliseconds(50)); }};
+  recovery::ReservingFiles data_files{pinned_directories, volumes, [] {
+                                        std::this_thread::sleep_for(std::chrono::milliseconds(50));
+                                      }};
   SystemProcess process;
   SeededRandom random{entropy64()};
   MemberTls tls{files, runtime, logger};

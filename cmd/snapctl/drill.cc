@@ -8,6 +8,7 @@
 #include <ostream>
 
 #include "archive_options.h"
+#include "truss/common/own_files.h"
 #include "truss/tool/child_process.h"
 #include "truss/tool/exit_code.h"
 
@@ -81,8 +82,7 @@ std::string metrics_text(const Session& session, const Result<archive::DrillResu
 /// Replaces the file atomically, because the collector may read it at any time.
 Result<> write_metrics(FileSystem& fs, const std::string& path, const std::string& text) {
   const std::string part = path + ".part";
-  TRUSS_ASSIGN(const auto file,
-               fs.open(part, {.write = true, .create = true, .truncate = true, .mode = 0644}));
+  TRUSS_ASSIGN(const auto file, create_anew(fs, part, {.mode = 0644}));
   TRUSS_TRY(file->pwrite(text, 0));
   return fs.rename(part, path);
 }

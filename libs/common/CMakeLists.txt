@@ -38,6 +38,7 @@ truss_library(common
     src/resource_limits.cc
     src/byte_size.cc
     src/pem.cc
+    src/own_files.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)
 

@@ -29,7 +29,7 @@ class DirSyncSites {
  private:
   /// Names that nobody looks for after a crash.
   static bool is_scratch(const std::string& path) {
-    return (path.ends_with(".tmp") && !path.ends_with("wal.tmp")) || path.ends_with(".broken");
+    return path.ends_with(".tmp") || path.ends_with(".broken");
   }
 
   std::map<std::string, std::string> last_;

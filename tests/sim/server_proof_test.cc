@@ -66,7 +66,7 @@ TEST_CASE("the sweep fails without any one of the directory syncs") {
     const auto result = sweep_server(calm);
     CHECK_MESSAGE(result.failures == 0, result.report);
   }
-  CHECK(sites.size() >= 9);
+  CHECK(sites.size() >= 8);
   // If a crash undoes the rename that creates the database, the member rebuilds it from the WAL.
   CHECK(sites.erase("/data/member/member/snap after rename") == 1);
   // Truss starts without a .snap file. Only etcd 3.6 and earlier need this sync.

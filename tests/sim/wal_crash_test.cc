@@ -29,6 +29,12 @@ SimInjector skip_dir_sync_after(OpKind kind) {
   });
 }
 
+SimInjector skip_first(OpKind kind, std::string path) {
+  return skip_matching([kind, path = std::move(path), seen = false](const SimOp& op) mutable {
+    return op.kind == kind && op.path == path && !std::exchange(seen, true);
+  });
+}
+
 }  // namespace
 
 TEST_CASE("a log survives a crash at every write and sync point") {
@@ -40,8 +46,7 @@ TEST_CASE("a log survives a crash at every write and sync point") {
 }
 
 TEST_CASE("the sweep of the log fails without the sync of its first segment") {
-  CHECK(noticed(
-      [](const SimOp& op) { return op.path.starts_with("/data/wal.tmp/") && is_sync(op.kind); }));
+  CHECK(noticed([] { return skip_first(OpKind::kSyncData, "/data/wal/0.tmp"); }));
 }
 
 TEST_CASE("the sweep of the log fails without its fdatasync") {
@@ -61,8 +66,7 @@ TEST_CASE("the sweep of the log fails without the directory sync after a purge")
 }
 
 TEST_CASE("the sweep of the log fails without the sync of the directory it is created in") {
-  CHECK(noticed(
-      [](const SimOp& op) { return op.path == "/data/wal.tmp" && op.kind == OpKind::kSyncDir; }));
+  CHECK(noticed([] { return skip_first(OpKind::kSyncDir, "/data/wal"); }));
 }
 
 TEST_CASE("a log keeps what it acknowledged when any one call fails") {

@@ -268,10 +268,7 @@ TEST_CASE("the sweep notices each sync that is taken away") {
   };
   CHECK(fails_without([](const SimOp& op) { return op.kind == OpKind::kSyncData; }));
   CHECK(fails_without([](const SimOp& op) {
-    return op.kind == OpKind::kSyncDir && op.path == "/data/wal";  // of a cut
-  }));
-  CHECK(fails_without([](const SimOp& op) {
-    return op.kind == OpKind::kSyncDir && op.path == "/data/wal.tmp";  // of the first segment
+    return op.kind == OpKind::kSyncDir && op.path == "/data/wal";  // of each new segment
   }));
   CHECK(fails_without([](const SimOp& op) {
     return op.kind == OpKind::kSyncDir && op.path == "/data";  // of the log's directory

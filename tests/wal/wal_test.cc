@@ -38,7 +38,6 @@ TEST_CASE("a new log holds crc, metadata and an empty snapshot, and is prealloca
   CHECK(log.files() == Names{kFirstSegment});
   CHECK(types_of(log, kFirstSegment) == "cms");
   CHECK(log.fs.stat(log.path(kFirstSegment))->size == log.options.segment_bytes);
-  CHECK_FALSE(exists(log.fs, "/data/wal.tmp"));
   CHECK(log.fs.unsynced() == 0);
 
   const auto contents = log.reopen();
@@ -48,13 +47,16 @@ TEST_CASE("a new log holds crc, metadata and an empty snapshot, and is prealloca
   CHECK(contents.report.snapshot_found);
 }
 
-TEST_CASE("create refuses a directory that has a log and clears what an earlier try left") {
+TEST_CASE("create keeps other files, clears what an earlier log left, and refuses a second log") {
   TestLog log;
-  REQUIRE(log.fs.make_dir("/data/wal.tmp").has_value());
-  REQUIRE(log.fs.make_dir("/data/wal").has_value());
-  REQUIRE(log.fs.open("/data/wal.tmp/junk", {.write = true, .create = true}).has_value());
+  REQUIRE(make_dirs(log.fs, "/data/wal/lost+found"));
+  REQUIRE(make_dirs(log.fs, "/data/wal.tmp"));
+  for (const char* name : {"wal/notes", "wal/0.tmp", "wal/last-sync", "wal.tmp/notes"}) {
+    REQUIRE(log.fs.open(join_path("/data", name), {.write = true, .create = true}).has_value());
+  }
   log.create();
-  CHECK(log.files() == Names{kFirstSegment});
+  CHECK(log.files() == Names{kFirstSegment, "lost+found", "notes"});
+  CHECK(exists(log.fs, "/data/wal.tmp/notes"));
   const auto again = Wal::create(log.fs, log.process, log.dir, "m", log.options);
   REQUIRE_FALSE(again.has_value());
   CHECK(again.error().code == Code::kAlreadyExists);

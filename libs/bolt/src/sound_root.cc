@@ -13,6 +13,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/mapping_faults.h"
+#include "truss/common/own_files.h"
 #include "truss/common/space_claims.h"
 
 namespace truss::bolt {
@@ -203,7 +204,7 @@ Result<> set_aside(const Roots& roots, const PageSet& kept, FileSystem& fs, cons
   PageWalk walk(view, pages, false, false, [](const Error&) {});
   walk.observe(&holes);
   walk.tree(roots.newest.root);
-  TRUSS_ASSIGN(const auto file, fs.open(aside, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(fs, aside));
   for (std::uint64_t id = 0; id < pages.limit(); ++id) {
     if (!pages.contains(id) || kept.contains(id)) continue;
     const std::uint64_t at = id * view.page_size;

@@ -1,5 +1,7 @@
 #include "truss/common/claim.h"
 
+#include "truss/common/own_files.h"
+
 namespace truss {
 namespace {
 
@@ -16,18 +18,27 @@ Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options
 }  // namespace
 
 Result<Claim> claim_file(FileSystem& fs, const std::string& path) {
+  TRUSS_TRY(remove_link(fs, path));
+  if (fs.stat(path).value_or(FileInfo()).directory) {
+    return fail(Code::kFailedPrecondition,
+                path + ": a directory has the name of the temporary file; move it elsewhere");
+  }
   // Use an OFD lock, because flock would block readers of the finished bolt file.
   return claim(fs, path, {.write = true, .create = true}, LockKind::kOfd);
+}
+
+Result<Claim> claim_directory(FileSystem& fs, const std::string& path) {
+  return claim(fs, path, {}, LockKind::kFlock);
 }
 
 Result<Claim> claim_new_directory(FileSystem& fs, const std::string& path) {
   Claim remains;
   if (exists(fs, path)) {
-    TRUSS_ASSIGN(remains, claim(fs, path, {}, LockKind::kFlock));
-    TRUSS_TRY(remove_all(fs, path));
+    TRUSS_ASSIGN(remains, claim_directory(fs, path));
+    TRUSS_TRY(remove_own_directory(fs, path));
   }
   TRUSS_TRY(fs.make_dir(path, 0700));
-  return claim(fs, path, {}, LockKind::kFlock);
+  return claim_directory(fs, path);
 }
 
 }  // namespace truss

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "log_rotation.h"
+#include "truss/common/own_files.h"
 
 namespace truss {
 namespace {
@@ -47,9 +48,7 @@ class GzipWriter {
 Result<> gzip_file(FileSystem& files, const std::string& from, const std::string& to) {
   TRUSS_ASSIGN(const FileInfo info, files.stat(from));
   TRUSS_ASSIGN(const auto in, files.open(from, {}));
-  TRUSS_ASSIGN(
-      const auto out,
-      files.open(to, {.write = true, .create = true, .truncate = true, .mode = info.mode & 0777}));
+  TRUSS_ASSIGN(const auto out, create_anew(files, to, {.mode = info.mode & 0777}));
   GzipWriter writer(*out);
   std::string chunk(kChunkBytes, '\0');
   std::uint64_t at = 0;

@@ -2,14 +2,31 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <filesystem>
+
 #include "log_rotation.h"
 #include "log_sinks.h"
 
 namespace truss {
+namespace {
+
+/// Rotation renames the target of a symbolic link, so that the link leads to the newest lines.
+/// A link such as /dev/stdout leads to another program's file, which is never rotated.
+std::string rotated_file(const std::string& path) {
+  std::error_code error;
+  const bool standard_stream =
+      parent_path(path) == "/dev" || path.starts_with("/dev/fd/") || path.starts_with("/proc/");
+  if (standard_stream || !std::filesystem::is_symlink(path, error)) return path;
+  const auto target = std::filesystem::canonical(path, error);
+  return error ? path : target.string();
+}
+
+}  // namespace
 
 Result<std::shared_ptr<LogFileSink>> LogFileSink::open(const std::string& path,
                                                        const std::optional<LogRotation>& rotation) {
-  std::shared_ptr<LogFileSink> sink(new LogFileSink(path, rotation));
+  std::shared_ptr<LogFileSink> sink(
+      new LogFileSink(rotation ? rotated_file(path) : path, rotation));
   TRUSS_TRY(make_dirs(sink->files_, parent_path(path), 0755));
   TRUSS_TRY(sink->reopen());
   if (rotation) sink->tidy();
@@ -39,6 +56,14 @@ Result<> LogFileSink::reopen() {
 
 // If the file cannot be renamed, logging continues in it, so no line is lost.
 void LogFileSink::rotate() {
+  struct stat named {};
+  struct stat opened {};
+  const bool present = ::lstat(path_.c_str(), &named) == 0;
+  if ((present && !S_ISREG(named.st_mode)) || ::fstat(fd_, &opened) != 0) return;
+  if (!present || named.st_dev != opened.st_dev || named.st_ino != opened.st_ino) {
+    (void)reopen();  // Another program has moved the log away.
+    return;
+  }
   const std::string rotated = backup_name(path_, clock_.wall(), rotation_->local_time);
   if (exists(files_, rotated) || !files_.rename(path_, rotated)) return;
   if (reopen()) tidy();

@@ -3,6 +3,7 @@ truss_library(recovery
     src/gradual_removal.cc
     src/growth_reserve.cc
     src/membership_client.cc
+    src/pinned_directories.cc
     src/posix_volumes.cc
     src/rejoin.cc
     src/reserving_files.cc

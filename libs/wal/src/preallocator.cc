@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "segment_files.h"
+#include "truss/common/own_files.h"
 #include "truss/common/space_claims.h"
 
 namespace truss::wal {
@@ -28,15 +29,28 @@ Result<bool> clear_in_place(File& file, std::uint64_t bytes) {
   return true;
 }
 
-/// Creates, locks and preallocates a file. Emptied first: a predecessor that died while it cut may
-/// have left records in it.
+/// Opens and locks an empty file. A predecessor that died while it cut may have left records in it.
+Result<std::unique_ptr<File>> open_empty(FileSystem& fs, const std::string& path,
+                                         std::uint64_t bytes) {
+  auto leftover = fs.open(path, {.write = true});
+  if (leftover) {
+    TRUSS_TRY((*leftover)->try_lock(LockKind::kOfd, true));
+    TRUSS_ASSIGN(const bool reused,
+                 keeps_blocks(fs) ? clear_in_place(**leftover, bytes) : Result<bool>(false));
+    if (reused) return leftover;
+    leftover->reset();
+  } else if (leftover.error().code != Code::kNotFound) {
+    return leftover;
+  }
+  TRUSS_ASSIGN(auto file, create_anew(fs, path));
+  TRUSS_TRY(file->try_lock(LockKind::kOfd, true));
+  return file;
+}
+
+/// Creates, locks and preallocates a file.
 Result<Preallocator::Ready> make_file(FileSystem& fs, const std::string& path,
                                       std::uint64_t bytes) {
-  TRUSS_ASSIGN(auto file, fs.open(path, {.write = true, .create = true, .mode = 0600}));
-  TRUSS_TRY(file->try_lock(LockKind::kOfd, true));
-  TRUSS_ASSIGN(const bool reused,
-               keeps_blocks(fs) ? clear_in_place(*file, bytes) : Result<bool>(false));
-  if (!reused) TRUSS_TRY(file->truncate(0));
+  TRUSS_ASSIGN(auto file, open_empty(fs, path, bytes));
   TRUSS_TRY(file->allocate(bytes));
   return Preallocator::Ready{path, std::move(file)};
 }

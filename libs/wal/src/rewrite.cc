@@ -2,6 +2,7 @@
 
 #include "frame_buffer.h"
 #include "segment_files.h"
+#include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/salvage.h"
 
@@ -18,7 +19,7 @@ Result<std::vector<SegmentName>> segments_if_any(FileSystem& fs, const std::stri
 }
 
 Result<> write_segment(FileSystem& fs, const std::string& path, const Rewrite& contents) {
-  TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(fs, path));
   FrameBuffer frames;
   std::uint64_t offset = 0;
   frames.add_crc();
@@ -34,14 +35,6 @@ Result<> write_segment(FileSystem& fs, const std::string& path, const Rewrite& c
   if (!contents.state.empty()) frames.add(RecordType::kState, raft::encoded(contents.state));
   TRUSS_TRY(frames.write_to(*file, offset));
   return file->sync();
-}
-
-Result<> remove_kept_segments(FileSystem& fs, const std::string& dir) {
-  TRUSS_ASSIGN(const auto names, fs.list(dir));
-  for (const std::string& name : names) {
-    if (name.ends_with(kCorruptSuffix)) TRUSS_TRY(fs.remove(join_path(dir, name)));
-  }
-  return {};
 }
 
 Result<> retire_segments(FileSystem& fs, const std::string& dir, std::span<const SegmentName> old,
@@ -65,7 +58,7 @@ Result<> rewrite(FileSystem& fs, const std::string& dir, const Rewrite& contents
   if (const auto record = read_sync_record(fs, dir)) {
     name.sequence = std::max(name.sequence, record->end.sequence + 1);
   }
-  TRUSS_TRY(remove_kept_segments(fs, dir));
+  TRUSS_TRY(remove_own_files(fs, dir, OwnFile::kCorruptSegment));
   const std::string temporary = join_path(dir, "repair.tmp");
   if (auto written = write_segment(fs, temporary, contents); !written) {
     (void)fs.remove(temporary);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/common/own_files.h"
 #include "truss/common/zeros.h"
 
 namespace truss::wal {
@@ -65,8 +66,7 @@ Result<> write_zeros(File& file, std::uint64_t from, std::uint64_t to) {
 }
 
 Result<> copy_sparse(FileSystem& fs, File& from, const std::string& to) {
-  TRUSS_ASSIGN(const auto out,
-               fs.open(to, {.write = true, .create = true, .truncate = true, .mode = 0600}));
+  TRUSS_ASSIGN(const auto out, create_anew(fs, to));
   std::uint64_t end = 0;
   TRUSS_TRY(for_each_chunk(from, 0, [&](std::uint64_t offset, ByteView bytes) -> Result<> {
     end = offset + bytes.size();

@@ -71,12 +71,12 @@ def test_a_file_in_place_of_the_member_directory(lab):
 
 
 def test_a_directory_that_another_process_is_creating(lab):
-    for name in "snap", "wal.tmp":
+    for name in "snap", "wal":
         (lab.dir / "data/member" / name).mkdir(parents=True)
-    lock = os.open(lab.dir / "data/member/wal.tmp", os.O_RDONLY)
+    lock = os.open(lab.dir / "data/member/wal", os.O_RDONLY)
     lab.defer(os.close, lock)
     fcntl.flock(lock, fcntl.LOCK_EX)
-    assert_rejected(lab, lab.dir / "data", r"wal\.tmp: another process is creating this path")
+    assert_rejected(lab, lab.dir / "data", "wal: another process is creating this path")
 
 
 def test_a_directory_of_a_newer_level(lab):

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "truss/client/endpoint.h"
+#include "truss/common/own_files.h"
 #include "truss/common/saved_text.h"
 
 namespace truss::recovery {
@@ -56,8 +57,7 @@ Result<std::unique_ptr<client::Client>> connect_to_member(FileSystem& files, Clo
 }
 
 Result<> download_snapshot(client::Client& member, FileSystem& files, const std::string& path) {
-  TRUSS_ASSIGN(const auto file,
-               files.open(path, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(files, path));
   std::uint64_t size = 0;
   TRUSS_TRY(member.snapshot([&](const client::Client::SnapshotPiece& piece) {
     return file->pwrite(piece.bytes, std::exchange(size, size + piece.bytes.size()));

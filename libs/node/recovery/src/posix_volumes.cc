@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <utility>
 
 #include "truss/recovery/volumes.h"
@@ -93,8 +94,8 @@ Result<std::unique_ptr<FileBlocks>> PosixVolumes::open_blocks(const std::string&
 Result<std::unique_ptr<FileBlocks>> PosixVolumes::create_unnamed(const std::string& dir) {
   int fd = ::open(dir.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
   if (fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR)) {  // O_TMPFILE is not supported.
-    const std::string path = dir + "/reserve.tmp";
-    fd = ::open(path.c_str(), O_CREAT | O_TRUNC | O_NOFOLLOW | O_RDWR | O_CLOEXEC, 0600);
+    std::string path = dir + "/reserve-XXXXXX";
+    fd = ::mkostemp(path.data(), O_CLOEXEC);
     if (fd >= 0) ::unlink(path.c_str());
   }
   if (fd < 0) return fail_errno("create the disk reserve in " + dir, errno);

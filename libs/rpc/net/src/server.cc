@@ -263,9 +263,7 @@ void Server::Impl::stop_listening() {
       for (Port& port : ports) port.listener->close();
     });
   }
-  for (const Port& port : ports) {
-    if (port.socket.address.starts_with("unix:")) ::unlink(port.socket.address.c_str() + 5);
-  }
+  for (const Port& port : ports) remove_closed_socket(port.socket.address);
   ports.clear();
 }
 

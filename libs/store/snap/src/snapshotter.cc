@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/common/own_files.h"
 #include "truss/snap/snap_file.h"
 
 namespace truss::snap {
@@ -31,7 +32,7 @@ Result<> Snapshotter::save(const raft::Snapshot& snapshot) {
 
 Result<> Snapshotter::write_file(const std::string& path, ByteView bytes) {
   const auto writing = timed(&SnapMetrics::syncs);
-  TRUSS_ASSIGN(const auto file, fs_.open(path, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(fs_, path));
   TRUSS_TRY(file->pwrite(bytes, 0));
   return file->sync();
 }
@@ -102,7 +103,8 @@ std::string Snapshotter::db_path(raft::Index index) const {
 Result<> Snapshotter::remove_orphans() {
   TRUSS_ASSIGN(const auto names, fs_.list(dir_));
   for (const std::string& name : names) {
-    if (!name.starts_with("tmp") && !name.starts_with("db.tmp")) continue;
+    if (own_file_kind(name) != OwnFile::kTemporary) continue;
+    if (fs_.stat(join_path(dir_, name)).value_or(FileInfo()).directory) continue;
     log_.info("removed a temporary file left by an interrupted operation",
               {{"path", join_path(dir_, name)}});
     TRUSS_TRY(fs_.remove(join_path(dir_, name)));

@@ -1,6 +1,7 @@
 #include "truss/bolttool/replace.h"
 
 #include "truss/bolt/meta_pages.h"
+#include "truss/common/own_files.h"
 
 namespace truss::bolttool {
 
@@ -11,7 +12,9 @@ Replacement::Replacement(FileSystem& fs, std::string target)
       unfinished_(temporary_) {}
 
 Result<Replacement> Replacement::begin(FileSystem& fs, const std::string& target) {
+  TRUSS_TRY(check_replaceable(fs, target));
   Replacement out(fs, target);
+  TRUSS_TRY(remove_link(fs, out.temporary_));
   TRUSS_ASSIGN(auto file, fs.open(out.temporary_, {.write = true, .create = true}));
   if (auto locked = file->try_lock(LockKind::kFlock, true);
       !locked && !bolt::has_no_locks(locked.error())) {

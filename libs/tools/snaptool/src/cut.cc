@@ -1,5 +1,6 @@
 #include "truss/snaptool/cut.h"
 
+#include "truss/common/own_files.h"
 #include "truss/schema/meta.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snaptool/records.h"
@@ -69,6 +70,7 @@ Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock loc
 }  // namespace
 
 Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progress) {
+  TRUSS_TRY(check_replaceable(fs, options.path));
   auto out = cut_once(fs, options, DbFile::Lock::kShared, progress);
   if (out || out.error().code != Code::kUnavailable || !options.in_use) return out;
   for (std::uint64_t i = 1; i <= kTries; ++i) {

@@ -1,6 +1,7 @@
 #include "free_pages.h"
 
 #include "truss/bolt/builder.h"
+#include "truss/common/own_files.h"
 #include "truss/snaptool/records.h"
 
 namespace truss::snaptool {
@@ -50,7 +51,7 @@ Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::strin
   TRUSS_ASSIGN(DbFile source, DbFile::open(fs, from, DbFile::Lock::kNone));
   TRUSS_TRY(check_pages(source));  // copying a corrupt file would hide the corruption and drop data
                                    // that free pages still hold
-  TRUSS_ASSIGN(const auto file, fs.open(to, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(fs, to));
   bolt::Builder builder(*file, to, {.page_size = source.db().page_size(), .fill = 1.0});
   MemorySparer memory(source.tx());
   TRUSS_TRY(copy_bucket(source.tx().top(), builder, memory));

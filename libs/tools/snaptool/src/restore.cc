@@ -2,6 +2,7 @@
 
 #include "restore_db.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -66,8 +67,8 @@ struct StagingDirs {
         target(data_dir_exists ? join_path(plan.data_dir, "member") : plan.data_dir) {}
 
   Result<> clear(FileSystem& fs) const {
-    TRUSS_TRY(remove_all(fs, root));
-    return own_wal_dir ? remove_all(fs, wal) : Result<>();
+    TRUSS_TRY(remove_own_directory(fs, root));
+    return own_wal_dir ? remove_own_directory(fs, wal) : Result<>();
   }
 
   std::string data_base;  ///< what was there of the two paths
@@ -125,7 +126,7 @@ Result<> move_log(FileSystem& fs, const RestorePlan& plan, const StagingDirs& st
   }
   const std::string segment = wal::SegmentName().file_name();  // a new log has only this
   TRUSS_TRY(fs.rename(join_path(staging.wal, segment), join_path(plan.wal_dir, segment)));
-  TRUSS_TRY(remove_all(fs, staging.wal));
+  TRUSS_TRY(remove_own_directory(fs, staging.wal));
   return fs.sync_dir(plan.wal_dir);
 }
 
@@ -149,7 +150,6 @@ Result<bolt::PageSet> make_db(FileSystem& fs, const RestoreOptions& options,
 
 Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const RestoreOptions& options,
                        RestorePlan plan, const StagingDirs& staging, const Progress& progress) {
-  TRUSS_TRY(remove_all(fs, staging.wal));  // on a disk of its own, it may outlast the root
   // One by one: a root that an interruption has just removed must not come back.
   if (staging.member != staging.root) TRUSS_TRY(fs.make_dir(staging.member));
   TRUSS_TRY(fs.make_dir(staging.snap));
@@ -176,6 +176,11 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
   const StagingDirs staging(fs, plan);
   TRUSS_TRY(make_dirs(fs, parent_path(staging.root)));
   TRUSS_ASSIGN(const auto root, tool::Unfinished::claimed(claim_new_directory, fs, staging.root));
+  // On a disk of its own, the WAL of an interrupted run may have outlasted its root.
+  if (const Result<> cleared = remove_own_directory(fs, staging.wal); !cleared) {
+    (void)fs.remove(staging.root);
+    return Unexpected(cleared.error());
+  }
   const tool::Unfinished wal(staging.wal);
   auto restored = build(fs, process, log, options, std::move(plan), staging, progress);
   if (!restored) (void)staging.clear(fs);

@@ -5,6 +5,7 @@
 
 #include "free_pages.h"
 #include "image_sink.h"
+#include "truss/common/own_files.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::snaptool {
@@ -37,6 +38,7 @@ bool has_many_free_pages(client::Client& member, std::uint64_t image_bytes) {
 
 void drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) {
   const std::string dense = path + ".dense";
+  if (fs.stat(dense).value_or(FileInfo()).directory) return;
   const tool::Unfinished unfinished(dense);
   const auto made = copy_without_free_pages(fs, path, dense);
   if (!made || made->image_bytes >= saved.image_bytes || !fs.rename(dense, path)) {
@@ -86,6 +88,7 @@ bool passing(const Error& error) {
 
 Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
                    const Progress& progress) {
+  TRUSS_TRY(check_replaceable(fs, options.path));
   auto member = connect(fs, clock, options.from);
   if (!member) return Unexpected(std::move(member).error());
   for (std::uint64_t broken = 0;; ++broken) {

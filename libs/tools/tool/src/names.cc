@@ -8,6 +8,9 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "truss/common/file_identity.h"
+#include "truss/common/file_system.h"
+
 namespace truss::tool {
 namespace {
 
@@ -30,6 +33,26 @@ Result<> PosixNames::exchange(const std::string& a, const std::string& b) {
         "this file system cannot swap " + a + " and " + b +
             " atomically: copy the data directory to a file system that can, such as ext4 or XFS");
   return fail_errno("exchange " + a + " and " + b, errno);
+}
+
+Result<> PosixNames::check_exchangeable(const std::string& path) {
+  std::error_code error;
+  if (std::filesystem::is_symlink(path, error)) {
+    return fail(
+        Code::kFailedPrecondition,
+        path + " is a symbolic link, which this command would replace: run it with --wal-dir " +
+            std::filesystem::canonical(path, error).string());
+  }
+  const auto own = identify_file(path);
+  const auto parent = identify_file(parent_path(path));
+  if (!own || !parent || own->mount == parent->mount) return {};
+  const std::string inner = join_path(path, "wal");
+  return fail(Code::kFailedPrecondition,
+              path +
+                  " is a mount point, which cannot be replaced atomically: move its *.wal files "
+                  "and last-sync into a new directory " +
+                  inner + " with the same owner, and give --wal-dir " + inner +
+                  " to this command and to the member");
 }
 
 Result<> PosixNames::keep_owner(const std::string& like, const std::string& to) {

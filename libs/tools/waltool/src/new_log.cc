@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "truss/bolt/bolt.h"
+#include "truss/common/own_files.h"
 #include "truss/schema/membership.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
@@ -57,9 +58,10 @@ Result<NewLog> NewLog::create(FileSystem& fs, tool::Names& names, Process& proce
                               const DataDir& dir, const wal::Identity& identity,
                               raft::SnapshotMark base, const raft::ConfState* conf_state,
                               std::uint64_t segment_bytes) {
+  TRUSS_TRY(names.check_exchangeable(dir.wal));
   const std::string path = path_of(dir);
   const auto make = [&](std::uint64_t bytes) -> Result<std::unique_ptr<wal::Wal>> {
-    TRUSS_TRY(remove_all(fs, path));  // of a run that was broken off
+    TRUSS_TRY(remove_own_directory(fs, path));  // of a run that was broken off
     return wal::Wal::create(fs, process, path, wal::encode_identity(identity),
                             with_segments(bytes));
   };
@@ -115,7 +117,7 @@ Result<> NewLog::finish(const raft::HardState& state) {
   return {};
 }
 
-std::string NewLog::path_of(const DataDir& dir) { return dir.wal + ".new"; }
+std::string NewLog::path_of(const DataDir& dir) { return dir.wal + ".walctl-tmp"; }
 
 std::string free_name(FileSystem& fs, const std::string& path) {
   for (int n = 1;; ++n) {
@@ -124,14 +126,28 @@ std::string free_name(FileSystem& fs, const std::string& path) {
   }
 }
 
+Result<> exchange_logs(FileSystem& fs, tool::Names& names, const std::string& wal,
+                       const std::string& other) {
+  TRUSS_ASSIGN(auto foreign, fs.list(wal));
+  // Every reader takes a name that ends in `.wal` for a part of the log.
+  std::erase_if(
+      foreign, [](const std::string& name) { return is_wal_file(name) || name.ends_with(".wal"); });
+  TRUSS_TRY(names.exchange(other, wal));
+  TRUSS_TRY(fs.sync_dir(parent_path(wal)));
+  for (const std::string& name : foreign) {
+    const std::string place = join_path(wal, name);
+    if (!exists(fs, place)) TRUSS_TRY(fs.rename(join_path(other, name), place));
+  }
+  return foreign.empty() ? Result<>() : fs.sync_dir(wal);
+}
+
 Result<> NewLog::put_in_place(const std::string& kept) {
   const tool::InterruptGuard
       steps;  // for some of them the old log has the name of an unfinished one
   FileSystem& fs = impl_->fs;
   const std::string& wal = impl_->dir.wal;
   TRUSS_TRY(impl_->names.keep_owner(wal, impl_->path));
-  TRUSS_TRY(impl_->names.exchange(impl_->path, wal));
-  TRUSS_TRY(fs.sync_dir(parent_path(wal)));
+  TRUSS_TRY(exchange_logs(fs, impl_->names, wal, impl_->path));
   TRUSS_TRY(fs.rename(impl_->path, kept));
   return fs.sync_dir(parent_path(wal));
 }

@@ -14,10 +14,13 @@ namespace truss {
 
 using Claim = std::unique_ptr<File>;
 
-/// Locks the file at `path`, creating it if necessary. Existing contents are not changed.
+/// Locks the file at `path`, creating it if necessary. Existing contents are not changed. A link at
+/// `path` is replaced by a new file. Also fails if `path` is a directory.
 Result<Claim> claim_file(FileSystem& fs, const std::string& path);
-/// Creates an empty directory at `path` and locks it. Anything already there is removed first,
-/// unless another process has locked it. Also fails if the removal or the creation fails.
+/// Locks the existing directory at `path`.
+Result<Claim> claim_directory(FileSystem& fs, const std::string& path);
+/// Creates an empty directory at `path` and locks it. The remains of an earlier run are removed
+/// first, unless another process has locked them. Also fails as remove_own_directory() does.
 Result<Claim> claim_new_directory(FileSystem& fs, const std::string& path);
 
 }  // namespace truss

@@ -41,10 +41,10 @@ DatabaseDamage damage_of(std::vector<bolt::Corruption> pages) {
   return {schema::with_revisions(summary), std::move(pages)};
 }
 
-Result<std::string> keep_corrupt_pages(Quarantine& quarantine, FileSystem& files,
-                                       const std::string& path, const DatabaseDamage& damage) {
-  const auto file = files.open(path, {});
-  return quarantine.keep("db-pages", damage.summary + (file ? page_dump(**file, damage) : "\n"));
+Result<std::string> keep_corrupt_pages(Quarantine& quarantine, File* file,
+                                       const DatabaseDamage& damage) {
+  return quarantine.keep("db-pages",
+                         damage.summary + (file != nullptr ? page_dump(*file, damage) : "\n"));
 }
 
 }  // namespace truss::server

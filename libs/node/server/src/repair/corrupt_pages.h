@@ -18,8 +18,8 @@ struct DatabaseDamage {
 DatabaseDamage damage_of(std::vector<bolt::Corruption> pages);
 
 /// Records a repair in the quarantine: the summary, and then the meta pages and the corrupt pages
-/// of the file at `path`, each after a line with its number. Returns the path of the record.
-Result<std::string> keep_corrupt_pages(Quarantine& quarantine, FileSystem& files,
-                                       const std::string& path, const DatabaseDamage& damage);
+/// of `file` unless it is null, each after a line with its number. Returns the path of the record.
+Result<std::string> keep_corrupt_pages(Quarantine& quarantine, File* file,
+                                       const DatabaseDamage& damage);
 
 }  // namespace truss::server

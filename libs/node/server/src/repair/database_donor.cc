@@ -38,7 +38,7 @@ void DatabaseDonor::open_view(absl::AnyInvocable<void(std::shared_ptr<DatabaseVi
     const auto views = DatabaseView::of_file(files_, path_);
     return done(views.empty() ? nullptr : views.front());
   }
-  DatabaseView::pin(files_, *backend_, *store_, executor_,
+  DatabaseView::pin(*backend_, *store_, executor_,
                     [done = std::move(done)](auto view) mutable { done(view.value_or(nullptr)); });
 }
 

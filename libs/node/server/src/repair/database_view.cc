@@ -62,14 +62,13 @@ std::vector<std::shared_ptr<DatabaseView>> DatabaseView::of_file(FileSystem& fil
   return views;
 }
 
-void DatabaseView::pin(FileSystem& files, mvcc::Backend& backend, const mvcc::Store& store,
-                       Executor& executor, Pinned done) {
+void DatabaseView::pin(mvcc::Backend& backend, const mvcc::Store& store, Executor& executor,
+                       Pinned done) {
   const std::uint64_t term = backend.term();
-  // The file is opened on the backend executor, where no other file can replace it meanwhile.
-  const auto open = [&files, &backend, &store, term]() -> Result<std::shared_ptr<DatabaseView>> {
-    TRUSS_ASSIGN(auto file, files.open(backend.path(), {}));
+  const auto open = [&backend, &store, term]() -> Result<std::shared_ptr<DatabaseView>> {
     TRUSS_ASSIGN(auto pinned, backend.committed());
-    auto view = std::make_shared<DatabaseView>(std::move(file), backend.path(), pinned.tx().meta());
+    auto view =
+        std::make_shared<DatabaseView>(pinned.readers().cached, backend.path(), pinned.tx().meta());
     view->pinned_.emplace(std::move(pinned));
     view->store_ = &store;
     if (term == backend.term()) view->state_.term = term;  // level 3.4 does not store the term

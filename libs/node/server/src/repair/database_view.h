@@ -32,8 +32,8 @@ class DatabaseView {
   /// Commits the batch of a running member, and pins the result. `done` runs on `executor`.
   /// Errors: kCorruption if the bucket `meta` is corrupt; I/O.
   using Pinned = absl::AnyInvocable<void(Result<std::shared_ptr<DatabaseView>>)>;
-  static void pin(FileSystem& files, mvcc::Backend& backend, const mvcc::Store& store,
-                  Executor& executor, Pinned done);
+  static void pin(mvcc::Backend& backend, const mvcc::Store& store, Executor& executor,
+                  Pinned done);
 
   DatabaseView(std::shared_ptr<File> file, const std::string& path, const bolt::Meta& meta);
 

@@ -29,14 +29,13 @@ void OnlineRepair::report(const bolt::Corruption& corruption) {
 bool OnlineRepair::persists(const bolt::Corruption& corruption) const {
   auto pinned = p_.backend.committed();
   if (!pinned) return true;
-  const bool aligned = pinned->tx().meta().page_size % kDirectAlign == 0;
-  return std::ranges::any_of(std::array{false, aligned}, [&](bool direct) {
-    const auto file = member_.env.files.open(member_.dir.db, {.direct = direct});
-    if (!file) return true;
-    bolt::VerifyPosition position{corruption.bucket, corruption.first};
-    if (corruption.bucket.empty()) position = {corruption.first, ""};
-    return !bolt::verify_some(pinned->tx(), position, kConfirmBytes, file->get()).corrupt.empty();
-  });
+  const mvcc::DatabaseReaders& readers = pinned->readers();
+  return std::ranges::any_of(
+      std::array{readers.cached.get(), readers.direct.get()}, [&](File* file) {
+        bolt::VerifyPosition position{corruption.bucket, corruption.first};
+        if (corruption.bucket.empty()) position = {corruption.first, ""};
+        return !bolt::verify_some(pinned->tx(), position, kConfirmBytes, file).corrupt.empty();
+      });
 }
 
 void OnlineRepair::note(const bolt::Corruption& corruption) {
@@ -85,7 +84,7 @@ void OnlineRepair::attempt() {
 
 void OnlineRepair::pause_and_pin(PeerOffers offers) {
   p_.pause([this, offers = std::move(offers)]() mutable {
-    DatabaseView::pin(member_.env.files, p_.backend, p_.store, executor_,
+    DatabaseView::pin(p_.backend, p_.store, executor_,
                       [this, offers = std::move(offers)](auto view) mutable {
                         rebuild(std::move(view), std::move(offers));
                       });
@@ -111,11 +110,12 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
 void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable) {
   release_peers(peers());
   const auto kept = outcome.status.and_then([this]() -> Result<std::string> {
-    FileSystem& files = member_.env.files;
+    TRUSS_ASSIGN(const auto pinned, p_.backend.committed());
     const DatabaseDamage damage = damage_of(corrupt_);
-    TRUSS_TRY(vacate_pages(files, member_.env.process, rebuilt_db_path(member_.dir.snap),
-                           unreadable_pages(files, member_.dir.db, damage)));
-    return keep_corrupt_pages(quarantine_, files, member_.dir.db, damage);
+    TRUSS_TRY(vacate_pages(member_.env.files, member_.env.process,
+                           rebuilt_db_path(member_.dir.snap),
+                           unreadable_pages(pinned.readers().direct.get(), damage)));
+    return keep_corrupt_pages(quarantine_, pinned.readers().cached.get(), damage);
   });
   if (kept) return install(outcome.suppliers, *kept);
   (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));

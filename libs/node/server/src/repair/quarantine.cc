@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "members/paths.h"
+#include "truss/common/own_files.h"
 
 namespace truss::server {
 namespace {
@@ -26,6 +27,7 @@ std::int64_t Quarantine::now_seconds() const {
 std::vector<Quarantine::Kept> Quarantine::list() const {
   std::vector<Kept> out;
   for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
+    if (own_file_kind(name) != OwnFile::kRepairRecord) continue;
     Kept kept{join_path(dir_, name)};
     const char* const end = name.data() + name.size();
     const auto first = std::from_chars(name.data(), end, kept.sequence);
@@ -39,9 +41,7 @@ std::vector<Quarantine::Kept> Quarantine::list() const {
 
 void Quarantine::note_rollback() {
   if (!make_dirs(files_, dir_)) return;
-  for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
-    if (name.starts_with(kRollbackPrefix)) (void)files_.remove(join_path(dir_, name));
-  }
+  (void)remove_own_files(files_, dir_, OwnFile::kRollbackRecord);
   const std::string name = std::string(kRollbackPrefix) + std::to_string(now_seconds());
   (void)files_.open(join_path(dir_, name), {.write = true, .create = true});
 }
@@ -50,7 +50,7 @@ std::int64_t Quarantine::last_repair_seconds() const {
   const std::vector<Kept> kept = list();
   std::int64_t last = kept.empty() ? 0 : kept.back().seconds;
   for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
-    if (!name.starts_with(kRollbackPrefix)) continue;
+    if (own_file_kind(name) != OwnFile::kRollbackRecord) continue;
     std::int64_t seconds = 0;
     std::from_chars(name.data() + kRollbackPrefix.size(), name.data() + name.size(), seconds);
     last = std::max(last, seconds);
@@ -80,7 +80,7 @@ Result<> Quarantine::make_room(const std::vector<Kept>& kept, std::uint64_t byte
     }
     TRUSS_ASSIGN(const FileInfo info, files_.stat(file->path));
     bytes += info.size;
-    if (bytes > kMaxBytes) TRUSS_TRY(files_.open(file->path, {.write = true, .truncate = true}));
+    if (bytes > kMaxBytes) TRUSS_TRY(create_anew(files_, file->path));
   }
   return {};
 }
@@ -94,8 +94,7 @@ Result<std::string> Quarantine::keep(const std::string& label, ByteView bytes) {
   const std::uint64_t sequence = kept.empty() ? 1 : kept.back().sequence + 1;
   const std::string path =
       join_path(dir_, std::to_string(sequence) + "-" + std::to_string(now_seconds()) + "-" + label);
-  TRUSS_ASSIGN(const auto file,
-               files_.open(path, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(files_, path));
   if (const Result<> written = file->pwrite(bytes, 0); !written) {
     (void)files_.remove(path);  // a full disk must not use up the number of repairs
     return Unexpected(written.error());

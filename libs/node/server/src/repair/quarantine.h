@@ -24,7 +24,7 @@ class Quarantine {
   Result<> admit() const;
   /// Records one repair, and returns the path of the file that holds `bytes`. Older files are
   /// emptied or removed so that at most kMaxBytes are kept.
-  /// Errors: I/O. Durability: the file and its name are on disk.
+  /// `label` is `wal` or `db-pages`. Errors: I/O. Durability: the file and its name are on disk.
   Result<std::string> keep(const std::string& label, ByteView bytes);
   /// Records the time at which a corrupt database transaction was rolled back, in the name of an
   /// empty file. A rollback does not count toward Config::max_repairs. Errors are ignored.

@@ -275,10 +275,15 @@ class StartupRepair {
     return put_in_place(path, std::nullopt, "all from the WAL");
   }
 
+  /// Returns null if the database cannot be opened.
+  std::unique_ptr<File> open_corrupt(OpenOptions options) const {
+    return env_.files.open(dir_.db, options).value_or(nullptr);
+  }
+
   Result<> put_in_place(std::string path, std::optional<raft::SnapshotMark> snapshot,
                         const std::string& suppliers) {
     TRUSS_TRY(vacate_pages(env_.files, env_.process, path,
-                           unreadable_pages(env_.files, dir_.db, damage_)));
+                           unreadable_pages(open_corrupt({.direct = true}).get(), damage_)));
     if (snapshot) {
       // Once the WAL has the snapshot, this file must survive a crash.
       const std::string received = received_db_path(dir_.snap, snapshot->index);
@@ -287,7 +292,7 @@ class StartupRepair {
       TRUSS_TRY(record_snapshot(*snapshot, path, wal_, config_, env_));
     }
     TRUSS_ASSIGN(const std::string kept,
-                 keep_corrupt_pages(quarantine_, env_.files, dir_.db, damage_));
+                 keep_corrupt_pages(quarantine_, open_corrupt({}).get(), damage_));
     TRUSS_TRY(env_.files.rename(path, dir_.db));
     TRUSS_TRY(env_.files.sync_dir(dir_.snap));
     ++desk_.counts().database_repairs;

@@ -46,14 +46,12 @@ Result<> rewrite_pair(bolt::Tx& tx, const std::string& bucket_name, const std::s
 
 }  // namespace
 
-std::set<std::uint64_t> unreadable_pages(FileSystem& files, const std::string& path,
-                                         const DatabaseDamage& damage) {
+std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseDamage& damage) {
   std::set<std::uint64_t> pages;
-  const auto file = files.open(path, {.direct = true});
-  if (!file) return pages;
+  if (file == nullptr) return pages;
   const auto buffer = std::make_unique<AlignedPage>();
   for (const bolt::Corruption& corruption : damage.pages) {
-    const auto read = (*file)->pread(buffer->bytes, corruption.page * sizeof buffer->bytes);
+    const auto read = file->pread(buffer->bytes, corruption.page * sizeof buffer->bytes);
     if (!read && read.error().sys_errno == EIO) pages.insert(corruption.page);
   }
   return pages;

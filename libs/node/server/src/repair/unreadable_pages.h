@@ -11,9 +11,9 @@
 /// maps the new file to the same blocks. A repair therefore leaves no records in such places.
 namespace truss::server {
 
-/// Returns the pages of `damage` that the disk fails to read from the file at `path`.
-std::set<std::uint64_t> unreadable_pages(FileSystem& files, const std::string& path,
-                                         const DatabaseDamage& damage);
+/// Returns the pages of `damage` that the disk fails to read from `file`, which was opened for
+/// direct I/O. A null `file` has none.
+std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseDamage& damage);
 
 /// Commits to the database at `path` so that `pages` become free. Does nothing if there are none.
 /// Errors: those of bolt. Durability: as for a commit.

@@ -33,9 +33,8 @@ void MaintenanceRequests::hash_kv(std::int64_t revision, HashKvCallback done) {
 Result<std::unique_ptr<SnapshotReader>> MaintenanceRequests::open_snapshot() {
   std::promise<Result<std::unique_ptr<SnapshotReader>>> opened;
   auto future = opened.get_future();
-  // On the backend thread no defragmentation can swap the file between the two steps.
   p_.backend.commit([this, opened = std::move(opened)]() mutable {
-    opened.set_value(FileSnapshotReader::open(member_.env.files, p_.backend));
+    opened.set_value(FileSnapshotReader::open(p_.backend));
   });
   return await(p_.backend_executor, std::move(future));
 }

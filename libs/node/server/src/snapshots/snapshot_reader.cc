@@ -7,19 +7,17 @@
 namespace truss::server {
 
 Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(
-    FileSystem& files, mvcc::Backend& backend, std::shared_ptr<SendPace> pace) {
-  TRUSS_ASSIGN(auto file, files.open(backend.path(), {}));
+    mvcc::Backend& backend, std::shared_ptr<SendPace> pace) {
   TRUSS_ASSIGN(auto view, backend.snapshot());
   TRUSS_ASSIGN(std::string head, view.tx().image_head());
   return std::unique_ptr<FileSnapshotReader>(
-      new FileSnapshotReader(std::move(view), std::move(file), std::move(head), std::move(pace)));
+      new FileSnapshotReader(std::move(view), std::move(head), std::move(pace)));
 }
 
-FileSnapshotReader::FileSnapshotReader(mvcc::Backend::Snapshot view, std::unique_ptr<File> file,
-                                       std::string head, std::shared_ptr<SendPace> pace)
+FileSnapshotReader::FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head,
+                                       std::shared_ptr<SendPace> pace)
     : view_(std::move(view)),
       verifier_(view_.tx()),
-      file_(std::move(file)),
       head_(std::move(head)),
       size_(view_.size_bytes()),
       pace_(std::move(pace)) {}
@@ -35,7 +33,7 @@ Result<std::size_t> FileSnapshotReader::read_at(std::uint64_t offset, std::span<
   const std::size_t from_head =
       offset < head_.size() ? head_.copy(into.data(), into.size(), offset) : 0;
   const std::span<char> rest = into.subspan(from_head);
-  TRUSS_ASSIGN(const std::size_t got, file_->pread(rest, offset + from_head));
+  TRUSS_ASSIGN(const std::size_t got, view_.readers().cached->pread(rest, offset + from_head));
   // The tail of the last pages may lie past the end of a sparse file: those bytes are zeros.
   std::fill(rest.begin() + static_cast<std::ptrdiff_t>(got), rest.end(), '\0');
   TRUSS_TRY(verifier_.check(offset, ByteView(into.data(), into.size())));

@@ -18,7 +18,7 @@ class FileSnapshotReader final : public SnapshotReader {
  public:
   /// \param pace  says how fast it may go out; null: nobody asks
   /// Errors: those of bolt; I/O. Thread: backend.
-  static Result<std::unique_ptr<FileSnapshotReader>> open(FileSystem& files, mvcc::Backend& backend,
+  static Result<std::unique_ptr<FileSnapshotReader>> open(mvcc::Backend& backend,
                                                           std::shared_ptr<SendPace> pace = nullptr);
 
   std::uint64_t size_bytes() const override { return size_; }
@@ -30,12 +30,11 @@ class FileSnapshotReader final : public SnapshotReader {
   }
 
  private:
-  FileSnapshotReader(mvcc::Backend::Snapshot view, std::unique_ptr<File> file, std::string head,
+  FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head,
                      std::shared_ptr<SendPace> pace);
 
   mvcc::Backend::Snapshot view_;
   bolt::ImageVerifier verifier_;
-  std::unique_ptr<File> file_;
   const std::string head_;
   const std::uint64_t size_;
   const std::shared_ptr<SendPace> pace_;

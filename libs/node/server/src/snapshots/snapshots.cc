@@ -55,7 +55,7 @@ void Snapshots::send(std::vector<raft::Message> messages) {
 }
 
 Result<> Snapshots::send(raft::Message& message) {
-  TRUSS_ASSIGN(auto image, FileSnapshotReader::open(member_.env.files, p_.backend, pace_));
+  TRUSS_ASSIGN(auto image, FileSnapshotReader::open(p_.backend, pace_));
   TRUSS_ASSIGN(const std::uint64_t index, image->consistent_index());
   const raft::SnapshotMetadata& meta = message.snapshot.metadata;
   if (index != meta.index.value()) {

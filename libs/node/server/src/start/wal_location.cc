@@ -2,6 +2,7 @@
 
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/own_files.h"
 #include "truss/wal/segment.h"
 
 namespace truss::server {
@@ -46,12 +47,14 @@ Result<> record_wal_location(const DataDir& dir, const wal::Identity& identity,
   const std::string path = wal_location_path(dir);
   const std::string bytes = encode_wal_location(dir.wal, identity, env.identify_file);
   if (read_file(env.files, path, kMaxWalLocationBytes).value_or("") == bytes) return {};
-  TRUSS_ASSIGN(const auto file,
-               env.files.open(path, {.write = true, .create = true, .truncate = true}));
-  const Result<> written = file->pwrite(bytes, 0);
-  TRUSS_TRY(file->sync());
-  TRUSS_TRY(written);
-  return env.files.sync_dir(dir.member);
+  const auto write = [&]() -> Result<> {
+    TRUSS_ASSIGN(const auto file, create_anew(env.files, path));
+    TRUSS_TRY(file->pwrite(bytes, 0));
+    return file->sync();
+  };
+  Result<> written = write();
+  TRUSS_TRY(env.files.sync_dir(dir.member));
+  return written;
 }
 
 bool has_wal_location(const DataDir& dir, FileSystem& files) {

@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -133,12 +134,15 @@ Result<void> bind_socket(int fd, const SocketAddress& where, const std::string& 
 }
 
 /// A process that was killed leaves its unix socket behind, at which nobody answers any more.
+/// A connection to a file that is no socket is refused in the same way.
 void remove_if_dead(const SocketAddress& where) {
+  const char* const path = reinterpret_cast<const sockaddr_un&>(where.storage).sun_path;
+  if (struct stat info{}; ::lstat(path, &info) != 0 || !S_ISSOCK(info.st_mode)) return;
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return;
   const bool dead = ::connect(fd, where.get(), where.size) != 0 && errno == ECONNREFUSED;
   ::close(fd);
-  if (dead) ::unlink(reinterpret_cast<const sockaddr_un&>(where.storage).sun_path);
+  if (dead) ::unlink(path);
 }
 
 Result<BoundSocket> open_listener(const SocketAddress& where, const std::string& address,
@@ -189,6 +193,11 @@ Result<BoundSocket> bind_and_listen(const std::string& address, bool shares_port
     if (both || !lacks_ipv6(both.error())) return both;
   }
   return open_listener(where, address, shares_port);
+}
+
+void remove_closed_socket(const std::string& address) {
+  if (!is_unix(address)) return;
+  if (const auto where = parse_address(address, true)) remove_if_dead(*where);
 }
 
 Result<int> start_connect(const std::string& address) {

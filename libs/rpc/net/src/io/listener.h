@@ -20,6 +20,10 @@ struct BoundSocket {
 /// Binds and listens. \param shares_port  see ListenAddress. Errors: see Server::listen.
 Result<BoundSocket> bind_and_listen(const std::string& address, bool shares_port = false);
 
+/// Removes the file of a unix socket that has been closed, unless another file or a listening
+/// socket has taken its place. Does nothing for other addresses.
+void remove_closed_socket(const std::string& address);
+
 /// Connects without blocking; the socket turns writable when connected. For numeric and unix
 /// addresses: names are the Dialer's. Errors: kInvalidArgument (address), kUnavailable.
 Result<int> start_connect(const std::string& address);

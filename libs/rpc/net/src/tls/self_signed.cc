@@ -10,6 +10,7 @@
 #include "tls/openssl_ptr.h"
 #include "tls/tls_files.h"
 #include "truss/common/check.h"
+#include "truss/common/own_files.h"
 
 namespace truss::net {
 namespace {
@@ -79,17 +80,28 @@ std::string pem(Write write) {
 
 Result<> write_text(FileSystem& files, const std::string& path, const std::string& text,
                     std::uint32_t mode) {
-  TRUSS_ASSIGN(const auto file,
-               files.open(path, {.write = true, .create = true, .truncate = true, .mode = mode}));
+  TRUSS_ASSIGN(const auto file, create_anew(files, path, {.mode = mode}));
   return file->pwrite(text, 0);
 }
 
+/// Whether the subject and the issuer are both `O=etcd`, as in the certificates of --auto-tls.
+bool is_generated(const X509* certificate) {
+  const auto is_etcd = [](const X509_NAME* name) {
+    char text[16];
+    return X509_NAME_oneline(name, text, sizeof text) != nullptr &&
+           std::string_view(text) == "/O=etcd";
+  };
+  return is_etcd(X509_get_subject_name(certificate)) && is_etcd(X509_get_issuer_name(certificate));
+}
+
+/// A certificate that an operator has put there is kept even if it has expired.
 bool is_reusable(FileSystem& files, const CertificateFiles& paths) {
   if (!exists(files, paths.certificate) || !exists(files, paths.key)) return false;
   const auto text = read_file(files, paths.certificate);
   if (!text) return true;  // the error is reported when the file is loaded
   const auto certificate = parse_certificates(*text, paths.certificate);
-  return !certificate || X509_cmp_current_time(X509_get0_notAfter(certificate->front().get())) > 0;
+  return !certificate || !is_generated(certificate->front().get()) ||
+         X509_cmp_current_time(X509_get0_notAfter(certificate->front().get())) > 0;
 }
 
 }  // namespace

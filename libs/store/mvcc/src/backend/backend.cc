@@ -4,6 +4,7 @@
 
 #include "backend/backend_impl.h"
 #include "truss/common/await.h"
+#include "truss/common/own_files.h"
 
 namespace truss::mvcc {
 
@@ -24,11 +25,27 @@ Result<> Backend::Impl::remove_leftovers() {
   const std::string dir = parent_path(options.path);
   TRUSS_ASSIGN(const auto names, fs.list(dir));
   for (const std::string& name : names) {
-    if (!name.starts_with("db.tmp.")) continue;
+    if (!name.starts_with("db.tmp") || own_file_kind(name) != OwnFile::kTemporary) continue;
+    if (fs.stat(join_path(dir, name)).value_or(FileInfo()).directory) continue;
     logger.warn("removing a file left by an interrupted defragmentation", {{"file", name}});
     TRUSS_TRY(fs.remove(join_path(dir, name)));
   }
   return {};
+}
+
+Result<DatabaseReaders> DatabaseReaders::open(FileSystem& fs, const bolt::DB& db) {
+  struct alignas(kDirectAlign) Block {
+    char bytes[kDirectAlign];
+  };
+  DatabaseReaders readers;
+  TRUSS_ASSIGN(readers.cached, fs.open(db.path(), {}));
+  readers.direct = readers.cached;
+  if (db.page_size() % kDirectAlign != 0) return readers;
+  // Some file systems accept direct I/O when a file is opened, but then fail every read.
+  auto direct = fs.open(db.path(), {.direct = true});
+  const auto block = std::make_unique<Block>();
+  if (direct && (*direct)->pread(block->bytes, 0)) readers.direct = *std::move(direct);
+  return readers;
 }
 
 Result<std::shared_ptr<bolt::DB>> Backend::Impl::open_db(bolt::Options bolt_options) {
@@ -87,7 +104,8 @@ Result<> Backend::Impl::load() {
   TRUSS_ASSIGN(const auto meta, make_complete(*db));
   consistent_index = batched_index = committed_index = meta.consistent_index;
   term = meta.term;
-  scrubber->watch(db);
+  TRUSS_ASSIGN(readers, DatabaseReaders::open(fs, *db));
+  scrubber->watch(db, readers.direct);
   defragment_when_idle();
   return {};
 }

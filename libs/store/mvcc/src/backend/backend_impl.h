@@ -98,12 +98,15 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void defragment_idly();
   void run_replace(const std::string& received, const bolt::KnownLeaves* leaves,
                    const Prepare& prepare);
-  void adopt(std::shared_ptr<bolt::DB> fresh, const schema::Meta& meta);
+  void adopt(std::shared_ptr<bolt::DB> fresh, DatabaseReaders fresh_readers,
+             const schema::Meta& meta);
   void post(Task task) { executor.post(std::move(task)); }
   std::shared_ptr<bolt::DB> current_db() const {
     std::shared_lock lock(mutex);
     return db;
   }
+
+  Result<Snapshot> pin_committed(std::shared_ptr<void> held) const;
 
   static constexpr std::size_t kMaxClosed = 2;
 
@@ -116,6 +119,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
 
   mutable SharedMutex mutex;
   std::shared_ptr<bolt::DB> db;               // replaced by replace()
+  DatabaseReaders readers;                    // of `db`
   std::mutex file_view_mutex;                 // taken after `mutex`
   std::shared_ptr<const FileView> file_view;  // of the last commit; null until somebody reads
   std::shared_ptr<Batch> open = std::make_shared<Batch>();
@@ -133,8 +137,8 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   WalGate* gate = nullptr;
   std::function<void(std::uint64_t)> listener;
   BackendMetrics metrics;
-  const std::shared_ptr<Scrubber> scrubber = std::make_shared<Scrubber>(
-      fs, executor, clock, logger, metrics, options.scrub_bytes_per_second);
+  const std::shared_ptr<Scrubber> scrubber =
+      std::make_shared<Scrubber>(executor, clock, logger, metrics, options.scrub_bytes_per_second);
 
   /// What somebody asked for and goes on. Thread of it and the next: backend.
   struct Defragmentation {

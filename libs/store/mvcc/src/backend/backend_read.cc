@@ -112,16 +112,19 @@ struct HeldSnapshot {
 
 }  // namespace
 
-Result<Backend::Snapshot> Backend::committed() {
-  const auto db = impl_->current_db();
-  TRUSS_ASSIGN(auto tx, db->begin_read());
-  return Snapshot(db, std::move(tx));
+Result<Backend::Snapshot> Backend::Impl::pin_committed(std::shared_ptr<void> held) const {
+  std::shared_lock lock(mutex);
+  auto pinned_db = db;
+  auto pinned_readers = readers;
+  lock.unlock();
+  TRUSS_ASSIGN(auto tx, pinned_db->begin_read());
+  return Snapshot(std::move(pinned_db), std::move(pinned_readers), std::move(tx), std::move(held));
 }
 
+Result<Backend::Snapshot> Backend::committed() { return impl_->pin_committed(nullptr); }
+
 Result<Backend::Snapshot> Backend::snapshot() {
-  const auto db = impl_->current_db();
-  TRUSS_ASSIGN(auto tx, db->begin_read());
-  return Snapshot(db, std::move(tx), std::make_shared<HeldSnapshot>(impl_));
+  return impl_->pin_committed(std::make_shared<HeldSnapshot>(impl_));
 }
 
 namespace {

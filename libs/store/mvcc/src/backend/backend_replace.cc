@@ -26,10 +26,11 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
     // `leaves` describes the file as it was received, but a commit may reuse its free pages.
     const auto as_received = FileView::open(fresh);
     TRUSS_ASSIGN(const schema::Meta meta, make_complete(*fresh));
-    scrubber->watch(fresh);
+    TRUSS_ASSIGN(const auto fresh_readers, DatabaseReaders::open(fs, *fresh));
+    scrubber->watch(fresh, fresh_readers.direct);
     auto records = std::make_unique<ReadView::Impl>();
     TRUSS_ASSIGN(records->file, as_received ? as_received : FileView::open(fresh));
-    return prepare(ReadView(std::move(records)), meta, [&] { adopt(fresh, meta); });
+    return prepare(ReadView(std::move(records)), meta, [&] { adopt(fresh, fresh_readers, meta); });
   };
   if (const Result<> done = attempt(); !done) {
     process.fatal("failed to switch to the database received from the leader (" + received +
@@ -37,12 +38,14 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
   }
 }
 
-void Backend::Impl::adopt(std::shared_ptr<bolt::DB> fresh, const schema::Meta& meta) {
+void Backend::Impl::adopt(std::shared_ptr<bolt::DB> fresh, DatabaseReaders fresh_readers,
+                          const schema::Meta& meta) {
   std::shared_ptr<const FileView> old;  // let go after the lock
   std::unique_lock lock(mutex);
   old.swap(file_view);
   TRUSS_CHECK(closed.empty() && !open->dirty(), "writes while the database is being replaced");
   db = std::move(fresh);
+  std::swap(readers, fresh_readers);  // The old file is closed after the lock is released.
   consistent_index = batched_index = committed_index = meta.consistent_index;
   term = meta.term;
 }

@@ -34,7 +34,7 @@ Result<bolt::Meta> read_meta_page(File& file, std::uint64_t offset) {
 
 }  // namespace
 
-void Scrubber::watch(const std::shared_ptr<bolt::DB>& db) {
+void Scrubber::watch(const std::shared_ptr<bolt::DB>& db, std::shared_ptr<File> disk) {
   {
     const std::lock_guard lock(mutex_);
     reported_.clear();
@@ -43,15 +43,8 @@ void Scrubber::watch(const std::shared_ptr<bolt::DB>& db) {
   db_ = db;
   position_ = {};
   pass_bytes_ = 0;
-  open_disk(*db);
+  disk_ = std::move(disk);
   if (!std::exchange(started_, true)) schedule(kMinScrubPause);
-}
-
-/// Some file systems accept direct I/O when a file is opened, but then fail every read.
-void Scrubber::open_disk(const bolt::DB& db) {
-  auto file = fs_.open(db.path(), {.direct = db.page_size() % kDirectAlign == 0});
-  if (!file || !read_meta_page(**file, 0)) file = fs_.open(db.path(), {});
-  disk_ = file ? std::move(*file) : nullptr;
 }
 
 void Scrubber::schedule(Duration after) {
@@ -74,7 +67,7 @@ void Scrubber::step() {
 
 /// Returns the pause before the next pass.
 Duration Scrubber::finish_pass(bolt::DB& db) {
-  if (disk_) check_meta_pages(db);
+  check_meta_pages(db);
   ++metrics_.scrub_passes;
   position_ = {};
   const std::lock_guard lock(mutex_);

@@ -14,18 +14,17 @@ namespace truss::mvcc {
 class Scrubber : public std::enable_shared_from_this<Scrubber> {
  public:
   /// All references must outlive the scrubber.
-  Scrubber(FileSystem& fs, Executor& executor, Clock& clock, Logger& logger,
-           BackendMetrics& metrics, std::uint64_t bytes_per_second)
-      : fs_(fs),
-        executor_(executor),
+  Scrubber(Executor& executor, Clock& clock, Logger& logger, BackendMetrics& metrics,
+           std::uint64_t bytes_per_second)
+      : executor_(executor),
         clock_(clock),
         logger_(logger),
         metrics_(metrics),
         bytes_per_second_(bytes_per_second) {}
 
-  /// Starts over with `db`, which must be the file at its path. Thread: the backend executor, or
-  /// any thread for the first call.
-  void watch(const std::shared_ptr<bolt::DB>& db);
+  /// Starts over with `db`, whose pages are read from `disk`. Thread: the backend executor, or any
+  /// thread for the first call.
+  void watch(const std::shared_ptr<bolt::DB>& db, std::shared_ptr<File> disk);
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
 
@@ -35,14 +34,12 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   void report(const bolt::Corruption& found);
 
  private:
-  void open_disk(const bolt::DB& db);
   void schedule(Duration after);
   void step();
   Duration finish_pass(bolt::DB& db);
   void check_meta_pages(bolt::DB& db);
   void notify(const bolt::Corruption& found);
 
-  FileSystem& fs_;
   Executor& executor_;
   Clock& clock_;
   Logger& logger_;
@@ -50,7 +47,7 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   const std::uint64_t bytes_per_second_;
 
   std::weak_ptr<bolt::DB> db_;
-  std::unique_ptr<File> disk_;  ///< the same file, opened to bypass the page cache
+  std::shared_ptr<File> disk_;  ///< the same file, opened to bypass the page cache
   bolt::VerifyPosition position_;
   std::uint64_t pass_bytes_ = 0;
   bool started_ = false;

@@ -67,8 +67,8 @@ struct ReadResult {
 /// *Lives on:* WAL thread. *Source:* etcd wal/wal.go, wal/file_pipeline.go.
 class Wal {
  public:
-  /// Makes a new log in `dir` (which must hold none), by way of `dir`.tmp and a rename: after a
-  /// crash there is a whole log or none. The parent directory must exist.
+  /// Creates a log in `dir`, which may already exist, be a mount point and hold other files. After
+  /// a crash there is a complete log or none. The parent directory must exist.
   /// \param metadata  payload of METADATA, see encode_identity
   /// *Errors:* kAlreadyExists if there is a log; kFailedPrecondition if one is being made; I/O.
   /// *Durability:* log, its name and its directory are on disk.

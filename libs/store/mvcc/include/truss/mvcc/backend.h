@@ -37,6 +37,16 @@ struct BackendOptions {
   std::uint64_t small_batch_bytes = 0;
 };
 
+/// Read-only descriptors of the open database. They are opened together with it, because its path
+/// may later name another file, or none. Thread: any.
+struct DatabaseReaders {
+  /// `db` must be the file at its path. Errors: I/O.
+  static Result<DatabaseReaders> open(FileSystem& fs, const bolt::DB& db);
+
+  std::shared_ptr<File> cached;
+  std::shared_ptr<File> direct;  ///< bypasses the page cache if possible; see kDirectAlign
+};
+
 /// What the backend needs of the WAL before a bolt commit.
 class WalGate {
  public:
@@ -186,17 +196,24 @@ class Backend {
   class Snapshot {
    public:
     /// `held` is let go with the snapshot.
-    Snapshot(std::shared_ptr<bolt::DB> db, bolt::Tx tx, std::shared_ptr<void> held = {})
-        : held_(std::move(held)), db_(std::move(db)), tx_(std::move(tx)) {}
+    Snapshot(std::shared_ptr<bolt::DB> db, DatabaseReaders readers, bolt::Tx tx,
+             std::shared_ptr<void> held = {})
+        : held_(std::move(held)),
+          db_(std::move(db)),
+          readers_(std::move(readers)),
+          tx_(std::move(tx)) {}
     std::uint64_t size_bytes() const { return tx_.size_bytes(); }
     Result<> write_to(const std::function<Result<>(ByteView piece)>& queue) {
       return tx_.write_to(queue);
     }
     bolt::Tx& tx() { return tx_; }
+    /// The file that holds the pages of tx().
+    const DatabaseReaders& readers() const { return readers_; }
 
    private:
     std::shared_ptr<void> held_;
     std::shared_ptr<bolt::DB> db_;  // outlives tx_
+    DatabaseReaders readers_;
     bolt::Tx tx_;
   };
   Result<Snapshot> snapshot();

@@ -23,7 +23,7 @@ class LogLock {
   std::vector<std::unique_ptr<File>> files_;
 };
 
-/// A log being put together beside the old one: `WAL.new`.
+/// A log being put together beside the old one: `WAL.walctl-tmp`.
 class NewLog {
  public:
   /// \param conf_state     membership at `base`, null if unknown
