@@ -62,6 +62,14 @@ net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Opt
   return options;
 }
 
+peer::Options resuming_snapshots(peer::Options options, FileSystem& files,
+                                 const std::string& data_dir) {
+  options.resume_snapshot = [&files, dir = join_path(data_dir, "member/snap")] {
+    return snap::DbReceiver::resume(files, dir);
+  };
+  return options;
+}
+
 /// The directory need not exist yet. A volume that reports no size passes.
 Result<> check_database_fits(FileSystem& files, recovery::Volumes& volumes,
                              const std::string& data_dir, std::uint64_t bytes) {
@@ -80,7 +88,8 @@ Result<> check_database_fits(FileSystem& files, recovery::Volumes& volumes,
 Member::Member(Options given, Logger& log)
     : options(std::move(given)),
       logger(log),
-      peers(peer_thread, snapshot_thread, runtime, logger, peer_options(options, tls)) {}
+      peers(peer_thread, snapshot_thread, runtime, logger,
+            resuming_snapshots(peer_options(options, tls), data_files, options.server.data_dir)) {}
 
 Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   std::unique_ptr<Member> member(new Member(std::move(options), logger));

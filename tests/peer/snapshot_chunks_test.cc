@@ -127,6 +127,53 @@ TEST_CASE("a transfer interrupted at any point resumes after the last complete c
   }
 }
 
+TEST_CASE(
+    "a transfer resumes after a restart of the receiver, at the first block that is corrupt") {
+  constexpr std::uint64_t kBlocks = 5;
+  Image image{.bytes = std::string(kBlocks * kDirectAlign, 'x')};
+  for (std::size_t i = 0; i < image.bytes.size(); ++i) image.bytes[i] = static_cast<char>(i % 251);
+  Receiver r;
+  REQUIRE(r.connection(image.body(0)) == Code::kOk);
+  r.inbox.suspend();
+  const auto change_byte = [&](const char* path, std::uint64_t offset) {
+    const char changed = static_cast<char>(~read_file(r.disk, path).value().at(offset));
+    REQUIRE(r.disk.open(path, {.write = true}).value()->pwrite({&changed, 1}, offset));
+  };
+  std::uint64_t kept_blocks = kBlocks - 1;
+  SUBCASE("nothing is corrupt") {}
+  SUBCASE("a block is corrupt") {
+    change_byte("/snap/db.tmp.received", 2 * kDirectAlign + 9);
+    kept_blocks = 2;
+  }
+  SUBCASE("the identity of the transfer is corrupt") {
+    change_byte("/snap/db.tmp.received.crc", 8);
+    kept_blocks = 0;
+  }
+  SUBCASE("the sender has another image") {
+    image.name = 2;
+    image.bytes[0] = '!';
+    kept_blocks = 0;
+  }
+  for (int restart = 0; restart < 2; ++restart) {
+    r.inbox.suspend();
+    if (auto db = snap::DbReceiver::resume(r.disk, "/snap")) r.inbox.restore(std::move(db));
+    REQUIRE(r.kept(image) == kept_blocks * kDirectAlign);
+  }
+  REQUIRE(r.connection(image.body(r.kept(image))) == Code::kOk);
+  CHECK(read_file(r.disk, r.inbox.finish(r.turn).value()).value() == image.bytes);
+  CHECK(r.files() == Names{"0000000000000005.snap.db"});
+}
+
+TEST_CASE("a restored transfer that no sender resumes is discarded") {
+  Receiver r;
+  REQUIRE(r.connection(Image{.bytes = std::string(3 * kDirectAlign, 'x')}.body(0)) == Code::kOk);
+  r.inbox.suspend();
+  r.inbox.restore(snap::DbReceiver::resume(r.disk, "/snap"));
+  r.clock.time += std::chrono::minutes(4);
+  r.inbox.drop_unused();
+  CHECK(r.files().empty());
+}
+
 TEST_CASE("a corrupt chunk is resent and never reaches the database") {
   const Image image = numbered();
   const std::string body = image.body(0);

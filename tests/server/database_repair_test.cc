@@ -2,7 +2,9 @@
 
 #include "database_repair_lab.h"
 #include "disk_tools.h"
+#include "repair/fetched_records.h"
 #include "repair/wal_survey.h"
+#include "truss/schema/revision.h"
 #include "truss/server/lost_data.h"
 #include "truss/wal/maintenance.h"
 
@@ -272,6 +274,82 @@ TEST_CASE("database repair: a power failure at any step of a repair loses nothin
   }
   lab.wire.heal();
   lab.check_intact();
+}
+
+TEST_CASE("database repair: an interrupted repair does not fetch its records again") {
+  constexpr const char* kFetched = "/data/member/snap/db.tmp.fetched";
+  constexpr std::uint64_t kAllValuesBytes = kKeys * 900;
+  Lab lab;
+  const std::string name = lab.follower();
+  lab.stop(name);
+  SimFileSystem& disk = lab.disk(name);
+  REQUIRE(disk.remove(kDb));
+  std::unique_ptr<SimFileSystem> killed;
+  disk.inject([&](const truss::testing::SimOp& op) -> std::optional<truss::testing::SimFault> {
+    if (!killed && op.path.ends_with("db.tmp.repair") && truss::testing::is_sync(op.kind)) {
+      killed = disk.clone();
+    }
+    return std::nullopt;
+  });
+  // The leader must not learn of entries that the copy lacks.
+  for (const std::string& other : lab.names) lab.wire.block(Lab::url(other), Lab::url(name));
+  lab.restart(name);
+  disk.inject(nullptr);
+  REQUIRE(lab.counters(name).repair_fetched_bytes > kAllValuesBytes);
+  REQUIRE(killed);
+  lab.kill(name);
+  lab.replace_disk(name, std::move(killed));
+  bool resumes = true;
+  SUBCASE("nothing has changed") {}
+  SUBCASE("the cluster has compacted") {
+    lab.erase(key_of(1));
+    lab.write_padding(5);
+    lab.compact(lab.revision());
+  }
+  SUBCASE("the kept records are corrupt") {
+    REQUIRE(lab.disk(name).open(kFetched, {.write = true}).value()->pwrite("#", 50'000));
+    resumes = false;
+  }
+  lab.restart(name);
+  CHECK((lab.counters(name).repair_fetched_bytes < kAllValuesBytes / 4) == resumes);
+  CHECK_FALSE(exists(lab.disk(name), kFetched));
+  lab.wire.heal();
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: a kept record is used only if the peer has the same value") {
+  SimFileSystem disk;
+  REQUIRE(disk.make_dir("/snap"));
+  std::string value(1000, 'a');
+  int values_sent = 0;
+  const RecordSource peer{
+      "peer", {}, [&](const RecordQuery& query, RecordSource::Done done) {
+        values_sent += query.checksums ? 0 : 1;
+        done(RecordChunk{false,
+                         query.end,
+                         {{query.from.key, query.checksums ? value_checksum(value) : value}},
+                         query.checksums});
+      }};
+  const auto read_after_restart = [&](std::uint64_t free_bytes) {
+    FetchedRecords fetched(disk, "/snap", free_bytes);
+    fetched.set_database_size(100'000);
+    std::string got;
+    fetched.cached(peer).read(
+        {.target = {},
+         .from = BucketPosition::after_revision(1),
+         .end = BucketPosition::after_revision(2)},
+        [&](Result<RecordChunk> chunk) { got = chunk.value().records.at(0).second; });
+    return got;
+  };
+  CHECK(read_after_restart(1'000'000) == value);
+  CHECK(read_after_restart(1'000'000) == value);
+  CHECK(values_sent == 1);
+  value.back() = 'b';
+  CHECK(read_after_restart(1'000'000) == value);
+  CHECK(values_sent == 2);
+  // The new database needs all of the free space.
+  CHECK(read_after_restart(100'000) == value);
+  CHECK(disk.stat("/snap/db.tmp.fetched").value().size == 0);
 }
 
 }  // namespace database_repair_test

@@ -29,6 +29,8 @@ constexpr auto kOwnFilePatterns = std::to_array<std::pair<std::string_view, OwnF
     {"db.tmp.repair.tmp", OwnFile::kTemporary},
     {"db.tmp.peer", OwnFile::kRepairProgress},
     {"db.tmp.fetched", OwnFile::kRepairProgress},
+    {"db.tmp.received", OwnFile::kPartialSnapshot},
+    {"db.tmp.received.crc", OwnFile::kPartialSnapshot},
     {"#-#-wal", OwnFile::kRepairRecord},
     {"#-#-db-pages", OwnFile::kRepairRecord},
     {"rollback-#", OwnFile::kRollbackRecord},

@@ -104,5 +104,6 @@ truss_library(server
     src/requests/waiters.cc
     src/repair/record_matching.cc
     src/snapshots/database_membership.cc
+    src/repair/fetched_records.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -37,6 +37,14 @@ Context::Context(net::IoThread& loop, net::IoThread& bulk_loop, Runtime& runtime
       inbox(clock, options.snapshot_keep,
             [this](std::uint64_t size_bytes) { return local->receive_db(size_bytes); }) {}
 
+void Context::restore_inbox() {
+  auto db = options.resume_snapshot ? options.resume_snapshot() : nullptr;
+  if (!db) return;
+  logger.info("found a partly received database snapshot", {{"kept-bytes", db->size_bytes()}});
+  inbox.restore(std::move(db));
+  files->post_at(now() + options.snapshot_keep, [this] { inbox.drop_unused(); });
+}
+
 void Context::deliver(std::vector<raft::Message>& messages) {
   if (messages.empty()) return;
   count(received, messages.size());

@@ -33,6 +33,8 @@ struct Context : std::enable_shared_from_this<Context> {
   void report_down(raft::NodeId peer);
   void report_snapshot(raft::NodeId peer, bool delivered);
   void report_removed();
+  /// Lets the inbox continue the snapshot transfer of an earlier process. Thread: files.
+  void restore_inbox();
 
   net::IoThread& thread;
   net::IoThread& bulk;  ///< of uploads; may be the same

@@ -46,8 +46,25 @@ Result<SnapshotInbox::Turn> SnapshotInbox::begin(const SnapshotHead& head) {
 Result<> SnapshotInbox::replace(const SnapshotHead& head) {
   now_.reset();  // delete the old file first, because two may not fit on the disk
   TRUSS_ASSIGN(auto db, open_(head.size_bytes));
+  const raft::Message& message = head.message;
+  db->make_resumable({message.from.value(), head.image, message.term.value(),
+                      message.snapshot.metadata.index.value()});
   now_.emplace(Incoming{head, std::move(db), {}, Stage::kComing, clock_.now()});
   return {};
+}
+
+void SnapshotInbox::restore(std::unique_ptr<snap::DbReceiver> db) {
+  const auto [from, image, term, index] = db->tag();
+  SnapshotHead head{image, db->expected_bytes().value_or(0), 0, {}};
+  head.message.from = raft::NodeId(from);
+  head.message.term = raft::Term(term);
+  head.message.snapshot.metadata.index = raft::Index(index);
+  now_.emplace(Incoming{std::move(head), std::move(db), {}, Stage::kComing, clock_.now()});
+}
+
+void SnapshotInbox::suspend() {
+  if (now_ && now_->db) now_->db->suspend();
+  now_.reset();
 }
 
 Result<> SnapshotInbox::check(Turn turn) const {

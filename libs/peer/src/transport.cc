@@ -193,6 +193,7 @@ void Transport::answer_by(LocalMember& local) {
 }
 
 void Transport::start(TransportSink& sink) {
+  impl_->context->files->post([context = impl_->context.get()] { context->restore_inbox(); });
   run_on(impl_->context->thread, [&] {
     impl_->context->sink = &sink;
     impl_->serving.store(true);
@@ -205,7 +206,7 @@ void Transport::stop() {
   run_on(impl_->context->thread, [&] { impl_->stop(); });
   impl_->context->uploads.reset();
   run_on(impl_->context->bulk, [] {});  // what was let go of there is on its way to `files`
-  impl_->context->files->post([context = impl_->context.get()] { context->inbox.clear(); });
+  impl_->context->files->post([context = impl_->context.get()] { context->inbox.suspend(); });
   impl_->context->files->stop();
   impl_->context->streams.reset();
   impl_->context->requests.reset();

@@ -8,6 +8,7 @@
 #include "start/initial_check.h"
 #include "start/restored_data.h"
 #include "start/wal_repair.h"
+#include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 
 namespace truss::server {
@@ -158,6 +159,7 @@ Result<> Node::open() {
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
   TRUSS_ASSIGN(Opened opened, open_or_repair(inquiry));
   opened.db_root.reset();
+  (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
   const bool restored = has_restored_keys(opened, store_->current_revision());
   repair_desk_.handle(kOriginTopic, [restored](const std::string&, RepairDesk::Reply reply) {
     reply(std::string(restored ? kRestoredOrigin : ""));

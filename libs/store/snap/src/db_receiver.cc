@@ -6,6 +6,9 @@
 #include <utility>
 
 #include "truss/common/check.h"
+#include "truss/common/coding.h"
+#include "truss/common/crc32c.h"
+#include "truss/common/own_files.h"
 #include "truss/snap/snap_file.h"
 
 namespace truss::snap {
@@ -15,6 +18,46 @@ namespace {
 /// sync of another file has to wait for.
 constexpr std::uint64_t kWindow = 16u << 20;
 constexpr std::uint64_t kFirstReserved = 2u << 20;
+
+constexpr const char* kResumableName = "db.tmp.received";
+constexpr const char* kChecksumsName = "db.tmp.received.crc";
+
+/// The checksum file begins with these little-endian words and their CRC-32C. The CRC-32C of each
+/// block follows. Neither file is synced, because resume() verifies whatever has reached the disk.
+struct TransferHeader {
+  static constexpr std::size_t kWords = 6;
+  static constexpr std::size_t kCrcBytes = 4;
+  static constexpr std::size_t kBytes = 8 * kWords + kCrcBytes;
+
+  static std::uint64_t crc_offset(std::uint64_t block) { return kBytes + block * kCrcBytes; }
+  static std::string crc_of(ByteView bytes) {
+    std::string out(kCrcBytes, '\0');
+    store_le(out.data(), crc32c(bytes));
+    return out;
+  }
+  static std::optional<TransferHeader> read(File& file) {
+    std::string bytes(kBytes, '\0');
+    if (file.pread(bytes, 0) != kBytes) return std::nullopt;
+    const auto word = [&bytes](std::size_t i) {
+      return load_le<std::uint64_t>(bytes.data() + 8 * i);
+    };
+    const TransferHeader header{{word(0), word(1), word(2), word(3)}, word(4), word(5)};
+    const bool usable = header.block_bytes > 0 && header.block_bytes <= DbReceiver::kBlock &&
+                        header.block_bytes % kDirectAlign == 0;
+    return usable && header.encode() == bytes ? std::optional(header) : std::nullopt;
+  }
+  std::string encode() const {
+    const std::array<std::uint64_t, kWords> words{tag[0], tag[1],     tag[2],
+                                                  tag[3], size_bytes, block_bytes};
+    std::string out(8 * kWords, '\0');
+    for (std::size_t i = 0; i < kWords; ++i) store_le(out.data() + 8 * i, words[i]);
+    return out + crc_of(out);
+  }
+
+  DbReceiver::Tag tag{};
+  std::uint64_t size_bytes = 0;
+  std::uint64_t block_bytes = 0;
+};
 
 }  // namespace
 
@@ -34,6 +77,49 @@ Result<std::unique_ptr<DbReceiver>> DbReceiver::create(FileSystem& fs, std::stri
   }
 }
 
+std::unique_ptr<DbReceiver> DbReceiver::resume(FileSystem& fs, const std::string& dir) {
+  const std::string path = join_path(dir, kResumableName);
+  auto checksums = fs.open(join_path(dir, kChecksumsName), {.write = true}).value_or(nullptr);
+  auto file = fs.open(path, {.write = true, .direct = true}).value_or(nullptr);
+  const auto header = checksums && file ? TransferHeader::read(*checksums) : std::nullopt;
+  if (!header) {
+    (void)remove_own_files(fs, dir, OwnFile::kPartialSnapshot);
+    return nullptr;
+  }
+  std::unique_ptr<DbReceiver> receiver(
+      new DbReceiver(fs, dir, path, std::move(file), header->size_bytes, header->block_bytes));
+  receiver->tag_ = header->tag;
+  receiver->checksums_ = std::move(checksums);
+  receiver->skip_intact_blocks();
+  if (receiver->size_bytes() == 0) return nullptr;
+  return receiver;
+}
+
+/// The last block is always received again: a sender takes the full size for a finished transfer.
+void DbReceiver::skip_intact_blocks() {
+  std::string stored(TransferHeader::kCrcBytes, '\0');
+  for (; written_ + block_bytes_ < *expected_bytes_; written_ += block_bytes_) {
+    const std::uint64_t at = TransferHeader::crc_offset(written_ / block_bytes_);
+    if (checksums_->pread(stored, at) != stored.size()) break;
+    if (file_->pread({block_.get(), block_bytes_}, written_) != block_bytes_) break;
+    if (stored != TransferHeader::crc_of({block_.get(), block_bytes_})) break;
+  }
+  arrived_ = written_;
+}
+
+Result<> DbReceiver::record_block(ByteView block) {
+  if (!tag_ || !expected_bytes_ || written_ + block.size() >= *expected_bytes_) return {};
+  if (!checksums_) {
+    TRUSS_ASSIGN(checksums_, create_anew(fs_, join_path(dir_, kChecksumsName)));
+    TRUSS_TRY(
+        checksums_->pwrite(TransferHeader{*tag_, *expected_bytes_, block_bytes_}.encode(), 0));
+    TRUSS_TRY(fs_.rename(path_, join_path(dir_, kResumableName)));
+    path_ = join_path(dir_, kResumableName);
+  }
+  return checksums_->pwrite(TransferHeader::crc_of(block),
+                            TransferHeader::crc_offset(written_ / block_bytes_));
+}
+
 DbReceiver::DbReceiver(FileSystem& fs, std::string dir, std::string path,
                        std::unique_ptr<File> file, std::optional<std::uint64_t> expected_bytes,
                        std::size_t block_bytes)
@@ -48,7 +134,9 @@ DbReceiver::DbReceiver(FileSystem& fs, std::string dir, std::string path,
 DbReceiver::~DbReceiver() {
   await_block();
   file_.reset();
+  if (checksums_ && suspended_ && !path_.empty()) return;
   if (!path_.empty()) (void)fs_.remove(path_);
+  if (checksums_) (void)fs_.remove(join_path(dir_, kChecksumsName));
 }
 
 void DbReceiver::write_on(std::shared_ptr<Executor> writer) {
@@ -85,6 +173,7 @@ void DbReceiver::watch_block(ByteView block) {
 Result<> DbReceiver::write_block(std::size_t padding) {
   TRUSS_TRY(settle());
   const ByteView block(block_.get(), filled_);
+  TRUSS_TRY(record_block(block));
   if (writer_) {
     std::promise<Result<>> done;
     writing_ = done.get_future();

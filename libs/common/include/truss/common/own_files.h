@@ -12,14 +12,15 @@ namespace truss {
 
 /// The kinds of files that Truss and etcd create in a data directory.
 enum class OwnFile {
-  kNone,            ///< a file of another program or of the operator
-  kWal,             ///< a segment, a torn segment, a preallocated segment or the sync record
-  kCorruptSegment,  ///< a segment that a repair has replaced
-  kState,           ///< a database or a `.snap` file
-  kTemporary,       ///< a database that was being written when its process ended
-  kRepairProgress,  ///< data that an unfinished repair has fetched from other members
-  kRepairRecord,    ///< the corrupt bytes that one repair has replaced
-  kRollbackRecord,  ///< the time at which a database transaction was rolled back
+  kNone,             ///< a file of another program or of the operator
+  kWal,              ///< a segment, a torn segment, a preallocated segment or the sync record
+  kCorruptSegment,   ///< a segment that a repair has replaced
+  kState,            ///< a database or a `.snap` file
+  kTemporary,        ///< a database that was being written when its process ended
+  kRepairProgress,   ///< data that an unfinished repair has fetched from other members
+  kPartialSnapshot,  ///< a database from the leader whose transfer can be resumed
+  kRepairRecord,     ///< the corrupt bytes that one repair has replaced
+  kRollbackRecord,   ///< the time at which a database transaction was rolled back
 };
 
 /// Classifies a file name, which has no directory part.

@@ -1,6 +1,30 @@
 #include "repair/database_donor.h"
 
 namespace truss::server {
+namespace {
+
+constexpr int kMaxChunksPerListing = 8;
+constexpr std::size_t kEnoughListedRecords = 16'384;
+
+/// Checksums are small, so one response covers several chunks and saves their round trips.
+Result<RecordChunk> read_checksums(DatabaseView& view, RecordQuery query) {
+  RecordChunk listing{.next = query.from, .checksums = true};
+  for (int i = 0; i < kMaxChunksPerListing; ++i) {
+    auto chunk = view.read(query);
+    if (!chunk || chunk->unavailable) {
+      if (i == 0) return chunk;
+      break;
+    }
+    for (auto& [key, value] : chunk->records) {
+      listing.records.emplace_back(std::move(key), value_checksum(value));
+    }
+    query.from = listing.next = chunk->next;
+    if (query.from >= query.end || listing.records.size() >= kEnoughListedRecords) break;
+  }
+  return listing;
+}
+
+}  // namespace
 
 DatabaseDonor::DatabaseDonor(RepairDesk& desk, const Environment& environment, std::string path)
     : executor_(desk.executor()),
@@ -54,7 +78,9 @@ Result<std::string> DatabaseDonor::respond(const DatabaseRequest& request,
                                               [this, requester] { pins_.erase(requester); })};
   DatabaseResponse response{view->state()};
   if (request.kind == DatabaseRequest::Kind::kRead) {
-    TRUSS_ASSIGN(response.chunk, view->read(request.query));
+    const RecordQuery& query = request.query;
+    TRUSS_ASSIGN(response.chunk,
+                 query.checksums ? read_checksums(*view, query) : view->read(query));
   }
   return encode(response);
 }

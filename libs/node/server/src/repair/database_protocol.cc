@@ -74,6 +74,13 @@ BucketPosition BucketPosition::after_revision(std::int64_t revision) {
   return {false, std::string(schema::RevisionKey({revision + 1, 0}).view())};
 }
 
+std::string value_checksum(ByteView value) {
+  std::string bytes(2 * kMessageCrcBytes, '\0');
+  store_le(bytes.data(), static_cast<std::uint32_t>(value.size()));
+  store_le(bytes.data() + kMessageCrcBytes, crc32c(value));
+  return bytes;
+}
+
 std::string encode(const DatabaseRequest& request) {
   std::string bytes;
   PbWriter out(bytes);
@@ -83,6 +90,7 @@ std::string encode(const DatabaseRequest& request) {
   out.put_varint(4, static_cast<std::uint64_t>(request.query.bucket));
   write_position(out, 5, request.query.from);
   write_position(out, 6, request.query.end);
+  out.field_varint(7, request.query.checksums ? 1 : 0);
   return with_crc(std::move(bytes));
 }
 
@@ -101,6 +109,7 @@ Result<DatabaseRequest> decode_database_request(ByteView bytes) {
     }
     if (in.field() == 5) query.from = read_position(in);
     if (in.field() == 6) query.end = read_position(in);
+    if (in.field() == 7) query.checksums = in.varint() != 0;
   }
   if (!in.ok()) return malformed_message();
   return request;
@@ -111,6 +120,7 @@ std::string encode(const DatabaseResponse& response) {
   PbWriter out(bytes);
   if (response.state) out.put_bytes(1, state_bytes(*response.state));
   out.field_varint(2, response.chunk.unavailable ? 1 : 0);
+  out.field_varint(6, response.chunk.checksums ? 1 : 0);
   write_position(out, 3, response.chunk.next);
   for (const auto& [key, value] : response.chunk.records) {
     out.put_bytes(4, key);
@@ -129,6 +139,7 @@ Result<DatabaseResponse> decode_database_response(ByteView bytes) {
     if (in.field() == 1) response.state = read_state(in);
     if (in.field() == 2) response.chunk.unavailable = in.varint() != 0;
     if (in.field() == 3) response.chunk.next = read_position(in);
+    if (in.field() == 6) response.chunk.checksums = in.varint() != 0;
     if (in.field() == 4) records.emplace_back(in.bytes(), "");
     if (records.size() > kMaxDecodedRecords) return malformed_message();
     if (in.field() != 5) continue;

@@ -44,6 +44,7 @@ struct RecordQuery {
   schema::BucketId bucket = schema::BucketId::kKey;
   BucketPosition from;
   BucketPosition end;
+  bool checksums = false;  ///< the requester probably has the values; see RecordChunk::checksums
 
   friend bool operator==(const RecordQuery&, const RecordQuery&) = default;
 };
@@ -54,9 +55,13 @@ struct RecordChunk {
   bool unavailable = false;
   BucketPosition next;
   std::vector<std::pair<std::string, std::string>> records{};
+  bool checksums = false;  ///< `records` hold value_checksum() in place of each value
 
   friend bool operator==(const RecordChunk&, const RecordChunk&) = default;
 };
+
+/// Returns the length and the CRC-32C of a value, in eight bytes.
+std::string value_checksum(ByteView value);
 
 struct DatabaseRequest {
   enum class Kind : std::uint8_t {

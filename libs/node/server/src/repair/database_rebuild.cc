@@ -27,7 +27,7 @@ std::string range_text(schema::BucketId bucket, const BucketPosition& from,
 }
 
 bool fits_query(const RecordChunk& chunk, const RecordQuery& query) {
-  if (chunk.next <= query.from) return false;
+  if (chunk.next <= query.from || chunk.checksums) return false;
   if (chunk.unavailable) return true;
   if (chunk.next > query.end) return false;
   return chunk.records.empty() || (chunk.records.front().first >= query.from.key &&

@@ -7,18 +7,12 @@
 namespace truss::server {
 namespace {
 
-Result<std::shared_ptr<DatabaseView>> download_from(const std::string& url,
-                                                    const RepairPeers& peers,
-                                                    const Environment& env,
-                                                    const std::string& path) {
+Result<RecordSource> download_from(const Member& peer, const std::string& url,
+                                   const RepairPeers& peers, const Environment& env,
+                                   const std::string& path) {
   TRUSS_TRY(env.download_database(url, peers.cluster, path));
-  TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(env.files, path));
-  peers.desk.counts().fetched_bytes += image.image_bytes;
-  if (!image.hashed) return fail(Code::kCorruption, "the database from " + url + " is incomplete");
-  TRUSS_TRY(verify_received(env.files, path));
-  const auto views = DatabaseView::of_file(env.files, path);
-  if (views.empty()) return fail(Code::kCorruption, "the database from " + url + " is unusable");
-  return views.front();
+  peers.desk.counts().fetched_bytes += env.files.stat(path).value_or(FileInfo()).size;
+  return open_downloaded_database(peers.desk, env.files, path, "member " + id_text(peer.id));
 }
 
 /// The peers' own list has the client URLs, which the damaged data directory may lack.
@@ -34,6 +28,16 @@ std::vector<Member> listed_peers(const RepairPeers& peers, const Environment& en
 
 }  // namespace
 
+Result<RecordSource> open_downloaded_database(RepairDesk& desk, FileSystem& files,
+                                              const std::string& path, const std::string& name) {
+  TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(files, path));
+  if (!image.hashed) return fail(Code::kCorruption, "the database from " + name + " is incomplete");
+  TRUSS_TRY(verify_received(files, path));
+  const auto views = DatabaseView::of_file(files, path);
+  if (views.empty()) return fail(Code::kCorruption, "the database from " + name + " is unusable");
+  return local_source(desk, name, views.front());
+}
+
 Result<RecordSource> download_peer_database(const RepairPeers& peers,
                                             const Environment& environment,
                                             const std::string& path) {
@@ -41,9 +45,9 @@ Result<RecordSource> download_peer_database(const RepairPeers& peers,
   if (!environment.download_database) return Unexpected(error);
   for (const Member& peer : listed_peers(peers, environment)) {
     for (const std::string& url : peer.client_urls) {
-      auto view = download_from(url, peers, environment, path);
-      if (view) return local_source(peers.desk, "member " + id_text(peer.id), *std::move(view));
-      error = std::move(view).error();
+      auto source = download_from(peer, url, peers, environment, path);
+      if (source) return source;
+      error = std::move(source).error();
     }
   }
   return Unexpected(error);

@@ -6,6 +6,7 @@
 
 #include "repair/corrupt_pages.h"
 #include "repair/database_rebuild.h"
+#include "repair/fetched_records.h"
 #include "repair/known_peers.h"
 #include "repair/log_fit.h"
 #include "repair/peer_download.h"
@@ -16,6 +17,7 @@
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/await.h"
+#include "truss/common/space_claims.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 
@@ -58,7 +60,9 @@ class StartupRepair {
         start_(failure),
         wal_(survey_failed_wal(dir_, env_, failure)),
         fit_(wal_, dir_, env_.files),
-        quarantine_(env_.files, env_.runtime.clock(), config) {}
+        quarantine_(env_.files, env_.runtime.clock(), config),
+        fetched_(env_.files, dir_.snap,
+                 env_.free_bytes ? env_.free_bytes(dir_.snap) : std::nullopt) {}
 
   Result<bool> run() {
     if (!wal_.identity) return false;
@@ -124,12 +128,17 @@ class StartupRepair {
     for (int round = 0;; ++round) {
       PeerOffers offers =
           wait_for<PeerOffers>([&](auto done) { pin_peers(peers, std::move(done)); });
+      cache_reads(offers.sources);
       const bool hopeless = round > 0 && offers.sources.empty();
       bool repaired = !hopeless && try_all_targets(offers.sources);
       if (!repaired && offers.unsupported > 0) repaired = try_download(peers, offers.sources);
       release_peers(peers);
-      if (repaired) return {};
+      if (repaired) {
+        fetched_.discard();
+        return {};
+      }
       if (env_.runtime.clock().now() - start >= patience(peers, offers)) {
+        if (offers.unreachable == 0) fetched_.discard();  // Another start would get no further.
         return fail(Code::kDataLoss, failure_->message + advice(peers, offers));
       }
       if (round == 0) {
@@ -138,6 +147,15 @@ class StartupRepair {
       }
       desk_.sleep(config_.heartbeat_interval * (2 << std::min(round, 4)));
     }
+  }
+
+  void cache_reads(std::vector<RecordSource>& offered) {
+    std::uint64_t largest = 0;
+    for (RecordSource& source : offered) {
+      largest = std::max(largest, source.state.size_bytes);
+      source = fetched_.cached(std::move(source));
+    }
+    if (!offered.empty()) fetched_.set_database_size(largest);
   }
 
   Duration patience(const RepairPeers& peers, const PeerOffers& offers) const {
@@ -223,18 +241,26 @@ class StartupRepair {
                 "the WAL is not complete, and no member has offered a usable copy");
   }
 
-  /// Members of etcd serve only their whole database, through the client API. It is tried once.
-  bool try_download(const RepairPeers& peers, std::vector<RecordSource> offered) {
+  /// Members of etcd serve only their whole database, through the client API. It is downloaded
+  /// once, unless an interrupted repair has left a complete download that is still usable.
+  bool try_download(const RepairPeers& peers, const std::vector<RecordSource>& offered) {
     if (std::exchange(has_downloaded_, true)) return false;
     const std::string path = join_path(dir_.snap, "db.tmp.peer");
-    auto source = download_peer_database(peers, env_, path);
-    bool repaired = false;
-    if (source) {
-      offered.push_back(*std::move(source));
-      repaired = try_all_targets(offered);
-    } else {
-      env_.logger.warn("failed to download the database of another member",
-                       {{"error", source.error().message}});
+    const auto try_with = [&](RecordSource downloaded) {
+      std::vector<RecordSource> sources = offered;
+      sources.push_back(std::move(downloaded));
+      return try_all_targets(sources);
+    };
+    auto source = open_downloaded_database(desk_, env_.files, path, "an earlier download");
+    bool repaired = source && try_with(*std::move(source));
+    if (!repaired) {
+      sources_.clear();  // They keep the earlier download open.
+      source = download_peer_database(peers, env_, path);
+      if (!source) {
+        env_.logger.warn("failed to download the database of another member",
+                         {{"error", source.error().message}});
+      }
+      repaired = source && try_with(*std::move(source));
     }
     (void)env_.files.remove(path);
     return repaired;
@@ -304,6 +330,7 @@ class StartupRepair {
   /// Keeps the first failure of a round, unless a later one may pass by itself.
   bool note(const Result<>& status) {
     if (status) return true;
+    if (is_out_of_space(status.error())) fetched_.discard();
     const bool passing = status.error().code != Code::kDataLoss;
     if (!failure_ || (passing && failure_->code == Code::kDataLoss)) failure_ = status.error();
     return false;
@@ -328,6 +355,7 @@ class StartupRepair {
   const WalSurvey wal_;
   const LogFit fit_;
   Quarantine quarantine_;
+  FetchedRecords fetched_;
   DatabaseDamage damage_;
   bool trusts_own_file_ = true;
   bool has_downloaded_ = false;

@@ -58,7 +58,10 @@ class SnapshotInbox {
   void outdate(const raft::Message& message);
   /// Discards the stored transfer if it has been idle for the `keep` duration.
   void drop_unused();
-  void clear() { now_.reset(); }
+  /// Takes over the transfer that an earlier process has left, from DbReceiver::resume().
+  void restore(std::unique_ptr<snap::DbReceiver> db);
+  /// Empties the inbox, but leaves a partly received database on disk for restore().
+  void suspend();
 
  private:
   enum class Stage : std::uint8_t { kComing, kChecking, kTaken };

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -50,6 +51,9 @@ struct Options {
   Duration snapshot_patience = std::chrono::minutes(2);
   /// How long what came of a snapshot waits for the rest of it.
   Duration snapshot_keep = std::chrono::minutes(4);
+  /// Returns the snapshot transfer that an earlier process has left, or null. It is called once,
+  /// after start(), on a thread that may block. May be null.
+  std::function<std::unique_ptr<snap::DbReceiver>()> resume_snapshot{};
   net::TlsProvider tls = nullptr;  ///< for peers with https URLs
   std::string local_address = {};  ///< to call peers from; empty: the kernel chooses
   /// Our advertised peer URLs: how members that don't know us yet may answer.

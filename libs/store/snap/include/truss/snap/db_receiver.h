@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <future>
 #include <memory>
@@ -43,6 +44,8 @@ class DbWatcher {
 class DbReceiver {
  public:
   static constexpr std::size_t kBlock = 1u << 20;
+  /// Numbers with which the caller identifies a transfer.
+  using Tag = std::array<std::uint64_t, 4>;
 
   /// Makes the file. `dir` must exist.
   /// \param expected_bytes  size of the database if the sender told it: room is reserved ahead,
@@ -52,6 +55,10 @@ class DbReceiver {
   static Result<std::unique_ptr<DbReceiver>> create(
       FileSystem& fs, std::string dir, std::optional<std::uint64_t> expected_bytes = std::nullopt,
       std::size_t block_bytes = kBlock);
+  /// Continues the transfer that an earlier process has left in `dir`; see make_resumable(). Every
+  /// block is read and verified, and the transfer continues at the first one that is not intact.
+  /// Returns null, and removes the files, if nothing can be resumed.
+  static std::unique_ptr<DbReceiver> resume(FileSystem& fs, const std::string& dir);
   ~DbReceiver();
   DbReceiver(const DbReceiver&) = delete;
   DbReceiver& operator=(const DbReceiver&) = delete;
@@ -62,6 +69,15 @@ class DbReceiver {
   /// Has `writer`, which may block on the disk, write each block while the next one comes in and is
   /// watched. Before the first piece.
   void write_on(std::shared_ptr<Executor> writer);
+  /// Lets the transfer outlast a crash or suspend(), if its size is known. From its first block on,
+  /// the file is called `db.tmp.received`, and `db.tmp.received.crc` holds `tag` and the CRC-32C of
+  /// each block. Only one receiver in a directory may do this. Before the first piece.
+  void make_resumable(const Tag& tag) { tag_ = tag; }
+  /// Returns what was given to make_resumable().
+  const Tag& tag() const { return *tag_; }
+  std::optional<std::uint64_t> expected_bytes() const { return expected_bytes_; }
+  /// Makes the destructor leave the files of a resumable transfer for the next process.
+  void suspend() { suspended_ = true; }
   /// Takes the next piece, of any size. *Errors:* I/O, kResourceExhausted for a full disk.
   Result<> write(ByteView piece);
   /// Bytes taken so far.
@@ -81,6 +97,8 @@ class DbReceiver {
   Result<> reserve(std::uint64_t end);
   Result<> write_block(std::size_t padding = 0);
   Result<> put(ByteView block, std::uint64_t offset);
+  Result<> record_block(ByteView block);
+  void skip_intact_blocks();
   void watch_block(ByteView block);
   void await_block();
   Result<> settle();
@@ -107,6 +125,9 @@ class DbReceiver {
   std::future<Result<>> writing_;
   std::vector<DbWatcher::Range> wanted_;  // to be read ahead once written
   std::shared_ptr<DbWatcher> watcher_;
+  std::optional<Tag> tag_;
+  std::unique_ptr<File> checksums_;  // null unless the files of a resumable transfer exist
+  bool suspended_ = false;
   std::size_t filled_ = 0;
   std::uint64_t written_ = 0;
   std::uint64_t reserved_ = 0;  // of who writes
