@@ -23,6 +23,14 @@ struct BenchWanted {
 
 constexpr const char* kFile = "boltctl-bench.db";
 
+/// Returns a path in `folder` that no file has.
+std::string unused_bench_path(FileSystem& fs, const std::string& folder) {
+  const std::string first = join_path(folder, kFile);
+  std::string path = first;
+  for (int n = 1; exists(fs, path); ++n) path = first + "." + std::to_string(n);
+  return path;
+}
+
 /// Removes the file of a run, whatever happens.
 class Scratch {
  public:
@@ -78,7 +86,7 @@ Result<int> churn(Session& session, const BenchWanted& wanted, tool::Console& co
   const bool both = wanted.no_freelist_sync.empty() || wanted.no_freelist_sync == "both";
   for (const char* form : {"off", "on"}) {
     if (!both && wanted.no_freelist_sync != form) continue;
-    const Scratch file(session.files, join_path(wanted.folder, kFile));
+    const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
     ChurnOptions options = wanted.churn;
     options.bolt.no_freelist_sync = std::string(form) == "on";
     options.bolt.no_sync = !wanted.sync;
@@ -105,7 +113,7 @@ Result<int> churn(Session& session, const BenchWanted& wanted, tool::Console& co
 }
 
 Result<int> populate(Session& session, const BenchWanted& wanted, tool::Console& console) {
-  const Scratch file(session.files, join_path(wanted.folder, kFile));
+  const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
   TRUSS_TRY(fill_file(session.files, file.path(), wanted.churn.keys, wanted.churn.value_bytes, {}));
   tool::Table table({{"map-populate", "mapPopulate"},
                      {"open ms", "openMs"},
@@ -129,7 +137,7 @@ Result<int> populate(Session& session, const BenchWanted& wanted, tool::Console&
 
 /// A row for the writes and one for the reads.
 Result<int> plain(Session& session, const BenchWanted& wanted, tool::Console& console) {
-  const Scratch file(session.files, join_path(wanted.folder, kFile));
+  const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
   PlainOptions options{.keys = wanted.churn.keys,
                        .value_bytes = wanted.churn.value_bytes,
                        .batch = wanted.churn.batch,
