@@ -32,6 +32,7 @@ std::vector<tool::Column> columns(const EntryForm& form) {
   if (form.effects) {
     out.push_back({"REVISION", "revision"});
     out.push_back({"VALUE", "value"});
+    out.push_back({"USER", "user"});
   }
   if (!form.decoded) return out;
   out.push_back({"DECODER STATUS", "decoderStatus"});
@@ -82,7 +83,8 @@ void EntryOutput::add(const waltool::LogEntry& entry, const waltool::Operation& 
   } else if (format_ == tool::Format::kTable) {
     std::vector<tool::Cell> row = {entry.term.value(), entry.index.value(), std::string(type),
                                    entry.committed, text_of(entry, op)};
-    if (effect) row.insert(row.end(), {revision_text(*effect), effect->value});
+    if (effect)
+      row.insert(row.end(), {revision_text(*effect), effect->value, tool::printable(op.user)});
     if (decoded) row.insert(row.end(), {decoded->status, decoded->data});
     table_.add(std::move(row));
   } else {
@@ -91,6 +93,7 @@ void EntryOutput::add(const waltool::LogEntry& entry, const waltool::Operation& 
              (entry.committed || form_.live ? "" : "\t(not committed)");
     if (effect) held_ += "\trevision " + revision_text(*effect);
     if (effect && !effect->value.empty()) held_ += "\t" + effect->value;
+    if (effect && !op.user.empty()) held_ += "\tuser " + tool::printable(op.user);
     if (decoded) held_ += "\t" + decoded->status + "\t" + decoded->data;
     held_ += "\n";
   }

@@ -278,7 +278,9 @@ void add_history(tool::Command& root, Session& session) {
   one->exact = true;
   root.command("history", "print every write to one key that the WAL still contains")
       .describe(
-          "Prints each entry with the value that it wrote and the revision that it created. "
+          "Prints each entry with the value that it wrote, the revision that it created, and its "
+          "user if authentication was enabled. Deletions of a range and revocations of the key's "
+          "lease are included. "
           "Revisions "
           "come from the database. The revision is shown as \"-\" if the entry changed nothing, is "
           "not "
