@@ -4,6 +4,7 @@
 #include "session.h"
 #include "snapshots.h"
 #include "truss/bolt/bolt.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
 #include "truss/tool/next.h"
@@ -239,7 +240,8 @@ std::vector<std::string> next_of(Session& session, const SalvageArguments& argum
   if (arguments.out.in_place) return {"walctl", "fsck", arguments.file};
   const auto source = session.files.stat(arguments.file);
   const std::string& near = source && source->directory ? arguments.file : made;
-  return {"snapctl", "restore", made, "--data-dir", tool::beside(near, ".restored")};
+  return cluster::with_revision_bump(
+      {"snapctl", "restore", made, "--data-dir", tool::beside(near, ".restored")});
 }
 
 Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
@@ -273,6 +275,12 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
     if (const auto source = Image::open(session.files, arguments.file, {});
         source && !arguments.out.in_place) {
       warn_of_newer_entries(session.files, console, *source);
+    }
+    if (arguments.out.in_place && salvaged.missing && !salvaged.report.whole()) {
+      console.err << "boltctl: if the salvage lost the newest revisions, a member on this file "
+                     "reuses them. Replace the member if its cluster is healthy; otherwise start "
+                     "it once with --force-new-cluster "
+                  << cluster::kRevisionBumpFlags << "\n";
     }
     salvaged.made = written.path;
   }

@@ -1,6 +1,7 @@
 // The command restore, which creates a member's data directory from a snapshot or an archive.
 #include "truss/snaptool/restore.h"
 
+#include <algorithm>
 #include <map>
 #include <ostream>
 #include <sstream>
@@ -8,6 +9,7 @@
 #include "archive_options.h"
 #include "session.h"
 #include "truss/cluster/member.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/log.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
@@ -60,6 +62,11 @@ void warn_of_owner(const snaptool::Restored& made, tool::Console& console) {
               << "\n";
 }
 
+void warn_of_revision_reuse(const RestoreArguments& args, tool::Console& console) {
+  if (args.options.bump_revision == 0)
+    console.err << "snapctl: " << cluster::revision_reuse_warning() << "\n";
+}
+
 /// With --timeout, waits until no process is writing the file. Other problems with the file are
 /// reported when it is read.
 Result<> wait_for_file(Session& session, const RestoreArguments& args) {
@@ -78,6 +85,7 @@ int restore_file(Session& session, const RestoreArguments& args, tool::Console& 
   if (args.dry_run) {
     auto plan = snaptool::plan_restore(session.files, args.options);
     if (!plan) return report(console, plan.error());
+    warn_of_revision_reuse(args, console);
     console.out << record_of({.plan = std::move(*plan)}, true).render(session.format());
     return tool::kFine;
   }
@@ -93,6 +101,7 @@ int restore_file(Session& session, const RestoreArguments& args, tool::Console& 
   }
   warn_of_lost_meta(session, console, args.options.snapshot);
   warn_of_newer_entries(session, console, args.options.snapshot);
+  warn_of_revision_reuse(args, console);
   console.out << record_of(*made, false).render(session.format());
   warn_of_owner(*made, console);
   return tool::kFine;
@@ -117,6 +126,20 @@ Result<std::vector<snaptool::RestoreOptions>> each_member(const snaptool::Restor
   return members;
 }
 
+/// Warns if the flags make the new cluster continue below a revision that the archive has seen.
+void warn_of_archived_revisions(const RestoreArguments& args, const archive::Catalog& catalog,
+                                std::int64_t restored, tool::Console& console) {
+  const std::uint64_t bump = args.options.bump_revision;
+  if (!args.keep_revisions && bump == 0) return;
+  std::int64_t highest = restored;
+  for (const archive::Span& span : catalog.spans) highest = std::max(highest, span.end.revision);
+  if (bump > static_cast<std::uint64_t>(highest - restored)) return;
+  console.err << "snapctl: clients may have seen revision " << highest
+              << " or later ones, and new writes can reuse those revisions; restore without "
+              << (args.keep_revisions ? "--keep-revisions" : "--bump-revision")
+              << ", or restart all clients that cache keys\n";
+}
+
 Result<archive::Restored> run_archive_restore(Session& session, const RestoreArguments& args,
                                               const archive::Point& point, tool::Console& console) {
   if (args.keep_revisions && args.options.bump_revision > 0)
@@ -130,7 +153,9 @@ Result<archive::Restored> run_archive_restore(Session& session, const RestoreArg
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
   Bar bar(session, console, "restoring");
-  return archive::restore(from, process, *logger, options, bar.sink());
+  TRUSS_ASSIGN(auto made, archive::restore(from, process, *logger, options, bar.sink()));
+  warn_of_archived_revisions(args, from.catalog, made.moment.revision, console);
+  return made;
 }
 
 int restore_archive(Session& session, const RestoreArguments& args, tool::Console& console) {
@@ -273,13 +298,13 @@ Holder add_restore_command(tool::Command& root, Session& session) {
             "file",
             &args->dry_run)
       .example("Restore a single-member cluster:",
-               "snapctl restore backup.db --data-dir /var/lib/etcd/default")
+               "snapctl restore backup.db --data-dir /var/lib/etcd/default --bump-revision "
+               "1000000000 --mark-compacted")
       .example("Restore one of three members:",
                "snapctl restore backup.db --name n1 --data-dir n1.etcd --initial-cluster "
                "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 "
-               "--initial-advertise-peer-urls http://10.0.0.1:2380")
-      .example("Restore so that watch clients reload their data instead of missing changes:",
-               "snapctl restore backup.db --bump-revision 1000000000 --mark-compacted")
+               "--initial-advertise-peer-urls http://10.0.0.1:2380 --bump-revision 1000000000 "
+               "--mark-compacted")
       .run([&session, args](tool::Console& c) { return restore(session, *args, c); });
   add_archive_flags(command, *args);
   return args;

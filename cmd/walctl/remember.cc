@@ -7,6 +7,7 @@
 #include "session.h"
 #include "truss/cluster/initial_cluster.h"
 #include "truss/cluster/member.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/url.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
@@ -23,6 +24,8 @@ struct RememberOptions {
   std::string name;
   std::string token;
   std::string undo;
+  std::uint64_t bump_revision = 0;
+  bool mark_compacted = false;
   bool dry_run = false;
 };
 
@@ -33,7 +36,8 @@ std::string token_of(const std::string& given, const waltool::Evidence& evidence
   const wal::Identity& was = *evidence.identity;
   return (given.empty() ? "remembered" : given) + "-" + hex_id(was.cluster_id) + "-" +
          hex_id(was.node_id.value()) + "-" + std::to_string(plan.base.index.value()) + "-" +
-         hex_id(evidence.segments.back().end_crc);
+         hex_id(evidence.segments.back().end_crc) +
+         (plan.bump_revision > 0 ? "+" + std::to_string(plan.bump_revision) : "");
 }
 
 Result<> check_url(const std::string& url) {
@@ -73,6 +77,8 @@ Result<NewCluster> cluster_of(const RememberOptions& options, const std::string&
 
 void print(Session& session, tool::Console& console, const NewCluster& cluster,
            const waltool::RememberPlan& plan, bool done, const std::vector<std::string>& steps) {
+  if (plan.bump_revision == 0)
+    console.err << "walctl: " << cluster::revision_reuse_warning() << "\n";
   if (!session.json()) {
     print_steps(console, session.format(), steps);
     return;
@@ -90,7 +96,7 @@ void print(Session& session, tool::Console& console, const NewCluster& cluster,
   }
   json.end_array().field("fromIndex", plan.base.index.value());
   json.field("lastIndex", plan.last.value()).field("term", plan.state.term.value());
-  json.key("steps").begin_array();
+  json.field("bumpRevision", plan.bump_revision).key("steps").begin_array();
   for (const std::string& step : steps) json.value(step);
   json.end_array().end_object();
   console.out << text << "\n";
@@ -122,9 +128,11 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
   if (!options.undo.empty()) return undo(session, options, console);
   if (options.members.empty())
     return fail(Code::kInvalidArgument, "either --members or --undo is required");
+  TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.examine(options.dir, console));
-  TRUSS_ASSIGN(const auto plan, waltool::plan_remember(evidence, waltool::judge(evidence)));
+  TRUSS_ASSIGN(const auto plan,
+               waltool::plan_remember(evidence, waltool::judge(evidence), options.bump_revision));
   TRUSS_ASSIGN(const NewCluster cluster,
                cluster_of(options, token_of(options.token, evidence, plan)));
   if (options.dry_run) {
@@ -176,6 +184,15 @@ void add_remember(tool::Command& root, Session& session) {
               "token used to generate the IDs of the new cluster and its members; use the same "
               "token for every member",
               &options->token)
+      .option(
+          "--bump-revision", "N",
+          "raise the revision by N, so that new writes do not reuse the revisions of lost "
+          "writes; use the same N for every member. Needs disk space for a copy of the database",
+          &options->bump_revision)
+      .flag("--mark-compacted",
+            "mark all earlier revisions as compacted, so that watch clients reload their data; use "
+            "together with --bump-revision",
+            &options->mark_compacted)
       .option("--undo", "FILE",
               "revert the membership change made by an earlier `walctl remember`; FILE is the "
               "member/remember.undo file in the data directory",
@@ -185,10 +202,11 @@ void add_remember(tool::Command& root, Session& session) {
             "be combined with --undo",
             &options->dry_run)
       .example("Recover as a single-member cluster:",
-               "walctl remember --members s1=http://10.0.0.1:2380 /var/lib/etcd/s1")
+               "walctl remember --members s1=http://10.0.0.1:2380 /var/lib/etcd/s1 --bump-revision "
+               "1000000000 --mark-compacted")
       .example("Make this copy the second of three members:",
                "walctl remember --members s1=http://a:2380,s2=http://b:2380,s3=http://c:2380 "
-               "--name s2 /var/lib/etcd/s2")
+               "--name s2 /var/lib/etcd/s2 --bump-revision 1000000000 --mark-compacted")
       .example("Undo the change before any member has started:",
                "walctl remember --undo /var/lib/etcd/s1/member/remember.undo /var/lib/etcd/s1")
       .run([&session, options](tool::Console& console) {

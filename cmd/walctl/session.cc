@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <ostream>
 
+#include "truss/cluster/revision_bump.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/member_files.h"
@@ -102,8 +103,9 @@ Error Session::with_holder(Error error, const waltool::DataDir& where) {
 std::vector<std::string> restore_of(Session& session, const std::string& dir,
                                     const waltool::Evidence& evidence) {
   if (!evidence.db || evidence.db_lost()) return {};
-  return {"snapctl", "restore", tool::member_files(session.files, dir).db, "--data-dir",
-          tool::beside(dir, ".restored")};
+  return cluster::with_revision_bump({"snapctl", "restore",
+                                      tool::member_files(session.files, dir).db, "--data-dir",
+                                      tool::beside(dir, ".restored")});
 }
 
 tool::Table release_table(const waltool::Evidence& evidence) {

@@ -5,6 +5,7 @@
 #include <ostream>
 
 #include "session.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/report.h"
@@ -71,7 +72,8 @@ std::vector<std::string> next_of(const waltool::Survivor& first) {
   if (!first.other_db.empty()) return {"snapctl", "diff", first.dir, first.other_db};
   if (first.unusable || first.address.peer_url.empty()) return {"walctl", "fsck", first.dir};
   const std::string name = first.address.name.empty() ? "default" : first.address.name;
-  return {"walctl", "remember", "--members", name + "=" + first.address.peer_url, first.dir};
+  return cluster::with_revision_bump(
+      {"walctl", "remember", "--members", name + "=" + first.address.peer_url, first.dir});
 }
 
 Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool::Console& console) {
@@ -114,7 +116,8 @@ void add_survey(tool::Command& root, Session& session) {
           "for example after --force-new-cluster on one member. In that case, directories whose "
           "entries were committed by a majority rank first. Otherwise, directories are ranked by "
           "the term of their last entry, and then by its index. For each directory, survey reports "
-          "what you lose by choosing it, and names the affected keys if the WALs diverge. It also "
+          "what you lose by choosing it, and names the affected keys if the WALs diverge. If the "
+          "voters whose directories are not given form a majority, the loss is unknown. It also "
           "compares the databases, because members that were restored from different backups can "
           "have identical WALs.")
       .arguments("DIR", "data directories of members of the same cluster", dirs.get(), 1,

@@ -36,6 +36,7 @@ _walctl() {
   --members) return ;;
   --name) return ;;
   --cluster-token) return ;;
+  --bump-revision) return ;;
   --undo) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --target-version) COMPREPLY=($(compgen -W '3.5 3.6 3.7' -- "$word")); return ;;
   esac
@@ -59,7 +60,7 @@ _walctl() {
   'walctl survey') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl remember') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --members --name --cluster-token --undo --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --members --name --cluster-token --bump-revision --mark-compacted --undo --dry-run --help' -- "$word")) ;;
   'walctl migrate') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --target-version --force --dry-run --help' -- "$word")) ;;
   esac

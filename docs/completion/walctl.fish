@@ -44,6 +44,8 @@ complete -c walctl -n '__fish_seen_subcommand_from survey' -a '(__fish_complete_
 complete -c walctl -n '__fish_seen_subcommand_from remember' -l members -x -d 'names and peer URLs of all members of the new cluster'
 complete -c walctl -n '__fish_seen_subcommand_from remember' -l name -x -d 'name of the member that will use this data directory; required if --members lists more than one member'
 complete -c walctl -n '__fish_seen_subcommand_from remember' -l cluster-token -x -d 'token used to generate the IDs of the new cluster and its members; use the same token for every member'
+complete -c walctl -n '__fish_seen_subcommand_from remember' -l bump-revision -x -d 'raise the revision by N, so that new writes do not reuse the revisions of lost writes; use the same N for every member. Needs disk space for a copy of the database'
+complete -c walctl -n '__fish_seen_subcommand_from remember' -l mark-compacted -d 'mark all earlier revisions as compacted, so that watch clients reload their data; use together with --bump-revision'
 complete -c walctl -n '__fish_seen_subcommand_from remember' -l undo -r -F -d 'revert the membership change made by an earlier `walctl remember`; FILE is the member/remember.undo file in the data directory'
 complete -c walctl -n '__fish_seen_subcommand_from remember' -l dry-run -s n -d 'print the steps of the membership change without changing any file; cannot be combined with --undo'
 complete -c walctl -n '__fish_seen_subcommand_from remember' -a '(__fish_complete_directories)'

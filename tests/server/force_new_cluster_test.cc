@@ -2,6 +2,7 @@
 
 #include "peer_cluster.h"
 #include "start/data_dir.h"
+#include "truss/common/testing/sweep.h"
 #include "truss/wal/maintenance.h"
 
 /// --force-new-cluster, and directories whose commit index lags behind what the db has applied.
@@ -175,10 +176,44 @@ TEST_CASE("--force-new-cluster on a removed member changes nothing and names wal
   cluster.config(removed).force_new_cluster = true;
   REQUIRE_FALSE(cluster.start(removed));
   const std::string error = cluster.error(removed);
-  const std::string command =
-      "`walctl remember --members " + removed + "=" + PeerCluster::url(removed) + " /data`";
+  const std::string command = "`walctl remember --members " + removed + "=" +
+                              PeerCluster::url(removed) +
+                              " /data --bump-revision 1000000000 --mark-compacted`";
   CHECK_MESSAGE(error.find(command) != std::string::npos, error);
   CHECK_MESSAGE(error.find("do not delete /data") != std::string::npos, error);
   CHECK_MESSAGE(error.find("docs/guides/disaster-recovery.md") != std::string::npos, error);
   CHECK(marks_of(cluster.disk(removed)).commit == before.commit);
+}
+
+TEST_CASE("--bump-revision survives a crash at any point, and new members receive it") {
+  constexpr std::int64_t kBump = 1000;
+  Lagging f;
+  PeerCluster& cluster = f.cluster;
+  Config& config = cluster.config(f.survivor);
+  std::vector<std::unique_ptr<SimFileSystem>> crashes;
+  truss::testing::CrashSweep sweep({.seed = 1, .copies_per_point = 1}, [&](SimFileSystem& crashed) {
+    crashes.push_back(crashed.clone());
+    return std::string();
+  });
+  sweep.attach(cluster.disk(f.survivor));
+  config.bump_revision = kBump;
+  f.force();
+  CHECK(cluster[f.survivor]->store().current_revision() == 1 + Lagging::kPuts + kBump);
+  cluster.kill(f.survivor);
+  cluster.replace_disk(f.survivor, std::make_unique<SimFileSystem>());
+  REQUIRE(crashes.size() > 10);
+
+  for (auto& disk : crashes) {
+    if (cluster.runs(f.survivor)) cluster.kill(f.survivor);
+    cluster.replace_disk(f.survivor, std::move(disk));
+    f.force();
+    f.check_kept();
+    CHECK(cluster[f.survivor]->store().compact_revision() >= 1 + Lagging::kPuts + kBump);
+  }
+  cluster.settle();
+  REQUIRE(cluster.add(f.survivor, "d"));
+  REQUIRE_MESSAGE(cluster.join("d"), cluster.error("d"));
+  REQUIRE(cluster["d"].run_until_ready());
+  CHECK(cluster["d"]->store().current_revision() ==
+        cluster[f.survivor]->store().current_revision());
 }

@@ -3,10 +3,12 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <optional>
 
 #include "sim_member.h"
 #include "sim_names.h"
 #include "truss/common/testing/sweep.h"
+#include "truss/wal/wal.h"
 
 using namespace truss;
 using namespace truss::testing;
@@ -26,21 +28,40 @@ waltool::NewCluster three() {
 }
 
 struct Member {
-  explicit Member(std::uint64_t lag = 5)
+  /// Without `lag`, the database has applied the whole log.
+  explicit Member(std::optional<std::uint64_t> lag = 5)
       : log(make_log(5, {.batches = 12,
                          .segment_bytes = 2048,
                          .last_bytes = 4096,
                          .snapshot_every = 0,
                          .new_term = 0.1})) {
-    applied = log.commit - lag;
+    base = applied = lag ? log.commit - *lag : log.last;
     make_member(disk, log.files, applied);
     dir = member_dir(disk);
     evidence = waltool::gather(disk, dir).value();
     entries = entries_of(disk, dir);
   }
 
+  /// Appends `count` puts that are not committed, and makes remember() raise the revision.
+  void bump_after_puts(std::uint64_t count) {
+    const auto opened = wal::open_and_read(disk, process, dir.wal, {}, {}).value();
+    const raft::HardState state = opened.contents.hard_state;
+    const std::string put("\x22\x06\x0a\x01k\x12\x01v", 8);
+    std::vector<raft::Entry> puts;
+    for (std::uint64_t i = 1; i <= count; ++i)
+      puts.push_back({state.term, raft::Index(log.last + i), raft::EntryType::kNormal,
+                      SharedBytes::copy(put)});
+    opened.wal->save(state, puts);
+    opened.wal->close();
+    evidence = waltool::gather(disk, dir).value();
+    entries = entries_of(disk, dir);
+    bump = 1000;
+    revision = static_cast<std::int64_t>(1 + count + bump);
+    base = log.last + count;
+  }
+
   waltool::RememberPlan plan() const {
-    return waltool::plan_remember(evidence, waltool::judge(evidence)).value();
+    return waltool::plan_remember(evidence, waltool::judge(evidence), bump).value();
   }
   Result<std::vector<std::string>> remember() {
     return waltool::remember(disk, names, process, dir, evidence, plan(), three());
@@ -55,6 +76,9 @@ struct Member {
   SystemProcess process;
   ModelLog log;
   std::uint64_t applied = 0;
+  std::uint64_t bump = 0;
+  std::uint64_t base = 0;     ///< the snapshot index after remember()
+  std::int64_t revision = 0;  ///< after remember(), if `bump` is set
   waltool::DataDir dir;
   waltool::Evidence evidence;
   Entries entries;
@@ -68,17 +92,20 @@ bool is_whole(const std::string& state) {
 
 /// "old", "new", "sealed", or what is wrong.
 std::string state_of(const Member& member, SimFileSystem& disk) {
-  const auto now = waltool::gather(disk, member.dir);
+  // A sealed directory may lack its database for a moment.
+  const auto now = waltool::gather(disk, member_dir(disk));
   if (!now || !now->identity) return "unreadable";
   if (exists(disk, member.dir.wal + "/0000000000000000-ffffffffffffffff.wal")) return "sealed";
   const Ids ids = db_members(disk, member.dir);
   if (now->identity->cluster_id == kOldCluster) {
     if (ids != Ids{kOldMember}) return "old log, other members in the db";
+    if (now->db->consistent_index != member.applied) return "old log, newer db";
     return entries_of(disk, member.dir) == member.entries ? "old" : "old log, other entries";
   }
   if (ids != Ids{11, 12, 13}) return "new log, other members in the db";
+  if (member.bump > 0 && now->db->revision != member.revision) return "new log, other revision";
   const auto snap = std::ranges::find_if(
-      now->snaps, [&](const auto& s) { return s.mark.index.value() == member.applied; });
+      now->snaps, [&](const auto& s) { return s.mark.index.value() == member.base; });
   if (snap == now->snaps.end() || !snap->readable || snap->members.size() != 3)
     return "new log without its .snap";
   return "new";
@@ -110,6 +137,24 @@ TEST_CASE("remember: undone, everything is as before") {
   REQUIRE_MESSAGE(undone.has_value(), undone.error().message);
   CHECK(state_of(member, member.disk) == "old");
   CHECK(member.disk.list("/m/member").value() == std::vector<std::string>{"snap", "wal"});
+  CHECK(member.disk.list("/m/member/snap").value() == std::vector<std::string>{"db"});
+}
+
+TEST_CASE("remember: a bump follows all entries, and undo needs the old database") {
+  Member member(std::nullopt);
+  member.bump_after_puts(3);
+  const auto steps = member.remember();
+  REQUIRE_MESSAGE(steps.has_value(), steps.error().message);
+  CHECK(state_of(member, member.disk) == "new");
+  CHECK(entries_of(member.disk, member.dir).empty());
+
+  const std::string kept = member.dir.db + ".remembered.1";
+  REQUIRE(member.disk.rename(kept, "/m/elsewhere").has_value());
+  CHECK(member.undo(member.disk).error().code == Code::kFailedPrecondition);
+  CHECK(state_of(member, member.disk) == "new");
+  REQUIRE(member.disk.rename("/m/elsewhere", kept).has_value());
+  REQUIRE(member.undo(member.disk).has_value());
+  CHECK(state_of(member, member.disk) == "old");
   CHECK(member.disk.list("/m/member/snap").value() == std::vector<std::string>{"db"});
 }
 
@@ -149,8 +194,10 @@ TEST_CASE("remember: refuses a second time, a member of before, and a log that i
 TEST_CASE(
     "remember: a crash at any point leaves the old, the new or a sealed directory; undo works") {
   std::uint64_t sealed = 0;
-  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
-    Member member;
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    const bool bumps = seed > 4;
+    Member member(bumps ? std::nullopt : std::optional<std::uint64_t>(5));
+    if (bumps) member.bump_after_puts(3);
     CrashSweep sweep({.seed = seed, .copies_per_point = 2},
                      [&](SimFileSystem& crashed) -> std::string {
                        const std::string state = state_of(member, crashed);
@@ -175,7 +222,9 @@ TEST_CASE(
 
 TEST_CASE(
     "remember: a crash at any point of undoing leaves what no start mixes up, and can be undone") {
-  Member member;
+  Member member(std::nullopt);
+  SUBCASE("without a bump") {}
+  SUBCASE("with a bump") { member.bump_after_puts(3); }
   REQUIRE(member.remember().has_value());
   CrashSweep sweep({.seed = 9, .copies_per_point = 3}, [&](SimFileSystem& crashed) -> std::string {
     const std::string state = state_of(member, crashed);

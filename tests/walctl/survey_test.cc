@@ -137,6 +137,9 @@ TEST_CASE("survey: the first choice holds every entry that any survivor knows to
     CHECK_MESSAGE(std::ranges::equal(std::span(first.terms).first(most->commit),
                                      std::span(most->terms).first(most->commit)),
                   "seed ", seed);
+    if (first.terms.size() < std::ranges::max(nodes, {}, &Node::commit).commit)
+      CHECK_MESSAGE(survivors.front().loses.find("unknown number") != std::string::npos, "seed ",
+                    seed);
     ++chosen;
     for (const Survivor& s : survivors) {
       const bool lacks = nodes[std::stoul(s.dir)].terms.size() < most->commit;

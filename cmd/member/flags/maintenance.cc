@@ -109,7 +109,13 @@ constexpr Flag kMaintenanceFlags[] = {
     {"force-new-cluster", kBool, "false", kHonoured,
      "Keep this member's data and remove all other members, creating a one-member cluster. Use it "
      "for a single start after quorum loss: if the old members still run, the two clusters "
-     "diverge. See docs/guides/disaster-recovery.md."},
+     "diverge. Add --bump-revision and --mark-compacted. See docs/guides/disaster-recovery.md."},
+    {"bump-revision", kUint, "0", kHonoured,
+     "With --force-new-cluster, raise the revision by this number, such as 1000000000, so that new "
+     "writes do not reuse the revisions of lost writes. Requires --mark-compacted."},
+    {"mark-compacted", kBool, "false", kHonoured,
+     "With --force-new-cluster and --bump-revision, mark all earlier revisions as compacted, so "
+     "that watch clients reload their data."},
     {"unsafe-no-fsync", kBool, "false", kHonoured,
      "Do not sync writes to disk. Unsafe: a power failure or kernel crash can lose acknowledged "
      "writes or corrupt the data. Use only in tests."},

@@ -11,6 +11,7 @@
 #include "go_args.h"
 #include "options/urls.h"
 #include "truss/api/urls.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/bytes.h"
 
 namespace truss::member {
@@ -137,6 +138,14 @@ Result<> set_cluster(const Settings& s, server::Config& config) {
   config.initial_cluster_token = s.text("initial-cluster-token");
   config.new_cluster = s.text("initial-cluster-state") == "new";
   config.force_new_cluster = s.flag("force-new-cluster");
+  config.bump_revision = s.number("bump-revision");
+  const auto bump = cluster::check_revision_bump(config.bump_revision, s.flag("mark-compacted"));
+  if (!bump) return refused(bump.error().message);
+  if (config.bump_revision > 0 && !config.force_new_cluster) {
+    return refused(
+        "--bump-revision and --mark-compacted require --force-new-cluster; if the recovery is "
+        "complete, remove both");
+  }
   return {};
 }
 

@@ -105,5 +105,6 @@ truss_library(server
     src/repair/record_matching.cc
     src/snapshots/database_membership.cc
     src/repair/fetched_records.cc
+    src/apply/offline_applier.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -31,5 +31,6 @@ truss_library(waltool
     src/survey.cc
     src/undo_file.cc
     src/newer_entries.cc
+    src/bumped_db.cc
   PUBLIC common raft cluster snap tool wal
-  PRIVATE bolt schema mvcc lease proto)
+  PRIVATE bolt schema mvcc lease proto server)

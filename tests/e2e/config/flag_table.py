@@ -30,4 +30,5 @@ def read(source):
 
 
 TRUSS_ONLY = {"auto-defrag", "auto-disarm", "disk-reserve-bytes", "rejoin", "rejoin-cert-file", "rejoin-key-file", "rejoin-password-file",
-              "auto-repair", "rejoin-user", "compat", "enable-ui", "map-populate", "memory-limit", "snapshot-send-rate"}
+              "auto-repair", "rejoin-user", "compat", "enable-ui", "map-populate", "memory-limit", "snapshot-send-rate",
+              "bump-revision", "mark-compacted"}

@@ -134,4 +134,3 @@ def test_remember_needs_almost_no_disk_space_for_a_large_database(lab):
         member.launch().wait_serving(900)
         assert (member.hash_kv(), member.get("late20")) == (before, "value 20")
         member.stop()
-        (member.data / "member/remember.undo").unlink()

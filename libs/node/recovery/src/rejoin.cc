@@ -5,6 +5,7 @@
 #include <future>
 #include <utility>
 
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/await.h"
 #include "truss/server/errors.h"
 #include "truss/server/lost_data.h"
@@ -237,9 +238,11 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
       (level == cluster::CompatLevel::k34 && config_.strict_reconfig_check) || voters == 1;
   const std::size_t needed = needs_all ? voters : (voters + 1) / 2 + 1;
   if (voters == 1 && !old.is_learner) {
-    return refuse(
-        "a cluster of two has no quorum without this member; restart the other member once with "
-        "--force-new-cluster and add this member again (see docs/guides/disaster-recovery.md)");
+    return refuse(std::string("a cluster of two has no quorum without this member; restart the "
+                              "other member once with "
+                              "--force-new-cluster ") +
+                  cluster::kRevisionBumpFlags +
+                  ", and add this member again (see docs/guides/disaster-recovery.md)");
   }
   if (responding >= needed) return {};
   return fail(Code::kUnavailable,

@@ -82,4 +82,30 @@ Result<> mark_missing_compacted(bolt::Tx& tx, const MissingHistory& missing) {
   return meta.put(kFinishedCompactKey, last.view());
 }
 
+Result<std::int64_t> current_revision(bolt::Tx& tx) {
+  TRUSS_ASSIGN(const Meta meta, read_meta(tx));
+  const std::int64_t compacted = std::max(
+      {std::int64_t{1}, meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0)});
+  TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
+  if (!keys) return compacted;
+  TRUSS_ASSIGN(const auto last, keys->cursor().last());
+  if (!last) return compacted;
+  TRUSS_ASSIGN(const DecodedRevision newest, decode_revision(last->key));
+  return std::max(compacted, newest.revision.main);
+}
+
+Result<std::int64_t> bump_revision(bolt::Tx& tx, std::int64_t from, std::uint64_t bump) {
+  if (bump > static_cast<std::uint64_t>(INT64_MAX - from)) {
+    return fail(Code::kInvalidArgument, "--bump-revision " + std::to_string(bump) +
+                                            " is too large: the revision would overflow");
+  }
+  const std::int64_t revision = from + static_cast<std::int64_t>(bump);
+  const RevisionKey key({revision, 0});
+  TRUSS_ASSIGN(bolt::Bucket keys, tx.create_bucket_if_absent(bucket_name(BucketId::kKey)));
+  TRUSS_TRY(keys.put(key.view(), {}));
+  TRUSS_ASSIGN(bolt::Bucket meta, tx.create_bucket_if_absent(bucket_name(BucketId::kMeta)));
+  TRUSS_TRY(meta.put(kScheduledCompactKey, key.view()));
+  return revision;
+}
+
 }  // namespace truss::schema

@@ -6,9 +6,9 @@
 #include "image_sink.h"
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
+#include "truss/schema/history.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
-#include "truss/schema/revision.h"
 #include "truss/snap/image.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/next.h"
@@ -77,19 +77,14 @@ Result<> write_membership(bolt::Tx& tx, const RestorePlan& plan) {
   return meta.put(schema::kConfStateKey, schema::encode_conf_state(voters));
 }
 
-/// An empty record far ahead is the newest revision; what lies before it counts as compacted. The
-/// member removes it when it compacts at its first start.
+/// etcdutl counts from the newest record, which old releases may have compacted away. The result is
+/// the same as etcdutl's unless that would not raise the revision.
 Result<> bump(bolt::Tx& tx, std::uint64_t by, EditedDb& out) {
-  if (out.revision > INT64_MAX - static_cast<std::int64_t>(by)) {
-    return fail(Code::kInvalidArgument, "--bump-revision " + std::to_string(by) +
-                                            " is too large: the revision would overflow");
-  }
-  out.revision += static_cast<std::int64_t>(by);
+  if (out.compact_revision - out.revision >= static_cast<std::int64_t>(by))
+    out.revision = out.compact_revision;
+  TRUSS_ASSIGN(out.revision, schema::bump_revision(tx, out.revision, by));
   out.compact_revision = out.revision;
-  TRUSS_ASSIGN(bolt::Bucket keys, tx.create_bucket_if_absent(bucket_name(BucketId::kKey)));
-  TRUSS_TRY(keys.put(schema::RevisionKey({out.revision, 0}).view(), {}));
-  TRUSS_ASSIGN(bolt::Bucket meta, tx.create_bucket_if_absent(bucket_name(BucketId::kMeta)));
-  return meta.put(schema::kScheduledCompactKey, schema::RevisionKey({out.revision, 0}).view());
+  return {};
 }
 
 /// All others can be made anew.

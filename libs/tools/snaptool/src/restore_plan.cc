@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "truss/cluster/member.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/spelling.h"
 #include "truss/common/url.h"
 #include "truss/snaptool/restore.h"
@@ -102,22 +103,10 @@ std::string without_trailing_slash(std::string path) {
   return path;
 }
 
-Result<> check_bump(const RestoreOptions& options) {
-  if ((options.bump_revision > 0) != options.mark_compacted) {
-    return fail(Code::kInvalidArgument,
-                "--bump-revision and --mark-compacted must be used together: otherwise, watchers "
-                "would not know that they must reload their data");
-  }
-  if (options.bump_revision <= std::uint64_t{INT64_MAX} / 2) return {};
-  return fail(Code::kInvalidArgument,
-              "--bump-revision " + std::to_string(options.bump_revision) +
-                  " is too large: it leaves too few revisions for future writes");
-}
-
 }  // namespace
 
 Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options) {
-  TRUSS_TRY(check_bump(options));
+  TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));
   RestorePlan plan;
   plan.data_dir =
       without_trailing_slash(options.data_dir.empty() ? options.name + ".etcd" : options.data_dir);

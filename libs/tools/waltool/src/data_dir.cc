@@ -1,5 +1,6 @@
 #include "truss/waltool/data_dir.h"
 
+#include "truss/cluster/revision_bump.h"
 #include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
@@ -31,8 +32,9 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
 /// Restoring the database of a member that has peers would split the cluster, so that is not the
 /// next command.
 std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std::string& db) {
-  const std::vector<std::string> restore{
-      "snapctl", "restore", db, "--skip-hash-check", "--data-dir", tool::beside(dir, ".restored")};
+  const std::vector<std::string> restore =
+      cluster::with_revision_bump({"snapctl", "restore", db, "--skip-hash-check", "--data-dir",
+                                   tool::beside(dir, ".restored")});
   const std::string elsewhere = "; if the WAL is in another directory, pass --wal-dir";
   const auto facts = read_db(fs, db);
   if (!facts || facts->members.size() <= 1) {

@@ -6,6 +6,7 @@
 #include <set>
 #include <unordered_map>
 
+#include "file_copy.h"
 #include "number.h"
 #include "replay.h"
 #include "request.h"
@@ -220,19 +221,6 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
   return out;
 }
 
-Result<> copy(FileSystem& fs, const std::string& from, const std::string& to) {
-  constexpr std::size_t kChunkBytes = 1 << 20;
-  TRUSS_ASSIGN(const auto in, fs.open(from, {}));
-  TRUSS_ASSIGN(const auto out, fs.open(to, {.write = true, .create = true, .truncate = true}));
-  std::string chunk(kChunkBytes, '\0');
-  for (std::uint64_t at = 0;;) {
-    TRUSS_ASSIGN(const std::size_t got, in->pread(chunk, at));
-    if (got == 0) return out->sync();
-    TRUSS_TRY(out->pwrite(ByteView(chunk).substr(0, got), at));
-    at += got;
-  }
-}
-
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const LogSurvey& log,
                    const Anchor& base) {
   ReplayPreconditions before = log.before;
@@ -280,7 +268,7 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db)
     return out;
   }
   const std::string work = db + ".refilled";
-  TRUSS_TRY(copy(fs, db, work));
+  TRUSS_TRY(copy_and_sync(fs, db, work));
   Result<> done = roll_back(fs, work, *base);
   if (done) done = apply_log(fs, dir, work, log, *base);
   auto difference = done ? first_difference(fs, db, work, base->revision)

@@ -1,7 +1,9 @@
 #include "truss/waltool/remember.h"
 
 #include <algorithm>
+#include <optional>
 
+#include "bumped_db.h"
 #include "db_members.h"
 #include "number.h"
 #include "truss/bolt/bolt.h"
@@ -55,8 +57,9 @@ Result<LogFacts> facts_of(FileSystem& fs, const std::string& dir) {
   return LogFacts{*evidence.identity, evidence.segments.back().end_crc};
 }
 
-Result<std::unique_ptr<bolt::DB>> open_db(FileSystem& fs, Process& process, const DataDir& dir) {
-  return bolt::DB::open(fs, dir.db, {.low_memory = true},
+Result<std::unique_ptr<bolt::DB>> open_db(FileSystem& fs, Process& process,
+                                          const std::string& path) {
+  return bolt::DB::open(fs, path, {.low_memory = true},
                         [&process](std::string_view why) { process.fatal(why); });
 }
 
@@ -136,6 +139,23 @@ std::string snap_path(const DataDir& dir, raft::SnapshotMark mark) {
 }
 std::string aside(const std::string& path) { return path + ".remembered"; }
 
+/// The copy of the database that gets the revision bump.
+std::string new_db_path(const DataDir& dir) { return join_path(dir.snap, "db.remembering"); }
+
+Result<> remove_new_db(FileSystem& fs, const DataDir& dir) {
+  return exists(fs, new_db_path(dir)) ? fs.remove(new_db_path(dir)) : Result<>();
+}
+
+Result<schema::Membership> membership_in(bolt::DB& db) {
+  TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
+  return schema::read_membership(tx);
+}
+
+Result<DbMembers> db_members_in(bolt::DB& db) {
+  TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
+  return read_db_members(tx);
+}
+
 /// What remember() has at hand.
 struct Work {
   FileSystem& fs;
@@ -162,21 +182,54 @@ struct Work {
     return save_snapshot(fs, names, dir, plan.base, document).map([](const auto&) {});
   }
 
-  Result<std::string> run() const {
-    TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-    TRUSS_ASSIGN(const auto db, open_db(fs, process, dir));
+  /// Makes `db` a database of the new cluster. Returns the membership that it had.
+  Result<schema::Membership> change_members(bolt::DB& db) const {
+    TRUSS_ASSIGN(const DbMembers stored, db_members_in(db));
+    TRUSS_ASSIGN(schema::Membership old, membership_in(db));
+    TRUSS_TRY(put_members(db, db_members_of(cluster, old, stored.conf_state.has_value())));
+    return old;
+  }
+
+  /// The database that replaces the old one in a recovery with a revision bump.
+  struct NewDb {
+    schema::Membership old;
+    std::int64_t revision = 0;
+  };
+
+  Result<NewDb> make_db() const {
+    NewDb made;
+    const std::string path = new_db_path(dir);
+    TRUSS_ASSIGN(made.revision, write_bumped_db(fs, process, dir, evidence, plan, path));
+    TRUSS_ASSIGN(const auto db, open_db(fs, process, path));
+    TRUSS_ASSIGN(made.old, change_members(*db));
+    TRUSS_TRY(names.keep_owner(dir.db, path));
+    return made;
+  }
+
+  Result<> replace_db(const std::string& kept) const {
+    TRUSS_TRY(fs.rename(dir.db, kept));
+    TRUSS_TRY(fs.sync_dir(dir.snap));
+    TRUSS_TRY(fs.rename(new_db_path(dir), dir.db));
+    return fs.sync_dir(dir.snap);
+  }
+
+  /// Returns the lines to report in addition to the planned steps.
+  Result<std::vector<std::string>> run() const {
+    TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
     UndoFile undo;
     undo.was = *evidence.identity;
     undo.now = {cluster.self, cluster.id};
     undo.base = plan.base;
     undo.replaced_snap = exists(fs, snap_path(dir, plan.base));
-    schema::Membership old;
-    {
-      TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-      TRUSS_ASSIGN(undo.members, read_db_members(tx));
-      TRUSS_ASSIGN(old, schema::read_membership(tx));
-    }
+    TRUSS_ASSIGN(undo.members, db_members_in(*db));
+    TRUSS_ASSIGN(const schema::Membership old, membership_in(*db));
     TRUSS_TRY(check_new(undo.was, cluster, old));
+    const tool::Unfinished unfinished(new_db_path(dir));
+    std::optional<NewDb> new_db;
+    if (plan.bump_revision > 0) {
+      TRUSS_ASSIGN(new_db, make_db());
+      undo.kept_db = base_name(free_name(fs, dir.db + ".remembered"));
+    }
     raft::ConfState conf;
     for (const cluster::Member& member : cluster.members) conf.voters.push_back(member.id);
     TRUSS_ASSIGN(auto log, make_log(conf));
@@ -184,16 +237,40 @@ struct Work {
     undo.end_crc = facts.end_crc;
     const tool::InterruptGuard steps;
     const std::string kept = free_name(fs, dir.wal + ".remembered");
+    const std::string kept_db = join_path(dir.snap, undo.kept_db);
     undo.kept = base_name(kept);
     TRUSS_TRY(write_undo(fs, names, dir, undo));
     TRUSS_TRY(log.put_in_place(kept));
-    TRUSS_TRY(put_snap(document_of(cluster, old), undo.replaced_snap));
-    const bool conf_state = undo.members.conf_state.has_value();
-    TRUSS_TRY(put_members(*db, db_members_of(cluster, old, conf_state)));
+    TRUSS_TRY(put_snap(document_of(cluster, new_db ? new_db->old : old), undo.replaced_snap));
+    TRUSS_TRY(new_db ? replace_db(kept_db) : change_members(*db).map([](const auto&) {}));
     TRUSS_TRY(rename_first(fs, dir.wal, kSealed, kOpen));
-    return kept;
+    if (!new_db) return std::vector<std::string>{"kept: " + kept};
+    return std::vector<std::string>{"revision: " + std::to_string(new_db->revision),
+                                    "kept: " + kept, "kept: " + kept_db};
   }
 };
+
+/// Whether a member has written to the new WAL that `undo` describes.
+bool has_run_since(FileSystem& fs, const DataDir& dir, const UndoFile& undo, const LogFacts& log) {
+  return log.identity == undo.now && !sealed(fs, dir.wal) && log.end_crc != undo.end_crc;
+}
+
+/// Fails if an earlier remember() is unfinished or can still be undone. The undo file of an older
+/// recovery is useless, so it may be replaced.
+Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
+  const std::string path = undo_path(dir);
+  if (!exists(fs, path)) return {};
+  const auto undo = read_file(fs, path, kMaxUndoBytes).and_then(decode_undo);
+  if (const auto log = facts_of(fs, dir.wal); undo && log) {
+    const bool unrelated = log->identity != undo->was && log->identity != undo->now;
+    if (unrelated || has_run_since(fs, dir, *undo, *log)) return {};
+  }
+  return fail(Code::kAlreadyExists,
+              path +
+                  " was left by an earlier `walctl remember`: undo that run with --undo, or move "
+                  "the file away" +
+                  tool::next_line({"walctl", "remember", "--undo", path, parent_path(path)}));
+}
 
 /// The `.snap` files as before.
 Result<> restore_snap(FileSystem& fs, const DataDir& dir, const UndoFile& undo) {
@@ -206,14 +283,31 @@ Result<> restore_snap(FileSystem& fs, const DataDir& dir, const UndoFile& undo) 
   return fs.sync_dir(dir.snap);
 }
 
-Result<> restore_members(FileSystem& fs, Process& process, const DataDir& dir,
-                         const UndoFile& undo) {
-  TRUSS_ASSIGN(const auto db, open_db(fs, process, dir));
-  DbMembers now;
-  {
-    TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-    TRUSS_ASSIGN(now, read_db_members(tx));
+/// Fails if the old WAL or database that --undo needs has been deleted.
+Result<> check_kept_files(FileSystem& fs, Process& process, const DataDir& dir,
+                          const UndoFile& undo, const std::string& kept) {
+  const auto missing = [](const std::string& path) {
+    return fail(Code::kFailedPrecondition,
+                path + ": cannot undo because this copy of the old data is missing; put it back");
+  };
+  if (!exists(fs, kept) && !exists(fs, NewLog::path_of(dir))) return missing(kept);
+  const std::string kept_db = join_path(dir.snap, undo.kept_db);
+  if (undo.kept_db.empty() || exists(fs, kept_db)) return {};
+  if (!exists(fs, dir.db)) return missing(kept_db);
+  // After a crash, the old database may be in its place.
+  TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
+  TRUSS_ASSIGN(const DbMembers now, db_members_in(*db));
+  return now == undo.members ? Result<>() : missing(kept_db);
+}
+
+Result<> restore_db(FileSystem& fs, Process& process, const DataDir& dir, const UndoFile& undo) {
+  if (!undo.kept_db.empty()) {
+    const std::string kept = join_path(dir.snap, undo.kept_db);
+    if (exists(fs, kept)) TRUSS_TRY(fs.rename(kept, join_path(dir.snap, "db")));
+    return fs.sync_dir(dir.snap);
   }
+  TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
+  TRUSS_ASSIGN(const DbMembers now, db_members_in(*db));
   return now == undo.members ? Result<>() : put_members(*db, undo.members);
 }
 
@@ -238,7 +332,8 @@ std::string undo_path(const DataDir& dir) {
   return join_path(parent_path(dir.snap.empty() ? dir.wal : dir.snap), "remember.undo");
 }
 
-Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement) {
+Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement,
+                                   std::uint64_t bump_revision) {
   if (judgement.repair.kind == RepairKind::kRefused)
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory because `walctl fsck` rates it as " +
@@ -272,6 +367,8 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
     return fail(Code::kFailedPrecondition,
                 "entry " + number(plan.last + 1) + " is committed but is missing from the WAL");
   const auto* last = evidence.entries.find(plan.last);
+  plan.bump_revision = bump_revision;
+  if (bump_revision > 0 && last && plan.last > plan.base.index) plan.base = {plan.last, last->term};
   plan.state.term =
       std::max({evidence.state.term, plan.base.term, last ? last->term : raft::Term()});
   plan.state.vote = raft::kNoNode;
@@ -294,6 +391,9 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
   if (evidence.identity)
     out.push_back("members of the old cluster " + hex_id(evidence.identity->cluster_id) +
                   " cannot communicate with the new cluster");
+  if (plan.bump_revision > 0)
+    out.push_back("apply all WAL entries to a copy of the database, raise its revision by " +
+                  std::to_string(plan.bump_revision) + ", and mark it as compacted");
   out.push_back("write " + undo_path(dir));
   out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
                 number(plan.last) + "), and keep the old WAL as " + dir.wal + ".remembered.N");
@@ -301,25 +401,25 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
     out.push_back("replace the membership change in entry " + number(index) +
                   " with an empty entry");
   out.push_back("write " + snap_path(dir, plan.base));
-  out.push_back("write the new member list to " + dir.db);
+  out.push_back(plan.bump_revision > 0
+                    ? "replace " + dir.db + " with the copy, which has the new member list"
+                    : "write the new member list to " + dir.db);
   return out;
 }
 
 Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Process& process,
                                           const DataDir& dir, const Evidence& evidence,
                                           const RememberPlan& plan, const NewCluster& cluster) {
-  if (exists(fs, undo_path(dir)))
-    return fail(Code::kAlreadyExists,
-                undo_path(dir) +
-                    " was left by an earlier `walctl remember`: undo that run with --undo, or move "
-                    "the file away" +
-                    tool::next_line({"walctl", "remember", "--undo", undo_path(dir),
-                                     parent_path(undo_path(dir))}));
   TRUSS_CHECK(evidence.identity.has_value(), "a plan was made of this evidence");
-  TRUSS_ASSIGN(const std::string kept,
-               (Work{fs, names, process, dir, evidence, plan, cluster}.run()));
+  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
+  TRUSS_TRY(check_no_pending_undo(fs, dir));
+  const auto results = Work{fs, names, process, dir, evidence, plan, cluster}.run();
+  if (!results) {
+    (void)remove_new_db(fs, dir);
+    return Unexpected(results.error());
+  }
   auto steps = remember_steps(dir, evidence, plan, cluster);
-  steps.push_back("kept: " + kept);
+  steps.insert(steps.end(), results->begin(), results->end());
   steps.push_back("to undo this before a member starts, run: " +
                   tool::command_line({"walctl", "remember", "--undo", undo_path(dir),
                                       parent_path(undo_path(dir))}));
@@ -335,16 +435,15 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
   TRUSS_ASSIGN(const LogFacts facts, facts_of(fs, dir.wal));
   const std::string kept = join_path(parent_path(dir.wal), undo.kept);
   if (facts.identity == undo.now) {
-    if (!sealed(fs, dir.wal)) {
-      if (facts.end_crc != undo.end_crc)
-        return fail(Code::kFailedPrecondition,
-                    dir.wal +
-                        ": cannot undo because a member has since run on this directory, and that "
-                        "member's writes would be lost; the old WAL is in " +
-                        kept);
-      TRUSS_TRY(rename_first(fs, dir.wal, kOpen, kSealed));
-    }
-    TRUSS_TRY(restore_members(fs, process, dir, undo));
+    if (has_run_since(fs, dir, undo, facts))
+      return fail(Code::kFailedPrecondition,
+                  dir.wal +
+                      ": cannot undo because a member has since run on this directory, and that "
+                      "member's writes would be lost; the old WAL is in " +
+                      kept);
+    TRUSS_TRY(check_kept_files(fs, process, dir, undo, kept));
+    if (!sealed(fs, dir.wal)) TRUSS_TRY(rename_first(fs, dir.wal, kOpen, kSealed));
+    TRUSS_TRY(restore_db(fs, process, dir, undo));
     TRUSS_TRY(restore_snap(fs, dir, undo));
     TRUSS_TRY(restore_log(fs, names, dir, kept));
   } else if (facts.identity != undo.was) {
@@ -354,6 +453,7 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
   }
   TRUSS_TRY(remove_new_log(fs, kept, undo.now));
   TRUSS_TRY(remove_new_log(fs, NewLog::path_of(dir), undo.now));
+  TRUSS_TRY(remove_new_db(fs, dir));
   TRUSS_TRY(fs.remove(undo_file));
   TRUSS_TRY(fs.sync_dir(parent_path(undo_file)));
   return std::vector<std::string>{"this directory is member " + hex_id(undo.was.node_id.value()) +

@@ -96,6 +96,26 @@ MemberAddress address_before_removal(const Evidence& e, raft::NodeId id) {
   return address;
 }
 
+/// Every committed entry is on a majority of the voters. The surveyed directories therefore have
+/// all committed entries only if the other voters cannot form a majority. Returns what else may be
+/// lost, or an empty string.
+std::string unseen_writes(const std::vector<Survivor>& survivors) {
+  const Survivor& best = survivors.front();
+  std::size_t voters = 0;
+  std::size_t unseen = 0;
+  for (const auto& [id, learner] : best.members) {
+    if (learner) continue;
+    const auto found = std::ranges::find(survivors, raft::NodeId(id), &Survivor::node_id);
+    ++voters;
+    unseen += found == survivors.end() || !found->complete ? 1 : 0;
+  }
+  if (voters == 0 || std::ranges::any_of(survivors, &Survivor::membership_pending))
+    return "an unknown number of later writes, because the last member list is not certain";
+  if (unseen <= voters / 2) return {};
+  return "an unknown number of later writes, because no intact directory was given for " +
+         std::to_string(unseen) + " of " + std::to_string(voters) + " voters";
+}
+
 }  // namespace
 
 Survivor survivor_of(std::string dir, const Evidence& e) {
@@ -110,6 +130,7 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   const bool refused = judgement.repair.kind == RepairKind::kRefused;
   out.db_whole = e.db && !e.db_lost();
   out.unusable = !judgement.mismatches.empty() || (refused && e.has_snap_dir && !out.db_whole);
+  out.complete = !refused && !out.unusable;
   out.founded = founded_through(e) > Index(0);
   out.term = e.state.term;
   out.commit = judgement.committed;
@@ -124,6 +145,9 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   } else if (!e.snaps.empty()) {
     out.members = e.snaps.front().members;
   }
+  out.membership_pending = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
+    return at.index > Index(out.consistent_index);
+  });
   const Index first = e.entries.first();
   Index from = first > Index(0) ? first - 1 : Index(0);
   // What the db has applied needs no log.
@@ -157,6 +181,7 @@ Result<> rank(std::vector<Survivor>& survivors) {
                                            b.consistent_index, b.revision);
   });
   const Reach reach = reach_of(survivors);
+  const std::string unseen = unseen_writes(survivors);
   for (Survivor& s : survivors) {
     const auto other = std::ranges::find(survivors, dirs.at(s.divergence.other), &Survivor::dir);
     s.loses = other_side(s, *other);
@@ -168,6 +193,7 @@ Result<> rank(std::vector<Survivor>& survivors) {
       s.loses += (s.loses.empty() ? "" : "; ") + ("data that only the database of " + s.other_db) +
                  " holds: " + s.db_difference +
                  " (the members may have been restored from different backups)";
+    if (!unseen.empty()) s.loses += (s.loses.empty() ? "" : "; ") + unseen;
     if (s.unusable)
       s.loses =
           "an unknown amount of data: run walctl fsck to see what is wrong with this directory";

@@ -77,6 +77,9 @@ Result<> take_line(ByteView line, UndoFile& out) {
     TRUSS_ASSIGN(out.now, identity(words));
   } else if (word == "kept") {
     TRUSS_ASSIGN(out.kept, words.bytes());
+  } else if (word == "kept-db") {
+    TRUSS_ASSIGN(out.kept_db, words.bytes());
+    if (out.kept_db.find('/') != std::string::npos) return damaged("invalid database name");
   } else if (word == "base") {
     TRUSS_ASSIGN(const std::uint64_t index, words.number(10));
     TRUSS_ASSIGN(const std::uint64_t term, words.number(10));
@@ -111,6 +114,7 @@ std::string encode_undo(const UndoFile& undo) {
   line("was", who(undo.was));
   line("now", who(undo.now));
   line("kept", bytes(undo.kept));
+  if (!undo.kept_db.empty()) line("kept-db", bytes(undo.kept_db));
   line("base",
        std::to_string(undo.base.index.value()) + " " + std::to_string(undo.base.term.value()));
   if (undo.replaced_snap) line("replaced-snap", "-");

@@ -24,6 +24,7 @@ struct UndoFile {
   std::uint32_t end_crc =
       0;  ///< rolling CRC at the end of the new log, as long as nobody ran on it
   DbMembers members;
+  std::string kept_db;  ///< name of the file that the old database is moved to; empty if none
 
   friend bool operator==(const UndoFile&, const UndoFile&) = default;
 };

@@ -6,6 +6,7 @@
 
 #include "consensus/raft_loop.h"
 #include "members/peer_poll.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/wal/sync_record.h"
 
@@ -31,10 +32,13 @@ void advise_without_leader(const ThisMember& member, std::optional<MonoTime>& du
   if (now < *due) return;
   due = now + kTimeoutsBetweenAdvice * member.config.election_timeout;
   member.logger().error(
-      "this member has lost data, and has found no leader to catch up with; start all other "
-      "members. If half or more of the voters have lost data, they cannot elect a leader: stop all "
-      "members, start the one with the newest data once with --force-new-cluster, and add the "
-      "others again (see docs/guides/disaster-recovery.md)",
+      std::string(
+          "this member has lost data, and has found no leader to catch up with; start all other "
+          "members. If half or more of the voters have lost data, they cannot elect a leader: stop "
+          "all "
+          "members, start the one with the newest data once with --force-new-cluster ") +
+          cluster::kRevisionBumpFlags +
+          ", and add the others again (see docs/guides/disaster-recovery.md)",
       {{"applied-index", member.status.applied.load()}});
 }
 

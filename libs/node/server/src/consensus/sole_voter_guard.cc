@@ -6,6 +6,7 @@
 #include "consensus/raft_loop.h"
 #include "members/mark_file.h"
 #include "requests/log_request.h"
+#include "truss/cluster/revision_bump.h"
 
 namespace truss::server {
 namespace {
@@ -129,16 +130,20 @@ void SoleVoterGuard::check_unknown_leader(const raft::Message& message) const {
       member_.config.data_dir +
       " lacks; if the directory is an outdated copy, replace this member (see "
       "docs/guides/membership.md); to keep this member's data instead, restart it once with "
-      "--force-new-cluster");
+      "--force-new-cluster " +
+      cluster::kRevisionBumpFlags);
 }
 
 void SoleVoterGuard::contest(raft::NodeId stranger) {
   last_stranger_ = member_.clock().now();
   if (!std::exchange(reported_stranger_, true)) {
     member_.logger().error(
-        "an unknown member has this cluster's ID, so this member stops accepting writes; if its "
-        "directory is an outdated copy, replace this member (see docs/guides/membership.md); "
-        "otherwise stop the other member, or restart this one once with --force-new-cluster",
+        std::string(
+            "an unknown member has this cluster's ID, so this member stops accepting writes; if "
+            "its "
+            "directory is an outdated copy, replace this member (see docs/guides/membership.md); "
+            "otherwise stop the other member, or restart this one once with --force-new-cluster ") +
+            cluster::kRevisionBumpFlags,
         {{"from", id_text(stranger)}});
   }
   if (contested_) return;

@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "members/paths.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 #include "truss/raft/codec.h"
@@ -69,7 +70,7 @@ std::string last_copy_advice(const Config& config) {
   return "to start a new cluster from this data, copy the directory as a backup, run `walctl "
          "remember --members " +
          comma_separated(members) + (config.wal_dir.empty() ? "" : " --wal-dir " + config.wal_dir) +
-         " " + config.data_dir +
+         " " + config.data_dir + " " + cluster::kRevisionBumpFlags +
          "`, and start the member without --force-new-cluster (see "
          "docs/guides/disaster-recovery.md)";
 }
@@ -85,7 +86,8 @@ std::string lost_entries_text(raft::Index end, std::span<const raft::Entry> stra
 std::string give_up_advice(const Config& config) {
   return "restore a backup, or give up the lost entries and all later ones: copy " +
          config.data_dir +
-         ", and start this member once with its usual flags and --force-new-cluster";
+         ", and start this member once with its usual flags and --force-new-cluster " +
+         cluster::kRevisionBumpFlags;
 }
 
 std::string lost_data_mark(const Config& config) {

@@ -11,6 +11,7 @@
 #include "start/wal_location.h"
 #include "start/wal_repair.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
@@ -327,7 +328,8 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
     return fail(Code::kFailedPrecondition,
                 lost_data_advice(config, verdict.identity.node_id) +
                     ". If this directory is meant to replace the whole old cluster, start the "
-                    "member once with --force-new-cluster, or stop the old members and delete " +
+                    "member once with --force-new-cluster " +
+                    cluster::kRevisionBumpFlags + ", or stop the old members and delete " +
                     lost_data_mark(config));
   }
   // This member has joined but received no entry yet, so only the cluster knows its level.
@@ -427,6 +429,13 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
                              Executor& allocator, RepairDesk& desk) {
   const DataDir dir(config);
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
+  const bool bumps = config.force_new_cluster && config.bump_revision > 0;
+  if (vacant && bumps) {
+    return fail(Code::kFailedPrecondition,
+                dir.data +
+                    ": --bump-revision needs the data of a member, but this directory has none; "
+                    "check --data-dir and the mounted volumes");
+  }
   check_modes(dir, env.files, env.logger);
   const auto create = config.new_cluster ? found : join;
   TRUSS_ASSIGN(Opened opened, vacant
@@ -441,7 +450,11 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
   if (opened.wal->dirty()) opened.wal->sync();
   opened.wal->record_syncs();
   record_wal_origin(opened, env);
-  return opened;
+  if (!bumps) return opened;
+  TRUSS_TRY(bump_forced_cluster(config, env, std::move(opened)));
+  Config recovered = config;
+  recovered.force_new_cluster = false;
+  return open_data_dir(recovered, inquiry, env, allocator, desk);
 }
 
 }  // namespace truss::server

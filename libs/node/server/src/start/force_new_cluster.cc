@@ -3,9 +3,14 @@
 #include <algorithm>
 #include <map>
 
+#include "apply/offline_applier.h"
+#include "snapshots/database_membership.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
+#include "truss/snap/snapshotter.h"
+#include "truss/wal/salvage.h"
 
 namespace truss::server {
 namespace {
@@ -21,7 +26,8 @@ Result<std::map<raft::NodeId, Vote>> find_members(const Opened& opened) {
     for (const raft::NodeId id : conf.learners) members[id] = Vote::kLearner;
   }
   for (const raft::Entry& entry : opened.entries) {
-    if (entry.type != raft::EntryType::kConfChange) continue;
+    if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit)
+      continue;
     TRUSS_ASSIGN(const raft::ConfChange change, raft::decode_conf_change(entry.data.view()));
     if (change.type == raft::ConfChangeType::kRemoveNode) {
       members.erase(change.node_id);
@@ -46,9 +52,25 @@ Result<bool> was_removed(const Opened& opened) {
   return false;
 }
 
+/// The only voter commits an entry by syncing it, and may have responded to the client before it
+/// stored the commit index. Its entries up to the next membership change are therefore committed.
+void commit_own_entries(const std::map<raft::NodeId, Vote>& members, Opened& opened) {
+  const auto disagrees = [&](const auto& member) {
+    return (member.first == opened.self) != (member.second == Vote::kVoter);
+  };
+  if (!members.contains(opened.self) || std::ranges::any_of(members, disagrees)) return;
+  for (const raft::Entry& entry : opened.entries) {
+    if (entry.index <= opened.hard_state.commit) continue;
+    if (entry.type != raft::EntryType::kNormal) return;
+    opened.hard_state.commit = entry.index;
+  }
+}
+
 }  // namespace
 
 Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger) {
+  TRUSS_ASSIGN(const auto members, find_members(opened));
+  commit_own_entries(members, opened);
   std::erase_if(opened.entries,
                 [&](const raft::Entry& e) { return e.index > opened.hard_state.commit; });
   TRUSS_ASSIGN(const bool removed, was_removed(opened));
@@ -58,7 +80,6 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
                     " was removed from its cluster; do not delete " + config.data_dir +
                     ", which may be the last copy of the data; " + last_copy_advice(config));
   }
-  TRUSS_ASSIGN(const auto members, find_members(opened));
   std::vector<raft::ConfChange> changes;
   // A configuration must never be without a voter: this one comes before the others go.
   const auto add_self = [&](const std::string& context) {
@@ -83,6 +104,33 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
   for (raft::Entry& entry : forced) opened.entries.push_back(std::move(entry));
   logger.info("forcing a new cluster", {{"member-id", std::string_view(id_text(opened.self))},
                                         {"entries", std::uint64_t{changes.size()}}});
+  if (config.bump_revision == 0) logger.warn(cluster::revision_reuse_warning(), {});
+  return {};
+}
+
+Result<> bump_forced_cluster(const Config& config, const Environment& env, Opened opened) {
+  const OfflineDatabase db{env.runtime, env.files, env.process, env.logger, opened.dir.db};
+  const auto membership =
+      replay_offline(db, {opened.level, config.max_learners, opened.membership}, opened.entries);
+  opened.wal->close();
+  if (!membership) return Unexpected(membership.error());
+  raft::Snapshot snapshot = opened.snapshot.value_or(raft::Snapshot());
+  raft::SnapshotMetadata& at = snapshot.metadata;
+  if (!opened.entries.empty()) {
+    at.index = opened.entries.back().index;
+    at.term = opened.entries.back().term;
+  }
+  at.conf_state = conf_state_of(*membership);
+  snapshot.data = SharedBytes::copy(snap::write_v2_store(*membership));
+  TRUSS_TRY(snap::Snapshotter(env.files, env.logger, opened.dir.snap).save(snapshot));
+  const wal::Rewrite log{{opened.self, opened.cluster.value()},
+                         {{at.index, at.term}, at.conf_state},
+                         {},
+                         opened.hard_state};
+  TRUSS_TRY(wal::rewrite(env.files, opened.dir.wal, log, {}));
+  TRUSS_ASSIGN(const std::int64_t revision, bump_database(db, config.bump_revision));
+  env.logger.info("raised the revision and marked all earlier revisions as compacted",
+                  {{"revision", revision}, {"bump-amount", config.bump_revision}});
   return {};
 }
 

@@ -37,14 +37,17 @@ Result<std::optional<CompatLevel>> level_at(const std::string& text,
 std::string version_set(const raft::Entry& entry) {
   if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return {};
   const auto request = decode_log_request(entry.data.view());
-  if (!request) return {};
-  if (const auto* set = std::get_if<ClusterVersionSet>(&request->op)) return set->version;
-  const auto* legacy = std::get_if<LegacyRequest>(&request->op);
-  const bool sets = legacy != nullptr && legacy->method == "PUT" && legacy->path == "/0/version";
-  return sets ? legacy->value : std::string();
+  return request ? version_set_by(*request) : std::string();
 }
 
 }  // namespace
+
+std::string version_set_by(const LogRequest& request) {
+  if (const auto* set = std::get_if<ClusterVersionSet>(&request.op)) return set->version;
+  const auto* legacy = std::get_if<LegacyRequest>(&request.op);
+  const bool sets = legacy != nullptr && legacy->method == "PUT" && legacy->path == "/0/version";
+  return sets ? legacy->value : std::string();
+}
 
 Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSummary& db,
                                  std::string_view snapshot_version, const std::string& where) {

@@ -10,6 +10,11 @@
 /// Which release an existing directory belongs to.
 namespace truss::server {
 
+struct LogRequest;
+
+/// Returns the cluster version that `request` sets, or an empty string if it sets none.
+std::string version_set_by(const LogRequest& request);
+
 /// The level to run at: the directory's own, raised by `--compat`. A directory's own level is its
 /// storage version's, else its cluster version's; without either, or with one that some member's
 /// silence decided (3.0.0), the default, but 3.4 for a db of the form before 3.5.

@@ -35,6 +35,8 @@ struct Config {
   std::string initial_cluster_token = "etcd-cluster";
   bool new_cluster = true;         ///< `--initial-cluster-state`: new, otherwise existing
   bool force_new_cluster = false;  ///< make this member the only one, keeping its data
+  /// With `force_new_cluster`: raise the revision by this much, and compact all earlier revisions.
+  std::uint64_t bump_revision = 0;
 
   /// Release to present; nullopt keeps the directory's level (3.6 for a new directory).
   std::optional<CompatLevel> compat;

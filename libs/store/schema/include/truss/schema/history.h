@@ -44,4 +44,12 @@ Result<MissingHistory> missing_history(bolt::Tx& tx);
 /// deleted. Does nothing if no revision is missing. Errors: I/O.
 Result<> mark_missing_compacted(bolt::Tx& tx, const MissingHistory& missing);
 
+/// Returns the revision at which a member on this database would start. Errors: kCorruption.
+Result<std::int64_t> current_revision(bolt::Tx& tx);
+
+/// Makes `from + bump` the database's revision, schedules a compaction at it, and returns it. A
+/// member performs that compaction when it starts. Source: etcdutl's unsafeBumpBucketsRevision and
+/// unsafeMarkRevisionCompacted. Errors: kInvalidArgument if the revision would overflow; I/O.
+Result<std::int64_t> bump_revision(bolt::Tx& tx, std::int64_t from, std::uint64_t bump);
+
 }  // namespace truss::schema

@@ -35,11 +35,15 @@ struct RememberPlan {
   raft::HardState state;    ///< without a vote: it was for a member of another cluster
   /// Membership changes among the entries kept: they become empty entries.
   std::vector<raft::Index> dropped_changes;
+  /// If this is not 0, a copy of the database applies all entries, gets this much added to its
+  /// revision, and replaces the database. `base` is then the last entry.
+  std::uint64_t bump_revision = 0;
 };
 
 /// *Errors:* kFailedPrecondition if the verdict allows no repair, without a db, or if the db has
 /// applied nothing or is to be replaced by one that was received.
-Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement);
+Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement,
+                                   std::uint64_t bump_revision = 0);
 
 /// What remember() does or would do, a line each.
 std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
@@ -49,8 +53,8 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
 std::string undo_path(const DataDir& dir);
 
 /// Does it. Returns what was done.
-/// *Errors:* kAlreadyExists if there is an undo file; kInvalidArgument for a cluster or a member
-/// that the directory knows already; kUnavailable if a process holds log or db; I/O.
+/// *Errors:* kAlreadyExists if an earlier call can still be undone; kInvalidArgument for a cluster
+/// or a member that the directory knows already; kUnavailable if a process holds log or db; I/O.
 /// *Durability:* everything is on disk when it returns; after a crash on the way the directory is
 /// the old one, or takes no start before undo_remember().
 Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Process& process,

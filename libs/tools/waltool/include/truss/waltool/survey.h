@@ -33,6 +33,8 @@ struct Survivor {
   /// By compare_dbs(): the directory of one whose db holds something else, and how.
   std::string other_db{};
   std::string db_difference{};
+  bool complete = false;            ///< the directory has every entry that the member acknowledged
+  bool membership_pending = false;  ///< the WAL has a membership change that `members` lacks
 };
 
 Survivor survivor_of(std::string dir, const Evidence& evidence);
