@@ -60,7 +60,7 @@ check "prune shows what has expired" says "expired bases" typed "$(page archive-
 check "the past is restored" typed "$(page archive-restore-at 1)"
 check "with the key" says right typed "snapctl extract default.etcd --only config"
 check "the encrypted archive is restored" typed "$(page archive-restore-at 2)"
-check "several members are restored" typed "$(page archive-restore-members); ls restored/n3.etcd/member/snap/db"
+check "several members are restored" typed "$(page archive-restore-members); ls restored/m3.etcd/member/snap/db"
 check "history lists the change" says right typed "$(page archive-find-key 1)"
 check "extract gives the value" says right typed "$(page archive-find-key 2)"
 check "diff names the key" says config typed "$(page archive-find-key 3)"

@@ -72,7 +72,7 @@ class TestKubeadm(Scenario):
                 join(node, survivor)
         await_health(survivor)
         assert [node.value("/registry/a") for node in self.nodes] == ["by-truss"] * 3
-        assert revision(survivor) >= seen
+        assert revision(survivor) > seen + 10**8
 
     def test_migrate(self):
         for node in self.nodes:

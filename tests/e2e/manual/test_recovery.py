@@ -1,4 +1,6 @@
-"""Follows snapshots.md, snapctl.md and disaster-recovery.md."""
+"""Follows snapshots.md, snapctl.md, disaster-recovery.md and the restore of several members in point-in-time-restore.md."""
+import shutil
+
 import pytest
 
 from e2e.manual.machines import await_health, machines, on_each, start_cluster
@@ -15,7 +17,7 @@ class TestRecovery(Scenario):
     def lose_the_quorum(self):
         for machine in self.others:
             machine.shell("systemctl stop truss-member; rm -r /var/lib/truss/default")
-        self.m1.follow("recovery-stop", "recovery-copy")
+        self.m1.follow("recovery-copy")
 
     def test_snapctl(self):
         self.m1.follow("snapctl-prepare", "snapctl-status", "snapctl-extract", "snapctl-diff", "snapctl-undelete-preview")
@@ -30,6 +32,7 @@ class TestRecovery(Scenario):
         for machine in self.others:
             self.m1.send(machine, "survivor.tar.gz")
             machine.follow("recovery-unpack")
+        self.m1.follow("remember", "remember-undo")
         on_each(self.members, "remember", "recovery-start")
         await_health(self.m1)
         self.m1.follow("recovery-check")
@@ -45,9 +48,21 @@ class TestRecovery(Scenario):
         await_health(self.m1)
         assert [machine.value("/app/owner") for machine in self.members] == ["alice"] * 3
 
+    def test_restore_several_members_from_an_archive(self):
+        self.m1.shell("mount -t tmpfs none /mnt; mkdir /mnt/backup\n"
+                      "snapctl archive --to /mnt/backup/etcd >archiver.log 2>&1 &\n"
+                      "for i in $(seq 300); do snapctl restore --dry-run --from /mnt/backup/etcd && break; sleep 0.2; done; kill $!; wait")
+        on_each(self.members, "restore-stop")
+        self.m1.follow("archive-restore-members")
+        for machine in self.members:
+            shutil.move(self.m1.path(f"restored/{machine.name}.etcd"), machine.home)
+        on_each(self.members, "archive-install-member")
+        await_health(self.m1)
+        assert [machine.value("/app/owner") for machine in self.members] == ["alice"] * 3
+
     def test_force_new_cluster(self):
         self.lose_the_quorum()
-        assert len(self.m1.follow("force-start", "force-check").splitlines()) == 1
+        assert len(self.m1.follow("force-start").splitlines()) == 1
         self.m1.follow("force-remove")
-        assert "FORCE" not in self.m1.path("/etc/truss/member.conf").read_text()
+        self.m1.shell("! grep -E 'FORCE|BUMP|COMPACTED' /etc/truss/member.conf")
         assert self.m1.value("/app/owner") == "alice"

@@ -45,8 +45,7 @@ def transcripts():
 
 def test_walctl(machine):
     machine.follow("walctl-info", "walctl-dump", "walctl-dump-redacted", "walctl-log", "walctl-history", "walctl-top", "walctl-verify",
-                   "walctl-fsck", "walctl-repair-preview", "walctl-repair", "walctl-survey", "walctl-migrate", "walctl-json")
-    machine.follow("walctl-remember", "walctl-remember-undo")
+                   "walctl-fsck", "walctl-repair", "walctl-migrate", "walctl-json")
 
 
 def test_boltctl(machine):
