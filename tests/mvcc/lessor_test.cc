@@ -147,6 +147,8 @@ TEST_CASE("a renewal is simple unless the lease is gone, expired, checkpointed o
   f.lessor->checkpoint({LeaseId{1}, 5}, false);
   CHECK(!f.lessor->renew_simply(LeaseId{1}));
   CHECK(f.lessor->renew(LeaseId{1})->clear_checkpoint);
+  CHECK(!f.lessor->renew_simply(LeaseId{1}));
+  f.lessor->checkpoint({LeaseId{1}, 0}, false);
   CHECK(f.lessor->renew_simply(LeaseId{1}) == 10);
   f.world.run_for(seconds(10));
   CHECK(f.lessor->renew_simply(LeaseId{1}) == 10);  // late, but before its revocation
@@ -268,6 +270,7 @@ TEST_CASE("checkpoints carry the remaining time over a change of primary") {
   CHECK(due[0].id == LeaseId{5});
   CHECK(due[0].remaining_ttl == 3299);
   CHECK(f.lessor->due_checkpoints().empty());
+  CHECK(f.lessor->renew(LeaseId{5})->clear_checkpoint);  // The checkpoint is on its way to the log.
   f.lessor->checkpoint(due[0], false);
   f.restart();
   f.lessor->promote(seconds(0));

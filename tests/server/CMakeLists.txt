@@ -50,6 +50,7 @@ truss_test(server
     lone_wal_repair_test.cc
     sole_voter_test.cc
     batch_pace_test.cc
+    throttle_test.cc
   LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

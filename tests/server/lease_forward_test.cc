@@ -111,15 +111,11 @@ TEST_CASE("a peer's renewal is served by the leader alone, with the words of the
   CHECK(follower.error() == Error{Code::kInvalidArgument, "not a primary lessor", 0});
 }
 
-TEST_CASE("a leader that a quorum has just confirmed asks nobody before it renews a lease") {
-  PeerCluster cluster;
-  const std::string leader = cluster.leader();
-  grant(cluster, leader, 7, 10);
-  cluster.world.run_for(std::chrono::seconds(5));
-  REQUIRE(renew(cluster, leader, 7));
-  cluster.wire.isolate(PeerCluster::url(leader));
+TEST_CASE("the only member renews a lease without a quorum round") {
+  PeerCluster cluster(1);
+  grant(cluster, cluster.leader(), 7, 10);
   Result<std::int64_t> ttl = 0;
-  cluster[leader]->leases().renew(7, [&](Result<std::int64_t> answer) { ttl = std::move(answer); });
+  cluster["a"]->leases().renew(7, [&](Result<std::int64_t> answer) { ttl = std::move(answer); });
   REQUIRE_MESSAGE(ttl, ttl.error().message);
   CHECK(*ttl == 10);  // inside the call
 }

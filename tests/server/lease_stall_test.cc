@@ -35,6 +35,11 @@ struct LeasedCluster : PeerCluster {
     REQUIRE(await<void>(
         [&](auto done) { (*this)[from]->cluster().move_leader(id(to), std::move(done)); }));
   }
+  /// Resets the first leader's connections, as a firewall does.
+  void cut_off_leader() {
+    wire.isolate(url(first));
+    for (const char* name : {"a", "b", "c"}) wire.report_down(url(name), url(first));
+  }
   /// Runs until the lease has expired, and returns the time since `start`.
   Duration lifetime(std::int64_t lease, MonoTime start) {
     REQUIRE(run_until([&] { return !has(lease); }));
@@ -116,25 +121,50 @@ TEST_CASE("a renewal that was forwarded to a silent leader goes to its successor
   CHECK(cluster.world.clock().now() - asked < 3s);
 }
 
-TEST_CASE("a leader that is replaced at once promises no TTL that its successor does not keep") {
+TEST_CASE("a leader sees a revocation that raft holds back behind a large backlog") {
+  LeasedCluster cluster;
+  cluster[cluster.first].apply_thread().hang(true);
+  for (int i = 0; i < 6; ++i) REQUIRE(*cluster[cluster.other].put("k", std::string(1 << 20, 'v')));
+  REQUIRE(cluster.await<ApplyResponse>(
+      [&](auto done) { cluster[cluster.other]->leases().revoke(kRenewedLease, std::move(done)); }));
+  cluster.wire.after(300ms, [&] { cluster[cluster.first].apply_thread().hang(false); });
+  CHECK(cluster.renew(cluster.first) == 0);
+}
+
+TEST_CASE("a leader that was just replaced does not confirm a lease that its successor revoked") {
   LeasedCluster cluster;
   REQUIRE(cluster.renew(cluster.first) == 5);
-  cluster.wire.isolate(PeerCluster::url(cluster.first));
-  for (const char* name : {"a", "b", "c"}) {
-    cluster.wire.report_down(PeerCluster::url(name), PeerCluster::url(cluster.first));
+  cluster.cut_off_leader();
+  REQUIRE(cluster.await<ApplyResponse>(
+      [&](auto done) { cluster[cluster.other]->leases().revoke(kRenewedLease, std::move(done)); }));
+  REQUIRE(cluster[cluster.first]->maintenance().status().is_leader);
+  SUBCASE("in a renewal") { CHECK(cluster.renew(cluster.first) <= 0); }
+  SUBCASE("in a lookup") {
+    CHECK_FALSE(cluster.await<lease::LeaseInfo>([&](auto done) {
+      cluster[cluster.first]->leases().time_to_live(kRenewedLease, false, std::move(done));
+    }));
   }
-  const MonoTime replaced = cluster.world.clock().now();
-  MonoTime last_promise;
-  for (int i = 0; i < 200; ++i) {
-    cluster[cluster.first]->for_peers().renew_lease(
-        kRenewedLease, [&, sent = cluster.world.clock().now()](const Result<std::int64_t>& ttl) {
-          if (ttl) last_promise = sent;
-        });
-    cluster.world.run_for(10ms);
-  }
-  CHECK(last_promise >= replaced);
-  CHECK(last_promise <= replaced + 1s);
   cluster.kill(cluster.first);
+}
+
+TEST_CASE("a lease outlives the renewals that a replaced etcd leader can still confirm") {
+  LeasedCluster cluster;
+  cluster.wire.change_message = [](const std::string&, raft::Message& message) {
+    if (message.type == raft::MessageType::kHeartbeat) message.log_term = {};
+  };
+  cluster.transfer(cluster.first, cluster.other);
+  cluster.transfer(cluster.other, cluster.first);
+  cluster.wire.connects = [](const std::string&, const std::string&, bool) { return false; };
+  cluster.world.run_for(1s);
+  const MonoTime replaced = cluster.world.clock().now();
+  SUBCASE("its connections are reset") {
+    const raft::Term term = cluster[cluster.other]->term();
+    cluster.cut_off_leader();
+    cluster.world.run_for(700ms);
+    CHECK(cluster[cluster.other]->term() == term);
+  }
+  SUBCASE("it transfers its leadership") { cluster.transfer(cluster.first, cluster.other); }
+  CHECK(cluster.lifetime(kIdleLease, replaced) >= 2s + 5s);
 }
 
 TEST_CASE("a replaced leader does not report the end of a lease that its successor keeps") {
@@ -142,12 +172,9 @@ TEST_CASE("a replaced leader does not report the end of a lease that its success
   cluster.world.run_for(4700ms);
   REQUIRE(cluster.await<void>(
       [&](auto done) { cluster[cluster.first]->kv().linearizable_read_notify(std::move(done)); }));
-  cluster.wire.isolate(PeerCluster::url(cluster.first));
-  for (const char* name : {"a", "b", "c"}) {
-    cluster.wire.report_down(PeerCluster::url(name), PeerCluster::url(cluster.first));
-  }
-  REQUIRE(cluster.run_until(
-      [&] { return cluster[cluster.first]->maintenance().counters().leases_expired == 2; }));
+  cluster.cut_off_leader();
+  cluster.world.run_for(800ms);
+  REQUIRE(cluster[cluster.first]->maintenance().status().is_leader);
   REQUIRE(cluster.renew(cluster.other) == 5);
   SUBCASE("in a renewal") { CHECK(cluster.renew(cluster.first) != 0); }
   SUBCASE("in a lookup") {

@@ -95,6 +95,7 @@ void Wire::after(Duration delay, Task task) {
 // --- Messages --------------------------------------------------------------------------------
 
 void Wire::carry(const std::string& from, const std::string& to, raft::Message message) {
+  if (change_message) change_message(from, message);
   if (tap) tap(message);
   if (lose_proposals_ && message.type == raft::MessageType::kProp) return;
   if (random_.below(1000) < lost_per_mille_) return;

@@ -92,6 +92,8 @@ class Wire {
   std::uint64_t questions = 0;  ///< asked so far
   /// Sees each message as it sets out.
   std::function<void(const raft::Message&)> tap;
+  /// If set, may change each message as it sets out.
+  std::function<void(const std::string& from, raft::Message&)> change_message;
   /// If set, may change each snapshot as it sets out.
   std::function<void(raft::Snapshot&)> change_snapshot;
   /// If set, decides how long each message takes. A result of nullopt drops the message.

@@ -236,6 +236,36 @@ TEST_CASE("slow member: the only voter serves no stale read while it lags behind
   CHECK(c.run_until([&] { return *answered; }));
 }
 
+TEST_CASE("slow member: the last voter serves no stale read after the other one has left") {
+  SlowCluster c(2);
+  c.settle();
+  const std::string removed = c.others[0];
+  c[c.first].apply_thread().hang(true);
+  c[removed]->cluster().remove(c.id(removed), [](const auto&) {});
+  c.world.run_for(50ms);
+  for (const char* value : {"first", "second", "third", "value"}) {
+    REQUIRE(*c[removed].put("key", value));
+  }
+  const auto seen = std::make_shared<std::vector<std::optional<std::string>>>();
+  // The leader applies one job at a time, and a read arrives after each.
+  for (int step = 0; step < 10; ++step) {
+    c[c.first].apply_thread().hang(false);
+    c.world.run_until(
+        [&, applied = c[c.first]->maintenance().status().applied] {
+          return c[c.first]->maintenance().status().applied > applied;
+        },
+        10ms);
+    c[c.first].apply_thread().hang(true);
+    c.world.run_for(10ms);
+    c[c.first]->kv().linearizable_read_notify([&c, seen](const Result<>& read) {
+      if (read) seen->push_back(c[c.first].get("key"));
+    });
+  }
+  c[c.first].apply_thread().hang(false);
+  REQUIRE(c.run_until([&] { return seen->size() == 10; }));
+  CHECK(std::ranges::count(*seen, "value") == 10);
+}
+
 TEST_CASE("slow member: a promotion that a member shows survives a power failure") {
   SlowCluster c(2, [](Config& config) { config.backend_batch_interval = 1h; });
   c.settle();

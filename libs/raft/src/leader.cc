@@ -52,7 +52,11 @@ void Core::on_append_answer(Leader& leader, Progress& peer, const Message& m) {
   // The mirror of the follower's walk: our entries above the hint's term can't match there.
   const Index hint =
       m.log_term == Term{} ? m.reject_hint : log_.walk_back(m.reject_hint, m.log_term).index;
-  if (peer.on_reject(m.index, hint)) send_append(peer, true);
+  const bool probing = peer.state == ProgressState::kProbe;
+  if (!peer.on_reject(m.index, hint)) return;
+  // A peer that has lost acknowledged entries rejects the same probe every time.
+  if (probing && peer.next == m.index + 1) peer.flow_paused = true;
+  send_append(peer, true);
 }
 
 void Core::on_accepted(Leader& leader, Progress& peer, const Message& m) {
@@ -72,9 +76,10 @@ void Core::on_accepted(Leader& leader, Progress& peer, const Message& m) {
 }
 
 void Core::on_heartbeat_answer(Leader& leader, Progress& peer, const Message& m) {
-  peer.on_heartbeat_response();
+  // A response with `reject` confirms the leader, but asks for no entries. etcd never sends one.
+  m.reject ? peer.heard() : peer.on_heartbeat_response();
   // With a full window this is an empty append: its answer tells which messages were lost.
-  if (peer.match < log_.last_index() || peer.state == ProgressState::kProbe) {
+  if (!m.reject && (peer.match < log_.last_index() || peer.state == ProgressState::kProbe)) {
     send_append(peer, true);
   }
   if (config_.read_mode != ReadMode::kSafe || leader.reads.empty()) return;

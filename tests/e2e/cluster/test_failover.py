@@ -1,4 +1,6 @@
 """A crashed leader is replaced without the election timeout, and a write whose client has left is not proposed later."""
+import time
+
 import pytest
 
 from harness import BIN, ETCD, TRUSS, NoResponse, etcd_program, etcdctl, is_listening, truss, wait_for
@@ -17,6 +19,20 @@ def test_a_crashed_leader_is_replaced_before_the_election_timeout(lab, size, pre
     leader.kill()
     wait_for(lambda: any(follower.is_leader() for follower in followers), "a new leader", 40)
     followers[0].ctl("put", "key", "value")
+
+
+def test_an_etcd_leader_is_not_replaced_before_the_election_timeout(lab):
+    """Its followers cannot tell a crash from reset connections, behind which it would keep confirming lease renewals."""
+    cluster = lab.cluster(ETCD, truss("3.4"), truss("3.4"))
+    leader, *followers = cluster
+    cluster.make_leader(leader)
+    for follower in followers:
+        follower.restart(*PATIENT)
+    assert cluster.leader() is leader
+    term = followers[0].call("maintenance/status")["raftTerm"]
+    leader.kill()
+    time.sleep(2)
+    assert [follower.call("maintenance/status")["raftTerm"] for follower in followers] == [term, term]
 
 
 @pytest.mark.long

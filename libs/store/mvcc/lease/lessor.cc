@@ -28,11 +28,14 @@ struct Lease {
   std::int64_t ttl = 0;            // seconds, as granted
   std::int64_t remaining_ttl = 0;  // seconds, of the last checkpoint, 0 if none
   MonoTime expiry = kNever;
-  MonoTime renewed_at;    // when this member last granted, loaded or renewed it
-  bool revoking = false;  // take_expired() has returned it, so it can no longer be renewed
+  MonoTime renewed_at;         // when this member last granted, loaded or renewed it
+  bool revoking = false;       // take_expired() has returned it, so it can no longer be renewed
+  bool checkpointing = false;  // due_checkpoints() has returned it, and that may still be applied
   std::set<std::string, std::less<>> keys;
   std::vector<Task> gone;  // waiting for its revoke
 
+  /// Whether a successor could give the lease less than its TTL, unless a renewal clears that.
+  bool has_checkpoint() const { return remaining_ttl > 0 || checkpointing; }
   /// Seconds a fresh start of the clock gives it.
   std::int64_t full() const { return remaining_ttl > 0 ? remaining_ttl : ttl; }
 };
@@ -191,8 +194,7 @@ Result<Renewal> Lessor::renew(LeaseId id) {
   if (!lease) return Unexpected(mvcc::errors::lease_not_found());
   if (lease->revoking)
     return fail(Code::kAborted, "the lease has expired and is about to be revoked");
-  Renewal renewal{lease->ttl, lease->remaining_ttl > 0};
-  lease->remaining_ttl = 0;
+  Renewal renewal{lease->ttl, lease->has_checkpoint()};
   impl_->restart(*lease);
   ++impl_->counters.renewed;
   return renewal;
@@ -202,7 +204,7 @@ std::optional<std::int64_t> Lessor::renew_simply(LeaseId id) {
   // A new leader holds it long if there are a million leases, and who asks may serve sockets.
   const std::unique_lock lock(impl_->mutex, std::try_to_lock);
   Lease* lease = lock && impl_->primary ? impl_->find(id) : nullptr;
-  if (!lease || lease->remaining_ttl > 0 || lease->revoking) return std::nullopt;
+  if (!lease || lease->has_checkpoint() || lease->revoking) return std::nullopt;
   impl_->restart(*lease);
   ++impl_->counters.renewed;
   return lease->ttl;
@@ -214,8 +216,8 @@ void Lessor::note_renewal(LeaseId id) {
   if (lease && !lease->revoking) impl_->restart(*lease);
 }
 
-/// A renewal never shortens a lease. The extra time after an election covers the renewals that the
-/// previous leader can still acknowledge.
+/// A renewal never shortens a lease. The extra time after an election covers the renewals that a
+/// replaced etcd leader can still acknowledge.
 void Lessor::Impl::restart(Lease& lease) {
   lease.renewed_at = clock.now();
   postpone(lease, Duration::max());
@@ -252,6 +254,7 @@ void Lessor::checkpoint(const Checkpoint& checkpoint, bool persist) {
   Lease* lease = impl_->find(checkpoint.id);
   if (!lease) return;
   lease->remaining_ttl = checkpoint.remaining_ttl;
+  lease->checkpointing = false;
   if (persist || impl_->options.persist_checkpoints) impl_->persist(checkpoint.id, *lease);
   if (impl_->primary) impl_->schedule_checkpoint(checkpoint.id, *lease);
 }
@@ -378,10 +381,12 @@ std::vector<Checkpoint> Lessor::due_checkpoints(std::size_t limit) {
     const auto id = impl_->checkpoints.due(now);
     if (!id) break;
     impl_->checkpoints.remove(*id);
-    const Lease& lease = impl_->leases.at(*id);
+    Lease& lease = impl_->leases.at(*id);
     if (lease.expiry <= now) continue;
     const std::int64_t remaining = ceil_seconds(lease.expiry - now);
-    if (remaining < lease.ttl) out.push_back({*id, remaining});
+    if (remaining >= lease.ttl) continue;
+    lease.checkpointing = true;
+    out.push_back({*id, remaining});
   }
   return out;
 }

@@ -98,6 +98,10 @@ void add_truss_metrics(MetricsText& out, const Context& context, const server::S
   add_corruption(out, counters);
   add_repairs(out, counters);
   add_divergence(out, counters);
+  out.gauge("truss_raft_queued_bytes",
+            "Bytes of raft entries in memory. They grow up to a limit while the WAL or the apply "
+            "loop is behind.",
+            static_cast<double>(counters.raft_queued_bytes));
   if (!context.options.certificates) return;
   for (const auto& certificate : context.options.certificates()) add_certificate(out, certificate);
 }

@@ -351,8 +351,11 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
 }
 
 /// A new leader has now applied all earlier terms, so it may expire leases and decide the version.
+/// As in etcd, every lease gets an additional election timeout. It gets more if that is needed to
+/// cover the renewals that a replaced etcd leader can still confirm.
 void ApplyLoop::on_became_leader() {
-  p_.lessor.promote(member_.config.election_timeout);
+  const Duration etcd_renews_for = status_.etcd_renews_until.load() - member_.clock().now();
+  p_.lessor.promote(std::max(member_.config.election_timeout, etcd_renews_for));
   p_.listener.leads();
 }
 

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/heartbeat_mark.h"
+
 namespace truss::server {
 namespace {
 
@@ -123,6 +125,7 @@ void LinkWatch::send_probe(const raft::Status& status) {
     probe.to = peer;
     probe.term = status.hard_state.term;
     probe.context = padding;
+    mark_heartbeat(probe);
   }
   member_.env.transport.send(std::move(probes));
 }

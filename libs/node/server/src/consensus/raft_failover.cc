@@ -1,21 +1,28 @@
+#include "consensus/heartbeat_mark.h"
 #include "consensus/raft_loop.h"
-#include "requests/once_callback.h"
 
 /// Handles the loss of a leader, and the requests that were on their way to it.
 namespace truss::server {
 
+/// The report may be wrong, and an etcd leader that still runs keeps confirming lease renewals. It
+/// is therefore replaced only after the election timeout, as among etcd members.
 void RaftLoop::report_down(raft::NodeId peer) {
   if (status_.leader != peer.value()) return;
   run([this, peer] {
     if (soft_.leader == peer) leader_down_at_ = clock_.now();
-    node_->report_down(peer);
+    if (marked_term_ == node_->basic_status().hard_state.term) node_->report_down(peer);
   });
 }
 
-void RaftLoop::confirm_leader(ReadIndexRounds::Callback done) {
-  run([this, done = OnceCallback<void>(std::move(done))]() mutable {
-    reads_.add_confirmation(std::move(done), clock_.now());
-  });
+/// An etcd leader steps down at the end of the first election timeout in which it has heard no
+/// quorum. That is up to two timeouts after its last heartbeat, also if it has transferred its
+/// leadership. The additional ticks cover a heartbeat that only other members received.
+void RaftLoop::note_leader_heartbeat(const raft::Message& heartbeat) {
+  if (is_marked(heartbeat)) {
+    marked_term_ = std::max(marked_term_, heartbeat.term);
+  } else {
+    status_.etcd_renews_until = clock_.now() + 2 * election_timeout_ + 2 * tick_;
+  }
 }
 
 /// The read completes when this member has applied an entry of its own term, which starts the time

@@ -11,6 +11,8 @@ void RaftLoop::check_health(MonoTime now) {
   links_.tick(*node_, faults_.missing_entries_for());
   handover_.tick(*node_, links_.is_broken(), leader_silent_for_);
   restrict_campaigns();
+  if (!status_.disk_full) throttle_.note_space();
+  status_.raft_queued_bytes = queued_bytes();
 }
 
 /// A candidate must sync its own vote, so a member whose WAL hangs could never win.
@@ -28,6 +30,7 @@ void RaftLoop::observe(const raft::Message& message) {
     handover_.on_election_message(*node_, message);
     return restrict_campaigns();
   }
+  if (message.type == kHeartbeat) note_leader_heartbeat(message);
   if (message.from != soft_.leader) return;
   if (message.type == kApp || message.type == kHeartbeat) leader_silent_for_ = 0;
   if (message.type == kApp) cluster_commit_ = message.commit;
@@ -38,6 +41,32 @@ void RaftLoop::observe(const raft::Message& message) {
 /// not apply early.
 void RaftLoop::restrict_early_apply() {
   node_->allow_early_apply(lost_data_.may_campaign() && !unsynced_.over_limit());
+}
+
+/// Whether the entries that wait for the WAL or for the apply loop have reached their memory limit.
+/// Both queues drain without further messages, so a member that takes no more cannot deadlock.
+bool RaftLoop::is_backlogged() const {
+  const bool awaits_apply = status_.committed_index() > applied_;
+  return unsynced_.over_limit() ||
+         (awaits_apply && queued_bytes() > member_.config.max_backlog_bytes());
+}
+
+/// Returns false if the leader's append is dropped, which raft treats like a lost message.
+bool RaftLoop::admit_append(raft::Message& message) {
+  if (is_backlogged()) return false;
+  if (space_gate_.admit_message(message, soft_.leader)) return true;
+  throttle_.note_refused();
+  return false;
+}
+
+/// Returns false if the response must not be sent. An etcd leader sends entries in return for every
+/// response, so a member that would not store them stays silent, as an etcd follower does.
+bool RaftLoop::throttle(raft::Message& heartbeat_response) {
+  using enum AppendThrottle::Response;
+  const auto response = throttle_.respond(clock_.now(), faults_.wal_is_hung() || is_backlogged());
+  if (heartbeat_response.term != marked_term_) return response != kDecline;
+  heartbeat_response.reject = response != kInvite;
+  return true;
 }
 
 }  // namespace truss::server

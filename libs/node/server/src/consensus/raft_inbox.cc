@@ -96,6 +96,12 @@ void RaftLoop::read(ReadIndexRounds::Callback done) {
   }
 }
 
+void RaftLoop::confirm_leader(ReadIndexRounds::Callback done) {
+  if (!put([&](Inbox& in) { in.confirmations.push_back(std::move(done)); }, Hurry::kYes)) {
+    done(Unexpected(errors::stopped()));
+  }
+}
+
 void RaftLoop::run(Task task) {
   (void)put([&](Inbox& in) { in.tasks.push_back(std::move(task)); });
 }
@@ -177,6 +183,7 @@ void RaftLoop::shut() {
   }
   for (Task& task : in.tasks) task();
   reads_.add(std::move(in.reads), clock_.now());
+  reads_.add_confirmations(std::move(in.confirmations), clock_.now());
   reads_.stop();
   check_transfers(true);
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/heartbeat_mark.h"
 #include "requests/once_callback.h"
 #include "truss/server/errors.h"
 
@@ -51,8 +52,10 @@ void RaftLoop::take_applied(raft::Index index, std::vector<raft::Message> respon
 
 void RaftLoop::apply_conf_change(raft::ConfChange change) {
   run([this, change = std::move(change)] {
+    status_.alone = false;
     if (auto conf = node_->apply_conf_change(change)) {
       conf_ = *std::move(conf);
+      shared_commit_ = node_->basic_status().hard_state.commit;
     } else {
       logger_.error("raft rejected a committed membership change",
                     {{"error", conf.error().message}});
@@ -83,6 +86,8 @@ void RaftLoop::turn() {
   propose_entries();
   heard_leader_ = false;
   if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
+  if (!in.confirmations.empty())
+    reads_.add_confirmations(std::move(in.confirmations), clock_.now());
   stand_if_alone();
   pump();
   if (proposals_.empty()) space_gate_.settled();
@@ -143,7 +148,9 @@ void RaftLoop::step(raft::Message message) {
   if (message.type == raft::MessageType::kProp &&
       (withholds_proposal(message) || !admit_forwarded(message)))
     return;
-  if (!space_gate_.admit_message(message, soft_.leader)) return;
+  const bool is_append = message.type == raft::MessageType::kApp;
+  if (is_append ? !admit_append(message) : !space_gate_.admit_message(message, soft_.leader))
+    return;
   const auto taken = node_->step(std::move(message));
   if (taken) return;
   logger_.debug("rejected a raft message",
@@ -196,8 +203,9 @@ void RaftLoop::pump() {
 void RaftLoop::handle(raft::Ready& ready) {
   if (ready.soft_state) note_soft_state(*ready.soft_state);
   if (ready.hard_state) {
-    status_.term = ready.hard_state->term.value();
+    // In this order, a thread that sees the new term also sees all commits of the earlier terms.
     status_.committed = ready.hard_state->commit.value();
+    status_.term = ready.hard_state->term.value();
   }
   const std::vector<raft::ReadState> read_states = std::move(ready.read_states);
   dispatch(ready.messages);
@@ -217,6 +225,7 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
       if (m.term != raft::Term{}) job.state = {m.term, m.vote, m.commit};
       job.entries = std::move(m.entries);
       space_gate_.appended(job.entries);
+      if (soft_.role == raft::Role::kLeader) status_.revocations.appended(job.entries, applied_);
       if (m.has_snapshot) {
         conf_ = node_->conf_state();  // became the snapshot's as it was stepped
         job.snapshot = std::move(m.snapshot);
@@ -231,12 +240,15 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
         appends.push_back(std::move(job));
       }
     } else if (m.to == raft::kLocalApplyThread) {
-      status_.revocations.committed(m.entries, applied_);
       machine_->apply({std::move(m.entries), std::move(m.responses)});
     } else if (m.type == raft::MessageType::kSnap) {
       divert_snapshot(std::move(m));
     } else {
-      if (m.type == raft::MessageType::kHeartbeat) note_heartbeat(m.to);
+      if (m.type == raft::MessageType::kHeartbeatResp && !throttle(m)) continue;
+      if (m.type == raft::MessageType::kHeartbeat) {
+        mark_heartbeat(m);
+        note_heartbeat(m.to);
+      }
       if (m.type == raft::MessageType::kTimeoutNow) leases_.note_transfer(m.term);
       if (m.type == raft::MessageType::kReadIndex) state_term(m);
       outgoing.push_back(std::move(m));
@@ -272,6 +284,7 @@ bool RaftLoop::is_durable(const WalThread::Job& job) const {
 void RaftLoop::note_append(const WalThread::Job& job) {
   unsynced_.add(job.entries);
   if (!job.entries.empty()) last_appended_ = job.entries.back().index;
+  if (!job.entries.empty() || !job.snapshot.empty()) throttle_.note_space();
   const std::lock_guard lock(mutex_);
   ++appends_out_;
 }
@@ -290,7 +303,10 @@ void RaftLoop::note_soft_state(const raft::SoftState& state) {
   const bool led = soft_.role == raft::Role::kLeader;
   const bool leads = state.role == raft::Role::kLeader;
   const bool elected = state.leader != raft::kNoNode && state.leader != soft_.leader;
-  if (leads && !led) first_own_ = node_->basic_status().last_index;
+  if (leads && !led) {
+    first_own_ = node_->basic_status().last_index;
+    status_.revocations.clear();
+  }
   if (!leads) heartbeats_.clear();
   if (led && !leads) explainer_.stopped_leading(node_->basic_status());
   soft_ = state;
@@ -340,11 +356,14 @@ void RaftLoop::stand_if_alone() {
   if (idle && sole_voter() && applied_ >= replayed_ && lost_data_.may_campaign()) node_->campaign();
 }
 
+/// A read may skip the read index only if no other member can have acknowledged a write that this
+/// member has not applied. Any other member, even a learner, can apply a committed entry first. So
+/// can a former member, for the entries that were committed before it left, and so can the leader
+/// of an earlier term.
 void RaftLoop::note_alone() {
-  const bool leads = soft_.role == raft::Role::kLeader;
-  // A learner can apply its promotion, and acknowledge later writes, before this member has applied
-  // them.
-  status_.alone = leads && sole_voter() && conf_.learners.empty() && applied_ >= first_own_;
+  const bool only_member = sole_voter() && conf_.learners.empty();
+  status_.alone = soft_.role == raft::Role::kLeader && only_member &&
+                  applied_ >= std::max(first_own_, shared_commit_);
 }
 
 void RaftLoop::check_transfers(bool give_up_all) {

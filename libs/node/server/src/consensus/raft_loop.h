@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "consensus/append_throttle.h"
 #include "consensus/batch_pace.h"
 #include "consensus/explainer.h"
 #include "consensus/fault_detector.h"
@@ -152,6 +153,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
     MessageQueue received;
     Batch batch;
     std::vector<ReadIndexRounds::Callback> reads;
+    std::vector<ReadIndexRounds::Callback> confirmations;
     std::uint64_t messages_lost = 0;  // there was no room
   };
   struct Transfer {
@@ -214,8 +216,13 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void observe(const raft::Message& message);
   void restrict_campaigns();
   void restrict_early_apply();
+  std::uint64_t queued_bytes() const { return unsynced_.bytes() + storage_->payload_bytes(); }
+  bool is_backlogged() const;
+  bool admit_append(raft::Message& message);
+  bool throttle(raft::Message& heartbeat_response);
 
   // raft_failover.cc
+  void note_leader_heartbeat(const raft::Message& heartbeat);
   void note_new_leader();
   void tick_failover(MonoTime now);
   bool is_resuming();
@@ -264,6 +271,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index applied_;        // as the apply thread reported
   raft::Index last_appended_;  // the last entry that was passed to the WAL thread
   raft::Index first_own_;      // first entry of the term that this member leads
+  raft::Index shared_commit_;  // the commit index at the last membership change
+  raft::Term marked_term_;     // the last term whose leader marked its heartbeats
   bool heard_leader_ = false;  // in this turn
   ForwardedProposals forwarded_{tick_ * election_ticks_, request_timeout_};
   raft::Term leader_term_;   // the last term in which a leader was known
@@ -279,6 +288,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   const Duration election_timeout_;
   Explainer explainer_;
   UnsyncedAppends unsynced_;
+  AppendThrottle throttle_{tick_, election_timeout_};
   FaultDetector faults_;
   LinkWatch links_;
   Handover handover_;

@@ -16,15 +16,14 @@ void ReadIndexRounds::add(std::vector<Callback> callbacks, MonoTime now) {
   for (Callback& done : callbacks) queued_.push_back({now, std::move(done)});
 }
 
-void ReadIndexRounds::add_confirmation(Callback done, MonoTime now) {
-  queued_.push_back({now, std::move(done), false});
+void ReadIndexRounds::add_confirmations(std::vector<Callback> callbacks, MonoTime now) {
+  for (Callback& done : callbacks) queued_.push_back({now, std::move(done), false});
 }
 
 void ReadIndexRounds::ask(raft::RawNode& node, MonoTime now, bool may_ask) {
   if (asking_ || queued_.empty() || !may_ask) return;
   asked_ = std::exchange(queued_, {});
   asking_ = true;
-  begun_ = now;
   contexts_.clear();
   send(node, now);
 }
@@ -39,7 +38,6 @@ void ReadIndexRounds::answered(const raft::ReadState& state) {
   const bool ours = std::find(contexts_.begin(), contexts_.end(), state.context) != contexts_.end();
   if (!asking_ || !ours) return;
   asking_ = false;
-  status_.leader_confirmed_at = begun_.time_since_epoch().count();
   Reads reads = std::exchange(asked_, {});
   for (Read& read : reads) {
     if (!read.waits_for_apply) read.done({});

@@ -24,8 +24,8 @@ class ReadIndexRounds {
       : self_(self), next_context_(first_context), timeout_(timeout), status_(status) {}
 
   void add(std::vector<Callback> callbacks, MonoTime now);
-  /// Adds a caller that needs only the quorum's answer, and does not wait for the apply loop.
-  void add_confirmation(Callback done, MonoTime now);
+  /// Adds callers that need only the quorum's answer, and do not wait for the apply loop.
+  void add_confirmations(std::vector<Callback> callbacks, MonoTime now);
   /// Starts a round if reads wait and none is under way; `may_ask` is false while this leader has
   /// not committed an entry of its term yet.
   void ask(raft::RawNode& node, MonoTime now, bool may_ask);
@@ -60,7 +60,6 @@ class ReadIndexRounds {
   Reads asked_;   // in the round under way
   bool asking_ = false;
   std::vector<SharedBytes> contexts_;  // of the round under way: any answer will do
-  MonoTime begun_;
   MonoTime sent_;
   std::multimap<raft::Index, Reads> parked_;  // by the index they wait for
 };

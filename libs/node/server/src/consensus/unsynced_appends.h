@@ -13,8 +13,11 @@ namespace truss::server {
 /// Lives on: raft thread.
 class UnsyncedAppends {
  public:
-  /// Beyond this size, entries are applied only after they are durable on this member.
+  /// Beyond this size, the member takes no further entries from the leader, and applies entries
+  /// only after they are durable.
   static constexpr std::uint64_t kMaxBytes = 64 << 20;
+  /// The same for the number of appends, because one without entries still holds its responses.
+  static constexpr std::size_t kMaxAppends = 1 << 16;
 
   void add(std::span<const raft::Entry> entries) {
     std::uint64_t bytes = entries.size() * sizeof(raft::Entry);
@@ -30,7 +33,7 @@ class UnsyncedAppends {
   }
 
   bool empty() const { return sizes_.empty(); }
-  bool over_limit() const { return bytes_ > kMaxBytes; }
+  bool over_limit() const { return bytes_ > kMaxBytes || sizes_.size() > kMaxAppends; }
   std::uint64_t bytes() const { return bytes_; }
   std::uint64_t finished() const { return finished_; }
 

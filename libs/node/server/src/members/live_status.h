@@ -5,6 +5,7 @@
 
 #include "members/pending_revocations.h"
 #include "members/stall_record.h"
+#include "truss/common/clock.h"
 #include "truss/common/duration_counts.h"
 #include "truss/raft/types.h"
 #include "truss/server/apply_times.h"
@@ -29,14 +30,16 @@ struct LiveStatus {
   std::atomic<bool> appends_paused{false};
   /// A snapshot is to be saved with the next entry, so that old log segments can go.
   std::atomic<bool> snapshot_wanted{false};
-  /// Leader and only voter: nobody else can have been elected, so no round is needed to read.
+  /// This leader is the only member, and has applied every write that any member has acknowledged.
+  /// Reads and lease renewals then need no read index.
   std::atomic<bool> alone{false};
   std::atomic<std::int64_t> leader_elected_at{0};  ///< MonoTime ticks; 0: never
   std::atomic<std::int64_t> ticked_at{0};          ///< MonoTime ticks; 0: never
   /// Since when ticks have come without a gap; MonoTime ticks.
   std::atomic<std::int64_t> awake_since{0};
-  /// The start of the last read-index round that a quorum confirmed, in MonoTime ticks; 0: never.
-  std::atomic<std::int64_t> leader_confirmed_at{0};
+  /// Until this time, an etcd leader that has been replaced can still confirm lease renewals.
+  std::atomic<MonoTime> etcd_renews_until{};
+  std::atomic<std::uint64_t> raft_queued_bytes{0};  ///< see Counters
   StallRecord stalls;
   PendingRevocations revocations;
 

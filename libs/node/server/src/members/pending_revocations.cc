@@ -19,7 +19,13 @@ std::int64_t revoked_lease_id(ByteView data) {
 
 }  // namespace
 
-void PendingRevocations::committed(std::span<const raft::Entry> entries, raft::Index applied) {
+void PendingRevocations::clear() {
+  const std::lock_guard lock(mutex_);
+  latest_.clear();
+  in_log_order_.clear();
+}
+
+void PendingRevocations::appended(std::span<const raft::Entry> entries, raft::Index applied) {
   for (const raft::Entry& entry : entries) {
     if (entry.type == raft::EntryType::kNormal && entry.data.view().starts_with(kRevocationTag)) {
       add(revoked_lease_id(entry.data.view()), entry.index, applied);

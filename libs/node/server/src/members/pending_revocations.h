@@ -10,14 +10,18 @@
 
 namespace truss::server {
 
-/// The leases whose revocation is committed but may not be applied on this member yet. With this
-/// list, a leader can renew all other leases without waiting for its apply loop.
+/// The leases whose revocation this leader has appended to its log, but may not have applied yet.
+/// With this list, it can renew all other leases without waiting for its apply loop. The list
+/// follows the appends, because raft holds back committed entries while the apply loop is behind.
 ///
-/// Thread: committed() on the raft thread, contains() on any.
+/// Thread: contains() on any, the other functions on the raft thread.
 class PendingRevocations {
  public:
+  /// Starts a new term as the leader. Its lessor renews nothing until all earlier terms are
+  /// applied.
+  void clear();
   /// Records the revocations among `entries`, and forgets those up to `applied`.
-  void committed(std::span<const raft::Entry> entries, raft::Index applied);
+  void appended(std::span<const raft::Entry> entries, raft::Index applied);
   /// Whether a revocation of `lease` follows the index `applied`.
   bool contains(std::int64_t lease, raft::Index applied) const;
 

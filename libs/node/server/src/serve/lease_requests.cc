@@ -107,17 +107,6 @@ void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
   });
 }
 
-/// No successor was elected before the confirming round began, and a successor restarts every lease
-/// with one extra election timeout. A TTL that is confirmed within that time therefore holds,
-/// however quickly this leader is replaced.
-bool LeaseRequests::is_confirmed_leader() const {
-  const LiveStatus& status = member_.status;
-  if (!status.is_leader) return false;
-  if (status.alone) return true;
-  const MonoTime confirmed{Duration(status.leader_confirmed_at.load())};
-  return member_.clock().now() - confirmed < member_.config.election_timeout;
-}
-
 bool LeaseRequests::is_being_revoked(std::int64_t id) const {
   return member_.status.revocations.contains(id, member_.status.applied_index());
 }
@@ -126,25 +115,35 @@ bool LeaseRequests::is_being_revoked(std::int64_t id) const {
 /// only keeps the lease from expiring while it waits for its confirmation.
 std::optional<std::int64_t> LeaseRequests::renew_at_once(std::int64_t id) {
   if (!member_.status.is_leader) return std::nullopt;
-  if (is_confirmed_leader() && !is_being_revoked(id)) {
+  if (member_.status.alone && !is_being_revoked(id)) {
     if (const auto ttl = p_.lessor.renew_simply(lease::LeaseId{id})) return ttl;
   }
   p_.lessor.note_renewal(lease::LeaseId{id});
   return std::nullopt;
 }
 
-/// The renewal waits for the apply loop only if unapplied entries could change the answer.
+/// A quorum must confirm this leader after the renewal has arrived. Every revocation that was
+/// acknowledged before is then in this member's log, and a successor can only restart the lease
+/// later. The promised TTL therefore holds whatever the members' timeouts and clocks are.
 void LeaseRequests::renew_here(std::int64_t id, TtlCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
-  auto finish = [this, id, done = std::move(done)](Result<> ready) mutable {
-    if (!ready) return done(Unexpected(std::move(ready).error()));
-    finish_renewal(id, std::move(done));
-  };
-  if (is_being_revoked(id) || !p_.lessor.is_primary() || !p_.lessor.contains(lease::LeaseId{id})) {
-    return p_.proposer.linearizable_read_notify(std::move(finish));
+  p_.proposer.confirm_leader([this, id, done = std::move(done)](Result<> confirmed) mutable {
+    if (!confirmed) return done(Unexpected(std::move(confirmed).error()));
+    renew_confirmed(id, std::move(done));
+  });
+}
+
+/// The renewal waits for the apply loop only if unapplied entries could change the response.
+void LeaseRequests::renew_confirmed(std::int64_t id, TtlCallback done) {
+  if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
+  if (p_.lessor.is_primary() && !is_being_revoked(id) && p_.lessor.contains(lease::LeaseId{id})) {
+    return finish_renewal(id, std::move(done));
   }
-  is_confirmed_leader() ? finish({}) : p_.proposer.confirm_leader(std::move(finish));
+  p_.proposer.linearizable_read_notify([this, id, done = std::move(done)](Result<> read) mutable {
+    if (!read) return done(Unexpected(std::move(read).error()));
+    finish_renewal(id, std::move(done));
+  });
 }
 
 void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
@@ -196,17 +195,11 @@ void LeaseRequests::time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallb
   });
 }
 
-/// Does a linearizable read first if entries are unapplied, because the lease may have just been
-/// granted through another member. It also does so if no quorum has confirmed this leader recently,
-/// and before it reports a lease as missing or expired, because this leader may have been replaced.
+/// The read comes first, because the lease may have just been granted or revoked through another
+/// member, and because this leader may have been replaced.
 void LeaseRequests::look_up(std::int64_t id, bool keys, LeaseCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
-  const auto known = p_.lessor.time_to_live(lease::LeaseId{id}, false);
-  if (known && !known->expired && is_confirmed_leader() &&
-      member_.status.applied >= member_.status.committed) {
-    return finish_look_up(id, keys, std::move(done));
-  }
   p_.proposer.linearizable_read_notify(
       [this, id, keys, done = std::move(done)](Result<> read) mutable {
         if (!read) return done(Unexpected(std::move(read).error()));

@@ -35,14 +35,13 @@ class LeaseRequests final : public Leases {
   /// Revokes an expired lease, acting as root if authentication is enabled. The revocation is
   /// dropped unless this member still leads in `term`.
   void revoke_expired(lease::LeaseId id, raft::Term term, ApplyCallback done);
-  /// Whether a quorum has confirmed this leader within the last election timeout.
-  bool is_confirmed_leader() const;
-  /// Whether a revocation of the lease is committed but not yet applied on this member.
+  /// Whether this leader has appended a revocation of the lease, and has not applied it yet.
   bool is_being_revoked(std::int64_t id) const;
 
  private:
   /// Renews a lease as the leader. Errors include mvcc's lease_not_found and not_primary_lessor.
   void renew_here(std::int64_t id, TtlCallback done);
+  void renew_confirmed(std::int64_t id, TtlCallback done);
   void finish_renewal(std::int64_t id, TtlCallback done);
   std::optional<std::int64_t> renew_at_once(std::int64_t id);
   /// Looks up a lease as the leader. Errors: lease_not_found, not_primary_lessor, and those of a

@@ -88,6 +88,7 @@ Counters MaintenanceRequests::counters() const {
   c.slow_read_indexes = member_.status.slow_reads;
   c.late_heartbeats = member_.status.late_heartbeats;
   c.messages_lost = member_.status.messages_lost;
+  c.raft_queued_bytes = member_.status.raft_queued_bytes;
   c.learners_promoted = member_.status.promotions;
   c.membership_writes = member_.membership.writes();
   c.applying_snapshot = member_.status.applying_snapshot;

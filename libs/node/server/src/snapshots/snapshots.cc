@@ -5,6 +5,7 @@
 #include "requests/once_callback.h"
 #include "snapshots/received_snapshot.h"
 #include "snapshots/snapshot_reader.h"
+#include "truss/snap/snap_file.h"
 
 namespace truss::server {
 
@@ -76,6 +77,7 @@ Result<> Snapshots::send(raft::Message& message) {
 void Snapshots::receive(raft::Message message, std::string path, DoneCallback done) {
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {
+    remove_abandoned_before(message.snapshot.metadata.index);
     const bool ignored_by_raft =
         message.snapshot.metadata.index <= member_.status.committed_index();
     const auto check = [&]() -> Result<> {
@@ -84,6 +86,8 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
     };
     const auto fit = ignored_by_raft ? Result<>() : check();
     if (fit) {
+      raft::Term& offered = offered_[message.snapshot.metadata.index];
+      offered = std::max(offered, message.term);
       p_.raft.step_snapshot(std::move(message));
     } else {
       (void)received_->take(path);
@@ -91,6 +95,23 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
     }
     done(fit);
   });
+}
+
+/// A restart or an election between a transfer and its acceptance leaves a database behind that
+/// raft will never ask for. Raft commits a snapshot's index when it accepts it, and it accepts no
+/// snapshot from an earlier term.
+void Snapshots::remove_abandoned_before(raft::Index newest) {
+  const raft::Term term(member_.status.term.load());
+  const raft::Index committed = member_.status.committed_index();
+  std::erase_if(offered_, [&](const auto& o) { return o.first <= committed || o.second < term; });
+  FileSystem& files = member_.env.files;
+  for (const std::string& name :
+       files.list(member_.dir.snap).value_or(std::vector<std::string>())) {
+    const auto index = snap::parse_snap_db_file_name(name);
+    if (index && *index > committed && *index < newest && !offered_.contains(*index)) {
+      (void)files.remove(join_path(member_.dir.snap, name));
+    }
+  }
 }
 
 void Snapshots::install(raft::Index index, Task done) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -50,6 +51,7 @@ class Snapshots {
 
  private:
   Result<> send(raft::Message& message);
+  void remove_abandoned_before(raft::Index newest);
 
   const Parts p_;
   ThisMember& member_;
@@ -57,6 +59,8 @@ class Snapshots {
   const std::shared_ptr<SendPace> pace_;
   std::atomic<std::uint64_t> older_root_{0};
   std::uint64_t newer_root_;  // backend thread
+  /// The snapshots that raft may yet accept, with the terms of their messages. Thread: executor.
+  std::map<raft::Index, raft::Term> offered_;
 };
 
 }  // namespace truss::server

@@ -45,7 +45,6 @@ void LeaseClock::expire() {
 }
 
 void LeaseClock::confirm_and_revoke(Sweep sweep) {
-  if (p_.leases.is_confirmed_leader()) return revoke_batch(sweep);
   p_.proposer.confirm_leader([this, sweep](const Result<>& confirmed) {
     if (confirmed) p_.executor.post([this, sweep] { revoke_batch(sweep); });
   });

@@ -108,6 +108,8 @@ struct Config {
   }
   /// How long a proposal or a linearizable read may take: 5 s and two election time-outs.
   Duration request_timeout() const { return std::chrono::seconds(5) + 2 * election_timeout; }
+  /// A follower whose apply loop is behind takes no more entries once it holds this many bytes.
+  std::uint64_t max_backlog_bytes() const { return 4 * snapshot_catchup_bytes; }
 };
 
 }  // namespace truss::server

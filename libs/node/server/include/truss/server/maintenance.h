@@ -84,6 +84,7 @@ struct Counters {
   std::uint64_t late_heartbeats = 0;    ///< sent more than an interval late
   std::uint64_t messages_lost = 0;      ///< peer messages dropped because the raft queue was full
   std::uint64_t learners_promoted = 0;  ///< promotions made while this member was the leader
+  std::uint64_t raft_queued_bytes = 0;  ///< the raft log in memory, synced or not
   MembershipWrites membership_writes;
   bool applying_snapshot = false;
   bool defragmenting = false;

@@ -1,0 +1,151 @@
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "consensus/append_throttle.h"
+#include "peer_cluster.h"
+
+/// A member that cannot store entries costs the others nothing. All times are simulated.
+namespace truss::server::testing {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A cluster that counts what one follower receives.
+struct MeteredCluster : PeerCluster {
+  explicit MeteredCluster(bool leader_looks_like_etcd)
+      : PeerCluster(3, [](Config& config) {
+          config.compat = CompatLevel::k36;
+          config.snapshot_catchup_entries = 10;
+          config.snapshot_catchup_bytes = 64 << 10;
+        }) {
+    if (leader_looks_like_etcd) {
+      wire.change_message = [](const std::string&, raft::Message& message) {
+        if (message.type == raft::MessageType::kHeartbeat) message.log_term = {};
+      };
+    }
+    healthy = leader();
+    sick = follower();
+    settle();
+    wire.tap = [this, to = id(sick)](const raft::Message& message) {
+      if (message.to != to) return;
+      for (const raft::Entry& entry : message.entries) received_bytes += entry.data.size();
+    };
+  }
+  ~MeteredCluster() { wire.tap = nullptr; }
+
+  void write(int puts, std::size_t value_bytes) {
+    for (int i = 0; i < puts; ++i) {
+      REQUIRE(*(*this)[healthy].put("key", std::string(value_bytes, 'v')));
+    }
+  }
+  void read_for(Duration time) {
+    for (const MonoTime end = world.clock().now() + time; world.clock().now() < end;) {
+      REQUIRE((*this)[healthy].read_index());
+      world.run_for(20ms);
+    }
+  }
+
+  std::string healthy;
+  std::string sick;
+  std::uint64_t received_bytes = 0;
+};
+
+}  // namespace
+
+TEST_CASE("throttle: a member with a hung WAL receives no repeated entries and no snapshots") {
+  for (const bool etcd : {false, true}) {
+    CAPTURE(etcd);
+    MeteredCluster c(etcd);
+    for (int occurrence = 1; occurrence <= 2; ++occurrence) {
+      c[c.sick].hang_disk(true);
+      c.write(1, 1);
+      c.world.run_for(8s);
+      c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+      c.received_bytes = 0;
+      const int snapshots = c.wire.counts().snapshots_begun;
+      for (int round = 0; round < 3; ++round) {
+        c.write(150, 100);
+        c.read_for(2s);
+        c.world.run_for(31s);
+      }
+      CHECK(c.received_bytes < 1000);
+      CHECK(c.wire.counts().snapshots_begun == snapshots);
+      c[c.sick].hang_disk(false);
+      CHECK(c.run_until([&] { return c.same_hash(); }));
+    }
+  }
+}
+
+TEST_CASE("throttle: a member with a hung WAL still counts toward the quorum of a read") {
+  MeteredCluster c(false);
+  c[c.sick].hang_disk(true);
+  c.write(1, 1);
+  for (const char* name : {"a", "b", "c"}) {
+    if (name != c.healthy && name != c.sick) c.kill(name);
+  }
+  c.read_for(5s);
+  c[c.sick].hang_disk(false);
+}
+
+TEST_CASE("throttle: reads do not multiply the entries that a lagging member receives") {
+  MeteredCluster c(false);
+  c.wire.route = [sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
+    const bool slow = message.to == sick && message.type == raft::MessageType::kApp;
+    return std::optional<Duration>(slow ? 2s : 1ms);
+  };
+  c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+  c.write(1, 1000);
+  for (int read = 0; read < 400; ++read) REQUIRE(c[c.healthy].read_index());
+  CHECK(c.received_bytes < 25'000);
+}
+
+TEST_CASE("throttle: a member that cannot apply stops taking entries, and catches up later") {
+  MeteredCluster c(false);
+  c[c.sick].apply_thread().hang(true);
+  c.write(100, 10'000);
+  c.world.run_for(1s);
+  const std::uint64_t limit = c.config(c.sick).max_backlog_bytes();
+  CHECK(c[c.sick]->maintenance().counters().raft_queued_bytes > limit / 2);
+  CHECK(c[c.sick]->maintenance().counters().raft_queued_bytes < limit + 30'000);
+  c[c.sick].apply_thread().hang(false);
+  CHECK(c.run_until([&] { return c.same_hash(); }));
+}
+
+TEST_CASE("throttle: databases that raft never accepted do not pile up") {
+  MeteredCluster c(false);
+  const auto databases = [&] {
+    const auto names = c.disk(c.sick).list("/data/member/snap").value();
+    return std::ranges::count_if(names,
+                                 [](const auto& name) { return name.ends_with(".snap.db"); });
+  };
+  for (int crash = 0; crash < 4; ++crash) {
+    c.kill(c.sick);
+    c.write(150, 100);
+    c.world.run_for(70s);
+    REQUIRE(c.start(c.sick));
+    c[c.sick].hang_disk(true);
+    const int delivered = c.wire.counts().snapshots_delivered;
+    REQUIRE(c.run_until([&] { return c.wire.counts().snapshots_delivered > delivered; }));
+    CHECK(databases() == 1);
+  }
+  c[c.sick].hang_disk(false);
+  CHECK(c.run_until([&] { return c.same_hash(); }));
+}
+
+TEST_CASE("throttle: the pause after refused entries doubles up to two election timeouts") {
+  AppendThrottle throttle(100ms, 1s);
+  std::vector<std::int64_t> invited_ms;
+  for (Duration time{}; time < 8s; time += 10ms) {
+    if (throttle.respond(MonoTime() + time, false) != AppendThrottle::Response::kInvite) continue;
+    invited_ms.push_back(time / 1ms);
+    throttle.note_refused();
+  }
+  CHECK(invited_ms == std::vector<std::int64_t>{0, 50, 150, 350, 750, 1550, 3150, 5150, 7150});
+  throttle.note_space();
+  CHECK(throttle.respond(MonoTime() + 8s, true) == AppendThrottle::Response::kDecline);
+  CHECK(throttle.respond(MonoTime() + 8s, false) == AppendThrottle::Response::kInvite);
+  CHECK(throttle.respond(MonoTime() + 8s, false) == AppendThrottle::Response::kTooSoon);
+}
+
+}  // namespace truss::server::testing
