@@ -18,6 +18,7 @@ add_library(truss_simulator STATIC
   network.cc
   promises.cc
   raft_check.cc
+  resource_check.cc
   scheduler.cc
   simulation.cc
   stalling_executor.cc

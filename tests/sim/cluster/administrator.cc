@@ -137,14 +137,20 @@ void Administrator::remove(bool disk_lost) {
   if (cluster_.voters().empty()) return;
   Host& host = *dice_.pick(cluster_.voters());
   if (!host.config.new_cluster || host.lost_data || !cluster_.can_do_without(host)) return;
-  const raft::NodeId id = cluster_.member_on(host)->id;
-  host.leaving = true;
   if (disk_lost) {
+    host.leaving = true;
     cluster_.trace.count_fault(Fault::kReplacement, host.name, "the disk is lost");
     ++host.held_down;
     host.kill();
     host.disk.wipe();
   }
+  remove(host);
+  if (disk_lost) add_voter();
+}
+
+void Administrator::remove(Host& host) {
+  const raft::NodeId id = cluster_.member_on(host)->id;
+  host.leaving = true;
   begin("removes " + host.name);
   retry([&] { return !cluster_.member_on(host); },
         [&](const Connection& connection) {
@@ -153,7 +159,18 @@ void Administrator::remove(bool disk_lost) {
   wait_for_agreement();
   ++host.held_down;
   host.kill();
-  if (disk_lost) add_voter();
+}
+
+void Administrator::shrink() {
+  const auto is_sick = [](const Host& host) { return host.is_damaged() || host.in_minority; };
+  if (std::ranges::any_of(cluster_.hosts(), is_sick)) return;
+  wait_for_agreement();
+  while (cluster_.active_hosts().size() > 1) {
+    Host& host = *dice_.pick(cluster_.active_hosts());
+    if (cluster_.voters() == std::vector{&host}) continue;
+    cluster_.trace.count_fault(Fault::kShrink, host.name);
+    remove(host);
+  }
 }
 
 bool Administrator::is_gone(raft::NodeId id) {

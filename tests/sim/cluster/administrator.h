@@ -30,6 +30,9 @@ class Administrator {
   void rejoin_one_member();
   /// Restarts a follower on an older copy of its directory, while all other members are healthy.
   void restore_older_copy();
+  /// Removes the members of a healthy cluster one by one, down to a single member. A crash during
+  /// the last removal could leave that member without a quorum, in etcd too.
+  void shrink();
   /// Helps the members that keep failing because they have lost data or have corrupt files.
   void recover_members();
   /// Counts the NOSPACE alarms of removed or broken members. The cluster must clear them itself.
@@ -47,6 +50,7 @@ class Administrator {
   void promote(Host& host);
   bool has_learner_slot();
   void remove(bool disk_lost);
+  void remove(Host& host);
   bool is_gone(raft::NodeId id);
   void retry(const Scheduler::Condition& done, const Request& request);
   void wait_for_agreement();

@@ -5,6 +5,7 @@
 #include "membership_check.h"
 #include "promises.h"
 #include "raft_check.h"
+#include "resource_check.h"
 #include "server/sim_member.h"
 
 using namespace truss;
@@ -101,6 +102,24 @@ TEST_CASE_FIXTURE(CorrectHistory, "a watch must receive each event once and in o
     watch.events = wrong;
     CHECK(failed_check() == "watch");
   }
+}
+
+TEST_CASE_FIXTURE(CorrectHistory, "a lease must not be confirmed after its end") {
+  LeaseLog& lease = history.leases[7];
+  lease.revoke_acknowledged = lease.last_confirmed = now;
+  CHECK(failed_check() == "");
+  lease.last_confirmed += 1ms;
+  CHECK(failed_check() == "lease");
+}
+
+TEST_CASE("received databases must not pile up") {
+  const server::Config settings;
+  ResourceCheck check(settings);
+  ResourceCheck::Sample sample;
+  for (int i = 0; i < 7; ++i) sample.snap_files.push_back(std::to_string(i) + ".snap.db");
+  CHECK(!check.observe("a", sample));
+  sample.snap_files.emplace_back("tmp1");
+  CHECK(check.observe("a", sample));
 }
 
 TEST_CASE_FIXTURE(CorrectHistory, "a lease may end only after its TTL or a revocation") {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/server/errors.h"
 #include "truss/server/lost_data.h"
 
 namespace truss::simulator {
@@ -10,11 +11,10 @@ Cluster::Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sin
     : scheduler(seed),
       configuration(draw_configuration(dice("configuration"), faults)),
       trace(scheduler.world().clock(), std::move(sink)),
-      network(scheduler.world(), trace, configuration.network_latency,
-              [this](const std::string& url) {
-                const auto host = std::ranges::find(hosts_, url, &Host::url);
-                return host != hosts_.end() && host->process() != nullptr && !host->paused();
-              }) {
+      network(scheduler.world(), trace, configuration, [this](const std::string& url) {
+        const auto host = std::ranges::find(hosts_, url, &Host::url);
+        return host != hosts_.end() && host->process() != nullptr && !host->paused();
+      }) {
   if (configuration.uses(Fault::kOlderCopy)) {
     network.is_unaware_of_loss = [this](const std::string& url) {
       Host& host = *std::ranges::find(hosts_, url, &Host::url);
@@ -126,6 +126,23 @@ void Cluster::compare_member_lists() {
     if (const auto violation = membership_check_.observe(applied, *host.server()->members())) {
       trace.fail("membership", *violation + ", which " + host.name + " has");
     }
+  }
+}
+
+void Cluster::check_resources() {
+  for (Host& host : hosts_) {
+    if (host.server() == nullptr) continue;
+    const server::Status status = host.server()->maintenance().status();
+    const bool hung = std::ranges::count(status.errors, server::errors::disk_dead().message) > 0;
+    const auto exceeded = network.resource_check().observe(
+        host.url, {.incarnation = host.incarnation(),
+                   .leads = status.is_leader,
+                   .cannot_store = hung || status.disk_space == server::DiskSpace::kFull,
+                   .committed = status.committed,
+                   .applied = status.applied,
+                   .queued_bytes = host.server()->maintenance().counters().raft_queued_bytes,
+                   .snap_files = host.disk.list("/data/member/snap")});
+    if (exceeded) trace.fail("resources", host.name + " " + *exceeded);
   }
 }
 

@@ -64,6 +64,8 @@ class Cluster {
   Result<> promote_member(const Connection& connection, Duration timeout, raft::NodeId id);
   /// Compares the member lists of the serving members with those that were seen earlier.
   void compare_member_lists();
+  /// Checks the memory and the files of the running members.
+  void check_resources();
   /// Checks that the newest member list has all acknowledged changes.
   void check_membership_changes();
 

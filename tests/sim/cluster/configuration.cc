@@ -85,6 +85,7 @@ Configuration draw_configuration(Dice dice, const FaultSelection& faults) {
   out.network_latency = dice.one_of({200us, 1000us, 10'000us});
   draw_workload(dice, out);
   draw_faults(dice, faults, out);
+  if (dice.one_in(4)) out.member.snapshot_catchup_bytes = 2 << 10;
   return out;
 }
 

@@ -66,6 +66,11 @@ std::string Disk::read(const std::string& path, std::uint64_t offset, std::uint6
   return bytes;
 }
 
+std::vector<std::string> Disk::list(const std::string& directory) {
+  const ScopedFlag own(own_access_);
+  return files_->list(directory).value_or(std::vector<std::string>());
+}
+
 void Disk::overwrite(const std::string& path, std::uint64_t offset, ByteView bytes) {
   const ScopedFlag own(own_access_);
   const auto file = files_->open(path, {.write = true});

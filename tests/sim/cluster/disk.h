@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "dice.h"
 #include "recovery/sim_volume.h"
@@ -36,6 +37,7 @@ class Disk final : public testing::SimVolume {
   /// Moves the bytes of a completed write to an earlier block of the file, and puts `old_bytes`
   /// back in their place. Returns the new offset.
   std::uint64_t misplace(const testing::SimOp& write, const std::string& old_bytes, Dice& dice);
+  std::vector<std::string> list(const std::string& directory);
   std::string read(const std::string& path, std::uint64_t offset, std::uint64_t length);
 
   /// If set, decides about each operation of the member on its data directory.

@@ -53,6 +53,9 @@ constexpr FaultClass kClasses[] = {
     {Fault::kLastingFullDisk, "lasting-full-disk", Timing::kLasting, kSurvived},
     {Fault::kFaultyBootstrap, "faulty-bootstrap", Timing::kOther, kSurvived},
     {Fault::kOlderCopySameLeader, "older-copy-same-leader", Timing::kOther, kSurvived},
+    {Fault::kSlowApply, "slow-apply", Timing::kRandom, kSurvived},
+    {Fault::kShrink, "shrink", Timing::kOther, kSurvived},
+    {Fault::kEtcdLeader, "etcd-leader", Timing::kOther, kSurvived},
 };
 static_assert(std::size(kClasses) == kFaultCount);
 static_assert(std::ranges::is_sorted(kClasses, {}, &FaultClass::fault));

@@ -55,6 +55,9 @@ enum class Fault : std::uint8_t {
   kLastingFullDisk,
   kFaultyBootstrap,
   kOlderCopySameLeader,
+  kSlowApply,
+  kShrink,
+  kEtcdLeader,
   kCount,
 };
 inline constexpr std::size_t kFaultCount = static_cast<std::size_t>(Fault::kCount);

@@ -124,6 +124,16 @@ bool Faults::break_minority() {
   return !active_.empty();
 }
 
+void Faults::delay_applies_until(const Scheduler::Condition& done) {
+  const Duration election_timeout = cluster_.configuration.election_timeout();
+  const MonoTime end = cluster_.scheduler.now() + cluster_.configuration.fault_phase;
+  while (!done() && cluster_.scheduler.now() < end) {
+    const Undo undo = slow_down(any_target().apply, election_timeout / 2);
+    cluster_.scheduler.sleep(dice_.between(1ms, 3 * election_timeout));
+    undo();
+  }
+}
+
 void Faults::heal() {
   while (!active_.empty()) active_.extract(active_.begin()).mapped()();
   for (Host& host : cluster_.hosts()) {
@@ -213,6 +223,9 @@ Faults::Undo Faults::apply(Fault fault, Host& host) {
     case kHungDatabase:
     case kLastingHungDatabase:
       return raise(host.database.stuck);
+    case kSlowApply:
+      return dice_.one_in(2) ? raise(host.apply.stuck)
+                             : slow_down(host.apply, election_timeout / 2);
     case kIoError:
       arm_io_error(host);
       return nullptr;

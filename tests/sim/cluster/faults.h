@@ -18,6 +18,8 @@ class Faults {
   /// Gives a minority of the voters faults that last until heal(). Returns false if the cluster has
   /// no minority or the configuration has no lasting fault.
   bool break_minority();
+  /// Slows down the apply loops of random members, until `done` or for the length of a fault phase.
+  void delay_applies_until(const Scheduler::Condition& done);
   /// Ends all active faults. Corrupt files and lost data stay as they are.
   void heal();
   /// Whether the files of half or more of the voters were corrupted, so that the last good copy of

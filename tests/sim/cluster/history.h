@@ -43,6 +43,9 @@ struct LeaseLog {
     Duration ttl;
   };
   std::vector<Promise> promises;
+  MonoTime last_confirmed =
+      MonoTime::min();  ///< when the last request that found it alive was sent
+  MonoTime revoke_acknowledged = MonoTime::max();
   MonoTime revoke_sent = MonoTime::max();
   std::int64_t revoked_at = 0;                  ///< the revision of an acknowledged revocation
   MonoTime reported_missing = MonoTime::max();  ///< the first response that denied the lease
@@ -67,7 +70,8 @@ struct Violation {
 };
 
 /// Checks that the history is linearizable, that watches received exactly the events of their
-/// ranges, and that no lease ended early. Returns the first violation.
+/// ranges, and that no lease ended early or was confirmed after its end. Returns the first
+/// violation.
 ///
 /// Revisions give the order of the operations, so no search is needed. Each response must equal the
 /// model's response at its revision, and that revision must not be older than one acknowledged

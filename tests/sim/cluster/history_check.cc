@@ -184,6 +184,12 @@ class HistoryCheck {
 
   Finding check_lease(std::int64_t id, const LeaseLog& lease) const {
     if (lease.reported_missing < earliest_end(id)) return ended_early(id, lease.reported_missing);
+    const MonoTime ended = std::min(lease.reported_missing, lease.revoke_acknowledged);
+    if (lease.last_confirmed > ended) {
+      return Violation{"lease", "lease " + std::to_string(id) + " had ended at " +
+                                    time_text(ended) + ", but a request that was sent at " +
+                                    time_text(lease.last_confirmed) + " found it alive"};
+    }
     if (lease.revoked_at > 0 && lease.revoked_at <= last_revision() &&
         !states_[lease.revoked_at].revoke(id).empty()) {
       return Violation{"lease", "lease " + std::to_string(id) + " kept keys after its revocation"};

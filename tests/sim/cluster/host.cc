@@ -34,6 +34,10 @@ Host::Host(Cluster& cluster, const std::string& host_name)
   config.name = name;
   config.advertise_peer_urls = {url};
   config.advertise_client_urls = {"http://" + name + ":2379"};
+  if (cluster.configuration.uses(Fault::kEtcdLeader) && dice.one_in(2)) {
+    cluster.trace.count_fault(Fault::kEtcdLeader, name);
+    cluster.network.disguise_as_etcd(url);
+  }
 }
 
 Host::~Host() = default;

@@ -55,6 +55,7 @@ class Host {
   Stall cpu;
   Stall wal;
   Stall database;
+  Stall apply;
   Duration clock_offset{};
 
   int held_down = 0;     ///< the supervisor starts the member only while this is 0

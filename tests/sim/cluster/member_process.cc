@@ -89,7 +89,7 @@ MemberProcess::MemberProcess(Cluster& cluster, Host& host)
 
 MemberProcess::~MemberProcess() {
   kill();
-  cluster_.network.wire().detach(host_.url);
+  cluster_.network.detach(host_.url);
   auditor_.reset();
   main_.reset();
   if (audited_) record_audited_events();
@@ -118,12 +118,13 @@ WallTime MemberProcess::wall() const {
 }
 
 std::unique_ptr<Executor> MemberProcess::make_executor(const std::string& name) {
-  const Stall* disk = nullptr;
-  if (name.starts_with("wal")) disk = &host_.wal;
-  if (name == "backend" || name == "snapshot") disk = &host_.database;
-  const auto delay = [&cpu = host_.cpu, disk]() -> std::optional<Duration> {
-    if (cpu.stuck > 0 || (disk && disk->stuck > 0)) return std::nullopt;
-    return cpu.latency + (disk ? disk->latency : Duration());
+  const Stall* own = nullptr;
+  if (name.starts_with("wal")) own = &host_.wal;
+  if (name == "backend" || name == "snapshot") own = &host_.database;
+  if (name == "apply") own = &host_.apply;
+  const auto delay = [&cpu = host_.cpu, own]() -> std::optional<Duration> {
+    if (cpu.stuck > 0 || (own && own->stuck > 0)) return std::nullopt;
+    return cpu.latency + (own ? own->latency : Duration());
   };
   return std::make_unique<StallingExecutor>(cluster_.scheduler, member_.make_executor(name), delay);
 }

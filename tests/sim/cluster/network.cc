@@ -17,18 +17,42 @@ bool is_large(const raft::Message& message) {
 
 }  // namespace
 
-Network::Network(testing::SimRuntime& world, Trace& trace, Duration latency, IsRunning is_running)
+Network::Network(testing::SimRuntime& world, Trace& trace, const Configuration& configuration,
+                 IsRunning is_running)
     : clock_(world.clock()),
       trace_(trace),
-      latency_(latency),
+      latency_(configuration.network_latency),
       is_running_(std::move(is_running)),
       dice_(world.random("network")),
       firewalls_reject_(dice_.one_in(2)),
+      etcd_leader_check_(configuration.member.heartbeat_interval, configuration.election_timeout()),
+      resource_check_(configuration.member),
       wire_(world) {
+  wire_.change_message = [this](const std::string& from, raft::Message& message) {
+    if (message.type == raft::MessageType::kHeartbeat && etcd_members_.contains(from)) {
+      message.log_term = {};
+    }
+  };
+  wire_.tap = [this](const raft::Message& message) {
+    if (message.type == raft::MessageType::kSnap) check_delivery(urls_[message.to], message);
+  };
   wire_.route = std::bind_front(&Network::route, this);
   wire_.connects = std::bind_front(&Network::connects, this);
-  wire_.pace(latency);
+  wire_.pace(latency_);
   dial_peers();
+}
+
+void Network::detach(const std::string& url) {
+  wire_.detach(url);
+  etcd_leader_check_.forget(url);
+}
+
+void Network::check_delivery(const std::string& to, const raft::Message& message) {
+  if (!is_running_(to)) return;
+  const bool from_etcd = etcd_members_.contains(urls_[message.from]);
+  if (const auto exceeded = resource_check_.observe(to, message, from_etcd, clock_.now())) {
+    trace_.fail("resources", to + " " + *exceeded);
+  }
 }
 
 void Network::dial_peers() {
@@ -56,13 +80,21 @@ std::optional<Duration> Network::route(const std::string& from, const std::strin
     promises_.record(message);
   }
   if (const auto broken = raft_check_.observe(message)) trace_.fail("raft", from + " " + *broken);
+  const MonoTime now = clock_.now();
+  if (const auto broken =
+          etcd_leader_check_.observe(from, message, etcd_members_.contains(to), now)) {
+    trace_.fail("lease", from + " " + *broken);
+  }
+  // A member sends these messages only in its own name.
+  using enum raft::MessageType;
+  if (message.type == kHeartbeat || message.type == kHeartbeatResp) urls_[message.from] = from;
   Link& path = link(from, to);
   if (path.cut > 0 || (path.drops_large > 0 && is_large(message))) return std::nullopt;
   if (path.lossy > 0 && dice_.one_in(5)) return std::nullopt;
+  check_delivery(to, message);
   if (path.lossy > 0 && dice_.one_in(4)) {
     return dice_.between(latency_, std::chrono::milliseconds(dice_.one_in(5) ? 3000 : 200));
   }
-  const MonoTime now = clock_.now();
   path.last_arrival = std::max(path.last_arrival, now + dice_.between(latency_ / 2, latency_));
   return path.last_arrival - now;
 }

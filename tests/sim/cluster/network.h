@@ -2,11 +2,15 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
+#include "configuration.h"
 #include "dice.h"
+#include "etcd_leader_check.h"
 #include "promises.h"
 #include "raft_check.h"
+#include "resource_check.h"
 #include "server/sim_wire.h"
 #include "trace.h"
 
@@ -21,17 +25,23 @@ struct Link {
   MonoTime last_arrival{};
 };
 
-/// The peer network. It passes every raft message that a member sends to the RaftCheck.
+/// The peer network. It passes every raft message that a member sends to the checks.
 class Network {
  public:
   /// Whether the process at a peer URL is neither dead nor paused.
   using IsRunning = std::function<bool(const std::string& url)>;
 
-  Network(testing::SimRuntime& world, Trace& trace, Duration latency, IsRunning is_running);
+  Network(testing::SimRuntime& world, Trace& trace, const Configuration& configuration,
+          IsRunning is_running);
 
   server::testing::Wire& wire() { return wire_; }
   /// Both arguments are peer URLs.
   Link& link(const std::string& from, const std::string& to) { return links_[from][to]; }
+  ResourceCheck& resource_check() { return resource_check_; }
+  /// Makes the member at `url` look like etcd to its followers.
+  void disguise_as_etcd(const std::string& url) { etcd_members_.insert(url); }
+  /// The process at `url` has ended.
+  void detach(const std::string& url);
 
   /// If set, tells whether the member at a URL runs on an older copy and has no evidence of that.
   /// The network drops the messages with which such a member breaks a forgotten promise.
@@ -40,6 +50,7 @@ class Network {
  private:
   std::optional<Duration> route(const std::string& from, const std::string& to,
                                 const raft::Message& message);
+  void check_delivery(const std::string& to, const raft::Message& message);
   bool connects(const std::string& from, const std::string& to, bool bulk);
 
   /// Reports the peers that turn connections away, as the transport's repeated dials do.
@@ -52,7 +63,11 @@ class Network {
   Dice dice_;
   const bool firewalls_reject_;  // links that are cut both ways refuse connections
   RaftCheck raft_check_;
+  EtcdLeaderCheck etcd_leader_check_;
+  ResourceCheck resource_check_;
   Promises promises_;
+  std::set<std::string> etcd_members_;
+  std::map<raft::NodeId, std::string> urls_;  ///< of the members that have exchanged heartbeats
   std::map<std::string, std::map<std::string, Link>> links_;
   server::testing::Wire wire_;
 };

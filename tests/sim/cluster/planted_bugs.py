@@ -45,6 +45,13 @@ BUGS = [
         "tracker_.is_quorum(id(), m.from)", "(BUG || tracker_.is_quorum(id(), m.from))", faults="partition,pause"),
     Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/read_index.cc",
         "parked_.begin()->first <= index", "(BUG || parked_.begin()->first <= index)"),
+    Bug("raft-last-voter-reads-before-applying", SERVER + "consensus/raft_loop.cc",
+        "std::max(first_own_, shared_commit_)", "std::max(first_own_, BUG ? first_own_ : shared_commit_)"),
+    Bug("raft-floods-member-that-cannot-store", SERVER + "consensus/raft_health.cc",
+        "  using enum AppendThrottle::Response;", "  if (BUG) return true;\n  using enum AppendThrottle::Response;"),
+    Bug("raft-queues-entries-without-limit", SERVER + "consensus/raft_health.cc",
+        "(awaits_apply && queued_bytes()", "(!BUG && awaits_apply && queued_bytes()"),
+    unless_bug("snapshots-pile-up", SERVER + "snapshots/snapshots.cc", "remove_abandoned_before(message.snapshot.metadata.index);"),
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
     Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "if (options.sync) must(fs.sync_dir", "if (!BUG && options.sync) must(fs.sync_dir"),
     Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
@@ -66,7 +73,13 @@ BUGS = [
     unless_bug("lease-renewal-is-ignored", "libs/store/mvcc/lease/lessor.cc",
                "impl_->restart(*lease);\n  ++impl_->counters.renewed;\n  return lease->ttl;"),
     Bug("lease-is-shortened-by-election", SERVER + "apply/apply_loop.cc",
-        "p_.lessor.promote(member_.config.election_timeout);", "p_.lessor.promote(member_.config.election_timeout * (BUG ? -1 : 1));"),
+        "p_.lessor.promote(std::max(", "p_.lessor.promote(BUG ? -member_.config.election_timeout : std::max("),
+    Bug("lease-is-renewed-without-quorum", SERVER + "serve/lease_requests.cc",
+        "  p_.proposer.confirm_leader([", "  if (BUG) return renew_confirmed(id, std::move(done));\n  p_.proposer.confirm_leader([",
+        faults="partition"),
+    Bug("lease-is-renewed-after-unapplied-revocation", SERVER + "serve/lease_requests.cc",
+        "return member_.status.revocations.contains(", "return !BUG && member_.status.revocations.contains("),
+    Bug("lease-of-etcd-leader-is-cut-short", SERVER + "consensus/raft_failover.cc", "if (marked_term_ ==", "if (BUG || marked_term_ =="),
     unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());", liveness=True),
     unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
                "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));"),
@@ -99,10 +112,10 @@ inline bool is_planted(std::string_view name) {
 SWITCH_PATH = "libs/common/include/truss/common/planted_bug.h"
 
 
-def patched_files():
-    """Returns the contents of the files with all bugs planted, by path. Exits if a bug no longer applies."""
+def patched_files(bugs):
+    """Returns the contents of the files with the bugs planted, by path. Exits if a bug no longer applies."""
     files = {SWITCH_PATH: SWITCH}
-    for bug in BUGS:
+    for bug in bugs:
         text = files.get(bug.path) or '#include "truss/common/planted_bug.h"\n' + (ROOT / bug.path).read_text()
         if text.count(bug.original) != 1:
             sys.exit(f"{bug.name}: {bug.path} contains {bug.original!r} {text.count(bug.original)} times instead of once; update {__file__}")
@@ -110,11 +123,12 @@ def patched_files():
     return files
 
 
-def build(copy, targets):
-    """Copies the sources, plants the bugs and compiles the targets. Unchanged files are not compiled again."""
+def build(copy, bugs):
+    """Copies the sources, plants the bugs and compiles the programs that must find them. Unchanged files are not compiled again."""
     listed = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True)
     files = {path: (ROOT / path).read_bytes() for path in listed.split("\0") if (ROOT / path).is_file()}
-    files |= {path: text.encode() for path, text in patched_files().items()}
+    files |= {path: text.encode() for path, text in patched_files(bugs).items()}
+    targets = sorted({bug.test[0] if bug.test else "simulate" for bug in bugs})
     for path, content in files.items():
         target = copy / path
         if not target.exists() or target.read_bytes() != content:
@@ -178,12 +192,12 @@ def main():
     if unknown := set(options.names) - {bug.name for bug in BUGS}:
         parser.error(f"unknown bugs: {', '.join(sorted(unknown))}")
     if options.check:
-        patched_files()
+        patched_files(BUGS)
         print(f"all {len(BUGS)} planted bugs apply")
         return 0
     copy = ROOT / "build/planted"
     bugs = [bug for bug in BUGS if not options.names or bug.name in options.names]
-    build(copy, sorted({bug.test[0] if bug.test else "simulate" for bug in bugs}))
+    build(copy, bugs)
     if options.build_only:
         return 0
     programs = copy / "build/release/bin"

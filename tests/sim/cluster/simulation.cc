@@ -35,6 +35,7 @@ class Simulation {
         administrator_.recover_members();
         administrator_.count_orphaned_alarms();
         cluster_.compare_member_lists();
+        cluster_.check_resources();
         trace_.checkpoint();
       }
     });
@@ -73,8 +74,13 @@ class Simulation {
     }
     trace_.note("phase", "liveness");
     if (faults_.break_minority() && !check_majority_serves()) return;
-    trace_.note("phase", "convergence");
     faults_.heal();
+    if (cluster_.configuration.uses(Fault::kShrink)) {
+      auto shrinking = administer([this] { administrator_.shrink(); });
+      faults_.delay_applies_until([this] { return !administering_; });
+      if (!finish(std::move(shrinking))) return;
+    }
+    trace_.note("phase", "convergence");
     check_convergence();
     check_corruption_has_not_spread();
   }

@@ -230,11 +230,13 @@ class Workloads::LeaseWorkload final : public Client {
     LeaseLog& lease = history_.leases[id];
     if (!grant(id, lease)) return;
     const Duration ttl = lease.promises.back().ttl;
-    for (int left = dice_.between(0, 12); left > 0; --left) {
+    for (int left = dice_.between(0, longest_life_); left > 0; --left) {
       if (left % 3 == 0) attach(id, lease);
       scheduler_.sleep(dice_.between(ttl / 20, dice_.one_in(6) ? ttl : ttl / 3));
       renew(id, lease);
-      if (lease.reported_missing != MonoTime::max()) return cluster_.trace.reach("lease expired");
+      if (lease.reported_missing == MonoTime::max()) continue;
+      cluster_.trace.reach("lease expired");
+      return ask_every_member(id, lease);
     }
     attach(id, lease);
     if (dice_.one_in(2)) revoke(id, lease);
@@ -286,13 +288,38 @@ class Workloads::LeaseWorkload final : public Client {
     const auto revoked = call<server::ApplyResponse>(
         "revoke", id,
         [&](server::Server& s, auto done) { s.leases().revoke(id, std::move(done)); });
-    if (revoked) lease.revoked_at = revoked->revision;
+    if (!revoked) return;
+    lease.revoked_at = revoked->revision;
+    lease.revoke_acknowledged = scheduler_.now();
+    ask_every_member(id, lease);
+  }
+
+  /// Renews or looks up a lease that has ended, through all members at once.
+  void ask_every_member(std::int64_t id, LeaseLog& lease) {
+    scheduler_.sleep(1us);
+    const auto found_alive = [&lease, sent = scheduler_.now()] {
+      lease.last_confirmed = std::max(lease.last_confirmed, sent);
+    };
+    for (Host& host : cluster_.hosts()) {
+      if (!accepts_clients(host) || host.paused()) continue;
+      note("-> " + host.name + ": is lease " + std::to_string(id) + " alive");
+      host.process()->call([&, &leases = host.server()->leases()] {
+        leases.renew(id, [found_alive](const Result<std::int64_t>& ttl) {
+          if (ttl && *ttl > 0) found_alive();
+        });
+        leases.time_to_live(id, false, [found_alive](const Result<lease::LeaseInfo>& info) {
+          if (info && !info->expired) found_alive();
+        });
+      });
+    }
   }
 
   void report_missing(LeaseLog& lease) {
     note("the lease is gone");
     lease.reported_missing = std::min(lease.reported_missing, scheduler_.now());
   }
+
+  const int longest_life_ = dice_.one_of({1, 12, 12});  ///< in renewals
 };
 
 /// Keeps one watch open, and resumes it on another member when the stream ends or after a while.
