@@ -81,6 +81,7 @@ std::string metrics_text(const Session& session, const Result<archive::DrillResu
 
 /// Replaces the file atomically, because the collector may read it at any time.
 Result<> write_metrics(FileSystem& fs, const std::string& path, const std::string& text) {
+  TRUSS_TRY(check_replaceable(fs, path));
   const std::string part = path + ".part";
   TRUSS_ASSIGN(const auto file, create_anew(fs, part, {.mode = 0644}));
   TRUSS_TRY(file->pwrite(text, 0));

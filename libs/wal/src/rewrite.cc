@@ -58,7 +58,8 @@ Result<> rewrite(FileSystem& fs, const std::string& dir, const Rewrite& contents
   if (const auto record = read_sync_record(fs, dir)) {
     name.sequence = std::max(name.sequence, record->end.sequence + 1);
   }
-  TRUSS_TRY(remove_own_files(fs, dir, OwnFile::kCorruptSegment));
+  // The corrupt segments of an earlier repair give way only to those of a later one.
+  if (!keep.empty()) TRUSS_TRY(remove_own_files(fs, dir, OwnFile::kCorruptSegment));
   const std::string temporary = join_path(dir, "repair.tmp");
   if (auto written = write_segment(fs, temporary, contents); !written) {
     (void)fs.remove(temporary);

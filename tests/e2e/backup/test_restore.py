@@ -1,5 +1,6 @@
 """What a restore from an archive brings back, from Truss and from etcd."""
 import json
+import os
 import shutil
 
 import pytest
@@ -60,6 +61,9 @@ def test_single_keys_by_time(lab, member, archive):
     assert "invalid time" in archive.command("restore", "--at", "", "--dry-run", code=2).err
     assert "old" in archive.drill(member, "--max-age=1ms", "--metrics", lab.dir / "drill.prom", code=1)["error"]
     assert "\ntruss_archive_drill_success 0\n" in (lab.dir / "drill.prom").read_text()
+    os.mkfifo(lab.dir / "pipe")
+    assert "pipe" in archive.command("drill", "--member", member.kind.program, "--max-age=1ms", "--metrics", lab.dir / "pipe", code=None).err
+    assert (lab.dir / "pipe").is_fifo()
 
 
 def test_users_come_back_and_secrets_are_encrypted(member, archive):
