@@ -117,7 +117,7 @@ def test_first_start_on_a_mount_point(lab, foreign, mounted):
     assert member.start().get("key") == "value"
 
 
-def test_repairs(lab, foreign):
+def test_repairs_and_rejoin(lab, foreign):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
     member = cluster.followers()[0]
     for number in range(20):
@@ -130,6 +130,9 @@ def test_repairs(lab, foreign):
     member.stop()
     corrupt(member.wal_files[0], b"<value 9>")
     member.start().wait_for_log("repaired a corrupt WAL")
+    member.stop()
+    (member.data / "member/lost-data").touch()  # The directory was bootstrapped by mistake, so --rejoin empties it.
+    member.start("--rejoin").wait_for_log("is a voting member again")
     assert member.count() == 20
 
 
@@ -193,6 +196,10 @@ def test_walctl(lab, foreign):
     foreign.fill_member(member)
     corrupt(member.wal_files[0], b"<value 9>")
     walctl("repair", member.data)
+    foreign.assert_intact()
+    walctl("remember", "--members", f"new={member.peer_url}", member.data)
+    foreign.assert_intact()
+    walctl("remember", "--undo", member.data / "member/remember.undo", member.data)
     foreign.assert_intact()
     foreign.add(member.data / "member/wal.walctl-tmp/notes")
     assert "Truss did not create this" in walctl("remember", "--members", f"new={member.peer_url}", member.data, code=5).err

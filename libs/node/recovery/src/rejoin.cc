@@ -7,6 +7,7 @@
 
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/await.h"
+#include "truss/common/own_files.h"
 #include "truss/server/errors.h"
 #include "truss/server/lost_data.h"
 
@@ -339,8 +340,10 @@ Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
 Result<> Rejoin::begin(bool voter) {
   TRUSS_TRY(make_dirs(env_.files, member_dir_));
   TRUSS_TRY(make_dirs(env_.files, parent_path(wal_dir_)));
-  const std::string probe = wal_dir_ + ".probe";
-  TRUSS_TRY(env_.files.open(probe, {.write = true, .create = true}));
+  const bool provided = exists(env_.files, wal_dir_);
+  const std::string probe = provided ? join_path(wal_dir_, "repair.tmp") : wal_dir_;
+  TRUSS_TRY(provided ? create_anew(env_.files, probe).map([](const auto&) {})
+                     : env_.files.make_dir(probe));
   TRUSS_TRY(env_.files.remove(probe));
   TRUSS_TRY(
       env_.files.open(voter ? voter_marker_ : learner_marker_, {.write = true, .create = true}));
@@ -383,21 +386,26 @@ Result<> Rejoin::add_identity(MembershipClient& client) {
   return client.add(own_urls(), false);
 }
 
-/// Empties a directory that was bootstrapped by mistake. Its database is kept, because a member
-/// that bootstrapped alone may have accepted writes. The marker is removed last.
+/// Removes the files of a member that was bootstrapped by mistake. Its database is kept, because a
+/// member that bootstrapped alone may have accepted writes. The marker is removed last.
 Result<> Rejoin::discard_wiped_directory() {
   if (!is_marked_wiped()) return {};
   const std::string snap_dir = join_path(member_dir_, "snap");
   if (const std::string db = join_path(snap_dir, "db"); exists(env_.files, db)) {
-    const std::string kept = join_path(member_dir_, "db.discarded");
+    const std::string first = join_path(member_dir_, "db.discarded");
+    std::string kept = first;
+    for (int n = 1; exists(env_.files, kept); ++n) kept = first + "." + std::to_string(n);
     TRUSS_TRY(env_.files.rename(db, kept));
     env_.logger.warn(
         "moved this member's database aside, because it was created after the member lost its data",
         {{"path", kept}});
   }
-  TRUSS_TRY(remove_all(env_.files, wal_dir_));
-  TRUSS_TRY(env_.files.sync_dir(parent_path(wal_dir_)));
-  TRUSS_TRY(remove_all(env_.files, snap_dir));
+  for (const auto& [dir, kind] :
+       {std::pair(wal_dir_, OwnFile::kWal), {snap_dir, OwnFile::kState}}) {
+    if (!exists(env_.files, dir)) continue;
+    TRUSS_TRY(remove_own_files(env_.files, dir, kind));
+    TRUSS_TRY(env_.files.sync_dir(dir));
+  }
   TRUSS_TRY(env_.files.sync_dir(member_dir_));
   return server::clear_lost_data(env_.files, config_);
 }

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "truss/common/file_system.h"
+#include "truss/common/own_files.h"
 
 namespace truss::waltool {
 
@@ -11,7 +12,7 @@ namespace truss::waltool {
 inline Result<> copy_and_sync(FileSystem& fs, const std::string& from, const std::string& to) {
   constexpr std::size_t kChunkBytes = 1 << 20;
   TRUSS_ASSIGN(const auto in, fs.open(from, {}));
-  TRUSS_ASSIGN(const auto out, fs.open(to, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto out, create_anew(fs, to));
   std::string chunk(kChunkBytes, '\0');
   for (std::uint64_t at = 0;;) {
     TRUSS_ASSIGN(const std::size_t got, in->pread(chunk, at));

@@ -9,6 +9,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/check.h"
+#include "truss/common/own_files.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
 #include "truss/snap/snap_file.h"
@@ -124,8 +125,7 @@ Result<> write_undo(FileSystem& fs, tool::Names& names, const DataDir& dir, cons
   const std::string path = undo_path(dir);
   const std::string temporary = path + ".tmp";
   const std::string text = encode_undo(undo);
-  TRUSS_ASSIGN(const auto file,
-               fs.open(temporary, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(fs, temporary));
   TRUSS_TRY(file->pwrite(text, 0));
   TRUSS_TRY(file->sync());
   TRUSS_TRY(names.keep_owner(dir.db, temporary));
@@ -315,15 +315,14 @@ Result<> restore_db(FileSystem& fs, Process& process, const DataDir& dir, const 
 Result<> restore_log(FileSystem& fs, tool::Names& names, const DataDir& dir,
                      const std::string& kept) {
   const std::string old = exists(fs, kept) ? kept : NewLog::path_of(dir);
-  TRUSS_TRY(names.exchange(dir.wal, old));
-  return fs.sync_dir(parent_path(dir.wal));
+  return exchange_logs(fs, names, dir.wal, old);
 }
 
 Result<> remove_new_log(FileSystem& fs, const std::string& path, const wal::Identity& identity) {
   if (!exists(fs, path)) return {};
   const auto facts = facts_of(fs, path);
   if (facts && facts->identity != identity) return {};
-  return remove_all(fs, path);
+  return remove_own_directory(fs, path);
 }
 
 }  // namespace

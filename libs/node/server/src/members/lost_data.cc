@@ -7,6 +7,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/server/vocabulary.h"
 #include "truss/wal/sync_record.h"
@@ -27,8 +28,7 @@ std::string stranded_path(const Config& config) { return lost_data_mark(config) 
 
 Result<> replace_durably(FileSystem& files, const std::string& path, ByteView bytes) {
   const std::string temporary = path + ".tmp";
-  TRUSS_ASSIGN(const auto file,
-               files.open(temporary, {.write = true, .create = true, .truncate = true}));
+  TRUSS_ASSIGN(const auto file, create_anew(files, temporary));
   if (!bytes.empty()) TRUSS_TRY(file->pwrite(bytes, 0));
   TRUSS_TRY(file->sync());
   TRUSS_TRY(files.rename(temporary, path));

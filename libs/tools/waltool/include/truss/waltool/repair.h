@@ -23,6 +23,11 @@ class LogLock {
   std::vector<std::unique_ptr<File>> files_;
 };
 
+/// Atomically exchanges the directories `wal` and `other`, and then moves back what is not a file
+/// of the log. *Errors:* I/O. *Durability:* the names in `wal` and in its parent are on disk.
+Result<> exchange_logs(FileSystem& fs, tool::Names& names, const std::string& wal,
+                       const std::string& other);
+
 /// A log being put together beside the old one: `WAL.walctl-tmp`.
 class NewLog {
  public:
