@@ -105,7 +105,7 @@ constexpr Flag kMaintenanceFlags[] = {
     {"auto-repair", kBool, "true", kHonoured,
      "Repair a corrupt database or WAL automatically, with good copies from the other members or "
      "from this member's WAL. If false, a member with corrupt files turns its clients away or "
-     "refuses to start. See docs/reference/corruption-recovery.md."},
+     "refuses to start. See docs/reference/failure-behavior.md."},
     {"force-new-cluster", kBool, "false", kHonoured,
      "Keep this member's data and remove all other members, creating a one-member cluster. Use it "
      "for a single start after quorum loss: if the old members still run, the two clusters "

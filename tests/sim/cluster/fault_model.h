@@ -10,7 +10,7 @@
 
 namespace truss::simulator {
 
-/// The classes of faults. docs/reference/fault-model.md describes each of them.
+/// The classes of faults. tests/sim/cluster/README.md describes each of them.
 enum class Fault : std::uint8_t {
   kKill,
   kPowerFailure,

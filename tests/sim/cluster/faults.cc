@@ -69,7 +69,7 @@ bool is_prepared_for_wipe(Cluster& cluster, Host& peer, const Host& host) {
   return 2 * intact > std::ranges::count(stored, false, &server::Member::is_learner);
 }
 
-/// See the bounds in docs/reference/fault-model.md.
+/// See the bounds in tests/sim/cluster/README.md.
 bool may_wipe(Cluster& cluster, Host& host) {
   if (!cluster.member_on(host) || host.leaving || is_rejoining(&host)) return false;
   const server::Config& settings = cluster.configuration.member;

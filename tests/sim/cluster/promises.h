@@ -9,7 +9,7 @@ namespace truss::simulator {
 
 /// Remembers what each member has promised with its votes and acknowledgements. A member on an
 /// older copy of its directory cannot know that a message breaks such a promise; see
-/// docs/reference/fault-model.md.
+/// tests/sim/cluster/README.md.
 class Promises {
  public:
   void record(const raft::Message& message);

@@ -93,7 +93,7 @@ CatchUp::CatchUp(const ThisMember& member, RaftLoop& loop, const raft::MemorySto
   }
   member_.logger().warn(
       "this member has lost data and has not caught up yet; it does not lead or serve clients "
-      "until it has (see docs/reference/corruption-recovery.md)",
+      "until it has (see docs/reference/failure-behavior.md)",
       {{"marker", lost_data_mark(member_.config)}});
 }
 
@@ -117,7 +117,7 @@ void CatchUp::begin(raft::NodeId leader, raft::Index index) {
   loop_.node().step_down();
   member_.logger().error(
       "this member has lost data, or cannot rule that out; it does not vote or serve clients until "
-      "it has caught up with a leader (see docs/reference/corruption-recovery.md)",
+      "it has caught up with a leader (see docs/reference/failure-behavior.md)",
       {{"data-dir", member_.config.data_dir}, {"last-index", log_.last_index().value()}});
 }
 
