@@ -24,6 +24,11 @@ truss_test(api
     json_pieces_test.cc
     memory_gate_test.cc
   LINK api server mvcc proto net common common_testing OpenSSL::Crypto)
+truss_test(api_locks
+  SOURCES one_holder_test.cc
+  LINK api server mvcc proto net common common_testing test_support OpenSSL::Crypto)
+target_include_directories(tests-api_locks PRIVATE
+  ${CMAKE_SOURCE_DIR}/libs/node/api/src ${CMAKE_SOURCE_DIR}/tests/server)
 truss_test(api_allocation
   SOURCES allocation_test.cc ../support/heap_count.cc
   LINK api server mvcc proto net common common_testing test_support OpenSSL::Crypto)

@@ -18,7 +18,8 @@ Unexpected no_leader_key() { return fail(Code::kUnknown, "\"leader\" field must 
 
 pb::TxnRequest if_leader(const LeaderKey& leader, pb::RequestOp then) {
   pb::TxnRequest txn;
-  *txn.add_compare() = created_at(leader.key(), leader.rev());
+  // Revision 0 would match a key that does not exist.
+  *txn.add_compare() = created_at(leader.key(), leader.rev() == 0 ? -1 : leader.rev());
   *txn.add_success() = std::move(then);
   return txn;
 }
@@ -70,7 +71,8 @@ void ElectionService::leader(const LocalCalls& calls, const v3electionpb::Leader
 void ElectionService::register_methods(MethodTable& table) {
   table.add_waiting("/v3electionpb.Election/Campaign",
                     [this, &table](const CallInfo& info, std::shared_ptr<StreamPort> port) {
-                      return std::make_shared<CampaignCall>(context_, table, info, std::move(port));
+                      return std::make_shared<CampaignCall>(context_, table, info, std::move(port),
+                                                            granted_);
                     });
   table.add_stream("/v3electionpb.Election/Observe",
                    [this, &table](const CallInfo& info, std::shared_ptr<StreamPort> port) {

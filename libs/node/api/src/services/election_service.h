@@ -3,6 +3,7 @@
 #include "calls/context.h"
 #include "calls/local_calls.h"
 #include "calls/method.h"
+#include "services/granted_keys.h"
 #include "truss/proto/election.pb.h"
 
 namespace truss::api {
@@ -24,6 +25,7 @@ class ElectionService {
                      Done done);
 
   Context& context_;
+  GrantedKeys granted_;
 };
 
 }  // namespace truss::api

@@ -2,6 +2,7 @@
 
 #include "calls/context.h"
 #include "calls/method.h"
+#include "services/granted_keys.h"
 
 namespace truss::api {
 
@@ -14,6 +15,7 @@ class LockService {
 
  private:
   Context& context_;
+  GrantedKeys granted_;
 };
 
 }  // namespace truss::api

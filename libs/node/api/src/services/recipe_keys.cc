@@ -2,6 +2,7 @@
 
 #include <array>
 #include <charconv>
+#include <utility>
 
 namespace truss::api {
 namespace {
@@ -63,6 +64,36 @@ pb::RequestOp remove(const std::string& key) {
   pb::RequestOp op;
   op.mutable_request_delete_range()->set_key(key);
   return op;
+}
+
+pb::RequestOp rewrite(const std::string& key) {
+  pb::RequestOp op = put(key, "", 0);
+  op.mutable_request_put()->set_ignore_value(true);
+  op.mutable_request_put()->set_ignore_lease(true);
+  return op;
+}
+
+pb::TxnRequest withdrawal(const std::string& name, const std::string& key, std::int64_t revision,
+                          bool creator) {
+  pb::TxnRequest unless_oldest;
+  pb::Compare& none_older = *unless_oldest.add_compare() = created_at(name + '/', revision - 1);
+  none_older.set_range_end(name + '0');
+  none_older.set_result(pb::Compare::GREATER);
+  *unless_oldest.add_failure() = remove(key);
+
+  pb::TxnRequest if_present;
+  *if_present.add_compare() = created_at(key, revision);
+  *if_present.add_success()->mutable_request_txn() = std::move(unless_oldest);
+  if (!creator) return if_present;
+
+  pb::TxnRequest if_unmodified;
+  pb::Compare& unmodified = *if_unmodified.add_compare();
+  unmodified.set_target(pb::Compare::MOD);
+  unmodified.set_key(key);
+  unmodified.set_mod_revision(revision);
+  *if_unmodified.add_success() = remove(key);
+  *if_unmodified.add_failure()->mutable_request_txn() = std::move(if_present);
+  return if_unmodified;
 }
 
 }  // namespace truss::api

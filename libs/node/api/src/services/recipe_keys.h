@@ -22,5 +22,12 @@ etcdserverpb::Compare created_at(const std::string& key, std::int64_t revision);
 etcdserverpb::RequestOp get(const std::string& key);
 etcdserverpb::RequestOp put(const std::string& key, const std::string& value, std::int64_t lease);
 etcdserverpb::RequestOp remove(const std::string& key);
+/// Returns a put that changes only the modification revision and the version of `key`.
+etcdserverpb::RequestOp rewrite(const std::string& key);
+/// Returns a transaction that deletes `key`, which was created at `revision`, from the queue for
+/// `name`. The oldest key may have been granted to another call, so it is deleted only if the
+/// caller is its `creator` and it has not been written since.
+etcdserverpb::TxnRequest withdrawal(const std::string& name, const std::string& key,
+                                    std::int64_t revision, bool creator);
 
 }  // namespace truss::api

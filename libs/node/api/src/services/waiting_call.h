@@ -1,11 +1,14 @@
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "calls/local_calls.h"
 #include "codec/proto_bytes.h"
+#include "services/granted_keys.h"
 #include "services/key_watch.h"
 #include "truss/net/call.h"
 #include "truss/proto/rpc.pb.h"
@@ -14,6 +17,10 @@ namespace truss::api {
 
 /// A unary call that waits for its turn in a queue of keys. It must notice when its client
 /// disconnects, so it is served as a stream.
+///
+/// A call succeeds only if the key that it queued still exists and is the oldest. Calls with the
+/// same lease share one key, for example when a client retries on another member. A call that fails
+/// never deletes a key that has been granted to another call.
 ///
 /// Lives on: the watch executor. The StreamHandler callbacks only post tasks to it.
 class WaitingCall : public net::StreamHandler, public std::enable_shared_from_this<WaitingCall> {
@@ -24,16 +31,35 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   void on_done(const Error& why) final;
 
  protected:
+  /// This call's place in the queue.
+  struct Place {
+    std::string name;
+    std::string key;
+    std::int64_t lease = 0;
+    std::int64_t create_revision = 0;     ///< 0 until the key is in the queue
+    etcdserverpb::ResponseHeader header;  ///< of the transaction that queued the key
+  };
+
+  /// `lost_message` is the error for a call whose key is deleted while it waits.
   WaitingCall(const Context& context, const MethodTable& methods, const CallInfo& info,
-              std::shared_ptr<StreamPort> port)
-      : context_(context), calls_(context, methods, info), port_(std::move(port)) {}
+              std::shared_ptr<StreamPort> port, GrantedKeys& granted, const char* lost_message)
+      : context_(context),
+        calls_(context, methods, info),
+        port_(std::move(port)),
+        granted_(granted),
+        lost_message_(lost_message) {}
 
+  /// Must call queue_up().
   virtual void begin(ByteView request) = 0;
-  /// Called when no key in the queue is older than this call's key.
-  virtual void first() = 0;
-  /// Called when the client has left or the wait has failed. Must remove this call's key.
-  virtual void withdraw() = 0;
+  /// Returns the response for a call whose key was the oldest at the revision in `header`.
+  virtual SharedBytes response(const Place& place,
+                               const etcdserverpb::ResponseHeader& header) const = 0;
 
+  /// Joins the queue for `name`, with a new 60-second lease if `lease` is 0. If the lease already
+  /// has a key there, the key keeps its place and gets `value`, if one is given.
+  void queue_up(std::string name, std::int64_t lease, std::optional<std::string> value);
+
+ private:
   /// Calls another service. A response that arrives after this call has ended is dropped, unless
   /// `always` is true.
   template <class Response, class Request, class Then>
@@ -46,36 +72,31 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
                             self->refuse(std::move(answer).error());
                           });
   }
-  /// Calls `then(lease)` with the client's lease, or with a new 60-second lease if `lease` is 0.
-  template <class Then>
-  void with_lease(std::int64_t lease, Then then) {
-    if (lease != 0) return then(lease);
-    etcdserverpb::LeaseGrantRequest request;
-    request.set_ttl(kSessionSeconds);
-    ask<etcdserverpb::LeaseGrantResponse>(
-        "/etcdserverpb.Lease/LeaseGrant", request,
-        [then = std::move(then)](const auto& granted) mutable { then(granted.id()); });
-  }
-  /// Calls first() once every key for `name` that was created at or before `revision` is deleted.
-  void wait_in_line(const std::string& name, std::int64_t revision);
+  /// Executes `op` and calls `then` if this call's key still exists. Otherwise, fails the call.
+  void if_queued(etcdserverpb::RequestOp op,
+                 std::function<void(const etcdserverpb::TxnResponse&)> then);
 
-  void answer(const google::protobuf::Message& response);
+  void put_key(std::int64_t lease);
+  void queued(const etcdserverpb::TxnResponse& response);
+  void wait_in_line();
+  void watch(const std::string& key, std::int64_t from);
+  void first(const etcdserverpb::ResponseHeader& header);
+  void answer(const etcdserverpb::ResponseHeader& header);
   void refuse(Error error);
-  /// Whether the client has left or has received its response.
-  bool over() const { return over_; }
-
- private:
-  static constexpr std::int64_t kSessionSeconds = 60;
-
-  void watch(const std::string& name, std::int64_t revision, const std::string& key,
-             std::int64_t from);
+  void withdraw();
 
   const Context& context_;
   LocalCalls calls_;
   const std::shared_ptr<StreamPort> port_;
+  GrantedKeys& granted_;
+  const char* const lost_message_;
+  Place place_;
+  std::optional<std::string> value_;
   std::shared_ptr<KeyWatch> watch_;
+  bool created_ = false;   ///< this call created the key
+  bool modified_ = false;  ///< the key is known to have been written after its creation
   bool begun_ = false;
-  bool over_ = false;
+  bool over_ = false;  ///< the client has left or has received its response
 };
 
 }  // namespace truss::api
