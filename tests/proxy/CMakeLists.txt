@@ -14,3 +14,9 @@ truss_test(proxy_server
   LINK proxy net proto
   LABELS threads)
 target_include_directories(tests-proxy_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/proxy/src)
+
+truss_test(proxy_model
+  SOURCES model_clients.cc model_cluster.cc model_test.cc
+  LINK proxy net proto test_support
+  LABELS threads)
+target_include_directories(tests-proxy_model PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/proxy/src)

@@ -95,6 +95,7 @@ class FakeMember {
   struct Counts {
     int ranges = 0;
     int watches = 0;  ///< watches created
+    int canceled_watches = 0;
     int renewals = 0;
     int waiting_calls = 0;
     int left_calls = 0;  ///< calls that their client abandoned
@@ -130,7 +131,7 @@ class FakeMember {
       parse(request, message.view());
       const std::lock_guard lock(member_.mutex_);
       if (request.has_create_request()) create(request.create_request());
-      if (request.has_cancel_request()) watches_.erase(request.cancel_request().watch_id());
+      if (request.has_cancel_request()) cancel(request.cancel_request().watch_id());
       if (request.has_progress_request()) send(answer(-1));
     }
     void on_done(const Error&) override { forget(); }
@@ -163,6 +164,10 @@ class FakeMember {
             request.start_revision() > 0 && change.revision >= request.start_revision();
         if (wanted) tell(id, request, change);
       }
+    }
+    void cancel(std::int64_t id) {
+      member_.counts_.canceled_watches += static_cast<int>(watches_.erase(id));
+      member_.changed_.notify_all();
     }
     void tell(std::int64_t id, const pb::WatchCreateRequest& watch, const Change& change) {
       if (change.key != watch.key() || change.revision < watch.start_revision()) return;

@@ -45,20 +45,6 @@ TEST_CASE("what one user has read is not shown to another") {
   CHECK_FALSE(rig.get("secret", true).has_value());
 }
 
-TEST_CASE("a watch is shared only with users who may read its keys") {
-  SystemClock clock;
-  FakeMember member(clock);
-  Rig rig({member.address()});
-  WatchClient one(rig);
-  one.watch("k");
-  one.answer(0);
-  member.require_token("root's");
-  WatchClient two(rig);
-  two.watch("k");
-  two.answer(0);
-  CHECK(member.counts().watches == 2);  // the cluster decides on the second watch
-}
-
 /// A client's stream of renewals.
 struct Renewals final : net::ClientStreamHandler {
   void on_message(SharedBytes message) override {

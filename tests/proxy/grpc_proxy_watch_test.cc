@@ -17,7 +17,7 @@ TEST_CASE("identical watches share one upstream watch, and each receives every e
   WatchClient two(rig);
   two.watch("k");
   CHECK(two.answer(0).created());
-  CHECK(member.counts().watches == 1);
+  CHECK(member.wait_for([](const auto& n) { return n.watches == 2 && n.canceled_watches == 1; }));
   member.put("k", "a");
   member.put("other", "x");
   member.put("k", "b");
@@ -57,6 +57,22 @@ TEST_CASE("a watch from a past revision gets all events without delaying current
   member.put("k", "c");
   CHECK(past.values(3) == Values{"a", "b", "c"});
   CHECK(now.values(3) == Values{"a", "b", "c"});
+}
+
+TEST_CASE("a watch of a future revision does not hold back the events of another watch") {
+  SystemClock clock;
+  FakeMember member(clock);
+  Rig rig({member.address()});
+  WatchClient future(rig);
+  future.watch("k", 3);
+  future.answer(0);
+  WatchClient now(rig);
+  now.watch("k");
+  CHECK(now.answer(0).header().revision() == 1);
+  member.put("k", "a");
+  member.put("k", "b");
+  CHECK(now.values(2) == Values{"a", "b"});
+  CHECK(future.values(1) == Values{"b"});
 }
 
 // A member may end the stream whenever it likes.

@@ -13,6 +13,7 @@ truss_library(proxy
     src/kv_proxy.cc
     src/leader_watch.cc
     src/leased_write.cc
+    src/member_probes.cc
     src/own_address.cc
     src/forwarded_call.cc
     src/range_cache.cc

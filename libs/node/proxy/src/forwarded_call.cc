@@ -129,7 +129,6 @@ void ForwardedCall::client_writable() {
 
 void ForwardedCall::ended(const Error& status, const net::Metadata& trailers) {
   if (over_) return;
-  upstream_.note_end(status);
   if (net::never_sent(status) && !answers_ && stream_) {
     stream_ = {};
     return open();

@@ -29,7 +29,8 @@ struct GrpcProxy::Impl {
         thread(loop),
         clock(time),
         traffic(log, options.log_calls),
-        upstream(options.cluster, thread, clock, random, log),
+        upstream(options.cluster, thread, clock, random, log,
+                 [this](ByteView response) { kv.observe(response); }),
         registry(options, upstream, space, shared_watches, keep_alives, thread, clock, log) {}
 
   std::string metrics() const;
@@ -42,8 +43,7 @@ struct GrpcProxy::Impl {
   Upstream upstream;
   EndpointSync sync{upstream, thread, clock, options.cluster.sync_interval};
   KvProxy kv{upstream, space, thread, clock, options};
-  SharedWatches shared_watches{upstream, space, thread, clock,
-                               [this](std::int64_t revision) { kv.shown(revision); }};
+  SharedWatches shared_watches{upstream, space, thread, clock};
   LeaderWatch leader{shared_watches, thread, clock};
   KeepAlives keep_alives{upstream};
   Registry registry;
@@ -80,7 +80,8 @@ void GrpcProxy::install(net::Server& server) {
   me.kv.install(server, me.traffic);
   me.traffic.serve(server, "/etcdserverpb.Watch/Watch", "bidi_stream",
                    [&me](const auto& call, Traffic::Port port) {
-                     return serve_watches(me.shared_watches, me.space, call, std::move(port));
+                     return serve_watches(me.shared_watches, me.space, me.thread, me.clock, call,
+                                          std::move(port));
                    });
   me.traffic.serve(server, "/etcdserverpb.Lease/LeaseKeepAlive", "bidi_stream",
                    [&me](const auto& call, Traffic::Port port) {

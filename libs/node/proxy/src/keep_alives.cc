@@ -1,7 +1,7 @@
 #include "keep_alives.h"
 
+#include <deque>
 #include <utility>
-#include <vector>
 
 #include "messages.h"
 
@@ -15,12 +15,12 @@ constexpr std::uint64_t kStreamsPerUser = 8;
 constexpr std::size_t kMaxWaiting = 1000;
 constexpr int kAttempts = 3;
 
-/// Returns the lease ID, which is field 1 of a request and field 2 of a response.
-std::int64_t lease_of(ByteView message, std::uint32_t field) {
+/// Returns the lease ID in a request.
+std::int64_t lease_of(ByteView message) {
   PbReader in(message);
   std::int64_t id = 0;
   while (in.next()) {
-    if (in.field() == field && in.type() == WireType::kVarint) {
+    if (in.field() == 1 && in.type() == WireType::kVarint) {
       id = static_cast<std::int64_t>(in.varint());
     }
   }
@@ -43,12 +43,10 @@ class KeepAlives::UpstreamStream final
   UpstreamStream(KeepAlives& owner, StreamKey key) : owner_(owner), key_(std::move(key)) {}
 
   void renew(std::int64_t lease, Upstream::Done done) {
-    std::vector<Upstream::Done>& waiting = waiting_[lease];
-    waiting.push_back(std::move(done));
-    if (waiting.size() > 1) return;
+    waiting_.push_back({lease, std::move(done)});
     if (stream_) {
       stream_.send(request_for(lease));
-    } else if (!std::exchange(opening_, true)) {
+    } else {
       open();
     }
   }
@@ -62,34 +60,42 @@ class KeepAlives::UpstreamStream final
 
   void on_message(SharedBytes message) override {
     attempts_ = 0;
-    const auto it = waiting_.find(lease_of(message.view(), 2));
-    if (it == waiting_.end()) return;
-    std::vector<Upstream::Done> all = std::move(it->second);
-    waiting_.erase(it);
-    for (Upstream::Done& done : all) done(message);
+    if (!waiting_.empty()) complete_oldest(std::move(message));
   }
 
   void on_done(const Error& status, const net::Metadata&) override {
     stream_ = {};
     if (closed_) return;
-    owner_.upstream_.note_end(status);
-    const bool broke = status.code == Code::kUnavailable &&
-                       !status.message.starts_with("etcdserver: ") && ++attempts_ < kAttempts;
-    if (!waiting_.empty() && broke) return open();
+    // A rejected renewal ends the stream, but concerns only the client that sent it.
+    const bool rejected = status.code == Code::kPermissionDenied && !waiting_.empty();
+    if (rejected) complete_oldest(Unexpected(status));
+    const bool broke = is_transport_error(status) && ++attempts_ < kAttempts;
+    if (!waiting_.empty() && (rejected || broke)) return open();
     end(status);
   }
 
  private:
+  struct Renewal {
+    std::int64_t lease = 0;
+    Upstream::Done done;
+  };
+
+  void complete_oldest(Result<SharedBytes> response) {
+    Upstream::Done done = std::move(waiting_.front().done);
+    waiting_.pop_front();
+    done(std::move(response));
+  }
+
   void open() {
-    opening_ = true;
+    if (std::exchange(opening_, true)) return;
     owner_.upstream_.open("/etcdserverpb.Lease/LeaseKeepAlive", shared_from_this(), key_.first,
                           [self = shared_from_this()](Result<net::ClientStream> stream) {
                             self->opening_ = false;
                             if (!stream) return self->end(stream.error());
                             self->stream_ = *std::move(stream);
                             if (self->closed_) return self->stream_.cancel();
-                            for (const auto& [lease, waiting] : self->waiting_) {
-                              self->stream_.send(request_for(lease));
+                            for (const Renewal& renewal : self->waiting_) {
+                              self->stream_.send(request_for(renewal.lease));
                             }
                           });
   }
@@ -99,10 +105,7 @@ class KeepAlives::UpstreamStream final
     if (!closed_) owner_.lines_.erase(key_);
     const Error why =
         status.code == Code::kOk ? Error{Code::kUnavailable, "transport is closing"} : status;
-    auto all = std::exchange(waiting_, {});
-    for (auto& [lease, waiting] : all) {
-      for (Upstream::Done& done : waiting) done(Unexpected(why));
-    }
+    for (Renewal& renewal : std::exchange(waiting_, {})) renewal.done(Unexpected(why));
   }
 
   KeepAlives& owner_;
@@ -110,8 +113,8 @@ class KeepAlives::UpstreamStream final
   net::ClientStream stream_;
   bool opening_ = false;
   bool closed_ = false;
-  int attempts_ = 0;  ///< streams that failed since the last response
-  std::map<std::int64_t, std::vector<Upstream::Done>> waiting_;
+  int attempts_ = 0;             ///< streams that failed since the last response
+  std::deque<Renewal> waiting_;  ///< in the order in which the member responds
 };
 
 /// One client's stream.
@@ -119,15 +122,20 @@ class KeepAlives::Client final : public net::StreamHandler,
                                  public std::enable_shared_from_this<KeepAlives::Client> {
  public:
   Client(KeepAlives& owner, net::Metadata metadata, Traffic::Port port)
-      : owner_(owner), metadata_(std::move(metadata)), port_(std::move(port)) {}
+      : owner_(owner),
+        number_(owner.served_++),
+        metadata_(std::move(metadata)),
+        port_(std::move(port)) {}
 
   void on_message(SharedBytes message) override {
     port_.count_received();
     if (++waiting_ == kMaxWaiting) port_.pause_receiving(true);
-    owner_.renew(lease_of(message.view(), 1), metadata_,
-                 [self = shared_from_this()](Result<SharedBytes> answer) {
-                   self->answered(std::move(answer));
-                 });
+    owner_.renew(
+        lease_of(message.view()), metadata_,
+        [self = shared_from_this()](Result<SharedBytes> answer) {
+          self->answered(std::move(answer));
+        },
+        number_);
   }
   /// Renewals that the client sent before the half-close still get their responses.
   void on_half_close() override {
@@ -153,6 +161,7 @@ class KeepAlives::Client final : public net::StreamHandler,
   }
 
   KeepAlives& owner_;
+  const std::uint64_t number_;
   const net::Metadata metadata_;
   Traffic::Port port_;
   std::size_t waiting_ = 0;
@@ -167,8 +176,9 @@ std::shared_ptr<net::StreamHandler> KeepAlives::serve(const net::CallContext& ca
   return std::make_shared<Client>(*this, std::move(metadata), std::move(port));
 }
 
-void KeepAlives::renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done) {
-  const StreamKey key{metadata, static_cast<std::uint64_t>(lease) % kStreamsPerUser};
+void KeepAlives::renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done,
+                       std::uint64_t client) {
+  const StreamKey key{metadata, client % kStreamsPerUser};
   auto& line = lines_[key];
   if (line == nullptr) line = std::make_shared<UpstreamStream>(*this, key);
   // Hold a reference, because renew() may end the stream and remove it from the map.

@@ -10,9 +10,9 @@
 
 namespace truss::proxy {
 
-/// Multiplexes the lease renewals of any number of clients onto a few streams. Renewals of a lease
-/// that arrive while one is in flight share its response. The proxy renews a lease only when a
-/// client asks, so the lease expires at the same time as it would without a proxy.
+/// Multiplexes the lease renewals of any number of clients onto a few streams. Each renewal is
+/// forwarded and gets its own response, in the order of the client's requests, so a lease expires
+/// at the same time as it would without a proxy.
 ///
 /// Lives on: the proxy's thread.
 class KeepAlives {
@@ -24,13 +24,14 @@ class KeepAlives {
   /// Counts one more client with this metadata, until leave() is called.
   void enter(const net::Metadata& metadata) { ++clients_[metadata]; }
   /// Renews the lease once. `done` receives the response, or the error that ended the stream.
-  void renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done);
+  /// Renewals with the same `client` number complete in order.
+  void renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done,
+             std::uint64_t client = 0);
 
  private:
   class UpstreamStream;
   class Client;
-  /// Identifies an upstream stream by the caller's metadata and an index. Users do not share
-  /// streams, because a rejected renewal ends the whole stream.
+  /// Identifies an upstream stream by the caller's metadata and an index.
   using StreamKey = std::pair<net::Metadata, std::uint64_t>;
 
   /// Counts one client fewer with this metadata. Closes its streams when the last client leaves.
@@ -39,6 +40,7 @@ class KeepAlives {
   Upstream& upstream_;
   std::map<StreamKey, std::shared_ptr<UpstreamStream>> lines_;
   std::map<net::Metadata, std::size_t> clients_;
+  std::uint64_t served_ = 0;  ///< client streams so far
 };
 
 }  // namespace truss::proxy

@@ -1,5 +1,6 @@
 #include "kv_proxy.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "forwarded_call.h"
@@ -16,14 +17,15 @@ constexpr std::size_t kMaxCacheBytes = 64u << 20;
 /// Maximum age of a cached response. Writes that bypass this proxy become visible within this time.
 constexpr Duration kMaxCacheAge = std::chrono::seconds(1);
 
+/// A RangeStream response starts with a chunk of the result where other responses have the header.
+constexpr std::size_t kMaxHeaderBytes = 64;
+
 constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
 
-/// Builds the cache key from the caller's credentials and the request.
+/// Builds the cache key from the caller's metadata and the request.
 std::string cache_key(const pb::RangeRequest& request, const net::Metadata& metadata) {
   std::string key;
-  for (const auto& [name, value] : metadata) {
-    if (name == "token" || name == "authorization") key += name + '=' + value + '\n';
-  }
+  for (const auto& [name, value] : metadata) key += name + '=' + value + '\n';
   key += '\n';
   request.AppendToString(&key);
   return key;
@@ -108,7 +110,8 @@ void KvProxy::install(net::Server& server, Traffic& traffic) {
   });
   traffic.serve(server, "/etcdserverpb.KV/Compact",
                 [this](const auto& call, auto request, auto done) {
-                  compact(call, std::move(request), std::move(done));
+                  upstream_.call(make_call("/etcdserverpb.KV/Compact", call, std::move(request)),
+                                 std::move(done));
                 });
   traffic.serve(server, "/etcdserverpb.KV/RangeStream", "server_stream",
                 [this](const net::CallContext& call, Traffic::Port port) {
@@ -130,6 +133,11 @@ void KvProxy::install(net::Server& server, Traffic& traffic) {
                 });
 }
 
+void KvProxy::observe(ByteView response) {
+  highest_revision_ = std::max(highest_revision_, revision_of(response));
+  cache_.observe(header_of(response).substr(0, kMaxHeaderBytes));
+}
+
 void KvProxy::range(const net::CallContext& call, SharedBytes bytes, Upstream::Done done) {
   pb::RangeRequest request;
   if (const auto read = read_request(request, bytes, space_); !read)
@@ -141,7 +149,7 @@ void KvProxy::range(const net::CallContext& call, SharedBytes bytes, Upstream::D
   std::string key = cache_key(request, question.metadata);
   request.set_serializable(serializable);
   if (serializable) {
-    if (auto known = cache_.find(key, request.revision() > 0, clock_.now())) {
+    if (auto known = cache_.find(key, clock_.now())) {
       ++hits_;
       return done(*std::move(known));
     }
@@ -155,20 +163,21 @@ void KvProxy::range(const net::CallContext& call, SharedBytes bytes, Upstream::D
 void KvProxy::fetch(Upstream::Call call, std::string key, pb::RangeRequest request,
                     Upstream::Done done) {
   const Upstream::Call again = call;
-  upstream_.call(std::move(call), [this, again, key = std::move(key), request = std::move(request),
+  upstream_.call(std::move(call), [this, again, generation = cache_.generation(),
+                                   key = std::move(key), request = std::move(request),
                                    done = std::move(done)](Result<SharedBytes> answer) mutable {
     if (!answer) return done(std::move(answer));
     const std::int64_t revision = revision_of(answer->view());
-    if (ordered_reads_ && request.serializable() && revision < cache_.shown()) {
+    if (ordered_reads_ && request.serializable() && revision < highest_revision_) {
       // This member is behind an earlier response, so repeat the read as a linearizable one.
       request.set_serializable(false);
       Upstream::Call ordered = again;
       ordered.request = serialize(request);
       return fetch(std::move(ordered), std::move(key), std::move(request), std::move(done));
     }
-    cache_.shown(revision);
     SharedBytes shown = leave<pb::RangeResponse>(space_, *std::move(answer));
-    cache_.add(std::move(key), shown, revision, clock_.now());
+    // A compaction invalidates a read of a past revision without changing any header.
+    if (request.revision() <= 0) cache_.add(std::move(key), shown, generation, clock_.now());
     done(std::move(shown));
   });
 }
@@ -187,7 +196,6 @@ void KvProxy::change(std::string_view path, const net::CallContext& call, Shared
   upstream_.call(make_call(path, call, std::move(bytes)),
                  [this, done = std::move(done)](Result<SharedBytes> answer) mutable {
                    if (!answer) return done(std::move(answer));
-                   cache_.shown(revision_of(answer->view()));
                    done(leave<Response>(space_, *std::move(answer)));
                  });
 }
@@ -225,18 +233,9 @@ void KvProxy::transact(const Upstream::Call& like, pb::TxnRequest txn, LeasedWri
           return answer(
               fail(Code::kInternal, "the proxy received a malformed Txn response from the member"));
         }
-        cache_.shown(response.header().revision());
         space_.leave(response);
         answer(std::move(response));
       });
-}
-
-void KvProxy::compact(const net::CallContext& call, SharedBytes bytes, Upstream::Done done) {
-  upstream_.call(make_call("/etcdserverpb.KV/Compact", call, std::move(bytes)),
-                 [this, done = std::move(done)](Result<SharedBytes> answer) mutable {
-                   cache_.clear();
-                   done(std::move(answer));
-                 });
 }
 
 void KvProxy::show(api::MetricsText& out) const {

@@ -22,8 +22,8 @@ class KvProxy {
   void install(net::Server& server, Traffic& traffic);
   void show(api::MetricsText& out) const;
 
-  /// Records that a client has seen this revision through a watch.
-  void shown(std::int64_t revision) { cache_.shown(revision); }
+  /// Must be called with every response from the cluster, before a client sees it.
+  void observe(ByteView response);
   /// Clears the cache. Called when permissions may have changed.
   void forget() { cache_.clear(); }
 
@@ -40,7 +40,6 @@ class KvProxy {
   bool change_leased(const net::CallContext& call, const Request& request, Upstream::Done& done);
   void transact(const Upstream::Call& like, etcdserverpb::TxnRequest txn,
                 LeasedWrite::Answer answer);
-  void compact(const net::CallContext& call, SharedBytes bytes, Upstream::Done done);
 
   Upstream& upstream_;
   const KeySpace& space_;
@@ -49,6 +48,7 @@ class KvProxy {
   const bool ordered_reads_;
   const KeySpace leases_;  ///< has an empty prefix if leasing is disabled
   RangeCache cache_;
+  std::int64_t highest_revision_ = 0;  ///< in any response so far
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
 };

@@ -24,11 +24,16 @@ inline bool parse(google::protobuf::MessageLite& message, ByteView bytes) {
   return message.ParseFromCodedStream(&in) && in.ConsumedEntireMessage();
 }
 
+/// Returns the encoded header at the start of a response, or nothing if there is none.
+inline ByteView header_of(ByteView answer) {
+  PbReader in(answer);
+  if (!in.next() || in.field() != 1 || in.type() != WireType::kBytes) return {};
+  return in.bytes();
+}
+
 /// Returns the revision in the header at the start of a response, or 0 if there is none.
 inline std::int64_t revision_of(ByteView answer) {
-  PbReader in(answer);
-  if (!in.next() || in.field() != 1 || in.type() != WireType::kBytes) return 0;
-  PbReader header(in.bytes());
+  PbReader header(header_of(answer));
   while (header.next()) {
     if (header.field() == 3 && header.type() == WireType::kVarint) {
       return static_cast<std::int64_t>(header.varint());

@@ -4,11 +4,17 @@
 
 namespace truss::proxy {
 
-std::optional<SharedBytes> RangeCache::find(const std::string& key, bool dated, MonoTime now) {
+void RangeCache::observe(ByteView header) {
+  if (header.empty() || header == header_) return;
+  clear();
+  header_ = header;
+}
+
+std::optional<SharedBytes> RangeCache::find(const std::string& key, MonoTime now) {
   const auto found = by_key_.find(key);
   if (found == by_key_.end()) return std::nullopt;
   const Place place = found->second;
-  if (now - place->at > max_age_ || (!dated && place->revision < shown_)) {
+  if (now - place->at > max_age_) {
     drop(place);
     return std::nullopt;
   }
@@ -16,9 +22,11 @@ std::optional<SharedBytes> RangeCache::find(const std::string& key, bool dated, 
   return place->answer;
 }
 
-void RangeCache::add(std::string key, SharedBytes answer, std::int64_t revision, MonoTime now) {
+void RangeCache::add(std::string key, SharedBytes answer, Generation requested, MonoTime now) {
+  // The header of this response may itself have started one generation.
+  if (generation_ > requested + 1) return;
   if (const auto old = by_key_.find(key); old != by_key_.end()) drop(old->second);
-  Entry entry{std::move(key), std::move(answer), revision, now};
+  Entry entry{std::move(key), std::move(answer), now};
   if (bytes_of(entry) > max_bytes_ / 8) return;
   bytes_ += bytes_of(entry);
   entries_.push_front(std::move(entry));
@@ -36,6 +44,8 @@ void RangeCache::clear() {
   by_key_.clear();
   entries_.clear();
   bytes_ = 0;
+  header_.clear();
+  ++generation_;
 }
 
 }  // namespace truss::proxy

@@ -12,8 +12,9 @@
 
 namespace truss::proxy {
 
-/// An LRU cache of responses for serializable ranges. An entry is served only while a member could
-/// have returned it: it expires after a maximum age, or when any client has seen a later revision.
+/// An LRU cache of responses for serializable ranges. It holds only responses with the header that
+/// the cluster sent last. Any other header, whether it shows a write, a failover or a restore,
+/// empties the cache. Entries also expire after a maximum age.
 ///
 /// Thread: not thread-safe.
 class RangeCache {
@@ -22,16 +23,19 @@ class RangeCache {
   RangeCache(std::size_t max_entries, std::size_t max_bytes, Duration max_age)
       : max_entries_(max_entries), max_bytes_(max_bytes), max_age_(max_age) {}
 
+  /// Counts how often the cache has been emptied.
+  using Generation = std::uint64_t;
+  Generation generation() const { return generation_; }
+
+  /// Must be called with the encoded header of every response from the cluster.
+  void observe(ByteView header);
   /// Returns the cached response, if it is still valid. `key` is the encoded request with the
-  /// caller's credentials. `dated` means that the request specifies a revision, so that later
-  /// writes do not invalidate the response.
-  std::optional<SharedBytes> find(const std::string& key, bool dated, MonoTime now);
-  /// Caches a response. `revision` is the revision in its header.
-  void add(std::string key, SharedBytes answer, std::int64_t revision, MonoTime now);
-  /// Records that a client has seen this revision.
-  void shown(std::int64_t revision) { shown_ = revision > shown_ ? revision : shown_; }
-  std::int64_t shown() const { return shown_; }
-  /// Removes all entries. Called after a permission change or a compaction.
+  /// caller's credentials.
+  std::optional<SharedBytes> find(const std::string& key, MonoTime now);
+  /// Caches the response that was observed last, unless another response may have overtaken it.
+  /// `requested` is the generation in which its request was sent.
+  void add(std::string key, SharedBytes answer, Generation requested, MonoTime now);
+  /// Removes all entries, and rejects the responses that are in flight.
   void clear();
 
   std::size_t size() const { return by_key_.size(); }
@@ -41,7 +45,6 @@ class RangeCache {
   struct Entry {
     std::string key;
     SharedBytes answer;
-    std::int64_t revision = 0;
     MonoTime at{};
   };
   using Place = std::list<Entry>::iterator;
@@ -56,7 +59,8 @@ class RangeCache {
   std::list<Entry> entries_;  ///< most recently used first
   absl::flat_hash_map<std::string, Place> by_key_;
   std::size_t bytes_ = 0;
-  std::int64_t shown_ = 0;
+  std::string header_;
+  Generation generation_ = 0;
 };
 
 }  // namespace truss::proxy

@@ -1,6 +1,8 @@
 #include "shared_watches.h"
 
 #include <algorithm>
+#include <limits>
+#include <set>
 #include <utility>
 
 #include "messages.h"
@@ -31,79 +33,42 @@ bool is_final(const Error& why) {
   }
 }
 
-/// Builds the "created" response for a watcher that joins an existing watch, with the header of the
-/// Range response `range`.
-WatchUpdate created_update(const SharedBytes& range, std::int64_t next) {
-  pb::RangeResponse answer;
-  parse(answer, range.view());
-  pb::WatchResponse response;
-  *response.mutable_header() = answer.header();
-  response.mutable_header()->set_revision(std::max(answer.header().revision(), next - 1));
-  response.set_created(true);
-  WatchUpdate update;
-  update.bytes = serialize(response);
-  update.revision = response.header().revision();
-  update.created = true;
-  return update;
+/// Returns the first revision that any watcher of `source` still needs, or 0 for "from now on".
+std::int64_t first_needed(const Broadcast& source) {
+  std::int64_t first = std::numeric_limits<std::int64_t>::max();
+  for (const auto& [order, watcher] : source.watchers) first = std::min(first, watcher->next);
+  return first;
+}
+
+void skip_confirmed(Watcher& watcher) {
+  if (watcher.confirmed > 0) watcher.next = std::max(watcher.next, watcher.confirmed + 1);
 }
 
 }  // namespace
 
 SharedWatches::SharedWatches(Upstream& upstream, const KeySpace& space, net::IoThread& thread,
-                             Clock& clock, std::function<void(std::int64_t)> shown)
-    : upstream_(upstream),
-      space_(space),
-      thread_(thread),
-      clock_(clock),
-      shown_(std::move(shown)) {}
+                             Clock& clock)
+    : upstream_(upstream), space_(space), thread_(thread), clock_(clock) {}
 
 void SharedWatches::add(const std::shared_ptr<Watcher>& watcher) {
   watcher->paused_ = false;
-  const Source source = find_joinable(*watcher);
-  if (source == nullptr) return begin(watcher);
-  if (!watcher->acknowledged) return ask_to_join(watcher);
+  Source source;
+  if (watcher->acknowledged) source = find_joinable(watcher->terms, watcher->next, nullptr);
+  if (source == nullptr) source = begin(watcher->terms, watcher->next, watcher->metadata());
   attach(watcher, source);
 }
 
-/// Finds an upstream watch that `watcher` can join. It must have caught up, or the watcher would
-/// have to wait for its historical events.
-SharedWatches::Source SharedWatches::find_joinable(const Watcher& watcher) const {
-  const auto found = sources_.find(watcher.terms);
+/// Finds an upstream watch, older than `before`, that will deliver all events from revision `next`
+/// on. It must have caught up, or its new watchers would have to wait for its historical events.
+SharedWatches::Source SharedWatches::find_joinable(const WatchTerms& terms, std::int64_t next,
+                                                   const Source& before) const {
+  const auto found = sources_.find(terms);
   if (found == sources_.end()) return nullptr;
   for (const Source& source : found->second) {
-    const bool early_enough = watcher.next == 0 || source->next <= watcher.next;
-    if (source->open && source->live && !source->mid_fragment && early_enough) return source;
+    if (source == before) break;
+    if (source->live && !source->mid_fragment && source->next <= next) return source;
   }
   return nullptr;
-}
-
-/// Checks with a Range request that `watcher` may read the keys, because another user may have
-/// opened the upstream watch. The response also provides the current revision.
-void SharedWatches::ask_to_join(const std::shared_ptr<Watcher>& watcher) {
-  pb::RangeRequest request;
-  request.set_key(watcher->terms.key);
-  request.set_range_end(watcher->terms.range_end);
-  request.set_serializable(true);
-  request.set_count_only(true);
-  request.set_limit(1);
-  upstream_.call(
-      {"/etcdserverpb.KV/Range", serialize(request), watcher->metadata(), std::nullopt, true},
-      [this, watcher](const Result<SharedBytes>& answer) {
-        if (watcher->over_ || stopped_) return;
-        const Source source = answer ? find_joinable(*watcher) : nullptr;
-        if (source == nullptr) return begin(watcher);
-        join(watcher, source, *answer);
-      });
-}
-
-void SharedWatches::join(const std::shared_ptr<Watcher>& watcher, const Source& source,
-                         const SharedBytes& range) {
-  if (watcher->next == 0) watcher->next = std::max(revision_of(range.view()) + 1, source->next);
-  attach(watcher, source);
-  watcher->acknowledged = true;
-  const WatchUpdate update = created_update(range, source->next);
-  shown_(update.revision);
-  watcher->deliver(update);
 }
 
 void SharedWatches::attach(const std::shared_ptr<Watcher>& watcher, const Source& source) {
@@ -112,18 +77,15 @@ void SharedWatches::attach(const std::shared_ptr<Watcher>& watcher, const Source
   source->watchers.emplace(watcher->attached_, watcher);
 }
 
-void SharedWatches::begin(const std::shared_ptr<Watcher>& watcher) {
-  const auto source = std::make_shared<Broadcast>();
-  source->terms = watcher->terms;
-  source->next = watcher->next;
-  attach(watcher, source);
-  sources_[source->terms].push_back(source);
-  place(source, watcher->metadata());
-}
-
-void SharedWatches::place(const Source& source, const net::Metadata& metadata) {
+SharedWatches::Source SharedWatches::begin(const WatchTerms& terms, std::int64_t start,
+                                           const net::Metadata& metadata) {
+  auto source = std::make_shared<Broadcast>();
+  source->terms = terms;
+  source->next = start;
   source->line = line_for(metadata);
   source->line->create(source);
+  sources_[terms].push_back(source);
+  return source;
 }
 
 std::shared_ptr<UpstreamWatchStream> SharedWatches::line_for(const net::Metadata& metadata) {
@@ -161,31 +123,36 @@ void SharedWatches::forget(const Source& source) {
 
 void SharedWatches::created(const Source& source, const WatchUpdate& update) {
   pause_ = {};
-  if (source->next == 0) source->next = update.revision + 1;
+  const std::int64_t needed = first_needed(*source);
+  const bool historical = needed != 0 && needed <= update.revision;
+  const bool misplaced = source->next == 0 ? historical : source->next > update.revision;
+  if (misplaced) {
+    return hand_over(source,
+                     begin(source->terms, historical ? needed : 0, source->line->metadata()));
+  }
   source->behind_until = update.revision;
-  source->live = source->next > update.revision;
+  source->live = source->next == 0;
+  if (source->live) source->next = update.revision + 1;
   const auto watchers = source->watchers;
   for (const auto& [order, watcher] : watchers) {
-    if (watcher->next == 0) watcher->next = source->next;
     if (std::exchange(watcher->acknowledged, true)) continue;
-    shown_(update.revision);
+    watcher->floor = watcher->next == 0 ? update.revision : watcher->next;
+    if (watcher->next == 0) watcher->next = source->next;
     watcher->deliver(update);
   }
+  if (source->live) merge(source);
 }
 
 /// Handles a watch that the cluster rejected. A new watcher receives the rejection. An established
-/// watcher, whose token expired or whose member went away, is interrupted and must reconnect.
+/// watcher, whose token expired or whose permission was revoked, is interrupted and must reconnect.
 void SharedWatches::refused(const Source& source, const WatchUpdate& update) {
-  const auto watchers = source->watchers;
-  forget(source);
-  for (const auto& [order, watcher] : watchers) {
-    watcher->over_ = true;
-    if (!watcher->acknowledged) {
-      watcher->deliver(update);
-    } else {
-      watcher->lost({Code::kUnavailable, "watch interrupted: " + update.cancel_reason});
-    }
+  if (source->closed) return;
+  const std::shared_ptr<Watcher> watcher = source->watchers.begin()->second;
+  if (watcher->acknowledged) {
+    return give_up(source, {Code::kUnavailable, "watch interrupted: " + update.cancel_reason});
   }
+  forget(source);  // a new watcher has an upstream watch to itself
+  watcher->deliver(update);
 }
 
 void SharedWatches::on_update(const Source& source, const WatchUpdate& update) {
@@ -196,7 +163,6 @@ void SharedWatches::on_update(const Source& source, const WatchUpdate& update) {
     space_.leave(response);
     translated.bytes = serialize(response);
   }
-  shown_(update.revision);
   if (update.has_events() && source->watchers.size() > 1) {
     shared_events_ += source->watchers.size() - 1;
   }
@@ -209,14 +175,15 @@ void SharedWatches::on_update(const Source& source, const WatchUpdate& update) {
     const std::shared_ptr<Watcher> watcher = (it++)->second;
     deliver(watcher, translated);
   }
-  if (!update.fragment && !source->closed) merge(source);
+  if (!update.fragment) merge(source);
 }
 
 void SharedWatches::deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update) {
   const std::int64_t known = update.has_events() ? update.last : update.revision;
-  const bool is_new = update.has_events() ? known >= watcher->next
-                                          : watcher->progress && known + 1 >= watcher->next;
+  const bool is_new =
+      update.has_events() ? known >= watcher->next : watcher->progress && known >= watcher->floor;
   if (!is_new) return;
+  watcher->floor = std::max(watcher->floor, known);
   bool has_capacity = true;
   if (update.has_events() && update.first < watcher->next) {
     WatchUpdate later = update;
@@ -235,23 +202,16 @@ void SharedWatches::deliver(const std::shared_ptr<Watcher>& watcher, const Watch
   if (source->watchers.empty()) close(source);
 }
 
-/// Merges `source` into an older watch that can serve its watchers. Watches of different users are
-/// not merged, because the cluster reports progress for a stream as a whole.
 void SharedWatches::merge(const Source& source) {
-  for (const Source& older : sources_[source->terms]) {
-    if (older == source) return;
-    const bool fits = older->open && older->live && !older->mid_fragment &&
-                      older->line == source->line && older->next <= source->next;
-    if (fits) return hand_over(source, older);
+  if (source->closed) return;
+  if (const Source older = find_joinable(source->terms, source->next, source)) {
+    hand_over(source, older);
   }
 }
 
 /// `to` is passed by value, because closing `from` modifies the vector that holds both.
 void SharedWatches::hand_over(const Source& from, Source to) {
-  for (const auto& [order, watcher] : std::exchange(from->watchers, {})) {
-    watcher->source_ = to;
-    to->watchers.emplace(order, watcher);
-  }
+  for (const auto& [order, watcher] : std::exchange(from->watchers, {})) attach(watcher, to);
   close(from);
 }
 
@@ -259,6 +219,8 @@ void SharedWatches::canceled(const Source& source, const WatchUpdate& update) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
+    if (watcher->over_) continue;
+    skip_confirmed(*watcher);
     if (update.compact_revision > 0 && watcher->next >= update.compact_revision) {
       add(watcher);  // only another watcher needed the compacted revisions
     } else {
@@ -284,9 +246,10 @@ void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
     source->open = false;
     source->live = false;
     if (source->closed) continue;
-    // A watcher that has received part of a fragmented revision cannot resume in the middle of it.
-    if (source->mid_fragment || is_final(why)) {
-      give_up(source, is_final(why) ? why : Error{Code::kUnavailable, "transport is closing"});
+    if (source->mid_fragment) {
+      interrupt(source);
+    } else if (is_final(why)) {
+      give_up(source, {why.code, why.message});
     }
   }
   thread_.post_at(clock_.now() + pause_, [this, sources, alive = std::weak_ptr(alive_)] {
@@ -296,45 +259,66 @@ void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
   pause_ = std::clamp(2 * pause_, kFirstPause, kLongestPause);
 }
 
+/// A watcher that has received part of a fragmented revision cannot resume in the middle of it.
+void SharedWatches::interrupt(const Source& source) {
+  const auto watchers = source->watchers;
+  forget(source);
+  for (const auto& [order, watcher] : watchers) {
+    watcher->lost({Code::kUnavailable, "transport is closing"});
+  }
+}
+
+/// Ends the watches whose credentials the cluster rejected. The others resume with their own.
 void SharedWatches::give_up(const Source& source, const Error& why) {
   const auto watchers = source->watchers;
   forget(source);
   for (const auto& [order, watcher] : watchers) {
-    watcher->over_ = true;
-    watcher->lost({why.code, why.message});
+    if (watcher->over_) continue;
+    if (watcher->metadata() == source->line->metadata()) {
+      watcher->lost(why);
+    } else {
+      add(watcher);
+    }
   }
 }
 
 void SharedWatches::resume(const Source& source) {
-  if (source->closed || source->watchers.empty()) return;
-  place(source, source->watchers.begin()->second->metadata());
+  if (source->closed) return;
+  for (const auto& [order, watcher] : source->watchers) skip_confirmed(*watcher);
+  const net::Metadata& metadata = source->watchers.begin()->second->metadata();
+  hand_over(source, begin(source->terms, first_needed(*source), metadata));
 }
 
+/// Whether the watcher has been attached to the same open upstream watch since the moment `since`.
 bool SharedWatches::steady(const Watcher& watcher, std::uint64_t since) {
-  return watcher.acknowledged && watcher.source_ != nullptr && watcher.source_->open &&
-         watcher.attached_ <= since;
+  return watcher.source_ != nullptr && watcher.source_->open && watcher.attached_ <= since;
 }
 
-void SharedWatches::ask_progress(const std::vector<std::shared_ptr<Watcher>>& watchers,
-                                 const net::Metadata& metadata, const Progress& progress) {
-  std::vector<std::shared_ptr<UpstreamWatchStream>> lines;
+void SharedWatches::ask_progress(std::vector<std::shared_ptr<Watcher>> watchers,
+                                 Progress progress) {
+  std::set<std::shared_ptr<UpstreamWatchStream>> lines;
   for (const auto& watcher : watchers) {
-    const auto& line = watcher->source_->line;  // they are steady
-    if (std::find(lines.begin(), lines.end(), line) == lines.end()) lines.push_back(line);
+    if (!steady(*watcher, moment_)) return;
+    lines.insert(watcher->source_->line);
   }
-  if (lines.empty()) lines.push_back(line_for(metadata));
-  // The lowest revision that any stream reports is valid for all watchers.
   struct Gathered {
+    std::vector<std::shared_ptr<Watcher>> watchers;
+    Progress progress;
     std::size_t missing = 0;
-    SharedBytes least;
+    SharedBytes least;  ///< the lowest revision that any stream reports is complete for all
   };
-  const auto gathered = std::make_shared<Gathered>();
-  gathered->missing = lines.size();
+  const auto gathered = std::make_shared<Gathered>(
+      Gathered{std::move(watchers), std::move(progress), lines.size(), SharedBytes()});
   for (const auto& line : lines) {
-    line->ask_progress([gathered, progress](const SharedBytes& answer) {
+    line->ask_progress([gathered, asked = moment_](const SharedBytes& answer) {
       SharedBytes& least = gathered->least;
       if (least.empty() || revision_of(answer.view()) < revision_of(least.view())) least = answer;
-      if (--gathered->missing == 0) progress(least);
+      if (--gathered->missing > 0) return;
+      const std::int64_t revision = revision_of(least.view());
+      for (const auto& watcher : gathered->watchers) {
+        if (!steady(*watcher, asked) || revision < watcher->floor) return;
+      }
+      gathered->progress(least);
     });
   }
 }

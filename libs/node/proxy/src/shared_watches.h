@@ -33,27 +33,35 @@ class Watcher {
   WatchTerms terms;
   /// The first revision whose events the watcher has not received. 0 means "from now on".
   std::int64_t next = 0;
+  /// The highest revision that the watcher has requested or received. A progress notification with
+  /// a lower one would move the client's position back.
+  std::int64_t floor = 0;
+  /// The revision of the last progress notification that the client received for its whole stream.
+  /// It applies only when the watch resumes, because etcd 3.4 sends it ahead of pending events.
+  std::int64_t confirmed = 0;
   bool progress = false;      ///< whether to deliver progress notifications
   bool acknowledged = false;  ///< the watcher has received the `created` response
 
  private:
   friend class SharedWatches;
   std::shared_ptr<Broadcast> source_;  ///< null if not attached yet, or paused
-  std::uint64_t attached_ = 0;         ///< when it was attached; see SharedWatches::moment()
+  std::uint64_t attached_ = 0;         ///< when it was attached; see SharedWatches::moment_
   bool paused_ = false;
   bool over_ = false;
 };
 
-/// Serves any number of client watches with a few upstream watches. Identical watches share one as
-/// soon as they reach the same revision. If the member fails, each watch resumes at its next
-/// revision, so no event is lost or repeated.
+/// Serves any number of client watches with a few upstream watches. If the member fails, each watch
+/// resumes at its next revision, so no event is lost or repeated.
+///
+/// The member creates every new watch, so it alone checks permissions and revisions. The watch then
+/// merges into an identical one that will deliver all of its events. No upstream watch waits for a
+/// future revision, because that would stop the progress notifications of all watches on its
+/// stream. Such a watch starts at the current revision, and its watchers skip the early events.
 ///
 /// Lives on: the proxy's thread.
 class SharedWatches {
  public:
-  /// `shown` is called with each revision that is reported to a client.
-  SharedWatches(Upstream& upstream, const KeySpace& space, net::IoThread& thread, Clock& clock,
-                std::function<void(std::int64_t)> shown);
+  SharedWatches(Upstream& upstream, const KeySpace& space, net::IoThread& thread, Clock& clock);
   SharedWatches(const SharedWatches&) = delete;
   SharedWatches& operator=(const SharedWatches&) = delete;
 
@@ -63,16 +71,11 @@ class SharedWatches {
 
   /// Whether the watcher is paused and must be added again.
   static bool is_paused(const Watcher& watcher) { return watcher.paused_; }
-  /// A logical clock that advances whenever a watcher is attached to an upstream watch.
-  std::uint64_t moment() const { return moment_; }
-  /// Whether the watcher has been attached to an open upstream watch continuously since `since`.
-  static bool steady(const Watcher& watcher, std::uint64_t since);
-  /// Requests a progress notification from the cluster. When `progress` receives it, every watcher
-  /// that stayed attached has received all events up to its revision. As with etcd, the
-  /// notification may never arrive, and clients ask again.
+  /// Requests a progress notification from the cluster. When `progress` receives it, each of
+  /// `watchers` has received all events up to its revision and none after it. Nothing arrives if a
+  /// watch on one of the streams is catching up or moving, so the caller must ask again.
   using Progress = std::function<void(const SharedBytes& answer)>;
-  void ask_progress(const std::vector<std::shared_ptr<Watcher>>& watchers,
-                    const net::Metadata& metadata, const Progress& progress);
+  void ask_progress(std::vector<std::shared_ptr<Watcher>> watchers, Progress progress);
 
   void stop();
 
@@ -83,12 +86,8 @@ class SharedWatches {
   friend class UpstreamWatchStream;
   using Source = std::shared_ptr<Broadcast>;
 
-  Source find_joinable(const Watcher& watcher) const;
-  void ask_to_join(const std::shared_ptr<Watcher>& watcher);
-  void join(const std::shared_ptr<Watcher>& watcher, const Source& source,
-            const SharedBytes& range);
-  void begin(const std::shared_ptr<Watcher>& watcher);
-  void place(const Source& source, const net::Metadata& metadata);
+  Source find_joinable(const WatchTerms& terms, std::int64_t next, const Source& before) const;
+  Source begin(const WatchTerms& terms, std::int64_t start, const net::Metadata& metadata);
   std::shared_ptr<UpstreamWatchStream> line_for(const net::Metadata& metadata);
 
   // Events from an upstream stream.
@@ -102,7 +101,9 @@ class SharedWatches {
   void attach(const std::shared_ptr<Watcher>& watcher, const Source& source);
   void deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update);
   void resume(const Source& source);
+  void interrupt(const Source& source);
   void give_up(const Source& source, const Error& why);
+  static bool steady(const Watcher& watcher, std::uint64_t since);
   void merge(const Source& source);
   void hand_over(const Source& from, Source to);
   void close(const Source& source);
@@ -112,12 +113,11 @@ class SharedWatches {
   const KeySpace& space_;
   net::IoThread& thread_;
   Clock& clock_;
-  const std::function<void(std::int64_t)> shown_;
   std::map<WatchTerms, std::vector<Source>> sources_;
   std::map<net::Metadata, std::shared_ptr<UpstreamWatchStream>> lines_;
   std::uint64_t shared_events_ = 0;
-  std::uint64_t moment_ = 0;
-  Duration pause_{0};  ///< backoff before resuming the watches of a failed stream
+  std::uint64_t moment_ = 0;  ///< advances whenever a watcher is attached to an upstream watch
+  Duration pause_{0};         ///< backoff before resuming the watches of a failed stream
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< lets timers detect a stop
   bool stopped_ = false;
 };

@@ -5,22 +5,13 @@
 #include <utility>
 
 #include "truss/api/not_serving.h"
-#include "truss/proto/health.pb.h"
 
 namespace truss::proxy {
 namespace {
 
-constexpr std::string_view kProbePath = "/grpc.health.v1.Health/Check";
 constexpr std::size_t kMaxWaitingBytes = 64u << 20;
 /// Minimum time between two switches of the member. Switching does not help during an election.
 constexpr Duration kMinSwitchInterval = std::chrono::seconds(5);
-
-bool is_member_error(const Error& error) { return error.message.starts_with("etcdserver: "); }
-
-/// Whether the connection failed, or may have failed.
-bool is_transport_error(const Error& error) {
-  return error.code == Code::kUnavailable && !is_member_error(error);
-}
 
 /// Whether this member cannot serve the request although another member might.
 bool is_member_specific(const Error& error) {
@@ -35,11 +26,8 @@ bool never_began(const Error& error) {
          error.message == "etcdserver: rpc not supported for learner";
 }
 
-/// Whether the response to a probe asks clients to use another member.
-bool says_not_serving(const SharedBytes& answer) {
-  grpc::health::v1::HealthCheckResponse response;
-  return response.ParseFromString(std::string(answer.view())) &&
-         response.status() == grpc::health::v1::HealthCheckResponse::NOT_SERVING;
+auto has_address(const std::string& address) {
+  return [&address](const Endpoint& endpoint) { return endpoint.address == address; };
 }
 
 }  // namespace
@@ -52,31 +40,50 @@ net::Metadata forwarded_metadata(const net::CallContext& call) {
   return out;
 }
 
+/// Shows the responses and the final status of a stream to the Upstream before the stream's
+/// handler.
+class Upstream::ObservedStream final : public net::ClientStreamHandler {
+ public:
+  ObservedStream(Upstream& upstream, std::shared_ptr<net::ClientStreamHandler> handler)
+      : upstream_(upstream), handler_(std::move(handler)) {}
+
+  void on_message(SharedBytes message) override {
+    upstream_.on_response_(message.view());
+    handler_->on_message(std::move(message));
+  }
+  void on_writable() override { handler_->on_writable(); }
+  void on_done(const Error& status, const net::Metadata& trailers) override {
+    upstream_.note_end(status);
+    handler_->on_done(status, trailers);
+  }
+
+ private:
+  Upstream& upstream_;
+  const std::shared_ptr<net::ClientStreamHandler> handler_;
+};
+
 Upstream::Upstream(const Cluster& cluster, net::IoThread& thread, Clock& clock, Random& random,
-                   Logger& logger)
+                   Logger& logger, std::function<void(ByteView)> on_response)
     : cluster_(cluster),
       thread_(thread),
       clock_(clock),
       logger_(logger),
+      on_response_(std::move(on_response)),
       endpoints_(cluster.endpoints),
-      at_(random.below(endpoints_.size())) {}
+      current_(endpoints_[random.below(endpoints_.size())]) {}
 
 std::string Upstream::url() const {
-  const Endpoint& endpoint = endpoints_[at_];
-  return (endpoint.secure ? "https://" : "http://") + endpoint.address;
+  return (current_.secure ? "https://" : "http://") + current_.address;
 }
 
 void Upstream::set_endpoints(std::vector<Endpoint> endpoints) {
-  if (endpoints.empty()) return;
+  if (endpoints.empty() || stopped_) return;
   log_change(endpoints);
-  const Endpoint present = endpoints_[at_];
   endpoints_ = std::move(endpoints);
-  at_ = 0;
-  while (at_ < endpoints_.size() && endpoints_[at_].address != present.address) ++at_;
-  if (at_ < endpoints_.size()) return;
-  at_ = 0;
-  retire_link();  // the member was removed
-  if (!waiting_.empty()) connect();
+  if (std::ranges::any_of(endpoints_, has_address(current_.address))) return start_heartbeat();
+  current_ = endpoints_.front();  // the member was removed
+  retire_link();
+  connect(candidates());
 }
 
 void Upstream::log_change(const std::vector<Endpoint>& endpoints) {
@@ -120,6 +127,7 @@ void Upstream::send(std::shared_ptr<Call> call, int attempts, Done done) {
 
 void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, Result<SharedBytes> answer,
                         Done done) {
+  if (answer) on_response_(answer->view());
   if (answer || stopped_) return done(std::move(answer));
   const Error& error = answer.error();
   note_end(error);
@@ -132,6 +140,7 @@ void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, Result<
 
 void Upstream::open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
                     net::Metadata metadata, Opened opened) {
+  handler = std::make_shared<ObservedStream>(*this, std::move(handler));
   when_ready(0, [path, handler = std::move(handler), metadata = std::move(metadata),
                  opened = std::move(opened)](Result<Link> link) mutable {
     if (!link) return opened(Unexpected(link.error()));
@@ -140,31 +149,100 @@ void Upstream::open(std::string_view path, std::shared_ptr<net::ClientStreamHand
 }
 
 void Upstream::note_end(const Error& status) {
-  if (stopped_) return;
-  if (is_transport_error(status)) return recheck();
+  if (!reachable_) return;
+  if (is_transport_error(status)) return connect(candidates());
   if (is_member_specific(status) && endpoints_.size() > 1) switch_member();
-}
-
-void Upstream::recheck() {
-  if (!std::exchange(reachable_, false)) return;
-  probe(link_);
 }
 
 void Upstream::switch_member() {
   const MonoTime now = clock_.now();
-  if (!reachable_ || now < moved_ + kMinSwitchInterval) return;
+  if (now < moved_ + kMinSwitchInterval) return;
   moved_ = now;
-  at_ = (at_ + 1) % endpoints_.size();
-  retire_link();
-  connect();
+  Candidates members = candidates();
+  std::rotate(members.begin(), members.begin() + 1, members.end());
+  connect(std::move(members));
+}
+
+/// Calls keep going to the silent member until another one responds, because it may only be slow.
+void Upstream::leave_silent_member() {
+  if (search_ != nullptr) return;
+  Candidates others = candidates();
+  others.erase(others.begin());
+  if (others.empty()) return;
+  search(std::move(others), [this](const Result<MemberSearch::Candidate>& member) {
+    if (!member || !heartbeat_->silent()) return;
+    logger_.warn("the proxy is leaving a member that does not respond",
+                 {{"endpoint", std::string_view(current_.address)},
+                  {"new-endpoint", std::string_view(member->endpoint.address)}});
+    close_link();
+    use(*member);
+  });
+}
+
+Upstream::Candidates Upstream::candidates() const {
+  std::vector<Endpoint> order = endpoints_;
+  std::ranges::rotate(order, std::ranges::find_if(order, has_address(current_.address)));
+  Candidates members;
+  for (const Endpoint& endpoint : order) {
+    const bool connected = link_ != nullptr && endpoint.address == current_.address;
+    members.push_back({endpoint, connected ? link_ : dial(endpoint)});
+  }
+  return members;
+}
+
+void Upstream::connect(Candidates members) {
+  reachable_ = false;
+  stop_probes();
+  search(std::move(members), [this](const Result<MemberSearch::Candidate>& member) {
+    if (member) return use(*member);
+    close_link();
+    give_up(member.error());
+  });
+}
+
+void Upstream::search(Candidates members, MemberSearch::Found found) {
+  const MemberSearch::Timing timing{.head_start = cluster_.failover_timeout / 4,
+                                    .timeout = cluster_.channel.connect_timeout};
+  search_ = std::make_shared<MemberSearch>(std::move(members), timing, thread_, clock_, logger_);
+  search_->start([this, found = std::move(found)](Result<MemberSearch::Candidate> member) {
+    search_ = nullptr;
+    found(std::move(member));
+  });
+}
+
+void Upstream::use(const MemberSearch::Candidate& member) {
+  if (member.link != link_) retire_link();
+  current_ = member.endpoint;
+  link_ = member.link;
+  reachable_ = true;
+  stop_probes();
+  start_heartbeat();
+  waiting_bytes_ = 0;
+  for (Waiter& waiter : std::exchange(waiting_, {})) waiter.ready(member.link);
+}
+
+void Upstream::start_heartbeat() {
+  if (!reachable_ || heartbeat_ != nullptr || endpoints_.size() == 1) return;
+  heartbeat_ = std::make_shared<Heartbeat>(dial(current_), cluster_.failover_timeout, thread_,
+                                           clock_, [this] { leave_silent_member(); });
+  heartbeat_->start();
+}
+
+void Upstream::stop_probes() {
+  if (search_ != nullptr) std::exchange(search_, nullptr)->cancel();
+  if (heartbeat_ != nullptr) std::exchange(heartbeat_, nullptr)->stop();
 }
 
 void Upstream::retire_link() {
-  reachable_ = false;
-  probing_ = false;
+  if (link_ == nullptr) return;
   thread_.post([older = std::exchange(retired_, std::exchange(link_, nullptr))] {});
   thread_.cancel(retirement_);
-  retirement_ = thread_.post_at(clock_.now() + kMinSwitchInterval, [this] { retired_.reset(); });
+  retirement_ = thread_.post_at(clock_.now() + kMinSwitchInterval,
+                                [this] { std::exchange(retired_, nullptr).reset(); });
+}
+
+void Upstream::close_link() {
+  thread_.post([old = std::exchange(link_, nullptr)] {});
 }
 
 void Upstream::when_ready(std::size_t bytes, Ready ready) {
@@ -177,58 +255,16 @@ void Upstream::when_ready(std::size_t bytes, Ready ready) {
   }
   waiting_bytes_ += bytes;
   waiting_.push_back({std::move(ready), bytes});
-  if (!probing_) connect();
+  if (search_ == nullptr) connect(candidates());
 }
 
-Upstream::Link Upstream::dial(const Endpoint& endpoint) const {
+Link Upstream::dial(const Endpoint& endpoint) const {
   net::ChannelOptions options = cluster_.channel;
   if (endpoint.secure && cluster_.tls) options.tls = cluster_.tls();
   return std::make_shared<net::Channel>(thread_, clock_, endpoint.address, std::move(options));
 }
 
-void Upstream::connect() {
-  if (link_ == nullptr) link_ = dial(endpoints_[at_]);
-  probe(link_);
-}
-
-/// Checks that the member is reachable. Any response counts, even an error, but a member that is
-/// not serving is used only if no other member is left to try.
-void Upstream::probe(const Link& link) {
-  probing_ = true;
-  link->unary(kProbePath, SharedBytes(),
-              [this, weak = std::weak_ptr(link)](const Result<SharedBytes>& answer) {
-                const Link asked = weak.lock();
-                if (asked != nullptr && asked == link_) probed(asked, answer);
-              },
-              {{}, cluster_.channel.connect_timeout});
-}
-
-void Upstream::probed(const Link&, const Result<SharedBytes>& answer) {
-  probing_ = false;
-  if (answer && says_not_serving(*answer) && ++failed_probes_ < endpoints_.size()) {
-    at_ = (at_ + 1) % endpoints_.size();
-    retire_link();
-    return connect();
-  }
-  const bool heard = answer || (!is_transport_error(answer.error()) &&
-                                answer.error().code != Code::kDeadlineExceeded);
-  if (!heard) {
-    logger_.warn("the proxy cannot reach a member",
-                 {{"endpoint", std::string_view(endpoints_[at_].address)},
-                  {"error", std::string_view(answer.error().message)}});
-    thread_.post([old = std::exchange(link_, nullptr)] {});
-    at_ = (at_ + 1) % endpoints_.size();
-    if (++failed_probes_ < endpoints_.size()) return connect();
-    return give_up(answer.error());
-  }
-  failed_probes_ = 0;
-  reachable_ = true;
-  waiting_bytes_ = 0;
-  for (Waiter& waiter : std::exchange(waiting_, {})) waiter.ready(link_);
-}
-
 void Upstream::give_up(const Error& why) {
-  failed_probes_ = 0;
   waiting_bytes_ = 0;
   const std::string text = "the proxy cannot reach any member of the cluster: " + why.message;
   for (Waiter& waiter : std::exchange(waiting_, {})) {
@@ -238,8 +274,9 @@ void Upstream::give_up(const Error& why) {
 
 void Upstream::stop() {
   stopped_ = true;
-  give_up({Code::kUnavailable, "the proxy is stopping"});
   reachable_ = false;
+  stop_probes();
+  give_up({Code::kUnavailable, "the proxy is stopping"});
   thread_.cancel(retirement_);
   std::exchange(retired_, nullptr).reset();
   std::exchange(link_, nullptr).reset();

@@ -3,11 +3,13 @@
 #include <absl/functional/any_invocable.h>
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "member_probes.h"
 #include "truss/common/log.h"
 #include "truss/common/random.h"
 #include "truss/net/channel.h"
@@ -20,15 +22,17 @@ namespace truss::proxy {
 net::Metadata forwarded_metadata(const net::CallContext& call);
 
 /// The connection to the cluster behind the proxy. All calls go to the same member, so that a
-/// client reads its own writes even with serializable reads. When that member fails, calls go to
-/// the next one. Calls are sent only to a member that has responded to a probe.
+/// client reads its own writes even with serializable reads. When that member fails or stops
+/// responding, calls go to another one. Calls are sent only to a member that has responded to a
+/// probe.
 ///
 /// Lives on: the proxy's thread.
 class Upstream {
  public:
-  /// All references must outlive this object.
+  /// All references must outlive this object. `on_response` sees every response from the cluster
+  /// before its receiver does.
   Upstream(const Cluster& cluster, net::IoThread& thread, Clock& clock, Random& random,
-           Logger& logger);
+           Logger& logger, std::function<void(ByteView)> on_response);
   Upstream(const Upstream&) = delete;
   Upstream& operator=(const Upstream&) = delete;
 
@@ -49,8 +53,6 @@ class Upstream {
   using Opened = absl::AnyInvocable<void(Result<net::ClientStream>)>;
   void open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
             net::Metadata metadata, Opened opened);
-  /// Must be called with the final status of every stream, so that a broken connection is detected.
-  void note_end(const Error& status);
 
   /// Returns the URL of the current member, such as `http://127.0.0.1:2379`.
   std::string url() const;
@@ -60,7 +62,8 @@ class Upstream {
   void stop();
 
  private:
-  using Link = std::shared_ptr<net::Channel>;
+  class ObservedStream;
+  using Candidates = std::vector<MemberSearch::Candidate>;
   using Ready = absl::AnyInvocable<void(Result<Link>)>;
   struct Waiter {
     Ready ready;
@@ -72,13 +75,22 @@ class Upstream {
   void send(std::shared_ptr<Call> call, int attempts, Done done);
   void answered(const std::shared_ptr<Call>& call, int attempts, Result<SharedBytes> answer,
                 Done done);
-  void recheck();
+  /// Looks for another member if the final status of a call suggests that this one has failed.
+  void note_end(const Error& status);
   void switch_member();
+  void leave_silent_member();
+  /// Returns every member, starting with the current one.
+  Candidates candidates() const;
+  /// Makes calls wait until one of `members` has responded.
+  void connect(Candidates members);
+  void search(Candidates members, MemberSearch::Found found);
+  void use(const MemberSearch::Candidate& member);
+  void start_heartbeat();
+  void stop_probes();
   /// Stops using the current connection. Its pending calls get a few seconds to finish.
   void retire_link();
-  void connect();
-  void probe(const Link& link);
-  void probed(const Link& link, const Result<SharedBytes>& answer);
+  /// Closes the current connection, which fails its pending calls.
+  void close_link();
   void give_up(const Error& why);
   Link dial(const Endpoint& endpoint) const;
 
@@ -86,14 +98,15 @@ class Upstream {
   net::IoThread& thread_;
   Clock& clock_;
   Logger& logger_;
+  const std::function<void(ByteView)> on_response_;
   std::vector<Endpoint> endpoints_;
-  std::size_t at_ = 0;             ///< index of the current member in endpoints_
-  Link link_;                      ///< connection to the current member; may be null
-  bool reachable_ = false;         ///< the member has responded and not failed since
-  bool probing_ = false;           ///< a probe is in flight
-  std::size_t failed_probes_ = 0;  ///< consecutive members that failed the probe
-  MonoTime moved_{};               ///< time of the last switch to another member
-  Link retired_;                   ///< connection to the previous member
+  Endpoint current_;
+  Link link_;                             ///< connection to the current member; may be null
+  bool reachable_ = false;                ///< the member has responded and not failed since
+  std::shared_ptr<MemberSearch> search_;  ///< null unless a search is running
+  std::shared_ptr<Heartbeat> heartbeat_;  ///< null unless there is another member to move to
+  MonoTime moved_{};                      ///< time of the last switch to another member
+  Link retired_;                          ///< connection to the previous member
   TimerId retirement_ = TimerId::kNone;
   std::deque<Waiter> waiting_;  ///< calls that wait for a reachable member
   std::size_t waiting_bytes_ = 0;

@@ -10,7 +10,9 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr std::size_t kMaxProgressWaiting = 1000;
+constexpr std::size_t kMaxProgressWaiting = 10000;
+/// A member silently drops a progress request while any watch on the stream is catching up.
+constexpr Duration kProgressTimeout = std::chrono::milliseconds(150);
 
 pb::WatchRequest create_request(const Broadcast& source) {
   pb::WatchRequest request;
@@ -66,8 +68,22 @@ void UpstreamWatchStream::cancel_id(std::int64_t id) {
 }
 
 void UpstreamWatchStream::ask_progress(SharedWatches::Progress progress) {
-  if (progress_.size() >= kMaxProgressWaiting) progress_.erase(progress_.begin());
-  progress_.push_back(std::move(progress));
+  if (next_progress_.size() >= kMaxProgressWaiting) next_progress_.pop_front();
+  next_progress_.push_back(std::move(progress));
+  const bool dropped = shared_watches_.clock_.now() >= progress_requested_ + kProgressTimeout;
+  if (progress_.empty() || dropped) request_progress();
+}
+
+void UpstreamWatchStream::report_progress(const SharedBytes& response) {
+  for (const SharedWatches::Progress& progress : std::exchange(progress_, {})) progress(response);
+  if (!next_progress_.empty()) request_progress();
+}
+
+/// The callers of a dropped request are forgotten, because they ask again.
+void UpstreamWatchStream::request_progress() {
+  progress_.assign(next_progress_.begin(), next_progress_.end());
+  next_progress_.clear();
+  progress_requested_ = shared_watches_.clock_.now();
   pb::WatchRequest request;
   request.mutable_progress_request();
   send(request);
@@ -77,11 +93,7 @@ void UpstreamWatchStream::on_message(SharedBytes message) {
   WatchUpdate update;
   if (closing_ || !read_update(std::move(message), update)) return;
   if (update.created) return acknowledged(update);
-  if (update.id == -1) {
-    for (const SharedWatches::Progress& progress : std::exchange(progress_, {}))
-      progress(update.bytes);
-    return close_if_idle();
-  }
+  if (update.id == -1) return report_progress(update.bytes);
   const auto it = sources_.find(update.id);
   if (it == sources_.end()) return;  // the proxy has canceled this watch
   const std::shared_ptr<Broadcast> source = it->second;
@@ -112,7 +124,7 @@ void UpstreamWatchStream::acknowledged(const WatchUpdate& update) {
 }
 
 void UpstreamWatchStream::close_if_idle() {
-  if (closing_ || !created_.empty() || !sources_.empty() || !progress_.empty()) return;
+  if (closing_ || !created_.empty() || !sources_.empty()) return;
   close();
   shared_watches_.lines_.erase(metadata_);
 }
@@ -122,13 +134,11 @@ void UpstreamWatchStream::close() {
   created_.clear();
   sources_.clear();
   progress_.clear();
+  next_progress_.clear();
   if (stream_) std::exchange(stream_, {}).cancel();  // breaks the reference cycle
 }
 
-void UpstreamWatchStream::on_done(const Error& status, const net::Metadata&) {
-  shared_watches_.upstream_.note_end(status);
-  broke(status);
-}
+void UpstreamWatchStream::on_done(const Error& status, const net::Metadata&) { broke(status); }
 
 void UpstreamWatchStream::broke(const Error& why) {
   if (std::exchange(closing_, true)) return;
@@ -138,6 +148,7 @@ void UpstreamWatchStream::broke(const Error& why) {
   created_.clear();
   sources_.clear();
   progress_.clear();
+  next_progress_.clear();
   shared_watches_.broken(self, sources, why);
 }
 

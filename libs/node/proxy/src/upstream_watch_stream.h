@@ -12,8 +12,8 @@ namespace truss::proxy {
 /// One upstream watch and the watchers that share it.
 struct Broadcast {
   WatchTerms terms;
-  /// The first revision whose events have not arrived. 0 means "from now on" and is not resolved
-  /// yet.
+  /// The first revision whose events have not arrived. Until the watch is open, 0 means "from now
+  /// on".
   std::int64_t next = 0;
   std::shared_ptr<UpstreamWatchStream> line;
   std::int64_t id = 0;  ///< watch ID on the stream, valid once open
@@ -38,6 +38,7 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
   void open();
   void create(const std::shared_ptr<Broadcast>& source);
   void cancel(const std::shared_ptr<Broadcast>& source);
+  /// `progress` receives the response to a request that is sent after this call.
   void ask_progress(SharedWatches::Progress progress);
   /// Cancels the stream without notifying any watcher.
   void close();
@@ -49,6 +50,8 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
  private:
   void send(const etcdserverpb::WatchRequest& request);
   void acknowledged(const WatchUpdate& update);
+  void request_progress();
+  void report_progress(const SharedBytes& response);
   void cancel_id(std::int64_t id);
   void close_if_idle();
   void broke(const Error& why);
@@ -59,7 +62,9 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
   std::vector<SharedBytes> unsent_;                 ///< queued until the stream is open
   std::deque<std::shared_ptr<Broadcast>> created_;  ///< not acknowledged yet, in order
   std::map<std::int64_t, std::shared_ptr<Broadcast>> sources_;
-  std::vector<SharedWatches::Progress> progress_;
+  std::vector<SharedWatches::Progress> progress_;      ///< wait for the pending progress request
+  std::deque<SharedWatches::Progress> next_progress_;  ///< arrived after that request was sent
+  MonoTime progress_requested_{};
   bool closing_ = false;
 };
 

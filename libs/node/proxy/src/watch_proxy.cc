@@ -1,6 +1,7 @@
 #include "watch_proxy.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <utility>
 #include <vector>
@@ -14,6 +15,13 @@ namespace {
 namespace pb = etcdserverpb;
 
 constexpr std::size_t kFullAt = 1u << 20;  // bytes queued for the client
+/// The proxy stops reading from a client that has this many requests waiting.
+constexpr std::size_t kMaxWaitingRequests = 64;
+/// Other clients' watches can keep the member from responding to a progress request, so the proxy
+/// repeats the request for a while.
+constexpr Duration kProgressRetryDelay = std::chrono::milliseconds(200);
+constexpr int kProgressAttempts = 25;
+constexpr std::uint64_t kMaxUnansweredProgress = 64;
 
 /// Encodes the watch ID (field 2 of WatchResponse). Appended to a response, it overrides the ID in
 /// it, because the last value of a protobuf field wins.
@@ -38,14 +46,18 @@ WatchTerms terms_of(const pb::WatchCreateRequest& request, const KeySpace& space
   return terms;
 }
 
+/// One client's Watch call. Like a member, it handles the requests one after another.
+///
 /// Lives on: the proxy's thread.
 class ClientStream final : public net::StreamHandler,
                            public std::enable_shared_from_this<ClientStream> {
  public:
-  ClientStream(SharedWatches& shared_watches, const KeySpace& space, net::Metadata metadata,
-               Traffic::Port port)
+  ClientStream(SharedWatches& shared_watches, const KeySpace& space, net::IoThread& thread,
+               Clock& clock, net::Metadata metadata, Traffic::Port port)
       : shared_watches_(shared_watches),
         space_(space),
+        thread_(thread),
+        clock_(clock),
         metadata_(std::move(metadata)),
         port_(std::move(port)) {}
 
@@ -57,21 +69,36 @@ class ClientStream final : public net::StreamHandler,
  private:
   class Watch;
 
+  void handle_requests();
+  void handle(const SharedBytes& message);
   void create(const pb::WatchCreateRequest& request);
+  void created(std::int64_t id, const WatchUpdate& update);
   void cancel(std::int64_t id);
+  void request_progress();
   void ask_progress();
+  void report_progress(std::uint64_t requests, const SharedBytes& answer);
   bool send(std::int64_t id, const WatchUpdate& update);
+  pb::WatchResponse cancellation(std::int64_t id) const;
   void end(const Error& why);
   std::vector<std::shared_ptr<Watcher>> watchers() const;
-  bool all_steady(std::uint64_t since) const;
 
   SharedWatches& shared_watches_;
   const KeySpace& space_;
+  net::IoThread& thread_;
+  Clock& clock_;
   const net::Metadata metadata_;
   Traffic::Port port_;
+  std::deque<SharedBytes> requests_;  ///< not handled yet
   std::map<std::int64_t, std::shared_ptr<Watch>> watches_;
   std::int64_t next_id_ = 0;
-  std::int64_t revision_ = 0;  ///< highest revision sent to the client
+  std::uint64_t watches_begun_ = 0;
+  std::string header_;  ///< encoded header of the last response sent to the client
+  std::uint64_t progress_requests_ = 0;
+  std::uint64_t progress_responses_ = 0;  ///< requests that were answered or dropped
+  int progress_attempts_ = 0;             ///< attempts left
+  TimerId progress_timer_ = TimerId::kNone;
+  bool creating_ = false;      ///< a watch waits for its `created` response
+  bool automatic_id_ = false;  ///< the proxy chose the ID of that watch
   bool full_ = false;
   bool over_ = false;
 };
@@ -85,6 +112,7 @@ class ClientStream::Watch final : public Watcher {
   bool deliver(const WatchUpdate& update) override {
     const auto owner = owner_.lock();
     if (owner == nullptr || owner->over_) return true;
+    if (update.created) owner->created(id_, update);
     if (!update.canceled) return owner->send(id_, update);
     owner->watches_.erase(id_);
     return owner->send(update.created ? -1 : id_, update);
@@ -101,8 +129,22 @@ class ClientStream::Watch final : public Watcher {
 
 void ClientStream::on_message(SharedBytes message) {
   port_.count_received();
+  requests_.push_back(std::move(message));
+  if (requests_.size() == kMaxWaitingRequests) port_.pause_receiving(true);
+  handle_requests();
+}
+
+void ClientStream::handle_requests() {
+  while (!over_ && !creating_ && !requests_.empty()) {
+    if (requests_.size() == kMaxWaitingRequests) port_.pause_receiving(false);
+    const SharedBytes message = std::move(requests_.front());
+    requests_.pop_front();
+    handle(message);
+  }
+}
+
+void ClientStream::handle(const SharedBytes& message) {
   pb::WatchRequest request;
-  if (over_) return;
   if (!parse(request, message.view())) {
     return end({Code::kInternal,
                 "grpc: failed to unmarshal the received message proto: cannot parse invalid "
@@ -110,20 +152,18 @@ void ClientStream::on_message(SharedBytes message) {
   }
   if (request.has_create_request()) create(request.create_request());
   if (request.has_cancel_request()) cancel(request.cancel_request().watch_id());
-  if (request.has_progress_request()) ask_progress();
+  if (request.has_progress_request()) request_progress();
 }
 
 void ClientStream::create(const pb::WatchCreateRequest& request) {
   std::int64_t id = request.watch_id();
-  if (id == 0) {
-    while (watches_.contains(next_id_)) ++next_id_;
-    id = next_id_++;
+  automatic_id_ = id == 0;
+  if (automatic_id_) {
+    id = next_id_;
+    while (watches_.contains(id)) ++id;
   } else if (watches_.contains(id)) {
-    pb::WatchResponse refusal;
-    refusal.mutable_header()->set_revision(revision_);
-    refusal.set_watch_id(-1);
+    pb::WatchResponse refusal = cancellation(-1);
     refusal.set_created(true);
-    refusal.set_canceled(true);
     refusal.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
     port_.send(serialize(refusal));
     return;
@@ -133,7 +173,15 @@ void ClientStream::create(const pb::WatchCreateRequest& request) {
   watch->next = request.start_revision();
   watch->progress = request.progress_notify();
   watches_.emplace(id, watch);
+  creating_ = true;
+  ++watches_begun_;
   shared_watches_.add(watch);
+}
+
+void ClientStream::created(std::int64_t id, const WatchUpdate& update) {
+  if (automatic_id_ && !update.canceled) next_id_ = id + 1;
+  creating_ = false;
+  if (!requests_.empty()) thread_.post([self = shared_from_this()] { self->handle_requests(); });
 }
 
 void ClientStream::cancel(std::int64_t id) {
@@ -142,11 +190,15 @@ void ClientStream::cancel(std::int64_t id) {
   const auto watch = found->second;
   watches_.erase(found);
   shared_watches_.remove(watch);
-  pb::WatchResponse answer;
-  answer.mutable_header()->set_revision(revision_);
-  answer.set_watch_id(id);
-  answer.set_canceled(true);
-  port_.send(serialize(answer));
+  port_.send(serialize(cancellation(id)));
+}
+
+pb::WatchResponse ClientStream::cancellation(std::int64_t id) const {
+  pb::WatchResponse response;
+  parse(*response.mutable_header(), header_);
+  response.set_watch_id(id);
+  response.set_canceled(true);
+  return response;
 }
 
 std::vector<std::shared_ptr<Watcher>> ClientStream::watchers() const {
@@ -155,26 +207,40 @@ std::vector<std::shared_ptr<Watcher>> ClientStream::watchers() const {
   return out;
 }
 
-bool ClientStream::all_steady(std::uint64_t since) const {
-  return std::all_of(watches_.begin(), watches_.end(),
-                     [&](const auto& one) { return SharedWatches::steady(*one.second, since); });
+void ClientStream::request_progress() {
+  if (watches_.empty()) return;
+  if (++progress_requests_ > progress_responses_ + kMaxUnansweredProgress) ++progress_responses_;
+  progress_attempts_ = kProgressAttempts;
+  ask_progress();
 }
 
 void ClientStream::ask_progress() {
-  const std::uint64_t asked = shared_watches_.moment();
-  if (!all_steady(asked)) return;
-  shared_watches_.ask_progress(watchers(), metadata_,
-                               [weak = weak_from_this(), asked](const SharedBytes& answer) {
-                                 const auto self = weak.lock();
-                                 if (self == nullptr || self->over_ || !self->all_steady(asked))
-                                   return;
-                                 self->port_.send(answer);
-                               });
+  thread_.cancel(progress_timer_);
+  if (progress_attempts_-- == 0) progress_responses_ = progress_requests_;
+  if (over_ || progress_responses_ == progress_requests_) return;
+  progress_timer_ = thread_.post_at(clock_.now() + kProgressRetryDelay, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->ask_progress();
+  });
+  shared_watches_.ask_progress(watchers(), [weak = weak_from_this(), requests = progress_requests_,
+                                            begun = watches_begun_](const SharedBytes& answer) {
+    const auto self = weak.lock();
+    // The response says nothing about a watch that began after the request.
+    if (self != nullptr && self->watches_begun_ == begun) self->report_progress(requests, answer);
+  });
+}
+
+/// Responds to the client's first `requests` progress requests.
+void ClientStream::report_progress(std::uint64_t requests, const SharedBytes& answer) {
+  if (over_ || progress_responses_ >= requests) return;
+  for (const auto& [id, watch] : watches_)
+    watch->floor = watch->confirmed = revision_of(answer.view());
+  header_ = header_of(answer.view());
+  for (; progress_responses_ < requests; ++progress_responses_) port_.send(answer);
 }
 
 /// Sends a response without copying it: all clients of an upstream watch share its bytes.
 bool ClientStream::send(std::int64_t id, const WatchUpdate& update) {
-  revision_ = std::max(revision_, update.revision);
+  if (update.revision > 0) header_ = header_of(update.bytes.view());
   net::MessageSeries::Marks marks;
   marks.add(id_field(id));
   const bool has_capacity =
@@ -208,11 +274,11 @@ void ClientStream::on_done(const Error& why) {
 }  // namespace
 
 std::shared_ptr<net::StreamHandler> serve_watches(SharedWatches& shared_watches,
-                                                  const KeySpace& space,
-                                                  const net::CallContext& call,
+                                                  const KeySpace& space, net::IoThread& thread,
+                                                  Clock& clock, const net::CallContext& call,
                                                   Traffic::Port port) {
-  return std::make_shared<ClientStream>(shared_watches, space, forwarded_metadata(call),
-                                        std::move(port));
+  return std::make_shared<ClientStream>(shared_watches, space, thread, clock,
+                                        forwarded_metadata(call), std::move(port));
 }
 
 }  // namespace truss::proxy

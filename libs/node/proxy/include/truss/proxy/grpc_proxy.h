@@ -22,6 +22,9 @@ struct Cluster {
   net::ChannelOptions channel;      ///< its `tls` field is ignored
   net::TlsProvider tls = nullptr;   ///< used for secure endpoints
   Duration sync_interval{0};        ///< how often to fetch the members' client URLs; 0: never
+  /// How long a member may leave a health check without a response before the proxy moves to
+  /// another member that responds.
+  Duration failover_timeout = std::chrono::seconds(2);
 };
 
 struct GrpcProxyOptions {
@@ -45,7 +48,7 @@ struct GrpcProxyOptions {
 };
 
 /// Serves etcd's v3 API and forwards requests to a cluster. It caches serializable ranges until
-/// they may be stale, coalesces identical watches and concurrent lease renewals, and keeps watches
+/// they may be stale, coalesces identical watches and lease renewal streams, and keeps watches
 /// alive when members fail.
 ///
 /// Lifetime: construct it, call install() on servers that run on `thread`, then start them. Call

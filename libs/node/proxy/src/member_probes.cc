@@ -1,0 +1,127 @@
+#include "member_probes.h"
+
+#include <utility>
+
+#include "truss/proto/health.pb.h"
+
+namespace truss::proxy {
+namespace {
+
+constexpr std::string_view kProbePath = "/grpc.health.v1.Health/Check";
+constexpr int kHeartbeatsPerTimeout = 4;
+
+/// Whether the response to a probe asks clients to use another member.
+bool says_not_serving(const SharedBytes& answer) {
+  grpc::health::v1::HealthCheckResponse response;
+  return response.ParseFromString(std::string(answer.view())) &&
+         response.status() == grpc::health::v1::HealthCheckResponse::NOT_SERVING;
+}
+
+/// Whether the member responded to a probe. An error from the member is a response too.
+bool responded(const Result<SharedBytes>& response) {
+  return response || (!is_transport_error(response.error()) &&
+                      response.error().code != Code::kDeadlineExceeded);
+}
+
+}  // namespace
+
+bool is_transport_error(const Error& error) {
+  return error.code == Code::kUnavailable && !error.message.starts_with("etcdserver: ");
+}
+
+MemberSearch::MemberSearch(std::vector<Candidate> candidates, Timing timing, net::IoThread& thread,
+                           Clock& clock, Logger& logger)
+    : candidates_(std::move(candidates)),
+      timing_(timing),
+      thread_(thread),
+      clock_(clock),
+      logger_(logger) {}
+
+void MemberSearch::start(Found found) {
+  found_ = std::move(found);
+  probe_next();
+}
+
+void MemberSearch::cancel() {
+  found_ = nullptr;
+  thread_.cancel(timer_);
+  thread_.post([self = shared_from_this()] {});  // a channel must not be closed in its own callback
+}
+
+void MemberSearch::probe_next() {
+  thread_.cancel(timer_);
+  if (!found_ || started_ == candidates_.size()) return;
+  const std::size_t index = started_++;
+  timer_ = thread_.post_at(clock_.now() + timing_.head_start, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->probe_next();
+  });
+  candidates_[index].link->unary(
+      kProbePath, SharedBytes(),
+      [weak = weak_from_this(), index](const Result<SharedBytes>& response) {
+        const auto self = weak.lock();
+        if (self != nullptr && self->found_) self->probed(self->candidates_[index], response);
+      },
+      {{}, timing_.timeout});
+}
+
+void MemberSearch::probed(const Candidate& candidate, const Result<SharedBytes>& response) {
+  if (!responded(response)) {
+    logger_.warn("the proxy cannot reach a member",
+                 {{"endpoint", std::string_view(candidate.endpoint.address)},
+                  {"error", std::string_view(response.error().message)}});
+  } else if (response && says_not_serving(*response)) {
+    not_serving_ = candidate;
+  } else {
+    return finish(candidate);
+  }
+  if (++finished_ < candidates_.size()) return probe_next();
+  if (not_serving_) return finish(*not_serving_);
+  finish(Unexpected(response.error()));
+}
+
+void MemberSearch::finish(Result<Candidate> result) {
+  const Found found = found_;
+  cancel();
+  found(std::move(result));
+}
+
+Heartbeat::Heartbeat(Link link, Duration timeout, net::IoThread& thread, Clock& clock,
+                     std::function<void()> on_silence)
+    : link_(std::move(link)),
+      timeout_(timeout),
+      thread_(thread),
+      clock_(clock),
+      on_silence_(std::move(on_silence)) {}
+
+/// A failed probe is not silence: the calls on a broken connection fail too, and report it.
+void Heartbeat::start() {
+  schedule(timeout_, &Heartbeat::overdue);
+  link_->unary(kProbePath, SharedBytes(), [weak = weak_from_this()](const Result<SharedBytes>&) {
+    const auto self = weak.lock();
+    if (self == nullptr || self->stopped_) return;
+    self->silent_ = false;
+    self->schedule(self->timeout_ / kHeartbeatsPerTimeout, &Heartbeat::start);
+  });
+}
+
+void Heartbeat::stop() {
+  stopped_ = true;
+  thread_.cancel(timer_);
+  thread_.post([self = shared_from_this()] {});  // a channel must not be closed in its own callback
+}
+
+void Heartbeat::overdue() {
+  silent_ = true;
+  schedule(timeout_, &Heartbeat::overdue);
+  on_silence_();
+}
+
+void Heartbeat::schedule(Duration delay, void (Heartbeat::*step)()) {
+  thread_.cancel(timer_);
+  timer_ = thread_.post_at(clock_.now() + delay, [weak = weak_from_this(), step] {
+    const auto self = weak.lock();
+    if (self != nullptr && !self->stopped_) (self.get()->*step)();
+  });
+}
+
+}  // namespace truss::proxy
