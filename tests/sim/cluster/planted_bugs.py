@@ -18,6 +18,10 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[3]
 SERVER = "libs/node/server/src/"
 MVCC = "libs/store/mvcc/src/"
+PROXY = "libs/node/proxy/src/"
+SERVICES = "libs/node/api/src/services/"
+PROXY_MODEL = ("tests-proxy_model", "*")
+ONE_HOLDER = ("tests-api_locks", "*")
 
 
 class Bug(NamedTuple):
@@ -99,6 +103,43 @@ BUGS = [
         "if (!was_voter()) return;", "if (BUG || !was_voter()) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
         "if (is_needed(id)) continue;", "if (BUG || is_needed(id)) continue;", liveness=True),
+    Bug("proxy-watch-joins-future-revision", PROXY + "shared_watches.cc", "watcher->next = source->next;",
+        "watcher->next = std::max(source->next, BUG ? first_needed(*sources_[source->terms].front()) : 0);", test=PROXY_MODEL),
+    Bug("proxy-watch-joins-compacted-revision", PROXY + "shared_watches.cc",
+        "if (source->live) merge(source);", "if (BUG || source->live) merge(source);", test=PROXY_MODEL),
+    Bug("proxy-future-watch-stops-progress", PROXY + "shared_watches.cc",
+        ": source->next > update.revision;", ": !BUG && source->next > update.revision;", test=PROXY_MODEL),
+    Bug("proxy-progress-moves-watch-back", PROXY + "shared_watches.cc",
+        "revision < watcher->floor", "(!BUG && revision < watcher->floor)", test=PROXY_MODEL),
+    Bug("proxy-watch-resumes-before-progress", PROXY + "shared_watches.cc",
+        "if (watcher.confirmed > 0)", "if (!BUG && watcher.confirmed > 0)", test=PROXY_MODEL),
+    Bug("proxy-reorders-watch-requests", PROXY + "watch_proxy.cc", "!creating_ &&", "(BUG || !creating_) &&", test=PROXY_MODEL),
+    Bug("proxy-cache-ignores-forwarded-calls", PROXY + "upstream.cc",
+        "upstream_.on_response_(message.view());", "if (!BUG) upstream_.on_response_(message.view());", test=PROXY_MODEL),
+    Bug("proxy-cache-ignores-restore", PROXY + "kv_proxy.cc", "cache_.observe(",
+        "if (!BUG || revision_of(response) == highest_revision_) cache_.observe(", test=PROXY_MODEL),
+    Bug("proxy-cache-ignores-compaction", PROXY + "kv_proxy.cc",
+        "if (request.revision() <= 0)", "if (BUG || request.revision() <= 0)", test=PROXY_MODEL),
+    Bug("proxy-renewal-shares-earlier-response", PROXY + "keep_alives.cc", "waiting_.push_back({lease, std::move(done)});",
+        "if (BUG && !waiting_.empty() && waiting_.back().lease == lease) {\n"
+        "  waiting_.back().done = [a = std::move(waiting_.back().done), b = std::move(done)](Result<SharedBytes> r) mutable { a(r), b(r); };\n"
+        "  return;\n"
+        "}\n"
+        "waiting_.push_back({lease, std::move(done)});", test=PROXY_MODEL),
+    Bug("proxy-reorders-renewals", PROXY + "keep_alives.cc",
+        "client % kStreamsPerUser", "(BUG ? static_cast<std::uint64_t>(lease) : client) % kStreamsPerUser", test=PROXY_MODEL),
+    Bug("proxy-rejected-renewal-ends-other-streams", PROXY + "keep_alives.cc",
+        "const bool rejected = ", "const bool rejected = !BUG && ", test=PROXY_MODEL),
+    Bug("proxy-stays-with-frozen-member", PROXY + "member_probes.cc", "  on_silence_();", "  if (!BUG) on_silence_();", test=PROXY_MODEL),
+    Bug("campaign-succeeds-without-key", SERVICES + "waiting_call.cc", "*txn.add_success() = std::move(op);",
+        "if (BUG && value_ && op.has_request_range()) txn.clear_compare();\n*txn.add_success() = std::move(op);", test=ONE_HOLDER),
+    Bug("lock-succeeds-with-recreated-key", SERVICES + "waiting_call.cc", "*txn.add_success() = std::move(op);",
+        "if (BUG && !value_) txn.mutable_compare(0)->set_result(pb::Compare::GREATER), txn.mutable_compare(0)->set_create_revision(0);\n"
+        "*txn.add_success() = std::move(op);", test=ONE_HOLDER),
+    Bug("lock-retry-leaves-key-to-first-call", SERVICES + "waiting_call.cc", "if (modified_ ||", "if (BUG || modified_ ||", test=ONE_HOLDER),
+    Bug("lock-withdrawal-deletes-granted-key", SERVICES + "recipe_keys.cc", "*unless_oldest.add_failure() = remove(key);",
+        "*unless_oldest.add_failure() = remove(key);\nif (BUG) *unless_oldest.add_success() = remove(key);", test=ONE_HOLDER),
+    Bug("proclaim-succeeds-without-key", SERVICES + "election_service.cc", "leader.rev() == 0 ?", "!BUG && leader.rev() == 0 ?", test=ONE_HOLDER),
 ]
 
 SWITCH = """#pragma once
