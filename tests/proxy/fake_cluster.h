@@ -352,6 +352,8 @@ class WatchClient {
     const std::lock_guard lock(heard_->mutex);
     return heard_->answers[n];
   }
+  /// Waits for the end of the stream and returns its status.
+  Error end() { return heard_->end.get_future().get(); }
   /// Waits for the given number of events and returns their values.
   std::vector<std::string> values(std::size_t count) {
     std::vector<std::string> out;
@@ -372,7 +374,8 @@ class WatchClient {
       parse(answers.emplace_back(), message.view());
       changed.notify_all();
     }
-    void on_done(const Error&, const net::Metadata&) override {}
+    void on_done(const Error& status, const net::Metadata&) override { end.set_value(status); }
+    std::promise<Error> end;
     std::mutex mutex;
     std::condition_variable changed;
     std::vector<pb::WatchResponse> answers;

@@ -128,6 +128,17 @@ TEST_CASE("a watch of a compacted revision ends with that revision, and the next
   CHECK(client.values(1) == Values{"c"});
 }
 
+TEST_CASE("a watch request that is too large for the member ends its client's stream") {
+  SystemClock clock;
+  FakeMember member(clock);
+  GrpcProxyOptions options;
+  options.key_prefix = std::string(net::ServerOptions().max_receive_message_bytes, 'p');
+  Rig rig({member.address()}, options);
+  WatchClient client(rig);
+  client.watch("k");
+  CHECK(client.end().code == Code::kResourceExhausted);
+}
+
 TEST_CASE("a client that half-closes still receives events") {
   SystemClock clock;
   FakeMember member(clock);

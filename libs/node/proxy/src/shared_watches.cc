@@ -246,9 +246,12 @@ void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
     source->open = false;
     source->live = false;
     if (source->closed) continue;
+    // A request that is too large for the member would break every stream that it is resent on.
+    const bool too_large =
+        why.code == Code::kResourceExhausted && !source->watchers.begin()->second->acknowledged;
     if (source->mid_fragment) {
       interrupt(source);
-    } else if (is_final(why)) {
+    } else if (is_final(why) || too_large) {
       give_up(source, {why.code, why.message});
     }
   }
