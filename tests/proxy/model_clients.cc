@@ -204,7 +204,6 @@ void Watches::receive_events(Watch& watch, const History& history,
 
 void Watches::receive_progress(Watch& watch, const History& history,
                                const pb::WatchResponse& response) {
-  if (watch.canceling) return;
   const std::int64_t revision = response.header().revision();
   all_.check(revision >= watch.reached, "progress never moves a watch back", response);
   all_.check(history.select(watch.request, watch.next, revision).empty(),
