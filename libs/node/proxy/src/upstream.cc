@@ -181,7 +181,8 @@ void Upstream::leave_silent_member() {
 
 Upstream::Candidates Upstream::candidates() const {
   std::vector<Endpoint> order = endpoints_;
-  std::ranges::rotate(order, std::ranges::find_if(order, has_address(current_.address)));
+  std::rotate(order.begin(), std::ranges::find_if(order, has_address(current_.address)),
+              order.end());
   Candidates members;
   for (const Endpoint& endpoint : order) {
     const bool connected = link_ != nullptr && endpoint.address == current_.address;
