@@ -1,5 +1,6 @@
 #include "truss/bolt/intact_reader.h"
 
+#include "page_checksum.h"
 #include "page_source.h"
 #include "truss/common/crc32c.h"
 
@@ -71,8 +72,17 @@ class IntactWalk {
     const auto loaded = source_.load(at.id, at.checksum, 1, storage);
     if (loaded) return loaded->leaf ? leaf(*loaded, at) : branch(*loaded, at);
     // `storage` holds whatever could be read of the page.
+    if (!at.checksum) return report(at, loaded.error());
+    // A flipped bit in the overflow count adds pages that are not part of this one.
+    std::string first = storage.substr(0, view_.page_size);
     PageRef damaged;
-    if (at.checksum && damaged.read_header(storage.data(), storage.size()) &&
+    for (std::string* bytes : {&storage, &first}) {
+      if (restore_redundant_bytes(*bytes, *at.checksum) &&
+          damaged.read_header(bytes->data(), bytes->size())) {
+        return damaged.leaf ? leaf(damaged, at) : branch(damaged, at);
+      }
+    }
+    if (damaged.read_header(storage.data(), storage.size()) &&
         differs_only_in_records(damaged, *at.checksum)) {
       return intact_records(damaged, at, loaded.error());
     }

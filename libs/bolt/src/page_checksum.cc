@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/common/crc32c.h"
+#include "truss/common/zeros.h"
 
 namespace truss::bolt {
 namespace {
@@ -33,6 +34,43 @@ std::uint64_t used_bytes(const PageRef& page) {
 }
 
 const char* trailer_of(const PageRef& page) { return page.data + page.bytes - kTrailerBytes; }
+
+/// Returns the offsets [first, second) of the space between the data and the checksum table. The
+/// range is empty if the page is malformed.
+std::pair<std::uint64_t, std::uint64_t> unused_space(const PageRef& page) {
+  const std::uint64_t reserved = page.has_trailer() ? checksum_bytes(page.count) : 0;
+  const std::uint64_t end = page.bytes - std::min(page.bytes, reserved);
+  return {std::min(used_bytes(page), end), end};
+}
+
+/// Returns the number of the one bit whose flip changes the CRC-32C of `size` bytes by `change`.
+/// A CRC is linear, so the change depends only on the distance of that bit from the end.
+std::optional<std::uint64_t> locate_flipped_bit(std::uint64_t size, std::uint32_t change) {
+  constexpr std::uint32_t kPolynomial = 0x82f63b78;
+  std::uint32_t effect = 1;
+  for (std::uint64_t bit = size * 8; bit-- > 0;) {
+    effect = (effect >> 1) ^ ((effect & 1) != 0 ? kPolynomial : 0);
+    if (effect == change) return bit;
+  }
+  return std::nullopt;
+}
+
+/// Any corruption has a small chance to look like one flipped bit. The correction therefore counts
+/// only if the page's own trailer and its unused space confirm it.
+bool correct_flipped_bit(std::string& bytes, std::uint32_t expected) {
+  const auto bit = locate_flipped_bit(bytes.size(), crc32c(bytes) ^ expected);
+  if (!bit) return false;
+  const std::uint64_t at = *bit / 8;
+  std::string corrected = bytes;
+  corrected[at] = static_cast<char>(corrected[at] ^ (1 << *bit % 8));
+  PageRef page;
+  if (!page.read_header(corrected.data(), corrected.size()) || !written_by(page)) return false;
+  const auto [unused, table] = unused_space(page);
+  const bool in_record = page.leaf && at >= page.element_at(page.count) && at < unused;
+  if (in_record || !all_zero(ByteView(corrected).substr(unused, table - unused))) return false;
+  bytes = std::move(corrected);
+  return true;
+}
 
 }  // namespace
 
@@ -95,6 +133,15 @@ std::optional<std::uint64_t> written_by(const PageRef& page) {
   const std::uint32_t data_crc = crc32c(ByteView(page.data, used_bytes(page)));
   if (load_le<std::uint32_t>(trailer + 12) != trailer_crc(trailer, data_crc)) return std::nullopt;
   return load_le<std::uint64_t>(trailer);
+}
+
+bool restore_redundant_bytes(std::string& bytes, std::uint32_t expected) {
+  if (correct_flipped_bit(bytes, expected)) return true;
+  PageRef page;
+  if (!page.read_header(bytes.data(), bytes.size())) return false;
+  const auto [unused, table] = unused_space(page);
+  std::fill_n(bytes.data() + unused, table - unused, '\0');
+  return crc32c(bytes) == expected || correct_flipped_bit(bytes, expected);
 }
 
 void add_checksum_mark(char* page) {

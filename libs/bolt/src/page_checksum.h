@@ -35,6 +35,12 @@ std::string describe_mismatch(const PageRef& page);
 /// trailer.
 std::optional<std::uint64_t> written_by(const PageRef& page);
 
+/// Restores the bytes of a corrupt page that hold no key or value of a leaf, in `bytes`. It zeroes
+/// the unused space, and in a page with a trailer it also corrects one flipped bit elsewhere.
+/// Returns whether the page then has the checksum `expected`. If not, only the unused space may
+/// have changed.
+bool restore_redundant_bytes(std::string& bytes, std::uint32_t expected);
+
 /// Records in the meta page `page` that all pages written by its commit have trailers. The mark is
 /// a u32 magic number and a u32 CRC-32C of the meta record, which it follows.
 void add_checksum_mark(char* page);
