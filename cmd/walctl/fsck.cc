@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <ostream>
 
+#include "member_start.h"
 #include "session.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
@@ -61,6 +62,8 @@ const char* repair_name(waltool::RepairKind kind) {
       return "go-back";
     case waltool::RepairKind::kMembers:
       return "members";
+    case waltool::RepairKind::kRecover:
+      return "recover";
     case waltool::RepairKind::kRefused:
       break;
   }
@@ -108,7 +111,7 @@ tool::Table fault_table(const Evidence& evidence) {
 }
 
 void write_json(std::ostream& out, const Evidence& evidence, const Judgement& judgement,
-                const std::vector<std::string>& next) {
+                const MemberStart& member, const std::vector<std::string>& next) {
   std::string text;
   tool::JsonWriter json(text);
   json.begin_object().field("verdict", waltool::verdict_name(judgement.verdict));
@@ -145,12 +148,13 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
     write_lines(json, "aside", plan.aside);
   }
   json.field("lastIndex", plan.last.value()).end_object();
+  write_member_start(json, member);
   json.field("next", tool::command_line(next)).end_object();
   out << text << "\n";
 }
 
 void write_text(std::ostream& out, const Evidence& evidence, const Judgement& judgement,
-                tool::Format format) {
+                const MemberStart& member, tool::Format format) {
   out << waltool::verdict_name(judgement.verdict);
   if (!judgement.lost.empty())
     out << " " << range_text({judgement.lost.front().first, judgement.lost.back().last});
@@ -165,6 +169,7 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   for (const std::string& line : judgement.cannot_exclude) out << "  " << line << "\n";
   if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";
   if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
+  if (member) out << "\n" << member_start_text(*member) << "\n";
   if (judgement.repair.kind == waltool::RepairKind::kNone) return;
   out << "\nrepair: " << repair_name(judgement.repair.kind);
   if (judgement.repair.kind == waltool::RepairKind::kTrim)
@@ -196,7 +201,9 @@ void add_fsck(tool::Command& root, Session& session) {
           "Checks the WAL, the .snap files and the database together, as etcd does at startup. The "
           "command reads the whole WAL, even past corrupt records, compares the WAL with the "
           "database, and prints one verdict. A WAL that was truncated exactly at a record boundary "
-          "is reported as CLEAN, unless another file shows that entries are missing.")
+          "is reported as CLEAN, unless another file shows that entries are missing. For a "
+          "stopped member, the command also prints what Truss would do at startup with default "
+          "flags.")
       .exit_code(0, "CLEAN: nothing is corrupt or missing, and the member can start")
       .exit_code(10,
                  "SAFE-TRIM: a file is corrupt or the member cannot start, but no entry known to "
@@ -215,9 +222,12 @@ void add_fsck(tool::Command& root, Session& session) {
         return session.run(console, [&]() -> Result<int> {
           TRUSS_ASSIGN(const auto where, session.locate(*dir));
           session.report_lock_holder(where, console);
-          TRUSS_ASSIGN(const Evidence evidence, session.examine(*dir, console));
+          TRUSS_ASSIGN(Evidence evidence, session.examine(*dir, console));
+          const MemberStart member = forecast_member(session, where, evidence);
           Judgement judgement = waltool::judge(evidence);
-          const auto next = next_after(session, *dir, evidence, judgement);
+          auto next = next_after(session, *dir, evidence, judgement);
+          if (judgement.repair.kind == waltool::RepairKind::kRefused)
+            prefer_peers(session, where, member, judgement.why, next);
           const auto restore = restore_of(session, *dir, evidence);
           if (judgement.verdict == waltool::Verdict::kUnknown && !restore.empty() &&
               restore != next)
@@ -225,9 +235,9 @@ void add_fsck(tool::Command& root, Session& session) {
                 "the database is intact; to create a new cluster from its keys, run: " +
                 tool::command_line(restore));
           if (session.format() == tool::Format::kJson) {
-            write_json(console.out, evidence, judgement, next);
+            write_json(console.out, evidence, judgement, member, next);
           } else {
-            write_text(console.out, evidence, judgement, session.format());
+            write_text(console.out, evidence, judgement, member, session.format());
             print_next(console, next);
           }
           return waltool::verdict_exit_code(judgement.verdict);

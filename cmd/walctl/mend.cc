@@ -1,10 +1,12 @@
 #include <memory>
 #include <ostream>
 
+#include "member_start.h"
 #include "session.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
+#include "truss/tool/unfinished.h"
 #include "truss/waltool/repair.h"
 
 namespace truss::walctl {
@@ -32,22 +34,45 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
   console.out << text << "\n";
 }
 
+/// The member's repair can leave a directory that only Truss opens, so the usual repair follows it.
+Result<std::vector<std::string>> recover(Session& session, const std::string& dir,
+                                         tool::Console& console, const waltool::Evidence& evidence,
+                                         const waltool::Judgement& judgement) {
+  const auto& env = session.environment;
+  TRUSS_ASSIGN(auto where, session.locate(dir));
+  auto steps = waltool::repair_steps(where, evidence, judgement);
+  const tool::InterruptGuard guard;
+  TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
+  for (const std::string& path : kept) steps.push_back("kept: " + path);
+  TRUSS_TRY(repair_as_member(session, where, evidence));
+  TRUSS_ASSIGN(where, session.locate(dir));
+  TRUSS_ASSIGN(const auto repaired, session.examine(dir, console));
+  const auto rest = waltool::judge(repaired);
+  if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
+  TRUSS_ASSIGN(const auto more,
+               waltool::repair(session.files, env.names, env.process, where, repaired, rest));
+  steps.insert(steps.end(), more.begin(), more.end());
+  return steps;
+}
+
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  TRUSS_ASSIGN(const auto evidence, session.examine(options.dir, console));
+  TRUSS_ASSIGN(auto evidence, session.examine(options.dir, console));
+  const auto member = forecast_member(session, where, evidence);
   const auto judgement = waltool::judge(evidence);
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   if (options.dry_run || refused) {
-    print(session, console, judgement.verdict, false,
-          waltool::repair_steps(where, evidence, judgement),
-          refused || judgement.repair.kind != waltool::RepairKind::kNone
-              ? next_after(session, options.dir, evidence, judgement)
-              : std::vector<std::string>());
+    auto steps = waltool::repair_steps(where, evidence, judgement);
+    auto next = next_after(session, options.dir, evidence, judgement);
+    if (refused) prefer_peers(session, where, member, steps, next);
+    print(session, console, judgement.verdict, false, steps, next);
     return refused ? tool::kRefused : tool::kFine;
   }
   const auto& env = session.environment;
   const auto steps =
-      waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
+      judgement.repair.kind == waltool::RepairKind::kRecover
+          ? recover(session, options.dir, console, evidence, judgement)
+          : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
   print(session, console, judgement.verdict, true, *steps, {});
   return tool::kFine;
@@ -62,7 +87,10 @@ void add_repair(tool::Command& root, Session& session) {
           "Stop the member first. If only the end of the WAL is corrupt, repair copies the last "
           "segment and then truncates it. If the corruption is earlier in the WAL, or etcd cannot "
           "start on the .snap files or the database, repair replaces the WAL with a new one built "
-          "from the valid entries. The command also corrects a wrong member list in the database. "
+          "from the valid entries. If the WAL and the database are both corrupt, it combines their "
+          "intact "
+          "parts as a Truss member does. The command also corrects a wrong member list in the "
+          "database. "
           "Every replaced file is kept, with .broken added to its name. If the fsck verdict is "
           "LOST or UNKNOWN, repair changes nothing.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)

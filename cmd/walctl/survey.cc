@@ -4,6 +4,7 @@
 #include <memory>
 #include <ostream>
 
+#include "member_start.h"
 #include "session.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/tool/exit_code.h"
@@ -83,7 +84,8 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
   for (const std::string& dir : dirs) {
     TRUSS_ASSIGN(const auto where, session.locate(dir));
     in_use = session.report_lock_holder(where, console) || in_use;
-    TRUSS_ASSIGN(const auto evidence, session.examine(dir, console));
+    TRUSS_ASSIGN(auto evidence, session.examine(dir, console));
+    forecast_member(session, where, evidence);
     survivors.push_back(waltool::survivor_of(dir, evidence));
     logs.push_back({where, survivors.back().commit});
   }

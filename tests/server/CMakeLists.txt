@@ -58,3 +58,8 @@ truss_test(server_threads
   SOURCES threads_test.cc
   LINK server common_testing test_support
   LABELS threads)
+
+truss_test(server_recovery
+  SOURCES disk_tools.cc peer_cluster.cc recovery_agreement_test.cc recovery_table_test.cc sim_wire.cc wire_queries.cc
+  LINK server walctl_commands wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
+target_include_directories(tests-server_recovery PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)

@@ -106,5 +106,8 @@ truss_library(server
     src/snapshots/database_membership.cc
     src/repair/fetched_records.cc
     src/apply/offline_applier.cc
+    src/start/inspection.cc
+    src/start/recovery.cc
+    src/start/recovery_table.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -241,8 +241,13 @@ std::optional<raft::Term> Salvage::term_at(raft::Index index) const {
 }
 
 Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from) {
+  return salvage(fs, dir, from, read_sync_record(fs, dir));
+}
+
+Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from,
+                        std::optional<SyncRecord> record) {
   Salvage out;
-  out.record = read_sync_record(fs, dir);
+  out.record = std::move(record);
   auto names = inspect::segments_of(fs, dir);
   if (!names && names.error().code == Code::kNotFound && out.record) names.emplace();
   if (!names) return Unexpected(names.error());

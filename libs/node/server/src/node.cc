@@ -4,10 +4,9 @@
 #include <functional>
 
 #include "repair/quarantine.h"
-#include "repair/startup_repair.h"
 #include "start/initial_check.h"
+#include "start/recovery.h"
 #include "start/restored_data.h"
-#include "start/wal_repair.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 
@@ -183,24 +182,20 @@ Result<> Node::open() {
   return {};
 }
 
-/// If the WAL is corrupt too, only a second repair can fit the database to the repaired WAL.
+/// Only loading the database verifies all of it, so a failure to load is one more fact for the
+/// recovery table.
 Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
-  for (int repairs = 0;; ++repairs) {
-    Result<Opened> opened = open_storage(inquiry);
-    if (opened || repairs == 2) return opened;
-    const Code code = opened.error().code;
-    const StartFailure failure{.store_failed = member_ && code == Code::kCorruption,
-                               .needs_peer_database = !member_ && code == kNeedsPeerDatabase};
-    close_storage();
-    TRUSS_ASSIGN(const bool repaired,
-                 repair_database_at_start(configured_, env_, repair_desk_, failure));
-    if (!repaired) return opened;
+  Recovery recovery(configured_, env_, *wal_allocator_, repair_desk_);
+  for (;; close_storage()) {
+    Result<Opened> opened = open_storage(inquiry, recovery);
+    if (opened) return opened;
+    const bool undecodable = member_ && opened.error().code == Code::kCorruption;
+    if (!recovery.learn_from(opened.error(), undecodable)) return opened;
   }
 }
 
-Result<Opened> Node::open_storage(ClusterInquiry& inquiry) {
-  TRUSS_ASSIGN(Opened opened,
-               open_data_dir(configured_, inquiry, env_, *wal_allocator_, repair_desk_));
+Result<Opened> Node::open_storage(ClusterInquiry& inquiry, Recovery& recovery) {
+  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_, *wal_allocator_, recovery));
   member_ =
       std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
   removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
@@ -282,7 +277,6 @@ Result<> Node::make_loops(Opened opened) {
                               *lessor_, *auth_, alarms_, *quota_, *raft_, *snapshots_, *removal_,
                               *upkeep_, snapshot}));
   raft_->apply_to(*apply_);
-  if (opened.wal_repaired) ++repair_desk_.counts().wal_repairs;
   repair_desk_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
   repair_desk_.handle(kLeaseTimesTopic, [this](const std::string& times, RepairDesk::Reply reply) {

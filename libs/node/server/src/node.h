@@ -64,7 +64,7 @@ class Node final : public Server {
 
  private:
   Result<Opened> open_or_repair(ClusterInquiry& inquiry);
-  Result<Opened> open_storage(ClusterInquiry& inquiry);
+  Result<Opened> open_storage(ClusterInquiry& inquiry, Recovery& recovery);
   /// Undoes an open_storage() that has failed, and releases the files.
   void close_storage();
   Result<> open_store(const Opened& opened);

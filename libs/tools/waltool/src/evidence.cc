@@ -101,12 +101,12 @@ class Folder {
   }
 
   /// Adds what the sync record proves: the state and the entries that were on disk.
-  void add(const wal::SyncRecord& record, bool copied) {
+  void add(const wal::SyncRecord& record, bool copied, bool foreign) {
     const SegmentFacts& tail = out_.segments.back();
     const wal::Position end{tail.name.sequence, tail.used_bytes};
     if (end > record.end || out_.state.term > record.state.term) return;
     if (out_.identity && out_.identity != record.identity) return;
-    if (copied && starts_as_copy()) {
+    if ((foreign && shows_its_end()) || ((copied || foreign) && starts_as_copy())) {
       out_.ends_before_sync = end < record.end && out_.faults.empty();
       return;
     }
@@ -128,6 +128,13 @@ class Folder {
   }
 
  private:
+  /// Whether the WAL needs no sync record to show its owner and its last entry.
+  bool shows_its_end() const {
+    return out_.identity &&
+           (out_.faults.empty() || out_.faults.back().resumed ||
+            wal::may_result_from_copying(out_.faults.back(), out_.segments.size()));
+  }
+
   /// A member without peers starts on a copy, even if the sync record is newer than the WAL.
   bool starts_as_copy() const {
     if (!out_.db || !out_.identity) return false;
@@ -300,16 +307,6 @@ std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<Seg
   return same ? std::nullopt : std::optional(out);
 }
 
-/// A backup from etcd or an earlier release leaves the sync record behind when it is restored.
-bool is_copy_or_backup(FileSystem& fs, const DataDir& dir) {
-  if (wal::is_copy(fs, dir.wal, identify_file)) return true;
-  const auto db = fs.open(dir.db, {});
-  if (!db) return false;
-  const auto choice = bolt::read_head(**db).and_then(
-      [&](const std::string& head) { return bolt::choose_meta(head, dir.db); });
-  return choice && !choice->meta.root_checksum;
-}
-
 Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::SegmentName>& names,
                   const std::function<void(std::uint64_t)>& progress, Evidence& out) {
   Folder folder(out, names);
@@ -318,7 +315,8 @@ Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::Seg
                       [&](const Fault& f) { folder.add(f); }, progress};
   TRUSS_ASSIGN(out.segments, scan(fs, dir.wal, names, sink));
   folder.finish();
-  if (record) folder.add(*record, is_copy_or_backup(fs, dir));
+  if (record)
+    folder.add(*record, wal::is_copy(fs, dir.wal, identify_file), is_foreign_db(fs, dir.db));
   return {};
 }
 
@@ -392,6 +390,14 @@ bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
 }
 
 }  // namespace
+
+bool is_foreign_db(FileSystem& fs, const std::string& path) {
+  const auto db = fs.open(path, {});
+  if (!db) return false;
+  const auto choice = bolt::read_head(**db).and_then(
+      [&](const std::string& head) { return bolt::choose_meta(head, path); });
+  return choice && !choice->meta.root_checksum;
+}
 
 std::uint64_t Evidence::bytes() const {
   std::uint64_t sum = 0;

@@ -219,8 +219,6 @@ class Judge {
                          "which has applied entries up to " +
                          number(applied_));
     for (const IndexRange& range : out_.lost) out_.why.push_back(text(range) + ": lost");
-    if (out_.verdict == Verdict::kLost && has_state() && e_.db->members.size() > 1)
-      out_.why.emplace_back("a Truss member fetches lost entries from its peers when it starts");
   }
 
   void plan() {
@@ -403,11 +401,34 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
   return out;
 }
 
+/// The member has sources that the rules above do not know: the checksums of single records, the
+/// puts in a corrupt WAL, and the IDs and terms in the sync record. Its result counts if the files
+/// belong together, and if it reaches every entry that is known to be committed or synced.
+void accept_member_recovery(const Evidence& evidence, Judgement& out) {
+  if (out.repair.kind != RepairKind::kRefused || !evidence.member_recovers ||
+      *evidence.member_recovers < out.needed || !out.mismatches.empty() ||
+      !evidence.packed_segment.empty()) {
+    return;
+  }
+  out.covered.insert(out.covered.end(), out.lost.begin(), out.lost.end());
+  std::ranges::sort(out.covered, {}, &IndexRange::first);
+  out.lost.clear();
+  out.verdict = out.covered.empty() ? Verdict::kSafeTrim : Verdict::kCovered;
+  out.repair.kind = RepairKind::kRecover;
+  out.repair.last = *evidence.member_recovers;
+  out.why = {"the files together hold a good copy of everything up to entry " +
+             number(out.repair.last)};
+  if (evidence.db_lost()) out.why.push_back("the database is corrupt: " + evidence.db_error);
+  out.cannot_exclude.clear();
+}
+
 }  // namespace
 
 Judgement judge(const Evidence& evidence) {
   if (auto before = judge_before(evidence)) return *std::move(before);
-  return Judge(evidence).run();
+  Judgement out = Judge(evidence).run();
+  accept_member_recovery(evidence, out);
+  return out;
 }
 
 }  // namespace truss::waltool

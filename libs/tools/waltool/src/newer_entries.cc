@@ -2,12 +2,13 @@
 
 #include "truss/tool/member_files.h"
 #include "truss/wal/sync_record.h"
+#include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
 
 std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied) {
   const tool::MemberFiles member = tool::member_files(fs, db);
-  if (member.db != db) return {};
+  if (member.db != db || is_foreign_db(fs, db)) return {};
   const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
   if (synced && applied < synced->log.last_index.value()) {
     return "the database lacks the last " +

@@ -7,6 +7,7 @@
 #include "truss/common/zeros.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/unfinished.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::waltool {
 namespace {
@@ -126,6 +127,25 @@ Result<> adopt(FileSystem& fs, const DataDir& dir, raft::Index index) {
 
 }  // namespace
 
+Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,
+                                                const DataDir& dir) {
+  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
+  std::vector<std::string> kept = {free_name(fs, dir.wal + ".broken")};
+  TRUSS_TRY(fs.make_dir(kept.front()));
+  TRUSS_ASSIGN(const auto files, fs.list(dir.wal));
+  for (const std::string& name : files) {
+    if (!name.ends_with(".wal") && name != wal::kSyncRecordName) continue;
+    TRUSS_TRY(copy_file(fs, join_path(dir.wal, name), join_path(kept.front(), name)));
+  }
+  TRUSS_TRY(fs.sync_dir(kept.front()));
+  if (!dir.db.empty()) TRUSS_TRY(copy_file(fs, dir.db, kept.emplace_back(broken_name(fs, dir.db))));
+  for (const std::string& path : kept) {
+    TRUSS_TRY(names.keep_owner(dir.wal, path));
+    TRUSS_TRY(fs.sync_dir(parent_path(path)));
+  }
+  return kept;
+}
+
 std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& evidence,
                                       const Judgement& judgement) {
   const RepairPlan& plan = judgement.repair;
@@ -161,6 +181,11 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
       out.push_back("rename " + join_path(dir.snap, snap::snap_db_file_name(plan.base.index)) +
                     ", the database received with the newest snapshot, to db");
       break;
+    case RepairKind::kRecover:
+      out.emplace_back("copy the database and the WAL to names ending in .broken");
+      out.emplace_back(
+          "combine the intact parts of the database and the WAL, as a Truss member does");
+      break;
     case RepairKind::kMembers:
       break;
   }
@@ -176,7 +201,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
   const RepairPlan& plan = judgement.repair;
   auto steps = repair_steps(dir, evidence, judgement);
   if (plan.kind == RepairKind::kNone) return steps;
-  if (plan.kind == RepairKind::kRefused)
+  if (plan.kind == RepairKind::kRefused || plan.kind == RepairKind::kRecover)
     return fail(Code::kFailedPrecondition, dir.wal + ": " + steps.front());
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
   const tool::InterruptGuard steps_of_it;

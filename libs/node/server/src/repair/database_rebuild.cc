@@ -54,6 +54,7 @@ Result<> DatabaseRebuild::create(const Environment& environment) {
   if (target_.revision == 0) {
     return fail(Code::kDataLoss, "no member has an intact copy of the newest revisions");
   }
+  if (path_.empty()) return begin_bucket();
   const std::string dir = parent_path(path_);
   (void)files_.remove(path_);
   const auto room = environment.free_bytes ? environment.free_bytes(dir) : std::nullopt;
@@ -72,10 +73,11 @@ Result<> DatabaseRebuild::begin_bucket() {
   for (Supplier& supplier : suppliers_) {
     if (supplier.failures < kMaxSourceFailures) supplier.usable_from = {};
   }
-  return builder_->begin_bucket(schema::bucket_name(bucket()), 0);
+  return builder_ ? builder_->begin_bucket(schema::bucket_name(bucket()), 0) : Result<>();
 }
 
 Result<> DatabaseRebuild::end_bucket() {
+  if (!builder_) return next_bucket();
   if (bucket() == schema::BucketId::kMeta) {
     // The sources have left out what the compaction removes.
     if (target_.compacted > 0) {
@@ -86,6 +88,11 @@ Result<> DatabaseRebuild::end_bucket() {
   }
   TRUSS_TRY(builder_->end_bucket());
   if (bucket_ + 1 == schema::kBucketCount) return builder_->finish().map([](const auto&) {});
+  return next_bucket();
+}
+
+Result<> DatabaseRebuild::next_bucket() {
+  if (bucket_ + 1 == schema::kBucketCount) return {};
   ++bucket_;
   return begin_bucket();
 }
@@ -132,7 +139,7 @@ Result<> DatabaseRebuild::take(Supplier& supplier, const RecordQuery& query,
   }
   supplier.failures = 0;
   (chunk->unavailable ? supplier.usable_from : position_) = chunk->next;
-  if (chunk->unavailable) return {};
+  if (chunk->unavailable || !builder_) return {};
   supplier.records += chunk->records.size();
   if (bucket() == schema::BucketId::kMeta) {
     meta_.insert(chunk->records.begin(), chunk->records.end());
@@ -155,7 +162,7 @@ Unexpected DatabaseRebuild::missing(const BucketPosition& end) const {
 void DatabaseRebuild::finish(Result<> status) {
   builder_.reset();
   file_.reset();
-  if (!status) (void)files_.remove(path_);
+  if (!status && !path_.empty()) (void)files_.remove(path_);
   Outcome outcome{std::move(status), bucket()};
   for (const Supplier& supplier : std::exchange(suppliers_, {})) {
     if (supplier.records == 0) continue;

@@ -28,6 +28,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   };
   using Done = absl::AnyInvocable<void(Outcome)>;
 
+  /// If `path` is empty, the rebuild only checks that the sources have every record.
   /// Durability: if the rebuild succeeds, the file's contents are on disk when `done` runs.
   static void begin(const Environment& environment, std::string path, const DatabaseState& target,
                     std::vector<RecordSource> sources, Done done);
@@ -46,6 +47,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   Result<> create(const Environment& environment);
   Result<> begin_bucket();
   Result<> end_bucket();
+  Result<> next_bucket();
   schema::BucketId bucket() const { return static_cast<schema::BucketId>(bucket_); }
   BucketPosition bucket_end() const;
   void advance();

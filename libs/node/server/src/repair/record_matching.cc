@@ -211,16 +211,23 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
 
 std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
-                                            std::vector<RecordSource> donors,
+                                            const std::vector<RecordSource>& donors,
                                             const std::string& wal_dir) {
-  auto file = files.open(path, {});
-  if (!file) return std::nullopt;
-  const auto choice = bolt::read_head(**file).and_then(
-      [&](const std::string& head) { return bolt::choose_meta(head, path); });
-  if (!choice || !choice->meta.root_checksum) return std::nullopt;
-  const auto matcher = std::make_shared<RecordMatcher>(*std::move(file), path, choice->meta,
-                                                       std::move(donors), files, wal_dir);
-  if (!matcher->load_state(target)) return std::nullopt;
+  const auto choice =
+      files.open(path, {})
+          .and_then([](const auto& file) { return bolt::read_head(*file); })
+          .and_then([&](const std::string& head) { return bolt::choose_meta(head, path); });
+  if (!choice) return std::nullopt;
+  const auto matcher_of = [&](const bolt::Meta& meta) -> std::shared_ptr<RecordMatcher> {
+    auto file = files.open(path, {});
+    if (!file || !meta.root_checksum) return nullptr;
+    auto made =
+        std::make_shared<RecordMatcher>(*std::move(file), path, meta, donors, files, wal_dir);
+    return made->load_state(target) ? made : nullptr;
+  };
+  auto matcher = matcher_of(choice->meta);
+  if (!matcher && choice->other_valid) matcher = matcher_of(choice->other);
+  if (!matcher) return std::nullopt;
   return RecordSource{"other members or the WAL, matched by checksum", target,
                       [&desk, matcher](const RecordQuery& query, RecordSource::Done done) {
                         desk.executor().post([matcher, query, done = std::move(done)]() mutable {

@@ -1,25 +1,17 @@
 #include "repair/startup_repair.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <future>
 
-#include "repair/corrupt_pages.h"
 #include "repair/database_rebuild.h"
 #include "repair/fetched_records.h"
-#include "repair/known_peers.h"
 #include "repair/log_fit.h"
 #include "repair/peer_download.h"
 #include "repair/record_matching.h"
 #include "repair/unreadable_pages.h"
 #include "snapshots/received_snapshot.h"
-#include "start/wal_location.h"
-#include "truss/bolt/sound_root.h"
-#include "truss/bolt/verify.h"
 #include "truss/common/await.h"
 #include "truss/common/space_claims.h"
-#include "truss/wal/maintenance.h"
-#include "truss/wal/segment.h"
 
 namespace truss::server {
 namespace {
@@ -28,89 +20,26 @@ namespace {
 /// repairing themselves, and may need this member's records for that.
 constexpr Duration kRepairGrace = std::chrono::seconds(10);
 
-/// Whether another process has the database or the WAL open.
-bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
-  const auto locked = [&](const std::string& path, LockKind kind) {
-    const auto file = files.open(path, {.write = true});
-    const Result<> lock = file ? (*file)->try_lock(kind, true) : Result<>();
-    return !lock && lock.error().code == Code::kUnavailable;
-  };
-  const auto segments = wal::list_segments(files, dir.wal);
-  return locked(dir.db, LockKind::kFlock) ||
-         (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
-}
-
-/// Surveys the WAL, and adds what other files and the failed start have shown about it.
-WalSurvey survey_failed_wal(const DataDir& dir, const Environment& env, StartFailure failure) {
-  WalSurvey survey = survey_wal(env.files, dir.wal);
-  if (!survey.identity && wal::has_wal(env.files, dir.wal))
-    survey.identity = recorded_identity(dir, env);
-  if (failure.needs_peer_database) survey.intact = false;
-  return survey;
-}
-
 class StartupRepair {
  public:
-  StartupRepair(const Config& config, const Environment& environment, RepairDesk& desk,
-                StartFailure failure)
+  StartupRepair(const DatabaseFault& fault, const Config& config, const Environment& environment,
+                RepairDesk& desk)
       : config_(config),
         env_(environment),
         desk_(desk),
         dir_(config),
-        start_(failure),
-        wal_(survey_failed_wal(dir_, env_, failure)),
+        fault_(fault),
+        wal_(fault.wal),
+        damage_(fault.damage),
         fit_(wal_, dir_, env_.files),
         quarantine_(env_.files, env_.runtime.clock(), config),
         fetched_(env_.files, dir_.snap,
                  env_.free_bytes ? env_.free_bytes(dir_.snap) : std::nullopt) {}
 
-  Result<bool> run() {
-    if (!wal_.identity) return false;
-    std::optional<DatabaseDamage> damage = diagnose();
-    if (!damage && start_.needs_peer_database &&
-        !known_peers(dir_, config_, env_.files, wal_).empty()) {
-      damage = DatabaseDamage{dir_.db + ": the database is too old to repair the corrupt WAL"};
-    }
-    if (!damage && !start_.store_failed) return false;
-    if (const auto db = read_db_summary(env_.files, dir_.db)) {
-      TRUSS_TRY(check_database_belongs(*db, wal_, dir_, env_.files));
-    }
-    trusts_own_file_ = damage.has_value();
-    damage_ = damage.value_or(DatabaseDamage{dir_.db + ": the records cannot be decoded"});
-    Result<> repaired = quarantine_.admit();
-    if (repaired) repaired = repair();
-    if (!repaired)
-      return fail(Code::kCorruption, damage_.summary + "; " + repaired.error().message);
-    return true;
-  }
-
- private:
-  std::optional<DatabaseDamage> diagnose() const {
-    auto found = bolt::verify_file(env_.files, dir_.db);
-    if (!found) {
-      const Error& error = found.error();
-      if (error.code == Code::kNotFound) {
-        // An ordinary start replays such a WAL, so something else has failed.
-        if (wal_.has_first_segment && wal_.snapshots.empty()) return std::nullopt;
-        return DatabaseDamage{dir_.db + ": the database is missing"};
-      }
-      if (error.code != Code::kCorruption && error.sys_errno != EIO) return std::nullopt;
-      return DatabaseDamage{error.message};
-    }
-    if (!found->empty()) return damage_of(*std::move(found));
-    const auto views = DatabaseView::of_file(env_.files, dir_.db);
-    if (views.empty()) return DatabaseDamage{dir_.db + ": the bucket meta cannot be decoded"};
-    if (env_.files.stat(dir_.db).value_or(FileInfo()).size < views.front()->state().size_bytes) {
-      return DatabaseDamage{dir_.db + ": the file is truncated"};
-    }
-    if (const auto root = bolt::find_sound_root(env_.files, dir_.db);
-        !root && root.error().code == Code::kCorruption) {
-      return DatabaseDamage{root.error().message};
-    }
-    const std::uint64_t index = views.front()->state().index;
-    if (!wal_.intact || wal_.snapshots.empty() || fit_.replays_from(index)) return std::nullopt;
-    return DatabaseDamage{dir_.db + ": the database's consistent index " + std::to_string(index) +
-                          " is older than every snapshot from which the WAL can be replayed"};
+  Result<DatabaseState> rehearse() {
+    rehearsed_.emplace();
+    if (!try_all_targets({})) return Unexpected(*failure_);
+    return *rehearsed_;
   }
 
   Result<> repair() {
@@ -121,7 +50,7 @@ class StartupRepair {
     const RepairPeers peers{desk_,
                             cluster,
                             wal_.identity->node_id,
-                            known_peers(dir_, config_, env_.files, wal_),
+                            fault_.peers,
                             std::chrono::seconds(1) + config_.election_timeout,
                             config_.request_timeout()};
     const MonoTime start = env_.runtime.clock().now();
@@ -149,6 +78,7 @@ class StartupRepair {
     }
   }
 
+ private:
   void cache_reads(std::vector<RecordSource>& offered) {
     std::uint64_t largest = 0;
     for (RecordSource& source : offered) {
@@ -194,7 +124,8 @@ class StartupRepair {
   std::size_t gather_sources(const std::vector<RecordSource>& offered) {
     sources_.clear();
     for (auto& view : DatabaseView::of_file(env_.files, dir_.db)) {
-      if (trusts_own_file_) sources_.push_back(local_source(desk_, "this member", std::move(view)));
+      if (fault_.trusts_own_file)
+        sources_.push_back(local_source(desk_, "this member", std::move(view)));
     }
     const std::size_t own = sources_.size();
     add_received_files();
@@ -210,7 +141,7 @@ class StartupRepair {
   bool try_all_targets(const std::vector<RecordSource>& offered) {
     failure_.reset();
     const std::size_t own = gather_sources(offered);
-    if (start_.needs_peer_database) return adopt_newer_state(own);
+    if (fault_.needs_peer_state) return adopt_newer_state(own);
     for (std::size_t i = 0; i < own; ++i) {
       const DatabaseState& state = sources_[i].state;
       if ((!wal_.intact || fit_.replays_from(state.index)) && attempt(state, {})) return true;
@@ -280,19 +211,21 @@ class StartupRepair {
       if (source.state.index != target.index) continue;
       target.revision = std::max(target.revision, source.state.revision);
     }
-    const std::string path = rebuilt_db_path(dir_.snap);
+    const std::string path = rehearsed_ ? "" : rebuilt_db_path(dir_.snap);
     std::vector<RecordSource> sources = sources_;
     // A complete WAL is replayed instead.
     auto matching = matching_source(desk_, env_.files, dir_.db, target, sources_,
                                     wal_.is_complete() ? "" : dir_.wal);
-    if (matching && trusts_own_file_) sources.push_back(*std::move(matching));
+    if (matching && fault_.trusts_own_file) sources.push_back(*std::move(matching));
     const auto outcome = wait_for<DatabaseRebuild::Outcome>([&](auto done) {
       DatabaseRebuild::begin(env_, path, target, std::move(sources), std::move(done));
     });
-    return note(outcome.status) && note(put_in_place(path, snapshot, outcome.suppliers));
+    if (!note(outcome.status)) return false;
+    if (rehearsed_) rehearsed_ = target;
+    return rehearsed_ || note(put_in_place(path, snapshot, outcome.suppliers));
   }
 
-  bool replay_wal() { return wal_.is_complete() && note(start_empty()); }
+  bool replay_wal() { return wal_.is_complete() && (rehearsed_ || note(start_empty())); }
 
   Result<> start_empty() {
     const std::string path = rebuilt_db_path(dir_.snap);
@@ -351,13 +284,13 @@ class StartupRepair {
   const Environment& env_;
   RepairDesk& desk_;
   const DataDir dir_;
-  const StartFailure start_;
-  const WalSurvey wal_;
+  const DatabaseFault& fault_;
+  const WalSurvey& wal_;
+  const DatabaseDamage& damage_;
   const LogFit fit_;
   Quarantine quarantine_;
   FetchedRecords fetched_;
-  DatabaseDamage damage_;
-  bool trusts_own_file_ = true;
+  std::optional<DatabaseState> rehearsed_;  ///< set if nothing may be written
   bool has_downloaded_ = false;
   std::vector<RecordSource> sources_;  ///< of the present round, the local ones first
   std::optional<Error> failure_;
@@ -365,11 +298,16 @@ class StartupRepair {
 
 }  // namespace
 
-Result<bool> repair_database_at_start(const Config& config, const Environment& environment,
-                                      RepairDesk& desk, StartFailure failure) {
-  const DataDir dir(config);
-  if (!config.auto_repair || is_directory_in_use(dir, environment.files)) return false;
-  return StartupRepair(config, environment, desk, failure).run();
+Result<> repair_database(const DatabaseFault& fault, const Config& config, const Environment& env,
+                         RepairDesk& desk) {
+  const Result<> repaired = StartupRepair(fault, config, env, desk).repair();
+  if (repaired) return {};
+  return fail(Code::kCorruption, fault.damage.summary + "; " + repaired.error().message);
+}
+
+Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
+                                               const Environment& env, RepairDesk& desk) {
+  return StartupRepair(fault, config, env, desk).rehearse();
 }
 
 }  // namespace truss::server

@@ -1,19 +1,24 @@
 #pragma once
 
+#include <vector>
+
+#include "repair/corrupt_pages.h"
+#include "repair/database_protocol.h"
 #include "repair/repair_desk.h"
+#include "repair/wal_survey.h"
 
 namespace truss::server {
 
-/// What the failed start has shown, beyond what the database file shows.
-struct StartFailure {
-  bool store_failed =
-      false;  ///< the store could not decode the records, whatever their checksums say
-  bool needs_peer_database =
-      false;  ///< the WAL is corrupt, and cannot be repaired from the member's own state
+/// A database that is corrupt, unreadable, missing or too old for the WAL, and the means of repair.
+struct DatabaseFault {
+  DatabaseDamage damage;
+  WalSurvey wal;  ///< it has an identity
+  std::vector<Member> peers;
+  bool trusts_own_file = true;    ///< false if records with valid checksums cannot be decoded
+  bool needs_peer_state = false;  ///< the member's own state cannot repair its corrupt WAL
 };
 
-/// Repairs the database of a member that has failed to start, if the database is the cause: it is
-/// corrupt, unreadable, missing, or too old for the WAL. The first of these that works is taken:
+/// Replaces the database of a member that has not started. The first of these that works is taken:
 ///
 /// 1. The member's own state, with the corrupt ranges filled in from its peers.
 /// 2. An empty database, if the WAL is complete.
@@ -21,10 +26,15 @@ struct StartFailure {
 ///
 /// While it waits for its peers, the member serves its intact records to them.
 ///
-/// Returns whether the database was replaced, so that the start should be tried again.
 /// Errors: one line that names the lost records and says what to do. Nothing was changed then.
 /// Thread: the one that starts the server. Durability: the new database is on disk under its name.
-Result<bool> repair_database_at_start(const Config& config, const Environment& environment,
-                                      RepairDesk& desk, StartFailure failure);
+Result<> repair_database(const DatabaseFault& fault, const Config& config, const Environment& env,
+                         RepairDesk& desk);
+
+/// Returns the state that repair_database() would reach without any peer, and writes nothing. The
+/// state has the index 0 if the WAL would be replayed. Errors: one line that names the lost
+/// records.
+Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
+                                               const Environment& env, RepairDesk& desk);
 
 }  // namespace truss::server

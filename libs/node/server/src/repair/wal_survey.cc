@@ -8,7 +8,6 @@
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
-#include "truss/wal/sync_record.h"
 
 namespace truss::server {
 namespace {
@@ -152,8 +151,12 @@ bool WalSurvey::leaves_unchanged(schema::BucketId bucket, raft::Index older,
 }
 
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir) {
+  return survey_wal(files, wal_dir, wal::read_sync_record(files, wal_dir));
+}
+
+WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir,
+                     const std::optional<wal::SyncRecord>& synced) {
   WalSurvey survey;
-  const auto synced = wal::read_sync_record(files, wal_dir);
   const Result<> read = survey_segments(files, wal_dir, survey);
   survey.intact =
       survey.identity && (read || wal::is_torn(read.error())) &&

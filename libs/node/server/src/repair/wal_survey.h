@@ -9,7 +9,7 @@
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
 #include "truss/schema/buckets.h"
-#include "truss/wal/record.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::server {
 
@@ -44,5 +44,8 @@ struct WalSurvey {
 
 /// Changes nothing. An unreadable WAL yields an empty survey.
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir);
+/// The same, with `synced` in place of the directory's sync record.
+WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir,
+                     const std::optional<wal::SyncRecord>& synced);
 
 }  // namespace truss::server

@@ -8,10 +8,9 @@
 #include "snapshots/database_membership.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
+#include "start/recovery.h"
 #include "start/wal_location.h"
-#include "start/wal_repair.h"
 #include "truss/cluster/member_json.h"
-#include "truss/cluster/revision_bump.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
@@ -319,19 +318,11 @@ void record_wal_origin(const Opened& opened, const Environment& env) {
 }
 
 Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
-                      const Environment& env, Executor& allocator, RepairDesk& desk) {
+                      const Environment& env, Executor& allocator, Recovery& recovery) {
   FileSystem& files = env.files;
   Logger& logger = env.logger;
-  TRUSS_ASSIGN(Verdict verdict, examine_and_repair_wal(dir, config, env, allocator, desk));
+  TRUSS_ASSIGN(Verdict verdict, recovery.run());
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
-  if (loss && loss->kind == LostData::Kind::kWiped && !config.force_new_cluster) {
-    return fail(Code::kFailedPrecondition,
-                lost_data_advice(config, verdict.identity.node_id) +
-                    ". If this directory is meant to replace the whole old cluster, start the "
-                    "member once with --force-new-cluster " +
-                    cluster::kRevisionBumpFlags + ", or stop the old members and delete " +
-                    lost_data_mark(config));
-  }
   // This member has joined but received no entry yet, so only the cluster knows its level.
   if (!verdict.level_known && !config.new_cluster) {
     verdict.level = ask_level(config, inquiry).value_or(verdict.level);
@@ -339,7 +330,6 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   Opened opened{.dir = dir, .level = verdict.level};
   opened.loss = loss;
   if (loss && loss->is_exact()) opened.stranded = load_stranded_entries(files, config, loss->floor);
-  opened.wal_repaired = verdict.wal_repaired;
   opened.self = verdict.identity.node_id;
   opened.cluster = ClusterId(verdict.identity.cluster_id);
   raft::SnapshotMark from;
@@ -426,7 +416,7 @@ std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId clust
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator, RepairDesk& desk) {
+                             Executor& allocator, Recovery& recovery) {
   const DataDir dir(config);
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
   const bool bumps = config.force_new_cluster && config.bump_revision > 0;
@@ -440,7 +430,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
   const auto create = config.new_cluster ? found : join;
   TRUSS_ASSIGN(Opened opened, vacant
                                   ? create(dir, config, inquiry, env.files, env.process, allocator)
-                                  : reopen(dir, config, inquiry, env, allocator, desk));
+                                  : reopen(dir, config, inquiry, env, allocator, recovery));
   if (!vacant && config.force_new_cluster) {
     TRUSS_TRY(force_new_cluster(config, opened, env.logger));
     // The operator has chosen this member's data, and there is no leader left to catch up with.
@@ -454,7 +444,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
   TRUSS_TRY(bump_forced_cluster(config, env, std::move(opened)));
   Config recovered = config;
   recovered.force_new_cluster = false;
-  return open_data_dir(recovered, inquiry, env, allocator, desk);
+  return open_data_dir(recovered, inquiry, env, allocator, recovery);
 }
 
 }  // namespace truss::server

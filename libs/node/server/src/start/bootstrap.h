@@ -4,7 +4,6 @@
 #include <optional>
 #include <vector>
 
-#include "repair/repair_desk.h"
 #include "start/cluster_inquiry.h"
 #include "start/data_dir.h"
 #include "truss/server/lost_data.h"
@@ -12,6 +11,8 @@
 #include "truss/wal/wal.h"
 
 namespace truss::server {
+
+class Recovery;
 
 /// A data directory opened for good: its log locked and read, nothing else started yet.
 struct Opened {
@@ -27,7 +28,6 @@ struct Opened {
   bool fresh = false;                        ///< the directory is new
   std::optional<LostData> loss{};            ///< the member has yet to catch up after a loss
   std::vector<raft::Entry> stranded{};       ///< intact entries after the lost ones
-  bool wal_repaired = false;
   std::optional<bolt::SoundRoot> db_root{};  ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
 };
@@ -38,7 +38,7 @@ struct Opened {
 /// Errors: one line saying what and where; nothing was changed then, unless making a new directory
 /// itself failed. Durability: directory, log and first entries are on disk.
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator, RepairDesk& desk);
+                             Executor& allocator, Recovery& recovery);
 
 /// The members of a new cluster, ascending by id, from the names and URLs configured.
 /// Errors: kInvalidArgument if this member isn't among them, URLs repeat, or those of this member

@@ -32,9 +32,8 @@ struct Verdict {
   std::string received_db;
   /// Newest snapshot the log knows that neither db nor a received one covers.
   raft::SnapshotMark unreached;
-  /// The WAL is readable, but has anomalies or may end before its last sync (see wal_repair.h).
+  /// The WAL is readable, but has anomalies or may end before its last sync (see inspection.h).
   bool wal_in_doubt = false;
-  bool wal_repaired = false;
 };
 
 /// Looks an existing directory over, changing nothing: is it whole, readable, not in use, of a

@@ -38,6 +38,9 @@ struct Salvage {
 /// `from` may be left out. Changes nothing.
 /// Errors: kNotFound if there is neither a segment nor a sync record; I/O.
 Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from);
+/// The same, with `record` in place of the directory's sync record.
+Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from,
+                        std::optional<SyncRecord> record);
 
 /// Whether a WAL that was read without an error may lack something that `record` describes.
 bool may_lack(const ReadResult& log, const SyncRecord& record);

@@ -61,6 +61,9 @@ struct DbFacts {
 /// Reads the db without a lock. \param txid  of the root to read; 0: the newest
 /// *Errors:* kCorruption, I/O.
 Result<DbFacts> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid = 0);
+/// Whether etcd, another program or an earlier release has written the database last. The sync
+/// record is then older than the database, and may describe a history that a backup has replaced.
+bool is_foreign_db(FileSystem& fs, const std::string& path);
 /// All `.snap` files of the folder, newest first. *Errors:* I/O of the listing.
 Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir);
 
@@ -112,6 +115,9 @@ struct Evidence {
   /// The last request of the v2 API that is not about versions or members, as /health of 3.4 writes
   /// them; 0: none.
   raft::Index last_v2_of_client{};
+  /// Set by the caller if a Truss member repairs the directory from its own files, without a loss:
+  /// the last entry of the result.
+  std::optional<raft::Index> member_recovers{};
 
   std::uint64_t bytes() const;
   /// There is a db, and a start can't use it.

@@ -34,6 +34,7 @@ enum class RepairKind : std::uint8_t {
   kGoBack,   ///< take the root of the db that was before the newest
   kRefused,  ///< not without losing what was committed
   kMembers,  ///< only correct the members that the db lists
+  kRecover,  ///< run the recovery procedure of the member, which repair() does not do
 };
 struct RepairPlan {
   RepairKind kind = RepairKind::kNone;

@@ -69,6 +69,11 @@ Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const 
 /// The first of `path.1`, `path.2` … that is free.
 std::string free_name(FileSystem& fs, const std::string& path);
 
+/// Copies the WAL and the database to names with `.broken`, and returns the paths of the copies.
+/// *Errors:* kUnavailable if a member holds the WAL; I/O. *Durability:* the copies are on disk.
+Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,
+                                                const DataDir& dir);
+
 /// What repair() does or would do, a line each.
 std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& evidence,
                                       const Judgement& judgement);

@@ -1,0 +1,116 @@
+#include "member_start.h"
+
+#include <array>
+
+#include "truss/tool/lock_holder.h"
+#include "truss/tool/next.h"
+#include "truss/tool/unlocked_files.h"
+#include "truss/wal/sync_record.h"
+
+namespace truss::walctl {
+namespace {
+
+using Outcome = server::StartForecast::Outcome;
+
+struct OutcomeWords {
+  const char* name;
+  const char* sentence;
+};
+
+const OutcomeWords& words_for(Outcome outcome) {
+  static constexpr std::array<OutcomeWords, 5> kWords = {{
+      {"starts", "starts"},
+      {"repairs", "repairs the directory without a loss, and starts"},
+      {"starts-incomplete", "starts without its last writes"},
+      {"needs-peers", "recovers from the other members"},
+      {"refuses", "refuses to start"},
+  }};
+  return kWords.at(static_cast<std::size_t>(outcome));
+}
+
+/// Returns nullopt unless the snapshot directory is the `member/snap` of some data directory.
+std::optional<server::Config> config_of(const waltool::DataDir& where) {
+  const std::string member = parent_path(where.snap.empty() ? where.wal : where.snap);
+  server::Config config;
+  config.wal_dir = where.wal;
+  config.map_populate = false;
+  config.data_dir = parent_path(member);
+  if (member == "member" || member.ends_with("/member")) return config;
+  config.data_dir = join_path(member, "..");
+  const auto given = identify_file(member);
+  const auto expected = identify_file(join_path(config.data_dir, "member"));
+  if (given && expected && given->inode == expected->inode) return config;
+  return std::nullopt;
+}
+
+/// Calls `body` with the environment of a member that has no network.
+template <class Body>
+auto with_offline_member(FileSystem& files, Process& process, const Body& body) {
+  ThreadRuntime runtime;
+  SeededRandom random(0);
+  NullLogger logger;
+  cluster::NullTransport transport;
+  server::Environment env{runtime, files, random, logger, process, transport};
+  env.identify_file = identify_file;
+  return body(env);
+}
+
+}  // namespace
+
+MemberStart forecast_member(Session& session, const waltool::DataDir& where,
+                            waltool::Evidence& evidence) {
+  const auto config = config_of(where);
+  if (!config || evidence.db_unsettled || !tool::held_by(evidence.segments.back().path).empty()) {
+    return std::nullopt;
+  }
+  tool::UnlockedFiles files(session.files);
+  const server::StartForecast forecast =
+      with_offline_member(files, session.environment.process, [&](const server::Environment& env) {
+        return server::forecast_start(*config, env, evidence.db_lost());
+      });
+  if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
+  return forecast;
+}
+
+Result<> repair_as_member(Session& session, const waltool::DataDir& where,
+                          const waltool::Evidence& evidence) {
+  const server::Config config = config_of(where).value();
+  const Result<> repaired = with_offline_member(
+      session.files, session.environment.process, [&](const server::Environment& env) {
+        return server::repair_data_dir(config, env, evidence.db_lost());
+      });
+  const std::string member = join_path(config.data_dir, "member");
+  for (const std::string& dir :
+       {where.wal, join_path(member, "snap"), join_path(member, "quarantine")}) {
+    if (exists(session.files, dir)) TRUSS_TRY(session.environment.names.keep_owner(where.wal, dir));
+  }
+  return repaired;
+}
+
+void prefer_peers(Session& session, const waltool::DataDir& where, const MemberStart& member,
+                  std::vector<std::string>& lines, std::vector<std::string>& next) {
+  if (!member || member->outcome != Outcome::kNeedsPeers) return;
+  if (!wal::read_sync_record(session.files, where.wal)) return;
+  lines.push_back(
+      "start the Truss member with its usual flags, while the other members are running or "
+      "starting; only if it exits, run `" +
+      tool::command_line(next) + "`");
+  next.clear();
+}
+
+std::string member_start_text(const server::StartForecast& member) {
+  std::string cases;
+  for (const std::string& name : member.cases) cases += (cases.empty() ? "" : ", ") + name;
+  return std::string("A Truss member ") + words_for(member.outcome).sentence + " (" + cases + ")" +
+         (member.detail.empty() ? "" : ": " + member.detail);
+}
+
+void write_member_start(tool::JsonWriter& json, const MemberStart& member) {
+  if (!member) return;
+  json.key("member").begin_object().field("outcome", words_for(member->outcome).name);
+  json.key("cases").begin_array();
+  for (const std::string& name : member->cases) json.value(name);
+  json.end_array().field("detail", member->detail).end_object();
+}
+
+}  // namespace truss::walctl

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "truss/server/server.h"
+
+/// The member's recovery procedure, for tools that work on the directory of a stopped member. Of
+/// the Environment, these functions use no transport and contact no peer.
+/// Thread: one that may block.
+namespace truss::server {
+
+/// What a member would do if it were started on a data directory.
+struct StartForecast {
+  enum class Outcome : std::uint8_t {
+    kStarts,            ///< it starts without a repair
+    kRepairs,           ///< it repairs the directory from its own files, loses nothing, and starts
+    kStartsIncomplete,  ///< it starts without its last writes
+    kNeedsPeers,        ///< it serves only after other members have supplied what it lacks
+    kRefuses,
+  };
+
+  Outcome outcome = Outcome::kRefuses;
+  std::vector<std::string> cases{};  ///< the rows of the recovery table that apply, in order
+  std::string detail{};              ///< what is missing, or the member's error message
+  raft::Index last_index{};          ///< with kRepairs, the last entry of the repaired directory
+};
+
+/// Predicts the start on an existing directory, and changes nothing. It verifies the whole database
+/// and holds the entries since the last snapshot in memory, as a starting member does.
+/// \param undecodable  the caller has found that the newest database transaction cannot be loaded
+StartForecast forecast_start(const Config& config, const Environment& env, bool undecodable);
+
+/// Carries out the repairs of a forecast with the outcome kRepairs.
+/// Errors: the member's reason to refuse the directory; I/O.
+/// Durability: each repair is atomic, and is on disk when the function returns.
+Result<> repair_data_dir(const Config& config, const Environment& env, bool undecodable);
+
+/// Returns the recovery table in Markdown.
+std::string recovery_table_markdown();
+
+}  // namespace truss::server
