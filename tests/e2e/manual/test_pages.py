@@ -7,7 +7,7 @@ import textwrap
 from pathlib import Path
 
 from e2e.config import flag_table
-from e2e.manual.pages import GUIDES, MANUAL, anchors, blocks, local_links
+from e2e.manual.pages import GUIDES, MANUAL, anchors, blocks, local_links, prose
 from harness import run
 from harness.programs import SOURCE, etcd_program
 
@@ -55,6 +55,11 @@ def test_the_list_of_flags_that_only_truss_has_is_current():
     if os.environ.get("TRUSS_REWRITE"):
         page.write_text(expected)
     assert count == 1 and page.read_text() == expected, "run TRUSS_REWRITE=1 ./scripts/e2e tests/e2e/manual/test_pages.py"
+
+
+def test_no_page_has_more_than_2000_words():
+    counts = {str(page.relative_to(SOURCE)): len(re.findall(r"\S*\w\S*", prose(page))) for page in [*MANUAL, SOURCE / "CHANGELOG.md"]}
+    assert {page: count for page, count in counts.items() if count > 2000} == {}
 
 
 def test_pages_that_the_programs_name_exist():
