@@ -84,6 +84,22 @@ TEST_CASE("lease: keep-alives are answered one each, in order; absent leases wit
   CHECK(port->finished->code == Code::kOk);
 }
 
+TEST_CASE("lease: a renewal that waits delays the responses behind it, but not their renewals") {
+  SimApi api;
+  REQUIRE(grant(api, 100, 60));
+  auto port = std::make_shared<FakePort>();
+  const auto handler = api.open("/etcdserverpb.Lease/LeaseKeepAlive", port);
+  api.server.upkeep_thread().hang(true);
+  for (int i = 0; i <= 100; ++i) handler->on_message(keep_alive(i == 0 ? 5 : 100));
+  api.settle();
+  CHECK(api.server->lessor().counters().renewed == 100);
+  CHECK(port->sent.empty());
+  api.server.upkeep_thread().hang(false);
+  api.settle();
+  REQUIRE(port->sent.size() == 101);
+  CHECK(port->take<pb::LeaseKeepAliveResponse>()->id() == 5);
+}
+
 TEST_CASE("lease: time passes, keep-alive starts it anew, expiry deletes the keys") {
   SimApi api;
   REQUIRE(grant(api, 100, 10));

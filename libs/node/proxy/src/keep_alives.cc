@@ -8,8 +8,8 @@
 namespace truss::proxy {
 namespace {
 
-/// Streams per set of credentials. A member handles the renewals on one stream sequentially, and
-/// each takes a round trip to the leader.
+/// Streams per set of credentials. An etcd member handles the renewals on one stream sequentially,
+/// and each takes a round trip to the leader.
 constexpr std::uint64_t kStreamsPerUser = 8;
 /// The proxy stops reading from a client that has this many renewals in flight.
 constexpr std::size_t kMaxWaiting = 1000;

@@ -1,6 +1,5 @@
 #include "services/lease_service.h"
 
-#include <atomic>
 #include <deque>
 #include <mutex>
 #include <optional>
@@ -40,7 +39,9 @@ SharedBytes encode_id_ttl(const Header& header, std::int64_t id, std::int64_t tt
   });
 }
 
-// One LeaseKeepAlive stream. It renews leases one at a time, in request order.
+// One LeaseKeepAlive stream. A client renews all its leases on one stream, and each renewal waits
+// for a quorum. The renewals therefore run concurrently, so that they share a round. The responses
+// keep the order of the requests.
 class KeepAlive final : public net::StreamHandler, public std::enable_shared_from_this<KeepAlive> {
  public:
   KeepAlive(Context& context, const CallInfo& info, std::shared_ptr<StreamPort> port)
@@ -55,77 +56,88 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
       }
       if (std::exchange(busy_, true)) return;
     }
-    renew_waiting();
+    advance();
   }
 
   void on_half_close() override {
     {
       const std::lock_guard lock(mutex_);
       half_closed_ = true;
-      if (busy_) return;
+      if (std::exchange(busy_, true)) return;
     }
-    port_->finish({Code::kOk, ""});
+    advance();
   }
 
  private:
+  using Response = std::optional<Result<SharedBytes>>;
+
   static constexpr std::size_t kMaxWaiting = 64;
+  static constexpr std::size_t kMaxRunningOnLeader = 256;
+  // A renewal that is forwarded to the leader occupies a connection.
+  static constexpr std::size_t kMaxRunningOnFollower = 8;
 
-  // Requires busy_ to be set. Only one call of this function runs at a time.
-  void renew_waiting() {
-    while (const auto id = next()) {
-      one_side_done_ = false;
-      renew_next(*id);
-      if (!one_side_done_.exchange(true)) return;  // answer() continues the loop later
+  // Sends the responses that are ready and starts waiting renewals. The caller has set busy_, so
+  // only one call runs at a time. After an error, busy_ stays set.
+  void advance() {
+    std::unique_lock lock(mutex_);
+    while (!port_->cancelled()) {
+      if (!running_.empty() && running_.front()) {
+        Result<SharedBytes> response = *std::move(running_.front());
+        running_.pop_front();
+        lock.unlock();
+        if (!response) return port_->finish(std::move(response).error());
+        port_->send(*std::move(response));
+      } else if (!waiting_.empty() && may_start_another()) {
+        const std::int64_t id = waiting_.front();
+        waiting_.pop_front();
+        if (waiting_.empty() && std::exchange(held_back_, false)) port_->pause_receiving(false);
+        Response& slot = running_.emplace_back();
+        lock.unlock();
+        identify(id, slot);
+      } else {
+        break;
+      }
+      lock.lock();
     }
+    busy_ = half_closed_ && waiting_.empty() && running_.empty();
+    if (busy_) port_->finish({Code::kOk, ""});
   }
 
-  // Returns the next lease ID. If none is waiting, clears busy_ and returns nullopt.
-  std::optional<std::int64_t> next() {
-    const std::lock_guard lock(mutex_);
-    if (waiting_.empty() || port_->cancelled()) {
-      rest();
-      return std::nullopt;
-    }
-    const std::int64_t id = waiting_.front();
-    waiting_.pop_front();
-    if (waiting_.empty() && std::exchange(held_back_, false)) port_->pause_receiving(false);
-    return id;
+  bool may_start_another() const {
+    return running_.size() < kMaxRunningOnFollower ||
+           (running_.size() < kMaxRunningOnLeader && context_.server.lessor().is_primary());
   }
 
-  void renew_next(std::int64_t id) {
-    if (!context_.server.auth_store().enabled()) return renew(id, auth::AuthInfo{});
-    when_identified(context_, info_, [self = shared_from_this(), id](Result<auth::AuthInfo> by) {
-      self->renew(id, std::move(by));
-    });
+  void identify(std::int64_t id, Response& slot) {
+    if (!context_.server.auth_store().enabled()) return renew(id, auth::AuthInfo{}, slot);
+    when_identified(context_, info_,
+                    [self = shared_from_this(), id, &slot](Result<auth::AuthInfo> by) {
+                      self->renew(id, std::move(by), slot);
+                    });
   }
 
-  void renew(std::int64_t id, Result<auth::AuthInfo> by) {
-    if (!by) return port_->finish(std::move(by).error());
+  void renew(std::int64_t id, Result<auth::AuthInfo> by, Response& slot) {
+    if (!by) return complete(slot, Unexpected(std::move(by).error()));
     if (auto status = may_renew_lease(context_, *by, lease::LeaseId{id}); !status) {
-      return port_->finish(std::move(status).error());
+      return complete(slot, Unexpected(std::move(status).error()));
     }
     // Take the header before the renewal, so that its revision is never newer than the renewal.
     const Header header = context_.header(context_.server.store().current_revision());
     context_.server.leases().renew(
-        id, [self = shared_from_this(), header, id](Result<std::int64_t> ttl) {
-          self->answer(header, id, std::move(ttl));
+        id, [self = shared_from_this(), header, id, &slot](Result<std::int64_t> ttl) {
+          if (!ttl && mvcc::errors::is(ttl.error(), mvcc::errors::lease_not_found())) ttl = 0;
+          self->complete(slot, ttl.map([&](auto left) { return encode_id_ttl(header, id, left); }));
         });
   }
 
-  void rest() {
-    busy_ = false;
-    if (half_closed_) port_->finish({Code::kOk, ""});
-  }
-
-  void answer(const Header& header, std::int64_t id, Result<std::int64_t> ttl) {
-    if (!ttl && !mvcc::errors::is(ttl.error(), mvcc::errors::lease_not_found())) {
-      return port_->finish(std::move(ttl).error());
+  void complete(Response& slot, Result<SharedBytes> response) {
+    {
+      const std::lock_guard lock(mutex_);
+      slot = std::move(response);
+      if (&slot != &running_.front() || std::exchange(busy_, true)) return;
     }
-    port_->send(encode_id_ttl(header, id, ttl.value_or(0)));
-    // Renew_waiting() is still running and continues.
-    if (!one_side_done_.exchange(true)) return;
-    // Post the remaining work, because the queue may be long and this thread has other duties.
-    context_.reads.post([self = shared_from_this()] { self->renew_waiting(); });
+    // Post the work, because the queue may be long and this thread has other duties.
+    context_.reads.post([self = shared_from_this()] { self->advance(); });
   }
 
   Context& context_;
@@ -133,11 +145,10 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   std::shared_ptr<StreamPort> port_;
   std::mutex mutex_;
   std::deque<std::int64_t> waiting_;
+  std::deque<Response> running_;  // A deque keeps references to its elements valid.
   bool busy_ = false;
   bool held_back_ = false;
   bool half_closed_ = false;
-  /// Set by whichever finishes first: starting a renewal, or handling its response.
-  std::atomic<bool> one_side_done_{false};
 };
 
 }  // namespace

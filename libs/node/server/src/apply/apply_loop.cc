@@ -354,6 +354,8 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
 /// As in etcd, every lease gets an additional election timeout. It gets more if that is needed to
 /// cover the renewals that a replaced etcd leader can still confirm.
 void ApplyLoop::on_became_leader() {
+  // Raft also makes an empty entry of a membership change that it refuses.
+  if (p_.lessor.is_primary()) return;
   const Duration etcd_renews_for = status_.etcd_renews_until.load() - member_.clock().now();
   p_.lessor.promote(std::max(member_.config.election_timeout, etcd_renews_for));
   p_.listener.leads();

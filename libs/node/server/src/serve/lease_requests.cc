@@ -158,14 +158,18 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
   }
   if (!renewal) return done(Unexpected(renewal.error()));
   if (!renewal->clear_checkpoint) return done(renewal->ttl);
-  std::string body;
-  PbWriter(body).put_bytes(1, encode_two(id, 0));
-  p_.proposer.propose(
-      Op::kLeaseCheckpoint, body,
-      [ttl = renewal->ttl, done = std::move(done)](Result<ApplyResponse> cleared) mutable {
-        if (!cleared) return done(Unexpected(std::move(cleared).error()));
-        done(ttl);
-      });
+  // The executor also proposes the checkpoints, so the entry cannot overtake the one that it
+  // clears.
+  p_.executor.post([this, id, ttl = renewal->ttl,
+                    respond = OnceCallback<std::int64_t>(std::move(done))]() mutable {
+    std::string body;
+    PbWriter(body).put_bytes(1, encode_two(id, 0));
+    p_.proposer.propose(
+        Op::kLeaseCheckpoint, body,
+        [ttl, once = std::move(respond)](const Result<ApplyResponse>& cleared) mutable {
+          once(cleared.map([ttl](const ApplyResponse&) { return ttl; }));
+        });
+  });
 }
 
 // --- Time to live ----------------------------------------------------------------------------
