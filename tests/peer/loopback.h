@@ -118,6 +118,7 @@ class FakeMember final : public LocalMember {
   }
   void receive_snapshot(raft::Message message, std::string path, Done<void> done) override {
     ++checked;
+    REQUIRE(eventually([this] { return !hangs; }));
     if (fits) {
       sink->receive(std::move(message));
       return done({});
@@ -127,7 +128,8 @@ class FakeMember final : public LocalMember {
   }
 
   std::atomic<std::uint64_t> removed{0};
-  std::atomic<bool> fits{true};  ///< databases that come in
+  std::atomic<bool> fits{true};    ///< databases that come in
+  std::atomic<bool> hangs{false};  ///< while it checks a database
   std::atomic<int> checked{0};
   TransportSink* sink = nullptr;  ///< stands for raft
   PosixFileSystem files;

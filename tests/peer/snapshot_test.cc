@@ -84,6 +84,17 @@ TEST_CASE(
   CHECK(r.a.sink.failed_snapshots == 0);
 }
 
+TEST_CASE("a receiver that hangs after the last byte does not pin the sender's database") {
+  Receiver r;
+  std::atomic<int> sources{0};
+  r.b.local.hangs = true;
+  r.a.transport.send_snapshot(snapshot(5), std::make_unique<Bytes>(300'000, false, &sources));
+  CHECK(eventually([&] { return sources == 0; }));
+  CHECK(r.a.sink.delivered_snapshots + r.a.sink.failed_snapshots == 0);
+  r.b.local.hangs = false;
+  CHECK(eventually([&] { return r.a.sink.delivered_snapshots == 1; }));
+}
+
 TEST_CASE("a database goes out on a thread of its own: messages pass while that one is stuck") {
   Receiver r;
   std::atomic<int> sources{0};

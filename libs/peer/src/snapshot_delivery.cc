@@ -42,6 +42,7 @@ SnapshotDelivery::SnapshotDelivery(std::shared_ptr<Context> context, Receiver to
       message_(std::move(message)),
       image_(static_cast<std::uint64_t>(context_->clock.wall().time_since_epoch().count())),
       source_(std::move(db)),
+      size_bytes_(source_->size_bytes()),
       tally_(to_.activity->shared_counts(), &LinkCounts::snapshots_sent, context_->clock) {}
 
 void SnapshotDelivery::start() {
@@ -91,12 +92,13 @@ void SnapshotDelivery::go_on(std::uint64_t kept) {
   }
   kept_ = kept;
   // The peer has everything; only its response was lost.
-  if (kept >= source_->size_bytes()) return end(true);
+  if (kept >= size_bytes_) return end(true);
+  if (!source_) return failed("the transfer was interrupted after its last byte had been sent");
   if (kept > 0) {
     context_->logger.info("resuming an interrupted database snapshot transfer",
                           {{"remote-peer-id", id_text(to_.id.value())},
                            {"kept-bytes", kept},
-                           {"bytes", source_->size_bytes()}});
+                           {"bytes", size_bytes_}});
   }
   post_chunks(kept);
 }
@@ -109,8 +111,7 @@ void SnapshotDelivery::post_whole() {
 
 void SnapshotDelivery::post_chunks(std::uint64_t offset) {
   std::string head;
-  write_snapshot_head({image_, source_->size_bytes(), offset, message_}, context_->identity.form,
-                      head);
+  write_snapshot_head({image_, size_bytes_, offset, message_}, context_->identity.form, head);
   post(kSnapshotChunksPath, SnapshotUpload::Form::kChunks, head, offset);
 }
 
@@ -131,7 +132,22 @@ void SnapshotDelivery::post(const std::string& path, SnapshotUpload::Form form,
       std::move(call), upload_,
       on_thread(*context_, shared_from_this(),
                 [](SnapshotDelivery& self, const Answer& answer) { self.posted(answer); }));
-  upload_->start(exchange_);
+  upload_->start(exchange_, on_thread(*context_, shared_from_this(),
+                                      [sent = std::weak_ptr(upload_)](SnapshotDelivery& self) {
+                                        self.release_source_later(sent);
+                                      }));
+}
+
+/// The receiver may take minutes to sync and verify the database, or its disk may hang. Meanwhile,
+/// the source would keep this member from reusing pages. It is kept only for a few seconds, in case
+/// the last bytes have to be sent again.
+void SnapshotDelivery::release_source_later(const std::weak_ptr<SnapshotUpload>& sent) {
+  const MonoTime when = context_->now() + context_->options.snapshot_stall_timeout / 6;
+  context_->thread.post_at(when, [weak = weak_from_this(), sent] {
+    const auto self = weak.lock();
+    if (!self || !self->upload_ || self->upload_ != sent.lock()) return;
+    self->upload_->close([source = std::move(self->source_)]() mutable { source.reset(); });
+  });
 }
 
 void SnapshotDelivery::posted(const Answer& answer) {

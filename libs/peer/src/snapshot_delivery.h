@@ -45,6 +45,7 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   void post_chunks(std::uint64_t offset);
   void post(const std::string& path, SnapshotUpload::Form form, const std::string& before,
             std::uint64_t offset);
+  void release_source_later(const std::weak_ptr<SnapshotUpload>& sent);
   void posted(const Answer& answer);
   /// Whether the transfer has made no progress for too long.
   bool is_stuck() const;
@@ -56,7 +57,8 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   const Receiver to_;
   const raft::Message message_;
   const std::uint64_t image_;  ///< distinguishes this image from this member's other images
-  std::shared_ptr<SnapshotSource> source_;
+  std::shared_ptr<SnapshotSource> source_;  ///< null once it has been released
+  const std::uint64_t size_bytes_;
   SnapshotTally tally_;
   std::string url_;  ///< the peer URL of the current request
   net::HttpExchange exchange_;

@@ -56,8 +56,10 @@ void SnapshotUpload::let_go(Task then) {
   });
 }
 
-void SnapshotUpload::start(net::HttpExchange exchange) {
-  context_->bulk.post([self = shared_from_this(), exchange = std::move(exchange)]() mutable {
+void SnapshotUpload::start(net::HttpExchange exchange, Task sent) {
+  context_->bulk.post([self = shared_from_this(), exchange = std::move(exchange),
+                       sent = std::move(sent)]() mutable {
+    self->sent_ = std::move(sent);
     self->exchange_ = std::move(exchange);
     self->exchange_.body_ready();
     self->read_ahead();
@@ -96,6 +98,7 @@ Result<SnapshotUpload::Pull> SnapshotUpload::pull(SharedBytes& piece) {
   if (!exchange_) return Pull::kLater;  // start() is on its way
   if (pieces_.empty()) {
     const bool at_end = !reading_ && offset_ == size_;
+    if (at_end && sent_) std::exchange(sent_, nullptr)();
     return at_end ? Pull::kEnd : Pull::kLater;
   }
   if (must_wait()) return Pull::kLater;

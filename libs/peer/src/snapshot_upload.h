@@ -29,8 +29,9 @@ class SnapshotUpload final : public net::HttpBodySource,
     let_go([] {});
   }
 
-  /// Starts reading. `exchange` learns when there is something to pull. Thread: any.
-  void start(net::HttpExchange exchange);
+  /// Starts reading. `exchange` learns when there is something to pull. `sent` runs when it has
+  /// pulled the last byte, and must only post. Thread: any.
+  void start(net::HttpExchange exchange, Task sent);
   Result<Pull> pull(SharedBytes& piece) override;
   /// Lets go of the source, on the files executor as that may take its time, then runs `then`
   /// there. Thread: any.
@@ -49,6 +50,7 @@ class SnapshotUpload final : public net::HttpBodySource,
   const std::uint64_t size_;                ///< of the source
   const Form form_;
   net::HttpExchange exchange_;
+  Task sent_;
   std::deque<SharedBytes> pieces_;
   std::uint64_t offset_;  ///< of the next piece to read
   Error error_{Code::kOk, {}};
