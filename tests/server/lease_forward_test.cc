@@ -114,6 +114,7 @@ TEST_CASE("a peer's renewal is served by the leader alone, with the words of the
 TEST_CASE("the only member renews a lease without a quorum round") {
   PeerCluster cluster(1);
   grant(cluster, cluster.leader(), 7, 10);
+  cluster.settle();
   Result<std::int64_t> ttl = 0;
   cluster["a"]->leases().renew(7, [&](Result<std::int64_t> answer) { ttl = std::move(answer); });
   REQUIRE_MESSAGE(ttl, ttl.error().message);

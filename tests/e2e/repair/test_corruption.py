@@ -134,7 +134,7 @@ def check_recovery(lab, originals, release, case):
     if symptom:
         assert documented_symptoms().get(symptom) == (verdict, ", ".join(" ".join(command.split()[:2]) for command, _ in steps))
     if case.keys is not None:
-        restored = [command.rpartition("--data-dir ")[2] for command, _ in steps if "--data-dir " in command]
+        restored = [command.rpartition("--data-dir ")[2].split()[0] for command, _ in steps if "--data-dir " in command]
         member = lab.member(etcd(release), *QUICK, data=[directory.path, *restored][-1])
         assert len(member.items()) in permitted_counts(case.keys, steps)
         member.put("after", "recovery")
