@@ -62,6 +62,41 @@ def test_a_held_backup_stays_while_it_is_unreadable(member, bucket, bucket_archi
     assert b64("precious") in archive.records("--timeline=1")
 
 
+@pytest.mark.parametrize("fault", ["500", "reset"])
+def test_a_failing_base_stops_neither_archiving_nor_retention(member, bucket, bucket_archive, fault):
+    def rule(method, key, *_):
+        if method == "GET" and key == broken and fault == "reset":
+            raise ConnectionError
+        return method == "GET" and key == broken and s3.error(500, "InternalError")
+    archive = bucket_archive
+    archiver = archive.follow(member)
+    member.put("a", "1")
+    archive.command("base")
+    archive.finish(archiver)
+    broken, bucket.backend.rule = bases(bucket)[0], rule
+    member.put("a", "2")
+    archiver = archive.spawn([member], "--base-every=1s", "--keep=1h", "--keep-bases=1")
+    wait_for(lambda: len(bases(bucket)) > 3, "two more bases, with pruning between them")
+    assert archiver.stop() == 0 and broken in bases(bucket)
+    archiver = archive.spawn([member], "--base-every=1s", "--keep=1ms", "--keep-bases=1")
+    wait_for(lambda: broken not in bases(bucket), "the failing base to expire")
+    archive.finish(archiver)
+    assert (len(archive.reasons()), archive.records()) == (1, records(member))
+
+
+def test_a_store_that_fails_every_read_is_waited_for(member, bucket, bucket_archive):
+    archive = bucket_archive
+    archive.finish(archive.follow(member))
+    before = set(bucket.backend.objects)
+    bucket.backend.rule = lambda method, key, *_: method == "GET" and key and s3.error(500, "InternalError")
+    archiver = archive.spawn([member], "--keep=1ms", "--keep-bases=1")
+    archiver.wait_for_log("injected by the test; retrying")
+    assert set(bucket.backend.objects) == before
+    bucket.backend.rule = lambda *_: None
+    archive.reaches(member.put("a", "1"))
+    assert len(archive.reasons()) == 1
+
+
 @UNREADABLE
 def test_bases_expire_although_they_become_unreadable_first(member, bucket, bucket_archive, code):
     def rule(method, key, *_):

@@ -13,6 +13,8 @@ namespace {
 
 /// When the last segments of a span are unreadable, at most this many are tried.
 constexpr std::uint64_t kMaxEndAttempts = 64;
+/// A read that the store has retried is slow, so fewer of those may fail.
+constexpr int kMaxSlowEndAttempts = 3;
 
 bool remove_suffix(std::string& name, ByteView suffix) {
   if (!name.ends_with(suffix)) return false;
@@ -58,13 +60,12 @@ class CatalogReader {
   CatalogReader(Store& store, const std::function<bool()>& stop) : store_(store), stop_(stop) {}
 
   Result<Catalog> read() {
-    std::vector<std::uint64_t> numbers;
     TRUSS_TRY(store_.list("", [&](const std::string& name) {
-      if (const auto number = parse_timeline_directory(name)) numbers.push_back(*number);
+      if (const auto number = parse_timeline_directory(name)) numbers_.push_back(*number);
     }));
-    std::ranges::sort(numbers);
-    numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
-    for (const std::uint64_t number : numbers) TRUSS_TRY(read_timeline(number));
+    std::ranges::sort(numbers_);
+    numbers_.erase(std::unique(numbers_.begin(), numbers_.end()), numbers_.end());
+    for (const std::uint64_t number : numbers_) TRUSS_TRY(read_timeline(number));
     for (auto timeline = catalog_.timelines.rbegin();
          timeline != catalog_.timelines.rend() && !catalog_.last_segment; ++timeline) {
       if (timeline->segments.empty()) continue;
@@ -127,9 +128,11 @@ class CatalogReader {
 
   /// Returns the head of the last readable segment in `run`.
   Result<std::optional<Head>> last_head(std::uint64_t timeline, const Timeline::Run& run) {
+    int slow = 0;
     for (std::uint64_t n = run.last; n >= run.first && run.last - n < kMaxEndAttempts; --n) {
       TRUSS_ASSIGN(auto head, readable_head({timeline, n}));
       if (head) return head;
+      if (may_be_outage(problem_of({timeline, n})->code) && ++slow == kMaxSlowEndAttempts) break;
     }
     return std::nullopt;
   }
@@ -137,21 +140,38 @@ class CatalogReader {
   /// Returns nullopt, and records a Problem once, if the head cannot be read.
   Result<std::optional<Head>> readable_head(const ObjectId& id) {
     if (cached_ && cached_->id == id) return cached_;
-    for (const Problem& known : catalog_.problems) {
-      if (known.id == id) return std::nullopt;
-    }
+    if (problem_of(id)) return std::nullopt;
     if (stop_ && stop_()) return fail(Code::kCanceled, "the archiver was stopped");
     auto head = read_head(store_, id);
     if (head && id.kind == ObjectKind::kSegment) cached_ = *head;
     if (head) return *std::move(head);
-    if (!concerns_one_object(head.error())) return Unexpected(head.error());
+    if (!concerns_one_object(head.error()) &&
+        !(may_be_outage(head.error().code) && is_store_up(id)))
+      return Unexpected(head.error());
     catalog_.problems.push_back({id, head.error().message, head.error().code});
     return std::nullopt;
+  }
+
+  const Problem* problem_of(const ObjectId& id) const {
+    const auto found = std::ranges::find(catalog_.problems, id, &Problem::id);
+    return found == catalog_.problems.end() ? nullptr : &*found;
+  }
+
+  bool is_store_up(const ObjectId& failed) {
+    if (stop_ && stop_()) return false;
+    for (auto number = numbers_.rbegin(); number != numbers_.rend() && !newest_; ++number) {
+      const auto timeline = list(*number);
+      if (!timeline) return false;
+      if (!timeline->segments.empty()) newest_ = ObjectId{*number, timeline->segments.back().last};
+    }
+    return newest_ && serves_other_objects(store_, failed, *newest_);
   }
 
   Store& store_;
   const std::function<bool()>& stop_;
   Catalog catalog_;
+  std::vector<std::uint64_t> numbers_;  ///< The listed timelines, in ascending order.
+  std::optional<ObjectId> newest_;      ///< The newest segment, once is_store_up() has needed it.
   std::optional<Head> cached_;  ///< The segment that was read last. Most spans share their end.
 };
 

@@ -1,16 +1,30 @@
 #pragma once
 
+#include "format/object.h"
 #include "truss/common/error.h"
 
 namespace truss::archive {
 
 /// Returns whether a failed read says something about that object only: it is corrupt, in cold
-/// storage, denied, or on a bad sector. Other errors concern the store or the whole archive.
+/// storage, denied, or on a bad sector. Other errors may concern the store or the whole archive.
 inline bool concerns_one_object(const Error& error) {
   const Code code = error.code;
   return code != Code::kDeadlineExceeded && code != Code::kUnauthenticated &&
          code != Code::kFailedPrecondition && code != Code::kCanceled &&
          code != Code::kResourceExhausted;
+}
+
+/// Returns whether one broken object and an outage of the whole store can both cause the error, as
+/// they can a server error, a timeout or a reset connection.
+inline bool may_be_outage(Code code) {
+  return code == Code::kDeadlineExceeded || code == Code::kResourceExhausted;
+}
+
+/// Tells those two causes apart, by reading the archive's newest segment after `failed` failed.
+inline bool serves_other_objects(Store& store, const ObjectId& failed, const ObjectId& newest) {
+  if (failed == newest) return false;
+  const auto head = read_head(store, newest);
+  return head || concerns_one_object(head.error());
 }
 
 }  // namespace truss::archive

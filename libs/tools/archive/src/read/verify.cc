@@ -10,8 +10,9 @@ namespace {
 
 class Verifier {
  public:
-  Verifier(Store& store, const std::function<void(std::uint64_t)>& progress, VerifyResult& found)
-      : store_(store), progress_(progress), found_(found) {}
+  Verifier(Store& store, const std::optional<Head>& newest,
+           const std::function<void(std::uint64_t)>& progress, VerifyResult& found)
+      : store_(store), newest_(newest), progress_(progress), found_(found) {}
 
   Result<> check(const Timeline& timeline) {
     for (const Timeline::Run& run : timeline.segments) {
@@ -26,11 +27,14 @@ class Verifier {
  private:
   Result<> check(const ObjectId& id) {
     ++found_.objects;
+    if (std::ranges::find(found_.problems, id, &Problem::id) != found_.problems.end()) return {};
     auto checked = read(id);
-    if (checked || !concerns_one_object(checked.error())) return checked;
-    const auto same = [&](const Problem& known) { return known.id == id; };
-    if (std::none_of(found_.problems.begin(), found_.problems.end(), same))
-      found_.problems.push_back({id, checked.error().message, checked.error().code});
+    if (checked) return {};
+    const Error& error = checked.error();
+    if (!concerns_one_object(error) &&
+        !(may_be_outage(error.code) && newest_ && serves_other_objects(store_, id, newest_->id)))
+      return checked;
+    found_.problems.push_back({id, error.message, error.code});
     return {};
   }
   Result<> read(const ObjectId& id) {
@@ -45,6 +49,7 @@ class Verifier {
   }
 
   Store& store_;
+  const std::optional<Head>& newest_;
   const std::function<void(std::uint64_t)>& progress_;
   VerifyResult& found_;
   Head last_;  ///< The last intact object.
@@ -56,7 +61,7 @@ class Verifier {
 Result<VerifyResult> verify(Store& store, const Catalog& catalog,
                             const std::function<void(std::uint64_t)>& progress) {
   VerifyResult found{.problems = catalog.problems};
-  Verifier verifier(store, progress, found);
+  Verifier verifier(store, catalog.last_segment, progress, found);
   for (const Timeline& timeline : catalog.timelines) TRUSS_TRY(verifier.check(timeline));
   return found;
 }
