@@ -63,6 +63,7 @@ class TestNewClusterWithTls(Scenario):
 
     def test_revoke(self):
         self.ca.follow("revoke-create")
+        assert self.ca.path("pki/revoked.crl").read_bytes().startswith(b"\x30"), "etcd 3.6 and 3.7 read only DER"
         self.ca.send(self.m1, "pki/revoked.crl")
         self.m1.follow("revoke-install", "rolling-restart")
         assert accepts(self.m1, "pki/m1")
