@@ -49,14 +49,14 @@ class FakeMember {
       answer.mutable_header()->set_revision(this->put(put.key(), put.value()));
       reply.finish(serialize(answer));
     });
-    server_.add_stream("/etcdserverpb.Watch/Watch", [this](const auto& call, auto stream) {
+    add_stream("/etcdserverpb.Watch/Watch", [this](const auto& call, auto stream) {
       return std::make_shared<WatchStream>(*this, stream, call.has_metadata("hasleader"));
     });
-    server_.add_stream("/etcdserverpb.Lease/LeaseKeepAlive", [this](const auto&, auto stream) {
+    add_stream("/etcdserverpb.Lease/LeaseKeepAlive", [this](const auto&, auto stream) {
       return std::make_shared<LeaseStream>(*this, stream);
     });
-    server_.add_stream("/v3lockpb.Lock/Lock",
-                       [this](const auto&, auto) { return std::make_shared<WaitingCall>(*this); });
+    add_stream("/v3lockpb.Lock/Lock",
+               [this](const auto&, auto) { return std::make_shared<WaitingCall>(*this); });
     const auto bound = server_.listen({.address = address});
     REQUIRE(bound.has_value());
     address_ = *bound;
@@ -87,6 +87,9 @@ class FakeMember {
     has_leader_ = false;
     for (WatchStream* stream : streams_) stream->leader_lost();
   }
+  /// Rejects new streams, except those that require a leader. The proxy's own watch therefore does
+  /// not move the proxy away before a client's stream arrives.
+  void become_learner() { learner_ = true; }
   void require_token(const std::string& token) {
     const std::lock_guard lock(mutex_);
     token_ = token;
@@ -233,6 +236,21 @@ class FakeMember {
     FakeMember& member_;
   };
 
+  struct RejectedStream final : net::StreamHandler {
+    void on_message(SharedBytes) override {}
+    void on_done(const Error&) override {}
+  };
+
+  template <class Serve>
+  void add_stream(const char* path, Serve serve) {
+    server_.add_stream(
+        path, [this, serve](const auto& call, auto stream) -> std::shared_ptr<net::StreamHandler> {
+          if (!learner_ || call.has_metadata("hasleader")) return serve(call, std::move(stream));
+          stream.finish({Code::kFailedPrecondition, "etcdserver: rpc not supported for learner"});
+          return std::make_shared<RejectedStream>();
+        });
+  }
+
   Result<SharedBytes> range(const net::CallContext& call, const SharedBytes& bytes) {
     pb::RangeRequest request;
     parse(request, bytes.view());
@@ -258,6 +276,7 @@ class FakeMember {
   std::int64_t revision_ = 1;
   std::int64_t compacted_ = 0;
   bool has_leader_ = true;
+  std::atomic<bool> learner_ = false;
   std::string token_;
   std::vector<Change> history_;
   std::vector<WatchStream*> streams_;
@@ -333,10 +352,16 @@ class WatchClient {
   WatchClient(const WatchClient&) = delete;
   WatchClient& operator=(const WatchClient&) = delete;
 
-  void watch(const std::string& key, std::int64_t start = 0) {
+  void watch(const std::string& key, std::int64_t start = 0, std::int64_t id = 0) {
     pb::WatchRequest request;
     request.mutable_create_request()->set_key(key);
     request.mutable_create_request()->set_start_revision(start);
+    request.mutable_create_request()->set_watch_id(id);
+    stream_.send(serialize(request));
+  }
+  void cancel(std::int64_t id) {
+    pb::WatchRequest request;
+    request.mutable_cancel_request()->set_watch_id(id);
     stream_.send(serialize(request));
   }
   void ask_progress() {

@@ -85,6 +85,46 @@ TEST_CASE("a client that stops waiting for a lock also leaves the queue in the c
   CHECK(member.wait_for([](const auto& counts) { return counts.left_calls == 1; }));
 }
 
+TEST_CASE("a renewal and a lock request reach the only voter, wherever it is in the list") {
+  for (std::size_t voter = 0; voter < 3; ++voter) {
+    SystemClock clock;
+    FakeMember members[] = {FakeMember(clock), FakeMember(clock), FakeMember(clock)};
+    members[(voter + 1) % 3].become_learner();
+    members[(voter + 2) % 3].become_learner();
+    for (const bool renewal : {true, false}) {
+      Rig rig({members[0].address(), members[1].address(), members[2].address()});
+      const auto heard = std::make_shared<Renewals>();
+      net::ClientStream stream = rig.channel().open(
+          renewal ? "/etcdserverpb.Lease/LeaseKeepAlive" : "/v3lockpb.Lock/Lock", heard);
+      stream.send(SharedBytes());
+      stream.half_close();
+      if (renewal) {
+        CHECK(heard->done.get_future().get().code == Code::kOk);
+      } else {
+        CHECK(members[voter].wait_for([](const auto& n) { return n.waiting_calls == 1; }));
+      }
+    }
+  }
+}
+
+TEST_CASE("a stream ends with the learner's error if every endpoint is a learner") {
+  SystemClock clock;
+  FakeMember first(clock);
+  FakeMember second(clock);
+  first.become_learner();
+  second.become_learner();
+  Rig rig({first.address(), second.address()});
+  WatchClient client(rig);
+  client.watch("k");
+  CHECK(client.end().code == Code::kFailedPrecondition);
+  for (const char* path : {"/etcdserverpb.Lease/LeaseKeepAlive", "/v3lockpb.Lock/Lock"}) {
+    const auto heard = std::make_shared<Renewals>();
+    net::ClientStream stream = rig.channel().open(path, heard);
+    stream.send(SharedBytes());
+    CHECK(heard->done.get_future().get().code == Code::kFailedPrecondition);
+  }
+}
+
 TEST_CASE("an unreachable member is skipped, and the proxy reports when none is left") {
   SystemClock clock;
   auto first = std::make_unique<FakeMember>(clock);

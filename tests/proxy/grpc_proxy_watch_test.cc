@@ -128,6 +128,26 @@ TEST_CASE("a watch of a compacted revision ends with that revision, and the next
   CHECK(client.values(1) == Values{"c"});
 }
 
+TEST_CASE("the ID of a compacted watch stays in use until the client cancels the watch") {
+  SystemClock clock;
+  FakeMember member(clock);
+  member.put("k", "a");
+  member.compact();
+  Rig rig({member.address()});
+  WatchClient client(rig);
+  client.watch("k", 1, 5);
+  REQUIRE(client.answer(1).compact_revision() == 2);
+  client.watch("k", 0, 5);
+  CHECK(client.answer(2).cancel_reason() == "mvcc: duplicate watch ID provided on the WatchStream");
+  client.cancel(5);
+  client.cancel(5);  // gets no response
+  CHECK(client.answer(3).canceled());
+  CHECK(client.answer(3).watch_id() == 5);
+  client.watch("k", 0, 5);
+  CHECK(client.answer(4).created());
+  CHECK_FALSE(client.answer(4).canceled());
+}
+
 TEST_CASE("a watch request that is too large for the member ends its client's stream") {
   SystemClock clock;
   FakeMember member(clock);
@@ -201,6 +221,32 @@ TEST_CASE("a watch moves to another member when its own is gone") {
   first.reset();
   second.put("k", "a");
   CHECK(client.values(1) == Values{"a"});
+}
+
+TEST_CASE("a watch passes over learners at each failover") {
+  SystemClock clock;
+  std::vector<std::unique_ptr<FakeMember>> voters;
+  FakeMember first_learner(clock);
+  FakeMember second_learner(clock);
+  first_learner.become_learner();
+  second_learner.become_learner();
+  voters.push_back(std::make_unique<FakeMember>(clock));
+  voters.push_back(std::make_unique<FakeMember>(clock));
+  Rig rig({voters[0]->address(), first_learner.address(), voters[1]->address(),
+           second_learner.address()});
+  WatchClient client(rig);
+  client.watch("k");
+  client.answer(0);
+  if (voters[0]->counts().watches == 0) std::swap(voters[0], voters[1]);
+  const std::string address = voters[0]->address();
+  voters[0].reset();
+  voters[1]->put("k", "a");
+  CHECK(client.values(1) == Values{"a"});
+  FakeMember restarted(clock, address);
+  restarted.put("k", "a");
+  voters[1].reset();
+  restarted.put("k", "b");
+  CHECK(client.values(2) == Values{"a", "b"});
 }
 
 // The member still responds, but would never report what the other members commit.

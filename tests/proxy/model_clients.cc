@@ -135,7 +135,8 @@ bool Watches::up_to_date() const {
     return !watch.canceling && !compacted &&
            history.select(watch.request, watch.next, history.revision).empty();
   };
-  return ended_ || (requested_.empty() && std::ranges::all_of(watches_, complete));
+  return ended_ ||
+         (requested_.empty() && unconfirmed_.empty() && std::ranges::all_of(watches_, complete));
 }
 
 bool Watches::lacks_progress() const {
@@ -155,12 +156,15 @@ void Watches::on_message(SharedBytes message) {
     return;
   }
   const auto found = watches_.find(response.watch_id());
+  const bool confirmation = response.canceled() && response.compact_revision() == 0;
+  if (confirmation && unconfirmed_.erase(response.watch_id()) > 0) return;
   if (found == watches_.end()) return all_.check(false, "a response belongs to a watch", response);
   Watch& watch = found->second;
   if (response.canceled()) {
     all_.check(response.compact_revision() == 0 ? watch.canceling
                                                 : watch.next < response.compact_revision(),
                "a watch ends only on request, or if it needs a compacted revision", response);
+    if (watch.canceling && !confirmation) unconfirmed_.insert(found->first);
     watches_.erase(found);
     return;
   }

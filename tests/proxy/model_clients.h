@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "model_cluster.h"
@@ -86,6 +87,7 @@ class Watches final : public net::ClientStreamHandler {
   net::ClientStream stream_;
   std::deque<Watch> requested_;
   std::map<std::int64_t, Watch> watches_;
+  std::set<std::int64_t> unconfirmed_;  ///< watches that were compacted while being canceled
   std::int64_t next_id_ = 0;
   Position progress_;  ///< of the last notification for the whole stream
   bool uses_fragments_ = false;

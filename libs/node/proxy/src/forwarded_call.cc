@@ -43,6 +43,7 @@ class ForwardedCall final : public std::enable_shared_from_this<ForwardedCall> {
   const Rewrite answer_;
   net::ClientStream stream_;
   SharedBytes request_message_;
+  int refusals_ = 0;  ///< attempts that learners rejected
   bool asked_ = false;
   bool answers_ = false;  ///< the cluster has sent a response
   bool held_ = false;     ///< reading from the cluster is paused
@@ -129,7 +130,8 @@ void ForwardedCall::client_writable() {
 
 void ForwardedCall::ended(const Error& status, const net::Metadata& trailers) {
   if (over_) return;
-  if (net::never_sent(status) && !answers_ && stream_) {
+  const bool misdirected = is_learner_refusal(status) && upstream_.may_find_voter(++refusals_);
+  if ((net::never_sent(status) || misdirected) && !answers_ && stream_) {
     stream_ = {};
     return open();
   }

@@ -60,6 +60,7 @@ class KeepAlives::UpstreamStream final
 
   void on_message(SharedBytes message) override {
     attempts_ = 0;
+    refusals_ = 0;
     if (!waiting_.empty()) complete_oldest(std::move(message));
   }
 
@@ -70,7 +71,9 @@ class KeepAlives::UpstreamStream final
     const bool rejected = status.code == Code::kPermissionDenied && !waiting_.empty();
     if (rejected) complete_oldest(Unexpected(status));
     const bool broke = is_transport_error(status) && ++attempts_ < kAttempts;
-    if (!waiting_.empty() && (rejected || broke)) return open();
+    const bool misdirected =
+        is_learner_refusal(status) && owner_.upstream_.may_find_voter(++refusals_);
+    if (!waiting_.empty() && (rejected || broke || misdirected)) return open();
     end(status);
   }
 
@@ -114,6 +117,7 @@ class KeepAlives::UpstreamStream final
   bool opening_ = false;
   bool closed_ = false;
   int attempts_ = 0;             ///< streams that failed since the last response
+  int refusals_ = 0;             ///< streams that learners rejected since the last response
   std::deque<Renewal> waiting_;  ///< in the order in which the member responds
 };
 

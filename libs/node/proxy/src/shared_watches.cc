@@ -135,6 +135,7 @@ void SharedWatches::created(const Source& source, const WatchUpdate& update) {
   if (source->live) source->next = update.revision + 1;
   const auto watchers = source->watchers;
   for (const auto& [order, watcher] : watchers) {
+    watcher->refusals_ = 0;
     if (std::exchange(watcher->acknowledged, true)) continue;
     watcher->floor = watcher->next == 0 ? update.revision : watcher->next;
     if (watcher->next == 0) watcher->next = source->next;
@@ -246,12 +247,14 @@ void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
     source->open = false;
     source->live = false;
     if (source->closed) continue;
+    Watcher& oldest = *source->watchers.begin()->second;
+    const bool permanent =
+        is_learner_refusal(why) ? !upstream_.may_find_voter(++oldest.refusals_) : is_final(why);
     // A request that is too large for the member would break every stream that it is resent on.
-    const bool too_large =
-        why.code == Code::kResourceExhausted && !source->watchers.begin()->second->acknowledged;
+    const bool too_large = why.code == Code::kResourceExhausted && !oldest.acknowledged;
     if (source->mid_fragment) {
       interrupt(source);
-    } else if (is_final(why) || too_large) {
+    } else if (permanent || too_large) {
       give_up(source, {why.code, why.message});
     }
   }

@@ -46,6 +46,7 @@ class Watcher {
   friend class SharedWatches;
   std::shared_ptr<Broadcast> source_;  ///< null if not attached yet, or paused
   std::uint64_t attached_ = 0;         ///< when it was attached; see SharedWatches::moment_
+  int refusals_ = 0;                   ///< by learners, since a member last created the watch
   bool paused_ = false;
   bool over_ = false;
 };

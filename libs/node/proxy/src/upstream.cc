@@ -12,18 +12,19 @@ namespace {
 constexpr std::size_t kMaxWaitingBytes = 64u << 20;
 /// Minimum time between two switches of the member. Switching does not help during an election.
 constexpr Duration kMinSwitchInterval = std::chrono::seconds(5);
+/// How many times a stream goes through the endpoints in search of a voting member.
+constexpr int kVoterSearchRounds = 3;
 
-/// Whether this member cannot serve the request although another member might.
-bool is_member_specific(const Error& error) {
+/// Whether the member may be cut off from the leader, which another member might reach.
+bool suggests_isolation(const Error& error) {
   return error.message == "etcdserver: no leader" ||
-         error.message == "etcdserver: request timed out" ||
-         error.message == "etcdserver: rpc not supported for learner";
+         error.message == "etcdserver: request timed out";
 }
 
 /// Whether the member has certainly not executed the request.
 bool never_began(const Error& error) {
   return net::never_sent(error) || error.message.starts_with(api::kNotServing) ||
-         error.message == "etcdserver: rpc not supported for learner";
+         is_learner_refusal(error);
 }
 
 auto has_address(const std::string& address) {
@@ -31,6 +32,10 @@ auto has_address(const std::string& address) {
 }
 
 }  // namespace
+
+bool is_learner_refusal(const Error& error) {
+  return error.message == "etcdserver: rpc not supported for learner";
+}
 
 net::Metadata forwarded_metadata(const net::CallContext& call) {
   net::Metadata out;
@@ -45,7 +50,7 @@ net::Metadata forwarded_metadata(const net::CallContext& call) {
 class Upstream::ObservedStream final : public net::ClientStreamHandler {
  public:
   ObservedStream(Upstream& upstream, std::shared_ptr<net::ClientStreamHandler> handler)
-      : upstream_(upstream), handler_(std::move(handler)) {}
+      : upstream_(upstream), selection_(upstream.selection_), handler_(std::move(handler)) {}
 
   void on_message(SharedBytes message) override {
     upstream_.on_response_(message.view());
@@ -53,12 +58,13 @@ class Upstream::ObservedStream final : public net::ClientStreamHandler {
   }
   void on_writable() override { handler_->on_writable(); }
   void on_done(const Error& status, const net::Metadata& trailers) override {
-    upstream_.note_end(status);
+    upstream_.note_end(status, selection_);
     handler_->on_done(status, trailers);
   }
 
  private:
   Upstream& upstream_;
+  const std::uint64_t selection_;
   const std::shared_ptr<net::ClientStreamHandler> handler_;
 };
 
@@ -103,34 +109,35 @@ void Upstream::call(Call call, Done done) {
 }
 
 void Upstream::send(std::shared_ptr<Call> call, int attempts, Done done) {
-  when_ready(call->request.size(), [this, call, attempts,
-                                    done = std::move(done)](Result<Link> link) mutable {
-    if (!link) return done(Unexpected(link.error()));
-    if (call->client && call->client->cancelled())
-      return done(fail(Code::kCanceled, "context canceled"));
-    net::CallOptions options{call->metadata, std::nullopt};
-    if (call->deadline) options.timeout = *call->deadline - clock_.now();
-    if (options.timeout && *options.timeout <= Duration::zero()) {
-      return done(fail(Code::kDeadlineExceeded, "context deadline exceeded"));
-    }
-    net::ClientStream sent = (*link)->cancellable_unary(
-        call->path, call->request,
-        [this, call, attempts, done = std::move(done)](Result<SharedBytes> answer) mutable {
-          answered(call, attempts, std::move(answer), std::move(done));
-        },
-        options);
-    if (call->client && !call->client->cancelled()) {
-      call->client->on_cancel([sent = std::move(sent)]() mutable { sent.cancel(); });
-    }
-  });
+  when_ready(call->request.size(),
+             [this, call, attempts, done = std::move(done)](Result<Link> link) mutable {
+               if (!link) return done(Unexpected(link.error()));
+               if (call->client && call->client->cancelled())
+                 return done(fail(Code::kCanceled, "context canceled"));
+               net::CallOptions options{call->metadata, std::nullopt};
+               if (call->deadline) options.timeout = *call->deadline - clock_.now();
+               if (options.timeout && *options.timeout <= Duration::zero()) {
+                 return done(fail(Code::kDeadlineExceeded, "context deadline exceeded"));
+               }
+               net::ClientStream sent = (*link)->cancellable_unary(
+                   call->path, call->request,
+                   [this, call, attempts, selection = selection_,
+                    done = std::move(done)](Result<SharedBytes> answer) mutable {
+                     answered(call, attempts, selection, std::move(answer), std::move(done));
+                   },
+                   options);
+               if (call->client && !call->client->cancelled()) {
+                 call->client->on_cancel([sent = std::move(sent)]() mutable { sent.cancel(); });
+               }
+             });
 }
 
-void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, Result<SharedBytes> answer,
-                        Done done) {
+void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, std::uint64_t selection,
+                        Result<SharedBytes> answer, Done done) {
   if (answer) on_response_(answer->view());
   if (answer || stopped_) return done(std::move(answer));
   const Error& error = answer.error();
-  note_end(error);
+  note_end(error, selection);
   const bool again = never_began(error) || (call->repeatable && is_transport_error(error));
   if (again && attempts < static_cast<int>(endpoints_.size())) {
     return send(call, attempts + 1, std::move(done));
@@ -140,24 +147,31 @@ void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, Result<
 
 void Upstream::open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
                     net::Metadata metadata, Opened opened) {
-  handler = std::make_shared<ObservedStream>(*this, std::move(handler));
-  when_ready(0, [path, handler = std::move(handler), metadata = std::move(metadata),
+  when_ready(0, [this, path, handler = std::move(handler), metadata = std::move(metadata),
                  opened = std::move(opened)](Result<Link> link) mutable {
     if (!link) return opened(Unexpected(link.error()));
+    handler = std::make_shared<ObservedStream>(*this, std::move(handler));
     opened((*link)->open(path, std::move(handler), {std::move(metadata), std::nullopt}));
   });
 }
 
-void Upstream::note_end(const Error& status) {
+bool Upstream::may_find_voter(int refusals) const {
+  return refusals < kVoterSearchRounds * static_cast<int>(endpoints_.size());
+}
+
+void Upstream::note_end(const Error& status, std::uint64_t selection) {
   if (!reachable_) return;
   if (is_transport_error(status)) return connect(candidates());
-  if (is_member_specific(status) && endpoints_.size() > 1) switch_member();
+  if (endpoints_.size() == 1) return;
+  // Waiting does not help with a learner, but a late refusal says nothing about the next member.
+  if (is_learner_refusal(status) && selection == selection_) return switch_member();
+  const MonoTime now = clock_.now();
+  if (!suggests_isolation(status) || now < moved_ + kMinSwitchInterval) return;
+  moved_ = now;
+  switch_member();
 }
 
 void Upstream::switch_member() {
-  const MonoTime now = clock_.now();
-  if (now < moved_ + kMinSwitchInterval) return;
-  moved_ = now;
   Candidates members = candidates();
   std::rotate(members.begin(), members.begin() + 1, members.end());
   connect(std::move(members));
@@ -216,6 +230,7 @@ void Upstream::use(const MemberSearch::Candidate& member) {
   current_ = member.endpoint;
   link_ = member.link;
   reachable_ = true;
+  ++selection_;
   stop_probes();
   start_heartbeat();
   waiting_bytes_ = 0;

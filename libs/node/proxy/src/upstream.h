@@ -21,6 +21,10 @@ namespace truss::proxy {
 /// Returns the metadata to forward to the cluster: the caller's token and the require-leader flag.
 net::Metadata forwarded_metadata(const net::CallContext& call);
 
+/// Whether the member rejected the request because it is a learner. The code depends on its
+/// version.
+bool is_learner_refusal(const Error& error);
+
 /// The connection to the cluster behind the proxy. All calls go to the same member, so that a
 /// client reads its own writes even with serializable reads. When that member fails or stops
 /// responding, calls go to another one. Calls are sent only to a member that has responded to a
@@ -53,6 +57,9 @@ class Upstream {
   using Opened = absl::AnyInvocable<void(Result<net::ClientStream>)>;
   void open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
             net::Metadata metadata, Opened opened);
+  /// Whether to open a stream again after learners have rejected it `refusals` times in a row. Each
+  /// refusal moves the proxy to the next member.
+  bool may_find_voter(int refusals) const;
 
   /// Returns the URL of the current member, such as `http://127.0.0.1:2379`.
   std::string url() const;
@@ -73,10 +80,11 @@ class Upstream {
   void log_change(const std::vector<Endpoint>& endpoints);
   void when_ready(std::size_t bytes, Ready ready);
   void send(std::shared_ptr<Call> call, int attempts, Done done);
-  void answered(const std::shared_ptr<Call>& call, int attempts, Result<SharedBytes> answer,
-                Done done);
+  void answered(const std::shared_ptr<Call>& call, int attempts, std::uint64_t selection,
+                Result<SharedBytes> answer, Done done);
   /// Looks for another member if the final status of a call suggests that this one has failed.
-  void note_end(const Error& status);
+  /// `selection` is the value of `selection_` when the call was sent.
+  void note_end(const Error& status, std::uint64_t selection);
   void switch_member();
   void leave_silent_member();
   /// Returns every member, starting with the current one.
@@ -103,6 +111,7 @@ class Upstream {
   Endpoint current_;
   Link link_;                             ///< connection to the current member; may be null
   bool reachable_ = false;                ///< the member has responded and not failed since
+  std::uint64_t selection_ = 0;           ///< advances whenever a member is selected
   std::shared_ptr<MemberSearch> search_;  ///< null unless a search is running
   std::shared_ptr<Heartbeat> heartbeat_;  ///< null unless there is another member to move to
   MonoTime moved_{};                      ///< time of the last switch to another member

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -74,6 +75,7 @@ class ClientStream final : public net::StreamHandler,
   void create(const pb::WatchCreateRequest& request);
   void created(std::int64_t id, const WatchUpdate& update);
   void cancel(std::int64_t id);
+  bool in_use(std::int64_t id) const { return watches_.contains(id) || compacted_.contains(id); }
   void request_progress();
   void ask_progress();
   void report_progress(std::uint64_t requests, const SharedBytes& answer);
@@ -90,6 +92,8 @@ class ClientStream final : public net::StreamHandler,
   Traffic::Port port_;
   std::deque<SharedBytes> requests_;  ///< not handled yet
   std::map<std::int64_t, std::shared_ptr<Watch>> watches_;
+  /// Like a member, the proxy reserves the ID of a compacted watch until the client cancels it.
+  std::set<std::int64_t> compacted_;
   std::int64_t next_id_ = 0;
   std::uint64_t watches_begun_ = 0;
   std::string header_;  ///< encoded header of the last response sent to the client
@@ -114,6 +118,7 @@ class ClientStream::Watch final : public Watcher {
     if (owner == nullptr || owner->over_) return true;
     if (update.created) owner->created(id_, update);
     if (!update.canceled) return owner->send(id_, update);
+    if (update.compact_revision > 0) owner->compacted_.insert(id_);
     owner->watches_.erase(id_);
     return owner->send(update.created ? -1 : id_, update);
   }
@@ -160,8 +165,8 @@ void ClientStream::create(const pb::WatchCreateRequest& request) {
   automatic_id_ = id == 0;
   if (automatic_id_) {
     id = next_id_;
-    while (watches_.contains(id)) ++id;
-  } else if (watches_.contains(id)) {
+    while (in_use(id)) ++id;
+  } else if (in_use(id)) {
     pb::WatchResponse refusal = cancellation(-1);
     refusal.set_created(true);
     refusal.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
@@ -185,11 +190,9 @@ void ClientStream::created(std::int64_t id, const WatchUpdate& update) {
 }
 
 void ClientStream::cancel(std::int64_t id) {
-  const auto found = watches_.find(id);
-  if (found == watches_.end()) return;
-  const auto watch = found->second;
-  watches_.erase(found);
-  shared_watches_.remove(watch);
+  if (!in_use(id)) return;
+  compacted_.erase(id);
+  if (const auto watch = watches_.extract(id)) shared_watches_.remove(watch.mapped());
   port_.send(serialize(cancellation(id)));
 }
 
