@@ -4,6 +4,7 @@
 #include "truss/bolttool/svg.h"
 #include "truss/tool/size_option.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/output_path.h"
 
 namespace truss::boltctl {
 namespace {
@@ -103,7 +104,9 @@ Result<int> churn(Session& session, const BenchWanted& wanted, tool::Console& co
         });
     if (!run) return Unexpected(std::move(run).error());
     if (!wanted.svg.empty()) {
-      TRUSS_TRY(write_svg(session.files, svg_name(wanted.svg, form, both),
+      const std::string picture = svg_name(wanted.svg, form, both);
+      TRUSS_TRY(waltool::check_output_path(session.files, picture));
+      TRUSS_TRY(write_svg(session.files, picture,
                           draw(*run, std::string("NoFreelistSync ") + form + ", freelist " +
                                          wanted.freelist_type)));
     }

@@ -4,6 +4,7 @@
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/output_path.h"
 
 namespace truss::boltctl {
 namespace {
@@ -49,13 +50,14 @@ Result<std::string> result_name(Session& session, const std::string& source,
                 out.to + " is a directory: --to needs a file name" +
                     tool::next_line(tool::typed_with({"--to", join_path(out.to, "new.db")})));
   }
-  if (existing && !out.force && is_same(session, source, out.to)) {
+  if (existing && is_same(session, source, out.to)) {
     return fail(Code::kFailedPrecondition,
                 out.to +
                     " is the input file: choose another name, or use --in-place, which keeps a "
                     "copy of the original" +
                     tool::next_line(tool::typed_with({"--to", out.to + ".new"})));
   }
+  TRUSS_TRY(waltool::check_output_path(session.files, out.to, {source}, ".boltctl-tmp"));
   if (existing && !out.force) {
     return fail(Code::kFailedPrecondition, out.to + " already exists: use --force to overwrite it");
   }

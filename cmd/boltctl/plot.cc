@@ -11,6 +11,7 @@
 #include "truss/common/log_text.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
+#include "truss/waltool/output_path.h"
 
 // plot: a map of the file, page by page from the top left, as an SVG picture.
 namespace truss::boltctl {
@@ -165,6 +166,11 @@ Result<int> plot_growth(Session& session, const PlotWanted& wanted, tool::Consol
 }
 
 int run_plot(Session& session, const PlotWanted& wanted, tool::Console& console) {
+  if (!wanted.to.empty()) {
+    const auto allowed =
+        waltool::check_output_path(session.files, wanted.to, {wanted.file}, ".boltctl-tmp");
+    if (!allowed) return failed(session, console, allowed.error(), wanted.file);
+  }
   if (!wanted.to.empty() && !wanted.force && exists(session.files, wanted.to)) {
     return failed(
         session, console,

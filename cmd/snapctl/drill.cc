@@ -11,6 +11,7 @@
 #include "truss/common/own_files.h"
 #include "truss/tool/child_process.h"
 #include "truss/tool/exit_code.h"
+#include "truss/waltool/output_path.h"
 
 namespace truss::snapctl {
 namespace {
@@ -115,6 +116,12 @@ std::string verdict_text(const Result<archive::DrillResult>& drilled) {
 }
 
 int drill(const Session& session, const DrillArguments& args, tool::Console& console) {
+  if (!args.metrics.empty()) {
+    std::vector<std::string> inputs = args.place.key_files;
+    inputs.push_back(args.program);
+    const auto allowed = waltool::check_output_path(session.files, args.metrics, inputs, ".part");
+    if (!allowed) return report(console, allowed.error());
+  }
   const auto drilled = run_drill(session, args, console);
   console.out << (session.json() ? verdict_json(drilled) : verdict_text(drilled));
   if (!args.metrics.empty()) {

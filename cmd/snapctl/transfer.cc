@@ -8,6 +8,7 @@
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/output_path.h"
 
 namespace truss::snapctl {
 namespace {
@@ -29,6 +30,9 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   Bar bar(session, console, "saving");
   snaptool::SaveOptions options{{}, args.path, args.retries, session.processors};
   TRUSS_ASSIGN(options.from, session.member.endpoint(session.member.endpoints()));
+  const auto& tls = options.from.tls;
+  TRUSS_TRY(waltool::check_output_path(session.files, args.path,
+                                       {tls.ca_file, tls.cert_file, tls.key_file}, ".part"));
   options.drop_free_pages = !args.keep_free_pages;
   options.before_retry = [&](const Error& why, std::uint64_t left) {
     bar.reset();
@@ -59,6 +63,8 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
 }
 
 int cut(Session& session, const TransferArguments& args, tool::Console& console) {
+  const auto allowed = waltool::check_output_path(session.files, args.path, {args.source}, ".part");
+  if (!allowed) return report(console, allowed.error());
   Bar bar(session, console, "copying");
   const auto made = snaptool::cut(session.files, {args.source, args.path, args.in_use}, bar.sink());
   if (!made) {

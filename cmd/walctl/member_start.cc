@@ -1,6 +1,7 @@
 #include "member_start.h"
 
 #include <array>
+#include <set>
 
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
@@ -55,31 +56,67 @@ auto with_offline_member(FileSystem& files, Process& process, const Body& body) 
   return body(env);
 }
 
+/// Whether the last membership in the WAL has more than one member.
+bool wal_lists_peers(const waltool::Evidence& evidence) {
+  std::set<raft::NodeId> members;
+  raft::Index from{};
+  if (!evidence.mark_members.empty()) {
+    const auto& [index, conf] = *evidence.mark_members.rbegin();
+    from = index;
+    members.insert(conf.voters.begin(), conf.voters.end());
+    members.insert(conf.learners.begin(), conf.learners.end());
+  }
+  for (const auto& [index, change] : evidence.conf_changes) {
+    if (index <= from) continue;
+    if (change.type == raft::ConfChangeType::kRemoveNode) {
+      members.erase(change.node_id);
+    } else {
+      members.insert(change.node_id);
+    }
+  }
+  return members.size() > 1;
+}
+
 }  // namespace
 
 MemberStart forecast_member(Session& session, const waltool::DataDir& where,
                             waltool::Evidence& evidence) {
   const auto config = config_of(where);
-  if (!config || evidence.db_unsettled || !tool::held_by(evidence.segments.back().path).empty()) {
+  if (!config || evidence.other_programs || evidence.db_unsettled ||
+      !tool::held_by(evidence.segments.back().path).empty()) {
     return std::nullopt;
   }
   tool::UnlockedFiles files(session.files);
-  const server::StartForecast forecast =
+  server::StartForecast forecast =
       with_offline_member(files, session.environment.process, [&](const server::Environment& env) {
         return server::forecast_start(*config, env, evidence.db_lost());
       });
+  // The forecast has no --initial-cluster, from which a real member takes its peers' addresses.
+  if (forecast.outcome == Outcome::kRefuses && !evidence.db &&
+      forecast.cases == std::vector<std::string>{"corrupt-database"} && wal_lists_peers(evidence)) {
+    forecast.outcome = Outcome::kNeedsPeers;
+    forecast.detail = "it needs a copy of the database, and --initial-cluster must list them";
+  }
+  const bool needs_peers = forecast.outcome == Outcome::kNeedsPeers;
   if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
+  evidence.member_refuses =
+      forecast.outcome == Outcome::kRefuses || (needs_peers && !evidence.has_snap_dir);
+  if (needs_peers || forecast.outcome == Outcome::kStartsIncomplete) evidence.lost_data = true;
   return forecast;
 }
 
 Result<> repair_as_member(Session& session, const waltool::DataDir& where,
                           const waltool::Evidence& evidence) {
   const server::Config config = config_of(where).value();
+  const std::string member = join_path(config.data_dir, "member");
+  if (where.snap.empty()) {
+    TRUSS_TRY(session.files.make_dir(join_path(member, "snap")));
+    TRUSS_TRY(session.files.sync_dir(member));
+  }
   const Result<> repaired = with_offline_member(
       session.files, session.environment.process, [&](const server::Environment& env) {
         return server::repair_data_dir(config, env, evidence.db_lost());
       });
-  const std::string member = join_path(config.data_dir, "member");
   for (const std::string& dir :
        {where.wal, join_path(member, "snap"), join_path(member, "quarantine")}) {
     if (exists(session.files, dir)) TRUSS_TRY(session.environment.names.keep_owner(where.wal, dir));

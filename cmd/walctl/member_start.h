@@ -14,7 +14,7 @@ namespace truss::walctl {
 /// files are not laid out as a data directory.
 using MemberStart = std::optional<server::StartForecast>;
 
-/// Also sets `evidence.member_recovers`. Takes no lock and writes nothing.
+/// Also records the forecast in `evidence`. Takes no lock and writes nothing.
 MemberStart forecast_member(Session& session, const waltool::DataDir& where,
                             waltool::Evidence& evidence);
 

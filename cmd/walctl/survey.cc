@@ -69,12 +69,13 @@ std::string json_of(const std::vector<waltool::Survivor>& survivors) {
 }
 
 /// Go on with the first choice, as a cluster of one.
-std::vector<std::string> next_of(const waltool::Survivor& first) {
+std::vector<std::string> next_of(const Session& session, const waltool::Survivor& first) {
   if (!first.other_db.empty()) return {"snapctl", "diff", first.dir, first.other_db};
-  if (first.unusable || first.address.peer_url.empty()) return {"walctl", "fsck", first.dir};
+  if (first.unusable || first.address.peer_url.empty()) return session.command("fsck", first.dir);
   const std::string name = first.address.name.empty() ? "default" : first.address.name;
-  return cluster::with_revision_bump(
-      {"walctl", "remember", "--members", name + "=" + first.address.peer_url, first.dir});
+  std::vector<std::string> remember = session.command("remember", first.dir);
+  remember.insert(remember.end() - 1, {"--members", name + "=" + first.address.peer_url});
+  return cluster::with_revision_bump(std::move(remember));
 }
 
 Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool::Console& console) {
@@ -102,7 +103,7 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
     console.out << "a member is running, so this ranking can still change. If the cluster has lost "
                    "its quorum for good, stop all members and run the survey again.\n";
   } else {
-    print_next(console, next_of(survivors.front()));
+    print_next(console, next_of(session, survivors.front()));
   }
   return tool::kFine;
 }

@@ -32,5 +32,6 @@ truss_library(waltool
     src/undo_file.cc
     src/newer_entries.cc
     src/bumped_db.cc
+    src/output_path.cc
   PUBLIC common raft cluster snap tool wal
   PRIVATE bolt schema mvcc lease proto server)

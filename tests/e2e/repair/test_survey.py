@@ -1,7 +1,9 @@
 """The command that `walctl survey` recommends leads to a serving member, and never splits a running cluster."""
+import re
+
 import pytest
 
-from e2e.repair.next_commands import follow, next_command
+from e2e.repair.next_commands import follow, next_command, type_in
 from harness import TRUSS, walctl
 
 
@@ -22,3 +24,31 @@ def test_survey_revives_the_directory_of_a_removed_member(lab):
     assert f"{member.name}={member.peer_url}" in next_command(survey)
     follow(lab, survey)
     assert member.start().get("key") == "value"
+
+
+def test_a_directory_that_lost_data_is_no_witness_for_the_majority(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    cluster.leader().put("key", "value")
+    for member in cluster:
+        assert member.get("key") == "value"
+    cluster.stop()
+    first, second, _ = cluster
+    assert "unknown" not in walctl("survey", first.data, second.data).out
+    for marker in "behind 0 0 0 0\n", "":
+        (second.data / "member/lost-data").write_text(marker)
+        survey = walctl("survey", first.data, second.data).out
+        assert "an unknown number of later writes" in survey and "no entry that is known" not in survey
+    assert walctl("fsck", second.data, code=13).lines[0] == "UNKNOWN"
+
+
+def test_recommended_commands_keep_a_separate_wal_directory(lab):
+    wal = lab.dir / "wal-disk/wal"
+    member = lab.member(TRUSS, f"--wal-dir={wal}")
+    member.put("first", "value")
+    member.restart().put("last", "value")
+    member.kill()
+    survey = walctl("survey", member.data, "--wal-dir", wal)
+    [(_, remembered)] = follow(lab, survey)
+    assert type_in(lab, re.search("to undo this .* run: (.*)", remembered.out)[1]).code == 0
+    follow(lab, survey)
+    assert member.start().count() == 2

@@ -322,6 +322,8 @@ Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::Seg
 
 Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   out.has_snap_dir = !dir.snap.empty();
+  out.lost_data =
+      exists(fs, join_path(parent_path(out.has_snap_dir ? dir.snap : dir.wal), "lost-data"));
   if (out.has_snap_dir) {
     TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
     TRUSS_ASSIGN(const auto files, fs.list(dir.snap));

@@ -422,12 +422,26 @@ void accept_member_recovery(const Evidence& evidence, Judgement& out) {
   out.cannot_exclude.clear();
 }
 
+/// CLEAN promises that the member can start. The rules above judge a WAL without a `snap` directory
+/// on its own, and they do not know every reason for which a member refuses a directory.
+void require_member_start(const Evidence& evidence, Judgement& out) {
+  const bool rebuilds = evidence.member_recovers && !evidence.has_snap_dir;
+  if (out.verdict != Verdict::kClean || (!evidence.member_refuses && !rebuilds)) return;
+  out.verdict = rebuilds ? Verdict::kSafeTrim : Verdict::kUnknown;
+  out.repair.kind = rebuilds ? RepairKind::kRecover : RepairKind::kRefused;
+  out.why.insert(out.why.begin(),
+                 evidence.has_snap_dir
+                     ? "the WAL is intact, but a Truss member cannot start on this directory"
+                     : "the WAL is intact, but member/snap and its database are missing");
+}
+
 }  // namespace
 
 Judgement judge(const Evidence& evidence) {
   if (auto before = judge_before(evidence)) return *std::move(before);
   Judgement out = Judge(evidence).run();
   accept_member_recovery(evidence, out);
+  require_member_start(evidence, out);
   return out;
 }
 

@@ -21,6 +21,13 @@
 namespace truss::waltool {
 namespace {
 
+std::vector<std::string> undo_command(const DataDir& dir) {
+  const std::string member = parent_path(undo_path(dir));
+  std::vector<std::string> out = {"walctl", "remember", "--undo", undo_path(dir), member};
+  if (dir.wal != join_path(member, "wal")) out.insert(out.end(), {"--wal-dir", dir.wal});
+  return out;
+}
+
 using raft::Index;
 
 // A log without much to come: what a start appends makes its file longer.
@@ -269,7 +276,7 @@ Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
               path +
                   " was left by an earlier `walctl remember`: undo that run with --undo, or move "
                   "the file away" +
-                  tool::next_line({"walctl", "remember", "--undo", path, parent_path(path)}));
+                  tool::next_line(undo_command(dir)));
 }
 
 /// The `.snap` files as before.
@@ -420,8 +427,7 @@ Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Pr
   auto steps = remember_steps(dir, evidence, plan, cluster);
   steps.insert(steps.end(), results->begin(), results->end());
   steps.push_back("to undo this before a member starts, run: " +
-                  tool::command_line({"walctl", "remember", "--undo", undo_path(dir),
-                                      parent_path(undo_path(dir))}));
+                  tool::command_line(undo_command(dir)));
   return steps;
 }
 

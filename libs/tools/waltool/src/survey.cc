@@ -112,8 +112,12 @@ std::string unseen_writes(const std::vector<Survivor>& survivors) {
   if (voters == 0 || std::ranges::any_of(survivors, &Survivor::membership_pending))
     return "an unknown number of later writes, because the last member list is not certain";
   if (unseen <= voters / 2) return {};
-  return "an unknown number of later writes, because no intact directory was given for " +
-         std::to_string(unseen) + " of " + std::to_string(voters) + " voters";
+  std::string out =
+      "an unknown number of later writes, because no intact directory was given for " +
+      std::to_string(unseen) + " of " + std::to_string(voters) + " voters";
+  for (const Survivor& s : survivors)
+    if (!s.complete) out += " (" + s.dir + " has lost data)";
+  return out;
 }
 
 }  // namespace
@@ -130,7 +134,8 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   const bool refused = judgement.repair.kind == RepairKind::kRefused;
   out.db_whole = e.db && !e.db_lost();
   out.unusable = !judgement.mismatches.empty() || (refused && e.has_snap_dir && !out.db_whole);
-  out.complete = !refused && !out.unusable;
+  out.complete = !refused && !out.unusable && !e.lost_data && !e.ends_before_sync &&
+                 judgement.repair.given_up.empty();
   out.founded = founded_through(e) > Index(0);
   out.term = e.state.term;
   out.commit = judgement.committed;

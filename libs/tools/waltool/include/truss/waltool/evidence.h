@@ -118,6 +118,11 @@ struct Evidence {
   /// Set by the caller if a Truss member repairs the directory from its own files, without a loss:
   /// the last entry of the result.
   std::optional<raft::Index> member_recovers{};
+  /// Set by the caller if a Truss member cannot start on these files alone.
+  bool member_refuses = false;
+  /// The member may have acknowledged entries that it no longer has. gather() sets this for the
+  /// marker `member/lost-data`, and the caller may know of further losses.
+  bool lost_data = false;
 
   std::uint64_t bytes() const;
   /// There is a db, and a start can't use it.

@@ -1,0 +1,65 @@
+"""The verdict of `walctl fsck` agrees with what the member does, and its advice names the recovery that keeps the most keys."""
+import re
+import shutil
+
+from e2e.repair.directories import DataDir, put_keys
+from e2e.repair.next_commands import follow, type_in
+from harness import TRUSS, snapctl, walctl
+
+
+def stopped_with_keys(lab, count, *flags):
+    member = lab.member(TRUSS, *flags)
+    put_keys(member, "key", 1, count)
+    member.stop()
+    return member
+
+
+def test_a_deleted_snap_directory_is_rebuilt_from_a_complete_wal(lab):
+    member = stopped_with_keys(lab, 3, "--snapshot-count=2")
+    shutil.rmtree(member.data / "member/snap")
+    follow(lab, walctl("fsck", member.data, code=10))
+    walctl("fsck", member.data, code=0)
+    assert member.start().count() == 3
+
+
+def test_a_restored_member_without_its_snap_directory_is_not_clean(lab):
+    restored = lab.dir / "restored"
+    snapctl("restore", stopped_with_keys(lab, 3).data, "--data-dir", restored)
+    shutil.rmtree(restored / "member/snap")
+    assert "refuses to start" in walctl("fsck", restored, code=13).out
+
+
+def test_a_member_without_its_snap_directory_recovers_from_its_peers(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    member = cluster[2]
+    cluster.leader().put("key", "value")
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")  # the new WAL does not start at the first entry
+    member.start().stop()
+    shutil.rmtree(member.data / "member/snap")
+    assert "recovers from the other members" in walctl("fsck", member.data, code=13).out
+    assert member.start().get("key") == "value"
+
+
+def test_the_database_of_another_cluster_can_be_moved_aside(lab):
+    member = stopped_with_keys(lab, 5)
+    shutil.copy(DataDir(stopped_with_keys(lab, 1).data).db, DataDir(member.data).db)
+    assert type_in(lab, re.search("run `(mv .*?)`", walctl("fsck", member.data, code=13).out)[1]).code == 0
+    walctl("repair", member.data)
+    assert member.start().count() == 5
+
+
+def test_force_new_cluster_is_named_if_it_keeps_more_than_salvage(lab):
+    member = stopped_with_keys(lab, 1)
+    data = DataDir(member.data)
+    early = data.db.read_bytes()
+    put_keys(member.start(), "key", 2, 5)
+    member.put("lost", "needle")
+    member.put("later", "value")
+    member.stop()
+    data.db.write_bytes(early)
+    with data.wal.open("r+b") as wal:
+        wal.seek(wal.read(1 << 20).index(b"needle"))
+        wal.write(b"NEEDLE")
+    flags = re.search(r"once with (.*)\. That can keep more", walctl("fsck", member.data, code=12).out)[1]
+    assert member.start(*flags.split()).count() == 5
