@@ -1,12 +1,14 @@
 #include <algorithm>
 #include <random>
 
+#include "page_checksum.h"
 #include "support.h"
 #include "truss/bolt/builder.h"
 #include "truss/bolt/image_verifier.h"
 #include "truss/bolt/immutable_lookup.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/verify.h"
+#include "truss/common/crc32c.h"
 #include "truss/common/testing/sim_file_system.h"
 
 namespace truss::bolt::testing {
@@ -140,6 +142,19 @@ TEST_CASE("checksums: a lost write that leaves an older version of the same leaf
   Tx tx = must(db->begin_read());
   CHECK_FALSE(bucket_of(tx, "b").get(key_of(3)));
   CHECK(verify(tx).size() == 1);
+}
+
+TEST_CASE("checksums: an intact leaf is not corrected into the one that its parent expects") {
+  truss::testing::SimFileSystem disk;
+  const auto db = open_db(disk, "/db", {.page_checksums = true});
+  fill(*db, "b", 0, 20, std::string(100, 'v'));
+  const std::string file = must(read_file(disk, "/db"));
+  const std::string leaf = file.substr(file.find(std::string(100, 'v')) / 4096 * 4096, 4096);
+  std::string flipped = leaf;
+  flipped[4096 - kTrailerBytes - 1] ^= 1;
+  std::string outdated = leaf;
+  CHECK_FALSE(restore_redundant_bytes(outdated, crc32c(flipped)));
+  CHECK(restore_redundant_bytes(flipped, crc32c(leaf)));
 }
 
 TEST_CASE("checksums: a commit does not copy a corrupt record") {

@@ -76,9 +76,11 @@ class IntactWalk {
     // A flipped bit in the overflow count adds pages that are not part of this one.
     std::string first = storage.substr(0, view_.page_size);
     PageRef damaged;
+    const std::string as_read = storage;
     for (std::string* bytes : {&storage, &first}) {
       if (restore_redundant_bytes(*bytes, *at.checksum) &&
           damaged.read_header(bytes->data(), bytes->size())) {
+        if (!damaged.leaf && !children_confirm(damaged, as_read)) return report(at, loaded.error());
         return damaged.leaf ? leaf(damaged, at) : branch(damaged, at);
       }
     }
@@ -87,6 +89,22 @@ class IntactWalk {
       return intact_records(damaged, at, loaded.error());
     }
     return report(at, loaded.error());
+  }
+
+  /// Whether each child whose checksum was corrected has that checksum. An outdated page can differ
+  /// from the expected one by what looks like one flipped bit.
+  bool children_confirm(const PageRef& parent, ByteView as_read) {
+    if (checksum_bytes(parent.count) > parent.bytes) return false;
+    const std::uint64_t table = parent.bytes - checksum_bytes(parent.count);
+    for (std::uint32_t i = 0; i < parent.count; ++i) {
+      const auto before = load_le<std::uint32_t>(as_read.data() + table + i * kChecksumBytes);
+      std::string storage;
+      if (before != parent.checksum(i) &&
+          !source_.load(parent.child(i), parent.checksum(i), 1, storage)) {
+        return false;
+      }
+    }
+    return true;
   }
 
   /// Reports only the keys between the intact neighbors of corrupt records as affected.

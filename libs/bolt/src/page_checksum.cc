@@ -55,6 +55,13 @@ std::optional<std::uint64_t> locate_flipped_bit(std::uint64_t size, std::uint32_
   return std::nullopt;
 }
 
+/// The trailer does not cover the checksum table, so a leaf's record must confirm an entry.
+bool confirms_checksum(const PageRef& page, std::uint64_t entry) {
+  const auto i = static_cast<std::uint32_t>(entry);
+  KeyValue pair;
+  return i < page.count && page.pair(i, pair) && page.record_matches(i, pair);
+}
+
 /// Any corruption has a small chance to look like one flipped bit. The correction therefore counts
 /// only if the page's own trailer and its unused space confirm it.
 bool correct_flipped_bit(std::string& bytes, std::uint32_t expected) {
@@ -68,6 +75,9 @@ bool correct_flipped_bit(std::string& bytes, std::uint32_t expected) {
   const auto [unused, table] = unused_space(page);
   const bool in_record = page.leaf && at >= page.element_at(page.count) && at < unused;
   if (in_record || !all_zero(ByteView(corrected).substr(unused, table - unused))) return false;
+  const bool in_table = at >= table && at < page.bytes - kTrailerBytes;
+  if (page.leaf && in_table && !confirms_checksum(page, (at - table) / kChecksumBytes))
+    return false;
   bytes = std::move(corrected);
   return true;
 }

@@ -38,7 +38,7 @@ std::optional<std::uint64_t> written_by(const PageRef& page);
 /// Restores the bytes of a corrupt page that hold no key or value of a leaf, in `bytes`. It zeroes
 /// the unused space, and in a page with a trailer it also corrects one flipped bit elsewhere.
 /// Returns whether the page then has the checksum `expected`. If not, only the unused space may
-/// have changed.
+/// have changed. The caller must confirm a corrected checksum in a branch by reading that child.
 bool restore_redundant_bytes(std::string& bytes, std::uint32_t expected);
 
 /// Records in the meta page `page` that all pages written by its commit have trailers. The mark is
