@@ -1,6 +1,7 @@
 #include "truss/lease/lessor.h"
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <set>
@@ -69,7 +70,7 @@ struct Lessor::Impl {
   std::map<std::string, LeaseId, std::less<>> owners;  // by key
   LeaseQueue expiries;
   LeaseQueue checkpoints;
-  bool primary = false;
+  std::atomic<bool> primary{false};  // written under the mutex, which promote() can hold for long
   LeaseCounters counters;
   DurationCounts ttls{std::chrono::seconds(1), 24};
 };
@@ -313,7 +314,7 @@ std::vector<TimeLeft> Lessor::hand_over() {
   {
     std::lock_guard lock(impl_->mutex);
     // No renewal may succeed after its lease's time has been read.
-    if (!std::exchange(impl_->primary, false)) return times;
+    if (!impl_->primary.exchange(false)) return times;
     const MonoTime now = impl_->clock.now();
     for (const auto& [id, lease] : impl_->leases) {
       times.push_back({id, std::max(lease.expiry - now, Duration{})});
@@ -339,10 +340,7 @@ void Lessor::shorten(std::span<const TimeLeft> times, Duration least) {
   }
 }
 
-bool Lessor::is_primary() const {
-  std::lock_guard lock(impl_->mutex);
-  return impl_->primary;
-}
+bool Lessor::is_primary() const { return impl_->primary; }
 
 bool Lessor::has_expired(MonoTime cutoff) {
   std::lock_guard lock(impl_->mutex);
