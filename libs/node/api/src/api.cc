@@ -132,6 +132,8 @@ void Api::install_metrics(net::Server& net) { impl_->http.install_metrics(net); 
 
 void Api::guard_peer_port(net::Server& net) { impl_->http.guard_peer_port(net); }
 
+UsageReport Api::usage() const { return {}; }
+
 void Api::stop() { impl_->services.stop(); }
 
 }  // namespace truss::api

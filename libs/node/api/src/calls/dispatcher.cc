@@ -152,6 +152,8 @@ CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
   CallInfo info;
   info.call = call;
   info.requester = {call.cancelled_flag(), call.deadline().value_or(MonoTime::max())};
+  info.caller = {call.peer(), call.common_name().value_or(""), call.metadata("user-agent"),
+                 info.requester.gone};
   const std::string_view field = call.has_metadata("token") ? "token" : "authorization";
   if (call.has_metadata(field)) info.token = bare_token(call.metadata(field), level);
   info.client_api_version = call.metadata("client-api-version");

@@ -33,9 +33,12 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   out.require_leader = info.require_leader;
   out.from_gateway = info.from_gateway;
   out.requester = info.requester;
+  out.caller = info.caller;
+  out.cost = info.cost;
   const Result<> status =
       by ? permit(context, need_of(context, needs), *by) : Result<>(Unexpected(by.error()));
   if (by) out.by = *std::move(by);
+  if (out.cost != nullptr) out.cost->user = out.by.user;
   if (status) return out;
   const bool is_plain = needs.plain_until_36 && context.level() < server::CompatLevel::k36;
   out.refusal = is_plain ? plain(status.error()) : status.error();

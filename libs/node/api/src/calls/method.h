@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "calls/caller.h"
 #include "calls/rpc_needs.h"
 #include "codec/wire_scan.h"
 #include "truss/api/handling_times.h"
@@ -23,6 +24,14 @@
 #include "truss/server/requester.h"
 
 namespace truss::api {
+
+/// What the layers below the dispatcher learn about one unary call, for accounting and logs.
+/// Thread: the one that currently works on the call.
+struct CallCost {
+  std::int64_t keys_scanned = 0;
+  Duration throttled{0};  ///< the time that the call waited for admission
+  std::string user = {};  ///< the authenticated user who is charged; the guard sets it
+};
 
 /// What a service may know of a call, whether it came as gRPC or through the gateway.
 struct CallInfo {
@@ -37,7 +46,17 @@ struct CallInfo {
   /// Why he may not; code kOk: he may. Only methods with RpcNeeds::service_tells see others.
   Error refusal = {Code::kOk, ""};
   server::Requester requester = {};  ///< tells the server when the client has left
+  Caller caller = {};
+  /// Where to add the call's cost. It is null for streams, and valid until the call's Done runs.
+  CallCost* cost = nullptr;
 };
+
+/// Returns the name by which a client's share of the member is measured: its user, else its
+/// certificate name, else its address without the port. The view lives as long as `info`.
+inline std::string_view client_key(const CallInfo& info) {
+  if (!info.by.user.empty()) return info.by.user;
+  return info.caller.certificate.empty() ? info.caller.host() : info.caller.certificate;
+}
 
 /// The refusal, where a method looks at the request itself first.
 inline Result<> admitted(const CallInfo& info) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "truss/api/peer_metrics.h"
+#include "truss/api/usage.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
@@ -94,6 +95,9 @@ class Api {
   void install_metrics(net::Server& net);
   /// Adds only an HTTP filter, which keeps web pages away from the port of the peers.
   void guard_peer_port(net::Server& net);
+  /// Returns who has loaded this member in the last minute and the last hour. It does no I/O and
+  /// takes a few milliseconds at most. Thread: any.
+  UsageReport usage() const;
   /// Ends the threads; open calls are dropped. Idempotent.
   void stop();
 
