@@ -7,6 +7,7 @@
 #include "options/urls.h"
 #include "secrets.h"
 #include "signals.h"
+#include "truss/server/lost_data.h"
 
 namespace truss::member {
 namespace {
@@ -106,7 +107,7 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   });
   member->server->on_ready([m = member.get()] { m->prepare(); });
   // A member that has lost data must not even serve maintenance requests, such as a snapshot.
-  if (!exists(member->files, join_path(member->options.server.data_dir, "member/lost-data"))) {
+  if (!exists(member->files, server::lost_data_mark(member->options.server))) {
     member->open_client_port_if_full();
   }
   return member;

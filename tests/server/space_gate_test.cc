@@ -1,4 +1,4 @@
-#include "space/space_gate.h"
+#include "consensus/space_gate.h"
 
 #include <doctest/doctest.h>
 

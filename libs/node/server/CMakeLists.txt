@@ -23,7 +23,7 @@ truss_library(server
     src/serve/status.cc
     src/space/disk_alarm.cc
     src/space/smaller_database.cc
-    src/space/space_gate.cc
+    src/consensus/space_gate.cc
     src/space/space_monitor.cc
     src/space/space_plan.cc
     src/space/space_reclaimer.cc
@@ -84,7 +84,7 @@ truss_library(server
     src/consensus/raft_health.cc
     src/consensus/raft_inbox.cc
     src/consensus/raft_loop.cc
-    src/consensus/raft_snapshots.cc
+    src/consensus/log_retention.cc
     src/consensus/raft_start.cc
     src/consensus/read_index.cc
     src/consensus/wal_thread.cc

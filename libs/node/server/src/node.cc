@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <functional>
 
+#include "consensus/restored_data.h"
 #include "repair/quarantine.h"
 #include "start/initial_check.h"
 #include "start/recovery.h"
-#include "start/restored_data.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 

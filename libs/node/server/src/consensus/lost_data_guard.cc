@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "consensus/raft_loop.h"
+#include "consensus/restored_data.h"
 #include "members/peer_poll.h"
-#include "start/restored_data.h"
 #include "truss/raft/codec.h"
 
 namespace truss::server {

@@ -6,8 +6,8 @@ namespace truss::server {
 void RaftLoop::check_health(MonoTime now) {
   leader_silent_for_ = soft_.role == raft::Role::kLeader ? 0 : leader_silent_for_ + 1;
   const bool hears_leader = std::cmp_less_equal(leader_silent_for_, election_ticks_ / 2);
-  faults_.tick(
-      {now - next_tick_, unsynced_, cluster_commit_, hears_leader, snapshot_sends_.is_sending()});
+  faults_.tick({now - next_tick_, unsynced_, cluster_commit_, hears_leader,
+                retention_.sends().is_sending()});
   links_.tick(*node_, faults_.missing_entries_for());
   handover_.tick(*node_, links_.is_broken(), leader_silent_for_);
   restrict_campaigns();

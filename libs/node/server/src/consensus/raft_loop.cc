@@ -33,8 +33,7 @@ void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
 /// Takes over what a job has made durable.
 void RaftLoop::settle(WalThread::Job& job) {
   if (!job.snapshot.empty()) {
-    (void)storage_->apply_snapshot(job.snapshot);
-    memory_snapshot_ = std::max(memory_snapshot_, job.snapshot.metadata.index);
+    retention_.install(job.snapshot);
     // Before the responses: they let raft hand out the entries behind it.
     machine_->apply({{}, {}, std::move(job.snapshot)});
   }
@@ -46,7 +45,7 @@ void RaftLoop::take_applied(raft::Index index, std::vector<raft::Message> respon
   applied_ = index;
   send_back(std::move(responses));
   reads_.applied(index);
-  note_memory_snapshot();
+  if (retention_.note_applied(*node_, conf_, applied_)) retention_.compact(*node_, applied_);
   propose_changes();
 }
 
@@ -66,7 +65,7 @@ void RaftLoop::apply_conf_change(raft::ConfChange change) {
 void RaftLoop::transfer_leader(raft::NodeId target, ReadIndexRounds::Callback done) {
   run([this, target, done = OnceCallback<void>(std::move(done))]() mutable {
     if (soft_.leader == target) return done({});
-    transfers_.push_back({soft_.leader, target, clock_.now(), std::move(done)});
+    transfers_.add(soft_.leader, target, std::move(done));
     node_->transfer_leader(target);
   });
 }
@@ -82,7 +81,7 @@ void RaftLoop::turn() {
     step(std::move(message));
   }
   for (raft::Message& message : in.batch.forwarded.messages) step(std::move(message));
-  admit_proposals(std::move(in.batch.own));
+  admission_.admit(std::move(in.batch.own));
   propose_entries();
   heard_leader_ = false;
   if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
@@ -103,10 +102,10 @@ void RaftLoop::tick() {
   stand_if_alone();
   reads_.tick(*node_, now);
   check_transfers();
-  tick_space(now);
+  admission_.tick(now);
   propose_entries();
   tick_failover(now);
-  compact_log();
+  retention_.compact(*node_, applied_);
   pump();
   sync_commit_index();
   if (explainer_.due(now)) explainer_.look(node_->status(), now);
@@ -343,6 +342,35 @@ void RaftLoop::send(std::vector<raft::Message> messages) {
   if (!messages.empty()) transport_.send(std::move(messages));
 }
 
+// --- Snapshots -------------------------------------------------------------------------------
+
+void RaftLoop::divert_snapshot(raft::Message message) {
+  const raft::NodeId peer = message.to;
+  if (!retention_.sends().may_begin(peer, clock_.now())) {
+    return run([this, peer] { node_->report_snapshot(peer, false); });
+  }
+  retention_.sends().began(peer, message.snapshot.metadata.index);
+  if (machine_->send_snapshot(std::move(message))) return;
+  logger_.warn("dropped an outgoing snapshot because too many snapshots are waiting to be sent",
+               {{"to", id_text(peer)}});
+  report_snapshot(peer, false);
+}
+
+void RaftLoop::report_snapshot(raft::NodeId peer, bool delivered) {
+  run([this, peer, delivered] {
+    retention_.sends().ended(peer, delivered, clock_.now());
+    if (!delivered) node_->report_unreachable(peer);
+    node_->report_snapshot(peer, delivered);
+  });
+}
+
+void RaftLoop::snapshot_saved(raft::Snapshot snapshot) {
+  run([this, snapshot = std::move(snapshot)] {
+    retention_.note_saved(snapshot, conf_);
+    retention_.compact(*node_, applied_);
+  });
+}
+
 // --- A cluster of one ------------------------------------------------------------------------
 
 bool RaftLoop::sole_voter() const {
@@ -367,25 +395,7 @@ void RaftLoop::note_alone() {
 }
 
 void RaftLoop::check_transfers(bool give_up_all) {
-  const MonoTime now = clock_.now();
-  std::erase_if(transfers_, [&](Transfer& t) {
-    const bool changed = soft_.leader != raft::kNoNode && soft_.leader != t.from;
-    // Raft gives up after an election time-out; a target that is gone can't be elected later.
-    const bool gone = transport_.active_since(t.target) == MonoTime{};
-    const bool late = now - t.since >= (gone ? election_timeout_ : request_timeout_);
-    if (soft_.leader == t.target) {
-      // A member that is shutting down must first pass on the times of the leases.
-      if (leases_.is_sending() && !give_up_all) return false;
-      t.done({});
-    } else if (changed) {
-      t.done(Unexpected(errors::leader_changed()));
-    } else if (give_up_all) {
-      t.done(Unexpected(errors::stopped()));
-    } else if (late) {
-      t.done(Unexpected(errors::timeout()));
-    }
-    return changed || give_up_all || late;
-  });
+  transfers_.check(soft_.leader, leases_.is_sending(), give_up_all);
 }
 
 }  // namespace truss::server

@@ -14,19 +14,21 @@
 #include "consensus/fault_detector.h"
 #include "consensus/forwarded_proposals.h"
 #include "consensus/handover.h"
+#include "consensus/leader_transfers.h"
 #include "consensus/lease_handover.h"
 #include "consensus/link_watch.h"
+#include "consensus/log_retention.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
+#include "consensus/proposal_admission.h"
 #include "consensus/proposal_queue.h"
 #include "consensus/read_index.h"
-#include "consensus/snapshot_sends.h"
+#include "consensus/space_gate.h"
 #include "consensus/state_machine.h"
 #include "consensus/wal_thread.h"
 #include "members/removal.h"
 #include "members/this_member.h"
 #include "requests/waiters.h"
-#include "space/space_gate.h"
 #include "truss/common/executor.h"
 #include "truss/lease/lessor.h"
 #include "truss/raft/raw_node.h"
@@ -53,16 +55,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   static constexpr std::size_t kMaxQueuedBytes = 256U << 20;
   static constexpr std::size_t kMaxQueuedMessages = 16384;  ///< etcd: 4096 a peer
 
-  /// How much of the log stays in memory for followers that lag.
-  struct Retention {
-    std::uint64_t keep;   ///< entries before the newest snapshot
-    std::uint64_t every;  ///< a snapshot in memory each so many applied entries
-    /// Snapshots in memory let a leader drop no entry that a follower still needs, as in etcd
-    /// before 3.6.
-    bool wait_for_all;
-    /// Of payload: more only for a member that a leader knows to need it.
-    std::uint64_t bytes = 64 << 20;
-  };
   struct Parts {
     ThisMember& member;
     Executor& executor;
@@ -156,12 +148,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
     std::vector<ReadIndexRounds::Callback> confirmations;
     std::uint64_t messages_lost = 0;  // there was no room
   };
-  struct Transfer {
-    raft::NodeId from;
-    raft::NodeId target;
-    MonoTime since;
-    ReadIndexRounds::Callback done;
-  };
 
   explicit RaftLoop(Parts parts);
 
@@ -208,7 +194,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void note_alone();
   bool sole_voter() const;
   LostDataGuard::Position position() const { return {conf_, sole_voter(), applied_}; }
-  std::uint64_t kept_entries() const;
+  void divert_snapshot(raft::Message message);
   void check_transfers(bool give_up_all = false);
 
   // raft_health.cc
@@ -230,16 +216,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void step_forwarded();
 
   // raft_space.cc
-  void admit_proposals(std::vector<ProposalQueue::Proposal> proposals);
   bool admit_forwarded(raft::Message& message);
-  bool awaits_failover();
-  void tick_space(MonoTime now);
-
-  // raft_snapshots.cc
-  void divert_snapshot(raft::Message message);
-  raft::Index durably_applied() const;
-  void note_memory_snapshot();
-  void compact_log();
 
   const ThisMember& member_;
   Executor& executor_;
@@ -256,7 +233,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   const raft::NodeId self_;
   const Duration tick_;
   const std::uint64_t election_ticks_;
-  const Duration request_timeout_;
   std::unique_ptr<raft::MemoryStorage> storage_;
   std::unique_ptr<raft::RawNode> node_;
   ReadIndexRounds reads_;
@@ -274,13 +250,13 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index shared_commit_;  // the commit index at the last membership change
   raft::Term marked_term_;     // the last term whose leader marked its heartbeats
   bool heard_leader_ = false;  // in this turn
-  ForwardedProposals forwarded_{tick_ * election_ticks_, request_timeout_};
+  ForwardedProposals forwarded_{tick_ * election_ticks_, member_.config.request_timeout()};
   raft::Term leader_term_;   // the last term in which a leader was known
   MonoTime leader_down_at_;  // the last report that the leader is down
   MonoTime proposed_at_;     // the last call of propose_entries()
   bool resuming_ = false;
   MonoTime stranded_until_;  // proposals that were sent to earlier leaders fail after this time
-  std::vector<Transfer> transfers_;
+  LeaderTransfers transfers_{member_};
   MonoTime next_tick_;
   raft::Index commit_at_tick_;
   raft::Index synced_commit_;  // the last one that sync_commit_index() has asked for
@@ -296,12 +272,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   raft::Index cluster_commit_;  // as the leader last mentioned it
 
   SpaceGate space_gate_{clock_, election_timeout_};
-  std::vector<ProposalQueue::Proposal> without_space_;  // held until the clients have moved
-  std::optional<MonoTime> without_space_since_;
-  const Retention retention_;
-  SnapshotSends snapshot_sends_;
-  raft::Index compact_to_;       // what snapshots allow to forget
-  raft::Index memory_snapshot_;  // index of the newest snapshot made, saved or not
+  ProposalAdmission admission_{member_, space_gate_, waiters_, proposals_};
+  LogRetention retention_;
 
   std::mutex mutex_;  // guards the mailbox below
   Inbox inbox_;

@@ -14,10 +14,6 @@ constexpr std::uint64_t kMaxInflightBytes = 8 << 20;
 /// A follower with a slow disk acknowledges a second late, and must keep receiving meanwhile. With
 /// the empty appends that announce commits, this still fits into the transport's queue.
 constexpr std::uint64_t kMaxInflightMessages = 2048;
-/// The number of entries between in-memory snapshots, as in etcd 3.6 and later.
-constexpr std::uint64_t kMemorySnapshotEvery = 100;
-/// The limit on entries that stay in memory although no member is known to need them.
-constexpr std::uint64_t kUnneededLogBytes = 16 << 20;
 
 raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   raft::Config config;
@@ -72,9 +68,9 @@ RaftLoop::RaftLoop(Parts parts)
       self_(parts.member.id),
       tick_(parts.member.config.heartbeat_interval),
       election_ticks_(parts.member.config.election_ticks()),
-      request_timeout_(parts.member.config.request_timeout()),
       storage_(std::move(parts.storage)),
-      reads_(self_, parts.member.request_ids.next(), request_timeout_, status_),
+      reads_(self_, parts.member.request_ids.next(), parts.member.config.request_timeout(),
+             status_),
       lost_data_(parts.member, *this, *storage_, std::move(parts.history),
                  [this](raft::Message message) { step(std::move(message)); }),
       applied_(parts.applied),
@@ -83,10 +79,7 @@ RaftLoop::RaftLoop(Parts parts)
       faults_(parts.member, parts.database),
       links_(parts.member),
       handover_(parts.member),
-      retention_{parts.member.config.snapshot_catchup_entries, kMemorySnapshotEvery,
-                 parts.member.level < CompatLevel::k36,
-                 std::min(parts.member.config.snapshot_catchup_bytes, kUnneededLogBytes)},
-      memory_snapshot_(parts.applied) {
+      retention_(parts.member, *storage_, parts.applied) {
   wal_.deliver_to(*this);
 }
 

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "space/space_gate.h"
+#include "consensus/space_gate.h"
 #include "truss/server/config.h"
 #include "truss/server/disk_reserve.h"
 

@@ -1,9 +1,9 @@
-#include "space/space_gate.h"
+#include "consensus/space_gate.h"
 
 #include <algorithm>
 
-#include "apply/quota.h"
 #include "requests/log_request.h"
+#include "truss/mvcc/txn.h"
 
 namespace truss::server {
 namespace {
@@ -28,7 +28,7 @@ struct SpaceUseOf {
   SpaceUse operator()(const LeaseGrantRequest&) const { return SpaceUse::kAddsData; }
   SpaceUse operator()(const DeepTxn&) const { return SpaceUse::kAddsData; }
   SpaceUse operator()(const mvcc::TxnRequest& txn) const {
-    return Quota::cost(txn, kDefaultLevel) > 0 ? SpaceUse::kAddsData : SpaceUse::kLogOnly;
+    return mvcc::txn_cost(txn, /*nested=*/true) > 0 ? SpaceUse::kAddsData : SpaceUse::kLogOnly;
   }
   SpaceUse operator()(const AlarmRequest& alarm) const {
     return alarm.action == AlarmAction::kGet ? SpaceUse::kLogOnly : SpaceUse::kEssential;
