@@ -59,6 +59,15 @@ int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   return leave(of_settings(exit));
 }
 
+Result<> open_audit_log(member::Options& options) {
+  if (options.api.audit_level == api::AuditLevel::kOff) return {};
+  auto output = open_batch_log(options.audit_log_file, options.audit_log_rotation);
+  if (!output)
+    return fail("--audit-log-file: cannot open the audit log", std::move(output).error());
+  options.api.audit_output = *std::move(output);
+  return {};
+}
+
 Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& discovery,
                                               member::Options options, Logger& logger) {
   PosixFileSystem files;
@@ -160,5 +169,8 @@ int main(int argc, char** argv) {
   options.api.command_line = {argv, argv + argc};
   member::add_otel_variables(environment(), options);
   member::fit_to_resources(system_resource_sources(), memory_limit_given, options, **logger);
+  if (const auto opened = open_audit_log(options); !opened) {
+    return refuse(member::refusal(opened.error()), *log, **logger);
+  }
   return run(*discovery, std::move(options), **logger);
 }

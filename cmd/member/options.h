@@ -40,6 +40,8 @@ struct Options {
   bool enable_ui = false;  ///< the page /ui where clients are served, too
   LogLevel log_level = LogLevel::kInfo;
   std::vector<std::string> log_outputs;
+  std::string audit_log_file;
+  LogRotation audit_log_rotation;
   std::vector<Warning> warnings;
 
   /// Of gRPC, plain HTTP and metrics.

@@ -39,6 +39,7 @@ truss_library(common
     src/byte_size.cc
     src/pem.cc
     src/own_files.cc
+    src/batch_log.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)
 

@@ -23,6 +23,8 @@ truss_test(api
     wire_scan_test.cc
     json_pieces_test.cc
     memory_gate_test.cc
+    usage_test.cc
+    audit_log_test.cc
   LINK api server mvcc proto net common common_testing OpenSSL::Crypto)
 truss_test(api_locks
   SOURCES one_holder_test.cc

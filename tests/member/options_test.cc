@@ -276,3 +276,15 @@ TEST_CASE("options: what endangers nothing is accepted with a warning") {
   REQUIRE(o.warnings.size() == 1);
   CHECK(o.warnings[0].value == "--discovery-fallback=proxy");
 }
+
+TEST_CASE("options: the audit log is off by default, and invalid settings name their flag") {
+  CHECK(options_of({}).api.audit_level == api::AuditLevel::kOff);
+  const Options o = options_of({"--audit-log=all", R"(--log-rotation-config-json={"maxsize":1})"});
+  CHECK(o.api.audit_level == api::AuditLevel::kAll);
+  CHECK(o.audit_log_file == "stdout");
+  CHECK(o.audit_log_rotation.max_size_bytes == 1 << 20);
+  CHECK(refusal_of({"--audit-log=true"}).find("use off, writes or all") != std::string::npos);
+  CHECK(refusal_of({"--audit-log=all", "--audit-log-file=/l", "--log-outputs=/l"})
+            .find("--audit-log-file") != std::string::npos);
+  CHECK(options_of({"--audit-log-file=/l"}).warnings.back().key == "audit-log-file");
+}

@@ -23,10 +23,19 @@ constexpr Flag kLoggingFlags[] = {
      "--log-outputs; --log-rotation-config-json sets the limits.",
      k35},
     {"log-rotation-config-json", kString, "", kHonoured,
-     "JSON object that configures --enable-log-rotation. Keys: maxsize (MiB per file, default "
+     "JSON object that configures --enable-log-rotation and the rotation of --audit-log-file. "
+     "Keys: maxsize (MiB per file, default "
      "100), maxage (days to keep old files), maxbackups (number of old files), localtime and "
      "compress (true or false). By default, all old files are kept uncompressed.",
      k35},
+    {"audit-log", kString, "off", kHonoured,
+     "Requests to record in the audit log, one JSON line each: off, writes (writes, lease "
+     "expiries, "
+     "logins and administrative actions) or all. The log names clients and keys, but never "
+     "contains values, passwords or tokens."},
+    {"audit-log-file", kString, "stdout", kHonoured,
+     "Destination of the audit log that --audit-log enables: stdout, stderr or a file path. A file "
+     "is always rotated, with the limits of --log-rotation-config-json."},
     {"log-output", kList, "default", kHonoured,
      "Deprecated alias of --log-outputs: comma-separated destinations of log messages.", k34, k34},
     {"log-package-levels", kString, "", kHonoured,

@@ -102,6 +102,33 @@ Result<LogFormat> format_of(const std::string& name) {
   return refused("unknown log format: " + name + ", supported values json, console");
 }
 
+Result<api::AuditLevel> audit_level_of(const std::string& name) {
+  if (name == "off") return api::AuditLevel::kOff;
+  if (name == "writes") return api::AuditLevel::kWrites;
+  if (name == "all") return api::AuditLevel::kAll;
+  return refused("--audit-log: invalid value " + truss::quoted(name) + "; use off, writes or all");
+}
+
+Result<> set_audit_log(Settings& s, Options& out) {
+  TRUSS_ASSIGN(out.api.audit_level, audit_level_of(s.text("audit-log")));
+  const std::string file = s.text("audit-log-file");
+  if (out.api.audit_level == api::AuditLevel::kOff) {
+    if (!s.given("audit-log-file")) return {};
+    s.warnings.push_back({"the audit log is off; to enable it, set --audit-log to writes or all",
+                          "audit-log-file", file});
+    return {};
+  }
+  if (file.empty() || file == "systemd/journal" ||
+      (!is_stream(file) && std::ranges::count(out.log_outputs, file) > 0)) {
+    return refused("--audit-log-file: invalid value " + truss::quoted(file) +
+                   "; use stdout, stderr or a file that is not in --log-outputs");
+  }
+  out.audit_log_file = file;
+  if (!s.given("log-rotation-config-json")) return {};
+  TRUSS_ASSIGN(out.audit_log_rotation, read_rotation(s.text("log-rotation-config-json")));
+  return {};
+}
+
 constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;
 
 /// The fields of one log line, together with the strings that the fields refer to.
@@ -212,11 +239,11 @@ Result<LogOptions> log_options(const Settings& settings) {
   return out;
 }
 
-Result<> set_log(const Settings& settings, Options& out) {
+Result<> set_log(Settings& settings, Options& out) {
   TRUSS_ASSIGN(const LogOptions log, log_options(settings));
   out.log_level = log.level;
   out.log_outputs = log.outputs;
-  return {};
+  return set_audit_log(settings, out);
 }
 
 void log_configuration(const Options& options, Logger& logger) {

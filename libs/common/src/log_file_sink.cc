@@ -2,7 +2,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
+#include <climits>
 #include <filesystem>
+#include <fstream>
 
 #include "log_rotation.h"
 #include "log_sinks.h"
@@ -21,7 +24,33 @@ std::string rotated_file(const std::string& path) {
   return error ? path : target.string();
 }
 
+/// Returns the leading lines that fit into `limit` bytes, or the first line if it is longer.
+std::string_view leading_lines(std::string_view lines, std::uint64_t limit) {
+  if (lines.size() <= limit) return lines;
+  const std::size_t last = lines.substr(0, limit).rfind('\n');
+  return lines.substr(0, (last == std::string_view::npos ? lines.find('\n') : last) + 1);
+}
+
 }  // namespace
+
+std::size_t write_lines(int fd, std::string_view lines) {
+  struct stat status {};
+  const bool is_file = ::fstat(fd, &status) == 0 && S_ISREG(status.st_mode);
+  std::size_t done = 0;
+  while (done < lines.size()) {
+    // The main log may share a pipe, which keeps only small writes in one piece.
+    const std::string_view chunk = leading_lines(lines.substr(done), is_file ? SIZE_MAX : PIPE_BUF);
+    const auto written = ::write(fd, chunk.data(), chunk.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) break;
+    done += static_cast<std::size_t>(written);
+  }
+  const std::size_t complete = lines.substr(0, done).rfind('\n') + 1;
+  if (is_file && complete < done) {
+    (void)!::ftruncate(fd, ::lseek(fd, -static_cast<off_t>(done - complete), SEEK_CUR));
+  }
+  return complete;
+}
 
 Result<std::shared_ptr<LogFileSink>> LogFileSink::open(const std::string& path,
                                                        const std::optional<LogRotation>& rotation) {
@@ -78,6 +107,29 @@ void LogFileSink::tidy() {
     // A failure cannot be logged from here.
     (void)tidy_backups(files, path, rotation, SystemClock().wall());
   });
+}
+
+std::size_t LogFileSink::append(std::string_view lines) {
+  const std::uint64_t max_bytes = rotation_ ? rotation_->max_size_bytes : UINT64_MAX;
+  std::size_t done = 0;
+  while (done < lines.size()) {
+    const std::string_view rest = lines.substr(done);
+    if (size_ > 0 && size_ + leading_lines(rest, 0).size() > max_bytes) rotate();
+    const std::string_view chunk =
+        size_ < max_bytes ? leading_lines(rest, max_bytes - size_) : rest;
+    const std::size_t written = write_lines(fd_, chunk);
+    size_ += written;
+    done += written;
+    if (written < chunk.size()) break;
+  }
+  return done;
+}
+
+void LogFileSink::end_torn_line() {
+  if (size_ == 0) return;
+  std::ifstream file(path_, std::ios::binary);
+  char last = '\n';
+  if (file.seekg(-1, std::ios::end).get(last) && last != '\n') size_ += write_lines(fd_, "\n");
 }
 
 void LogFileSink::sink_it_(const spdlog::details::log_msg& message) {

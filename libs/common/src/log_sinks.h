@@ -20,6 +20,12 @@ class LogFileSink final : public spdlog::sinks::base_sink<std::mutex> {
                                                    const std::optional<LogRotation>& rotation);
   ~LogFileSink() override;
 
+  /// Appends lines as write_lines() does, and rotates the file between two lines. Do not mix calls
+  /// of this function with spdlog's.
+  std::size_t append(std::string_view lines);
+  /// Appends a newline if the file ends within a line, as it can after a crash.
+  void end_torn_line();
+
  private:
   LogFileSink(std::string path, const std::optional<LogRotation>& rotation)
       : path_(std::move(path)), rotation_(rotation) {}
@@ -56,6 +62,10 @@ class JournalSink final : public spdlog::sinks::base_sink<std::mutex> {
   const std::string socket_;
   const std::string identifier_;
 };
+
+/// Writes lines to a descriptor, and returns the number of bytes of the complete lines that were
+/// written. If a write to a file fails within a line, the start of that line is removed.
+std::size_t write_lines(int fd, std::string_view lines);
 
 /// Returns the error for a failed system call, worded as in Go: `open /log/x: permission denied`.
 Unexpected fail_as_go(const std::string& what, int sys_errno);

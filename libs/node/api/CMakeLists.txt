@@ -55,5 +55,15 @@ truss_library(api
     src/endpoints/memory_metrics.cc
     src/gateway/json_pieces.cc
     src/gateway/large_response.cc
-  PUBLIC server net
+    src/audit/audit_fields.cc
+    src/audit/audit_log.cc
+    src/audit/json_line.cc
+    src/calls/call_record.cc
+    src/calls/rpc_profile.cc
+    src/calls/stream_record.cc
+    src/endpoints/request_metrics.cc
+    src/usage/top_usage.cc
+    src/usage/usage_meter.cc
+    src/usage/usage_names.cc
+  PUBLIC server net absl::flat_hash_map absl::hash
   PRIVATE proto mvcc OpenSSL::Crypto)

@@ -132,8 +132,11 @@ void Api::install_metrics(net::Server& net) { impl_->http.install_metrics(net); 
 
 void Api::guard_peer_port(net::Server& net) { impl_->http.guard_peer_port(net); }
 
-UsageReport Api::usage() const { return {}; }
+UsageReport Api::usage() const { return impl_->services.dispatcher.usage().report(); }
 
-void Api::stop() { impl_->services.stop(); }
+void Api::stop() {
+  impl_->services.stop();
+  if (AuditLog* const audit = impl_->services.dispatcher.audit()) audit->stop();
+}
 
 }  // namespace truss::api

@@ -3,6 +3,8 @@
 #include <google/protobuf/message.h>
 
 #include "calls/api_errors.h"
+#include "calls/call_record.h"
+#include "calls/stream_record.h"
 #include "calls/tracer.h"
 #include "codec/kv_rewrite.h"
 #include "codec/proto_bytes.h"
@@ -66,15 +68,22 @@ class StreamSpan {
 
 class CountingPort final : public StreamPort {
  public:
-  CountingPort(const Method& method, std::shared_ptr<StreamPort> inner, Stopwatch stopwatch,
-               std::unique_ptr<StreamSpan> span)
-      : method_(method), inner_(std::move(inner)), stopwatch_(stopwatch), span_(std::move(span)) {}
+  CountingPort(const Context& context, UsageMeter& meter, const Method& method,
+               const CallInfo& info, std::shared_ptr<StreamPort> inner)
+      : method_(method),
+        inner_(std::move(inner)),
+        stopwatch_(context),
+        span_(context.tracer != nullptr ? std::make_unique<StreamSpan>(context, info) : nullptr),
+        record_(context, meter, method, info) {}
+  StreamRecord& record() { return record_; }
   std::size_t send(SharedBytes message) override {
     method_.counters.count_sent(message.size());
+    record_.sent(message.view(), 1, message.size());
     return inner_->send(std::move(message));
   }
   std::size_t send_series(const net::MessageSeries& messages) override {
     method_.counters.count_sent(messages.size_bytes(), messages.count());
+    record_.sent(messages.tail(), messages.count(), messages.size_bytes());
     return inner_->send_series(messages);
   }
   std::size_t queued_bytes() const override { return inner_->queued_bytes(); }
@@ -88,6 +97,7 @@ class CountingPort final : public StreamPort {
     method_.counters.count_handled(status.code);
     if (span_ != nullptr) span_->end(method_, status);
     stopwatch_.stop(method_.counters.times);
+    record_.ended(status);
   }
   void pause_receiving(bool paused) override { inner_->pause_receiving(paused); }
   bool cancelled() const override { return inner_->cancelled(); }
@@ -97,6 +107,7 @@ class CountingPort final : public StreamPort {
   std::shared_ptr<StreamPort> inner_;
   const Stopwatch stopwatch_;
   const std::unique_ptr<StreamSpan> span_;  // null: tracing is off
+  StreamRecord record_;
   std::atomic<bool> finished_{false};
 };
 
@@ -108,8 +119,10 @@ class CheckedStream final : public net::StreamHandler {
       : method_(method), port_(std::move(port)), inner_(std::move(inner)) {}
 
   void on_message(SharedBytes message) override {
-    method_.counters.count_received(message.size());
+    const std::size_t bytes = message.size();
+    method_.counters.count_received(bytes);
     auto canonical = canonical_request(method_, std::move(message));
+    port_->record().received(canonical.value_or(SharedBytes()), bytes);
     if (canonical) return inner_->on_message(*std::move(canonical));
     Error error = std::move(canonical).error();
     error.message.insert(0, "grpc: failed to unmarshal the received message ");
@@ -153,7 +166,7 @@ CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
   info.call = call;
   info.requester = {call.cancelled_flag(), call.deadline().value_or(MonoTime::max())};
   info.caller = {call.peer(), call.common_name().value_or(""), call.metadata("user-agent"),
-                 info.requester.gone};
+                 info.requester.gone, call.opens_connection()};
   const std::string_view field = call.has_metadata("token") ? "token" : "authorization";
   if (call.has_metadata(field)) info.token = bare_token(call.metadata(field), level);
   info.client_api_version = call.metadata("client-api-version");
@@ -162,7 +175,9 @@ CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
 }
 
 Dispatcher::Dispatcher(Context& context, const MethodTable& methods)
-    : context_(context), methods_(methods) {
+    : context_(context),
+      methods_(methods),
+      audit_(AuditLog::start(context.server, context.options, context.clock)) {
   context.server.on_leader_lost([this] { context_.watches.post([this] { leader_lost(); }); });
 }
 
@@ -218,61 +233,87 @@ std::uint64_t& Dispatcher::client_count(const Method& method, const CallInfo& in
   return clients_[{type, clients_.size() < kMaxClientVersions ? version : "other"}];
 }
 
-void Dispatcher::call(const Method& method, const CallInfo& info, SharedBytes request, Done done) {
+/// Everything that the dispatcher keeps for a unary call, in one allocation.
+struct Dispatcher::UnaryCall final : CallRecord {
+  using CallRecord::CallRecord;
+
+  Dispatcher* dispatcher = nullptr;
+  Done done;
+  std::string trace_parent;
+};
+
+void Dispatcher::call(const Method& method, CallInfo info, SharedBytes request, Done done) {
+  const MonoTime start = context_.clock.now();
+  const std::size_t bytes = request.size();
   ++method.counters.started;
-  method.counters.count_received(request.size());
-  Done counted = [this, &method, start = context_.clock.now(), call = info.call, request,
-                  done = std::move(done)](Result<SharedBytes> result) mutable {
-    note_answer(method, call, request.view(), start, result);
-    done(std::move(result));
-  };
+  method.counters.count_received(bytes);
   auto canonical = canonical_request(method, std::move(request), context_.level());
+  info.method = &method;
+  info.audit = audit_.get();
+  auto record =
+      std::make_shared<UnaryCall>(method, info, canonical.value_or(SharedBytes()), bytes, start);
+  record->dispatcher = this;
+  record->done = std::move(done);
+  if (context_.tracer != nullptr && info.call)
+    record->trace_parent = info.call->metadata("traceparent");
   if (!canonical) {
     Error error = std::move(canonical).error();
     error.message.insert(0, "grpc: error unmarshalling request: ");
-    return counted(refuse(std::move(error)));
+    return finish(*record, refuse(std::move(error)));
   }
   if (auto admitted = admit(method, info); !admitted) {
-    return counted(refuse(std::move(admitted).error()));
+    return finish(*record, refuse(std::move(admitted).error()));
   }
-  method.unary(info, *std::move(canonical), std::move(counted));
+  CallRecord::attach(record, info);
+  // The closure is small enough to need no allocation.
+  method.unary(info, *std::move(canonical),
+               [record = std::move(record)](Result<SharedBytes> answer) {
+                 record->dispatcher->finish(*record, std::move(answer));
+               });
 }
 
-void Dispatcher::note_answer(const Method& method, const std::optional<net::CallContext>& call,
-                             ByteView request, MonoTime start, const Result<SharedBytes>& answer) {
-  MethodCounters& counters = method.counters;
-  if (answer) counters.count_sent(answer->size());
-  counters.count_handled(answer ? Code::kOk : answer.error().code);
-  const Duration took = context_.clock.now() - start;
-  (answer ? counters.good : counters.failed).add(took);
-  if (context_.options.extensive_metrics) counters.times.add(took);
-  if (context_.tracer != nullptr) {
-    context_.tracer->add(method.service, method.name, call ? call->metadata("traceparent") : "",
-                         context_.clock.wall() - took, took,
-                         answer ? Code::kOk : answer.error().code,
-                         answer ? std::string_view() : std::string_view(answer.error().message));
-  }
-  // The log already names a local fault as the cause, so single slow calls would only bury it.
-  if (context_.server.serving_state() != server::ServingState::kServing) return;
-  const bool is_slow_range = took > context_.options.slow_range && method.name == "Range";
-  const auto slow_range = is_slow_range ? slow_ranges_.admit(start + took) : std::nullopt;
-  const auto slow_call =
-      took > context_.options.slow_call ? slow_calls_.admit(start + took) : std::nullopt;
-  if (!slow_call && !slow_range) return;
-  const std::string_view remote = call ? call->peer() : std::string_view();
-  const FinishedCall finished{method, remote,  context_.clock.wall() - took,
-                              took,   request, answer ? answer->size() : 0};
-  if (slow_range)
-    log_slow_range(context_.logger, finished, context_.options.slow_range, *slow_range);
-  if (slow_call) log_slow_call(context_.logger, finished, *slow_call);
+void Dispatcher::finish(UnaryCall& call, Result<SharedBytes> answer) {
+  const MonoTime now = context_.clock.now();
+  const FinishedCall finished = call.finished(answer, now);
+  count_answer(finished, call.trace_parent);
+  count_usage(call, finished, now);
+  slow_calls_.note(finished);
+  call.close(finished);
+  std::exchange(call.done, nullptr)(std::move(answer));
 }
 
-std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, const CallInfo& info,
+void Dispatcher::count_answer(const FinishedCall& call, std::string_view trace_parent) {
+  MethodCounters& counters = call.method.counters;
+  const bool succeeded = call.error == nullptr;
+  const Code code = succeeded ? Code::kOk : call.error->code;
+  if (succeeded) counters.count_sent(call.bytes_out);
+  counters.count_handled(code);
+  (succeeded ? counters.good : counters.failed).add(call.took);
+  if (context_.options.extensive_metrics) counters.times.add(call.took);
+  if (context_.tracer == nullptr) return;
+  context_.tracer->add(call.method.service, call.method.name, trace_parent,
+                       context_.clock.wall() - call.took, call.took, code,
+                       succeeded ? std::string_view() : std::string_view(call.error->message));
+}
+
+void Dispatcher::count_usage(const UnaryCall& record, const FinishedCall& call, MonoTime now) {
+  Usage usage = usage_of_request(call.kind, call.bytes_in);
+  usage.failed = call.error != nullptr;
+  usage.bytes_out = call.bytes_out;
+  usage.keys_scanned = static_cast<std::uint64_t>(record.cost().keys_scanned);
+  usage.leases = call.method.profile.shape == RpcShape::kLeaseGrant && call.error == nullptr;
+  usage.connections = call.caller.opens_connection;
+  usage.server_time = call.took;
+  usage.throttled = record.cost().throttled;
+  usage_.add(now, UsageClient(call.caller, call.user), record.first_key(), usage, true);
+}
+
+std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, CallInfo info,
                                                      std::shared_ptr<StreamPort> port) {
   ++method.counters.started;
-  auto span = context_.tracer != nullptr ? std::make_unique<StreamSpan>(context_, info) : nullptr;
-  auto counting =
-      std::make_shared<CountingPort>(method, std::move(port), Stopwatch(context_), std::move(span));
+  info.method = &method;
+  info.audit = audit_.get();
+  auto counting = std::make_shared<CountingPort>(context_, usage_, method, info, std::move(port));
   if (auto admitted = admit(method, info); !admitted) {
     counting->finish(std::move(admitted).error());
     return nullptr;

@@ -7,14 +7,16 @@
 #include <utility>
 #include <vector>
 
+#include "audit/audit_log.h"
 #include "calls/context.h"
 #include "calls/method.h"
 #include "calls/slow_calls.h"
-#include "truss/common/log_rate_limit.h"
+#include "usage/usage_meter.h"
 
 namespace truss::api {
 
-/// Stands before every method: learner and leader gates, the strict scan of the request, counters.
+/// Stands before every method: learner and leader gates, the strict scan of the request, counters,
+/// accounting and the audit log.
 /// Source: server/etcdserver/api/v3rpc/interceptor.go.
 ///
 /// Thread: any.
@@ -23,29 +25,37 @@ class Dispatcher {
   Dispatcher(Context& context, const MethodTable& methods);
 
   /// Answers one unary call. `request` is what the client sent.
-  void call(const Method& method, const CallInfo& info, SharedBytes request, Done done);
+  void call(const Method& method, CallInfo info, SharedBytes request, Done done);
   /// Opens one streaming call. Null: refused, and `port` was finished.
-  std::shared_ptr<net::StreamHandler> open(const Method& method, const CallInfo& info,
+  std::shared_ptr<net::StreamHandler> open(const Method& method, CallInfo info,
                                            std::shared_ptr<StreamPort> port);
 
   /// Requests seen, by {`unary` or `stream`, client API version}.
   std::map<std::pair<std::string, std::string>, std::uint64_t> client_requests() const;
   const MethodTable& methods() const { return methods_; }
+  UsageMeter& usage() { return usage_; }
+  const SlowCalls& slow_calls() const { return slow_calls_; }
+  /// Returns null if the audit log is off.
+  AuditLog* audit() const { return audit_.get(); }
   /// Ends every stream whose client wants to know when there is no leader. The server calls it.
   void leader_lost();
 
  private:
+  struct UnaryCall;
+
   Result<> admit(const Method& method, const CallInfo& info);
   void count_client(const Method& method, const CallInfo& info);
   std::uint64_t& client_count(const Method& method, const CallInfo& info);
-  void note_answer(const Method& method, const std::optional<net::CallContext>& call,
-                   ByteView request, MonoTime start, const Result<SharedBytes>& answer);
+  void finish(UnaryCall& call, Result<SharedBytes> answer);
+  void count_answer(const FinishedCall& call, std::string_view trace_parent);
+  void count_usage(const UnaryCall& record, const FinishedCall& call, MonoTime now);
   void keep_for_leader(const std::shared_ptr<StreamPort>& port);
 
   Context& context_;
   const MethodTable& methods_;
-  LogRateLimit slow_calls_;
-  LogRateLimit slow_ranges_;
+  UsageMeter usage_{context_.clock};
+  SlowCalls slow_calls_{context_};
+  const std::shared_ptr<AuditLog> audit_;
   /// The client version that was counted last, as the next one most often is.
   struct LastClient {
     std::string version;

@@ -35,6 +35,8 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   out.requester = info.requester;
   out.caller = info.caller;
   out.cost = info.cost;
+  out.method = info.method;
+  out.audit = info.audit;
   const Result<> status =
       by ? permit(context, need_of(context, needs), *by) : Result<>(Unexpected(by.error()));
   if (by) out.by = *std::move(by);

@@ -39,6 +39,7 @@ Method& MethodTable::add(Rpc rpc) {
   method->response = descriptor->output_type();
   method->schema = &schemas_.of(method->request);
   method->needs = &rpc.needs();
+  method->profile = profile_of(path);
   auto& slot = methods_[std::string(path)];
   TRUSS_CHECK(slot == nullptr, path);
   slot = std::move(method);

@@ -14,6 +14,7 @@
 
 #include "calls/caller.h"
 #include "calls/rpc_needs.h"
+#include "calls/rpc_profile.h"
 #include "codec/wire_scan.h"
 #include "truss/api/handling_times.h"
 #include "truss/auth/auth_info.h"
@@ -24,6 +25,9 @@
 #include "truss/server/requester.h"
 
 namespace truss::api {
+
+class AuditLog;
+struct Method;
 
 /// What the layers below the dispatcher learn about one unary call, for accounting and logs.
 /// Thread: the one that currently works on the call.
@@ -49,6 +53,8 @@ struct CallInfo {
   Caller caller = {};
   /// Where to add the call's cost. It is null for streams, and valid until the call's Done runs.
   CallCost* cost = nullptr;
+  const Method* method = nullptr;  ///< the method that the client called; set by the dispatcher
+  AuditLog* audit = nullptr;       ///< set by the dispatcher, unless the audit log is off
 };
 
 /// Returns the name by which a client's share of the member is measured: its user, else its
@@ -130,6 +136,7 @@ struct Method {
   const google::protobuf::Descriptor* response = nullptr;
   const WireSchema* schema = nullptr;  ///< of the request
   const RpcNeeds* needs = nullptr;
+  RpcProfile profile;
   UnaryMethod unary;    ///< this
   StreamMethod stream;  ///< ... or this
   mutable MethodCounters counters;

@@ -1,9 +1,8 @@
 #include "calls/slow_calls.h"
 
-#include <array>
-#include <ctime>
-
+#include "audit/json_line.h"
 #include "codec/proto_bytes.h"
+#include "codec/wire_peek.h"
 #include "truss/common/log_text.h"
 #include "truss/proto/rpc.pb.h"
 
@@ -46,49 +45,86 @@ std::string content_of(const Method& method, ByteView request) {
   return parse_into(*message, request) ? message->ShortDebugString() : "";
 }
 
-/// Formats a time as `2026-01-31T12:00:00.123456Z`.
-std::string time_text(WallTime time) {
-  const auto micros =
-      std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();
-  const std::time_t seconds = micros / 1'000'000;
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  std::array<char, 32> text{};
-  const std::size_t size = std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S", &parts);
-  const std::string fraction = std::to_string(1'000'000 + micros % 1'000'000).substr(1);
-  return std::string(text.data(), size) + "." + fraction + "Z";
+/// Returns etcd's `request count` and `response count`.
+std::pair<std::int64_t, std::int64_t> counts_of(const FinishedCall& call) {
+  switch (call.method.profile.shape) {
+    case RpcShape::kRange:
+      return {0, peek_number(call.response, 4)};
+    case RpcShape::kPut:
+      return {1, 0};
+    case RpcShape::kDelete:
+      return {0, peek_number(call.response, 2)};
+    case RpcShape::kTxn: {
+      std::int64_t operations = 0;
+      for (PbReader in(call.response); in.next();) operations += in.field() == 3 ? 1 : 0;
+      return {operations, 0};
+    }
+    default:
+      return {-1, -1};
+  }
+}
+
+std::string_view remote_of(const Caller& caller) {
+  return caller.address.empty() ? "No remote client info." : caller.address;
 }
 
 }  // namespace
 
-void log_slow_call(Logger& logger, const FinishedCall& call, std::uint64_t suppressed) {
-  const std::string start = time_text(call.start);
-  const std::string took = duration_text(call.took);
-  const std::string path = call.method.path();
-  const std::string content = content_of(call.method, call.request);
-  logger.warn("request stats",
-              {{"start time", std::string_view(start)},
-               {"time spent", std::string_view(took)},
-               {"remote", call.remote.empty() ? "No remote client info." : call.remote},
-               {"response type", std::string_view(path)},
-               {"request size", std::uint64_t{call.request.size()}},
-               {"response size", std::uint64_t{call.answer_bytes}},
-               {"request content", std::string_view(content)},
-               {"suppressed", suppressed}});
+void SlowCalls::note(const FinishedCall& call) {
+  if (call.kind == RequestKind::kRead && call.took > context_.options.slow_range) {
+    ++slow_reads_;
+    if (const auto suppressed = admit(read_lines_)) log_slow_read(call, *suppressed);
+  }
+  if (call.took > context_.options.slow_call) {
+    ++slow_calls_[static_cast<std::size_t>(call.kind)];
+    if (const auto suppressed = admit(call_lines_)) {
+      return log_stats(LogLevel::kWarn, call, *suppressed);
+    }
+  }
+  if (context_.logger.enabled(LogLevel::kDebug)) log_stats(LogLevel::kDebug, call, 0);
 }
 
-void log_slow_range(Logger& logger, const FinishedCall& call, Duration expected,
-                    std::uint64_t suppressed) {
-  const std::string took = duration_text(call.took);
-  const std::string limit = duration_text(expected);
-  const std::string content = content_of(call.method, call.request);
-  const std::string answer = "size:" + std::to_string(call.answer_bytes);
-  logger.warn("apply request took too long", {{"took", std::string_view(took)},
-                                              {"expected-duration", std::string_view(limit)},
-                                              {"prefix", "read-only range "},
-                                              {"request", std::string_view(content)},
-                                              {"response", std::string_view(answer)},
-                                              {"suppressed", suppressed}});
+/// The log already names a local fault as the cause, so single slow calls would only bury it.
+std::optional<std::uint64_t> SlowCalls::admit(LogRateLimit& limit) const {
+  if (context_.server.serving_state() != server::ServingState::kServing) return std::nullopt;
+  return limit.admit(context_.clock.now());
+}
+
+void SlowCalls::log_stats(LogLevel level, const FinishedCall& call,
+                          std::uint64_t suppressed) const {
+  std::string start;
+  append_utc_time(start, context_.clock.wall() - call.took);
+  const auto [request_count, response_count] = counts_of(call);
+  context_.logger.log(level, "request stats",
+                      {{"start time", start},
+                       {"time spent", duration_text(call.took)},
+                       {"remote", remote_of(call.caller)},
+                       {"response type", call.method.path()},
+                       {"request count", request_count},
+                       {"request size", call.bytes_in},
+                       {"response count", response_count},
+                       {"response size", call.bytes_out},
+                       {"request content", content_of(call.method, call.request)},
+                       {"user", call.user.substr(0, kMaxLoggedName)},
+                       {"certificate", call.caller.certificate.substr(0, kMaxLoggedName)},
+                       {"user-agent", call.caller.user_agent.substr(0, kMaxLoggedName)},
+                       {"suppressed", suppressed}});
+}
+
+void SlowCalls::log_slow_read(const FinishedCall& call, std::uint64_t suppressed) const {
+  const bool is_txn = call.method.profile.shape == RpcShape::kTxn;
+  context_.logger.warn(
+      "apply request took too long",
+      {{"took", duration_text(call.took)},
+       {"expected-duration", duration_text(context_.options.slow_range)},
+       {"prefix", std::string_view(is_txn ? "read-only txn " : "read-only range ")},
+       {"request", content_of(call.method, call.request)},
+       {"response", "size:" + std::to_string(call.bytes_out)},
+       {"remote", remote_of(call.caller)},
+       {"user", call.user.substr(0, kMaxLoggedName)},
+       {"certificate", call.caller.certificate.substr(0, kMaxLoggedName)},
+       {"user-agent", call.caller.user_agent.substr(0, kMaxLoggedName)},
+       {"suppressed", suppressed}});
 }
 
 }  // namespace truss::api

@@ -5,6 +5,7 @@
 
 #include "endpoints/memory_metrics.h"
 #include "endpoints/peer_metrics_text.h"
+#include "endpoints/request_metrics.h"
 #include "endpoints/truss_metrics.h"
 #include "truss/api/metrics_text.h"
 #include "truss/api/process_metrics.h"
@@ -443,7 +444,8 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
                            const HealthCounters& health) {
   MetricsText out;
   const server::Status status = context.server.maintenance().status();
-  const server::Counters counters = context.server.maintenance().counters();
+  server::Counters counters = context.server.maintenance().counters();
+  counters.slow_applies += dispatcher.slow_calls().slow_reads();
   const mvcc::Store& store = context.server.store();
   add_requests(out, dispatcher, context.options.extensive_metrics, context.level());
   add_http(out, health);
@@ -467,6 +469,7 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
   add_truss_metrics(out, context, status, counters);
   add_v2_store(out, counters.membership_writes, context.level());
   add_memory_limit(out, context);
+  add_request_log_metrics(out, dispatcher);
   add_process(out, context.level() >= server::CompatLevel::k36,
               {context.server.config().processors, context.options.memory_limit});
   if (context.options.peer_metrics) {

@@ -106,17 +106,13 @@ class SingleResponse final : public StreamPort {
   std::atomic<bool> over_{false};
 };
 
-Caller caller_of(const net::HttpRequest& request) {
-  const auto names = std::make_shared<const std::array<std::string, 3>>(std::array{
-      request.peer, request.common_name.value_or(""), std::string(request.header("user-agent"))});
-  return {(*names)[0], (*names)[1], (*names)[2], names};
-}
-
 CallInfo info_of(const net::HttpRequest& request, const net::HttpReply& reply, MonoTime deadline,
                  CompatLevel level) {
   CallInfo info;
   info.requester = {reply.closed_flag(), deadline};
-  info.caller = caller_of(request);
+  info.caller =
+      Caller::copy_of(request.peer, request.common_name.value_or(""), request.header("user-agent"));
+  info.caller.opens_connection = request.opens_connection;
   for (const std::string_view field : {"grpc-metadata-token", "authorization"}) {
     for (const auto& [name, value] : request.headers) {
       if (name == field && !info.token) info.token = bare_token(value, level);

@@ -7,6 +7,7 @@
 
 #include "apply/unread_response.h"
 #include "repair/known_peers.h"
+#include "requests/request_id.h"
 #include "requests/v2_keys.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/log_text.h"
@@ -277,6 +278,7 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
   status_.apply_times.add(op_of(*request), succeeded, took);
   bound_replay_time(took);
   if (took > member_.config.warning_apply_duration) note_slow(entry, *request, took);
+  origin_.reset();
 }
 
 /// A restart repeats the work since the last database commit. Small requests can be expensive, so
@@ -297,12 +299,23 @@ void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, D
   if (member_.health.explains_delays()) return;
   const auto suppressed = slow_applies_.admit(member_.clock().now());
   if (!suppressed) return;
+  // Only the member that received the request knows more about the client than its user.
+  const ClientNames client = origin_ != nullptr ? origin_->client() : ClientNames();
+  std::string receiver;
+  for (const auto members = membership_.members(); const Member& member : *members) {
+    if (RequestIds::is_from(member.id, request.id)) receiver = id_text(member.id);
+  }
   logger_.warn("apply request took too long",
                {{"took", duration_text(took)},
                 {"expected-duration", duration_text(member_.config.warning_apply_duration)},
                 {"request", op < ApplyTimes::kOps.size() ? ApplyTimes::kOps[op] : "other"},
                 {"index", entry.index.value()},
                 {"size", std::uint64_t{entry.data.size()}},
+                {"received-by-member-id", receiver},
+                {"remote", client.address},
+                {"user", request.by.user},
+                {"certificate", client.certificate},
+                {"user-agent", client.user_agent},
                 {"suppressed", *suppressed}});
 }
 
@@ -339,6 +352,8 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
     const Permissions permissions(p_.auth_store, p_.lessor, Permissions::rule_of(level_));
     lean = without_values(request, p_.store, permissions);
   }
+  ChangeLog* const change_log = p_.waiters.change_log();
+  Change change = change_log != nullptr ? prepare_change(request) : Change();
   Applier::Answer answer = applier_.apply(lean ? *lean : request, applied_ + 1);
   const bool succeeded = answer.has_value();
   if (!succeeded && answer.error().code == Code::kCorruption) {
@@ -346,8 +361,32 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
                               "; see docs/guides/repair.md");
   }
   if (!succeeded && answer.error() == errors::no_space()) p_.listener.out_of_space();
-  p_.waiters.answer(request.id, std::move(answer));
+  Waiters::Applied waiter = p_.waiters.take_applied(request.id);
+  origin_ = std::move(waiter.origin);
+  if (change_log != nullptr) report_change(*change_log, request, std::move(change));
+  if (waiter.done) waiter.done(std::move(answer));
   return succeeded;
+}
+
+/// Returns the change that `request` makes if it creates a revision. The keys of a lease must be
+/// read before the lease is revoked.
+Change ApplyLoop::prepare_change(const LogRequest& request) const {
+  Change change{p_.store.current_revision() + 1};
+  const auto* revoke = std::get_if<LeaseRevokeRequest>(&request.op);
+  if (revoke == nullptr || !RequestIds::is_from(member_.id, request.id)) return change;
+  change.revoked_lease = revoke->id;
+  if (auto found = p_.lessor.time_to_live(lease::LeaseId{revoke->id}, true)) {
+    change.lease_keys = std::move(found->keys);
+  }
+  return change;
+}
+
+/// The response does not show whether there is a new revision: a deletion may find no key, and a
+/// write that exceeds the quota is applied although it fails.
+void ApplyLoop::report_change(ChangeLog& log, const LogRequest& request, Change change) {
+  if (p_.store.current_revision() < change.revision) return;
+  if (origin_ != nullptr) return origin_->changed(std::move(change));
+  if (RequestIds::is_from(member_.id, request.id)) log.missed(change.revision, change.revision);
 }
 
 /// A new leader has now applied all earlier terms, so it may expire leases and decide the version.

@@ -91,6 +91,8 @@ class ApplyLoop final : public StateMachine {
   void note_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
   bool apply_request(const LogRequest& request, bool fresh);
   bool apply_to_data(const LogRequest& request);
+  Change prepare_change(const LogRequest& request) const;
+  void report_change(ChangeLog& log, const LogRequest& request, Change change);
   void on_became_leader();
   void apply_conf_change(const raft::Entry& entry, bool fresh);
   void note_peer(const raft::ConfChange& change, const Member& peer);
@@ -108,6 +110,7 @@ class ApplyLoop final : public StateMachine {
   void skip_to_newest(raft::Snapshot& snapshot);
   void begin_install(raft::Snapshot snapshot);
   void finish_install(const raft::Snapshot& snapshot);
+  void report_skipped_revisions(std::int64_t first);
   Result<> load_installed(const raft::Snapshot& snapshot);
 
   void set_version(const std::string& version);
@@ -123,6 +126,7 @@ class ApplyLoop final : public StateMachine {
   const CompatLevel level_;
   Applier applier_;
   LogRateLimit slow_applies_;
+  std::shared_ptr<RequestOrigin> origin_;     // of the entry that is being applied; may be null
   std::vector<Result<LogRequest>> requests_;  // reused by apply_entries()
   /// Responses to membership changes, by request ID. They are sent after raft has been told the
   /// applied index, because until then raft would silently drop the client's next change.

@@ -109,13 +109,21 @@ void ApplyLoop::begin_install(raft::Snapshot snapshot) {
   pause();
   status_.applying_snapshot = true;
   auto shared = std::make_shared<raft::Snapshot>(std::move(snapshot));
-  p_.snapshots.install(index, [this, shared] {
-    p_.executor.post([this, shared] {
+  p_.snapshots.install(index, [this, shared, before = p_.store.current_revision()] {
+    p_.executor.post([this, shared, before] {
       finish_install(*shared);
+      report_skipped_revisions(before + 1);
       paused_ = false;
       turn();
     });
   });
+}
+
+/// The snapshot may contain the effects of this member's proposals, which are then never applied.
+void ApplyLoop::report_skipped_revisions(std::int64_t first) {
+  ChangeLog* const log = p_.waiters.change_log();
+  const std::int64_t last = p_.store.current_revision();
+  if (log != nullptr && first <= last && p_.waiters.has_undecided()) log->missed(first, last);
 }
 
 void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {

@@ -20,6 +20,11 @@ class RequestIds {
   std::uint64_t next() {
     return prefix_ | ((next_.fetch_add(1, std::memory_order_relaxed) + 1) & kSuffixMask);
   }
+  /// Whether `member` has issued `id`, in this run or an earlier one. Members whose IDs end in the
+  /// same two bytes cannot be told apart.
+  static bool is_from(raft::NodeId member, std::uint64_t id) {
+    return (id & ~kSuffixMask) == member.value() << 48;
+  }
 
  private:
   static constexpr std::uint64_t kTimeMask = (std::uint64_t{1} << 40) - 1;

@@ -6,12 +6,13 @@
 
 namespace truss::server {
 
-bool Waiters::add(std::uint64_t id, MonoTime now, Callback done) {
+bool Waiters::add(std::uint64_t id, MonoTime now, Callback done,
+                  std::shared_ptr<RequestOrigin> origin) {
   Shard& s = shard(id);
   {
     std::lock_guard lock(s.mutex);
     if (!s.stopped) {
-      s.waiting.insert_or_assign(id, Waiter{now, std::move(done)});
+      s.waiting.insert_or_assign(id, Waiter{now, std::move(done), std::move(origin)});
       s.by_age.emplace_back(now, id);
       return true;
     }
@@ -28,11 +29,45 @@ bool Waiters::answer(std::uint64_t id, Result<ApplyResponse> response) {
     const auto it = s.waiting.find(id);
     if (it == s.waiting.end()) return false;
     done = std::move(it->second.done);
+    if (!response) remember_failed(s, id, std::move(it->second.origin));
     s.waiting.erase(it);
-    while (!s.by_age.empty() && !s.waiting.contains(s.by_age.front().second)) s.by_age.pop_front();
+    s.drop_answered();
   }
   done(std::move(response));
   return true;
+}
+
+Waiters::Applied Waiters::take_applied(std::uint64_t id) {
+  Shard& s = shard(id);
+  std::lock_guard lock(s.mutex);
+  const auto it = s.waiting.find(id);
+  if (it == s.waiting.end()) {
+    auto failed = s.failed.extract(id);
+    return {nullptr, failed ? std::move(failed.mapped()) : nullptr};
+  }
+  Applied applied{std::move(it->second.done), std::move(it->second.origin)};
+  s.waiting.erase(it);
+  s.drop_answered();
+  return applied;
+}
+
+void Waiters::remember_failed(Shard& s, std::uint64_t id,
+                              std::shared_ptr<RequestOrigin> origin) const {
+  if (origin == nullptr || change_log() == nullptr) return;
+  s.failed.emplace(id, std::move(origin));
+  if (s.failed.size() > kMaxFailedPerShard) s.failed.erase(s.failed.begin());
+}
+
+void Waiters::set_change_log(std::shared_ptr<ChangeLog> log) {
+  change_log_owner_ = std::move(log);
+  change_log_.store(change_log_owner_.get(), std::memory_order_release);
+}
+
+bool Waiters::has_undecided() const {
+  return std::ranges::any_of(shards_, [](const Shard& s) {
+    std::lock_guard lock(s.mutex);
+    return !s.waiting.empty() || !s.failed.empty();
+  });
 }
 
 bool Waiters::waiting(std::uint64_t id) const {
@@ -68,6 +103,7 @@ std::vector<Waiters::Expired> Waiters::take_older_than(MonoTime limit) {
       const auto it = s.waiting.find(s.by_age.front().second);
       if (it == s.waiting.end() || it->second.kept) continue;
       out.push_back({it->second.since, std::move(it->second.done)});
+      remember_failed(s, it->first, std::move(it->second.origin));
       s.waiting.erase(it);
     }
   }

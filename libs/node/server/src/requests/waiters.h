@@ -3,8 +3,11 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <deque>
+#include <map>
+#include <memory>
 #include <mutex>
 #include <vector>
 
@@ -14,15 +17,26 @@
 namespace truss::server {
 
 /// Callbacks of requests on their way through the log, by request id. Each runs exactly once:
-/// answered, failed, expired or stopped. Callbacks never run under a lock. Thread: any.
+/// answered, failed, expired or stopped. Callbacks never run under a lock.
+///
+/// A request that has failed may still be applied. With a change log, the origins of the latest
+/// such requests are therefore kept. Thread: any.
 class Waiters {
  public:
   using Callback = Server::ApplyCallback;
 
   /// Registers a request made at `now`. False once stopped: the callback was then answered.
-  bool add(std::uint64_t id, MonoTime now, Callback done);
+  bool add(std::uint64_t id, MonoTime now, Callback done,
+           std::shared_ptr<RequestOrigin> origin = nullptr);
   /// Answers the request; false if nobody waits here (another member's, or expired).
   bool answer(std::uint64_t id, Result<ApplyResponse> response);
+  /// Takes out a request that has been applied. `done` is null if the request has already failed,
+  /// and both fields are null if it is unknown.
+  struct Applied {
+    Callback done;
+    std::shared_ptr<RequestOrigin> origin;
+  };
+  Applied take_applied(std::uint64_t id);
   bool waiting(std::uint64_t id) const;
   /// Returns the IDs of the requests that have not been applied yet, in ascending order.
   std::vector<std::uint64_t> unapplied() const;
@@ -39,10 +53,18 @@ class Waiters {
   void stop();
   std::size_t size() const;
 
+  /// Call it at most once.
+  void set_change_log(std::shared_ptr<ChangeLog> log);
+  /// Returns null if there is no change log. The pointer is valid as long as this object.
+  ChangeLog* change_log() const { return change_log_.load(std::memory_order_acquire); }
+  /// Whether a request is waiting, or has failed and may still be applied.
+  bool has_undecided() const;
+
  private:
   struct Waiter {
     MonoTime since;
     Callback done;
+    std::shared_ptr<RequestOrigin> origin;
     bool kept = false;  ///< doesn't expire
   };
   /// Requests spread over shards by id, which counts up: neighbours don't share a lock.
@@ -50,13 +72,22 @@ class Waiters {
     mutable std::mutex mutex;
     absl::flat_hash_map<std::uint64_t, Waiter> waiting;
     std::deque<std::pair<MonoTime, std::uint64_t>> by_age;  ///< ids already answered stay till old
+    std::map<std::uint64_t, std::shared_ptr<RequestOrigin>> failed;
     bool stopped = false;
+
+    void drop_answered() {
+      while (!by_age.empty() && !waiting.contains(by_age.front().second)) by_age.pop_front();
+    }
   };
   static constexpr std::size_t kShards = 16;
+  static constexpr std::size_t kMaxFailedPerShard = 512;
+  void remember_failed(Shard& s, std::uint64_t id, std::shared_ptr<RequestOrigin> origin) const;
   Shard& shard(std::uint64_t id) { return shards_[id % kShards]; }
   const Shard& shard(std::uint64_t id) const { return shards_[id % kShards]; }
 
   std::array<Shard, kShards> shards_;
+  std::shared_ptr<ChangeLog> change_log_owner_;
+  std::atomic<ChangeLog*> change_log_{nullptr};
 };
 
 }  // namespace truss::server

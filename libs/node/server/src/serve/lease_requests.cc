@@ -76,7 +76,8 @@ void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallb
 void LeaseRequests::revoke_expired(lease::LeaseId id, raft::Term term, ApplyCallback done) {
   auth::AuthInfo root;
   if (p_.auth_store.enabled()) root = {std::string(auth::kRoot), p_.auth_store.revision()};
-  revoke(static_cast<std::int64_t>(id), root, std::move(done), {.leader_term = term});
+  revoke(static_cast<std::int64_t>(id), root, std::move(done),
+         {.leader_term = term, .origin = p_.proposer.expiry_origin()});
 }
 
 // --- Renewal ---------------------------------------------------------------------------------

@@ -65,8 +65,8 @@ void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, 
   if (limited && data.size() > member_.config.max_request_bytes) {
     return done(Unexpected(errors::request_too_large()));
   }
-  if (!p_.waiters.add(id, member_.clock().now(), std::move(done))) return;
-  if (!p_.raft.propose({id, std::move(data), requester})) {
+  if (!p_.waiters.add(id, member_.clock().now(), std::move(done), requester.origin)) return;
+  if (!p_.raft.propose({id, std::move(data), requester.without_origin()})) {
     p_.waiters.answer(id, Unexpected(errors::too_many_requests()));
   }
 }

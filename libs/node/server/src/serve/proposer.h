@@ -33,6 +33,13 @@ class Proposer final : public Kv {
   void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true,
               const Requester& requester = {});
   void linearizable_read_notify(DoneCallback done) override;
+  void set_change_log(std::shared_ptr<ChangeLog> log) override {
+    p_.waiters.set_change_log(std::move(log));
+  }
+  /// Returns the origin for the revocation of an expired lease, or null without a change log.
+  std::shared_ptr<RequestOrigin> expiry_origin() const {
+    return {std::shared_ptr<void>(), p_.waiters.change_log()};  // the waiters own the log
+  }
 
   /// Calls `done` when a quorum has confirmed the leader, without waiting for the apply loop.
   /// Errors: timeout, stopped.

@@ -105,6 +105,7 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::size_t high_water_bytes;
   HeaderStore headers;  ///< `:path`, `:authority` and metadata
   std::optional<MonoTime> deadline;
+  bool opens_connection = false;
 
   // Shared between threads.
   std::atomic<bool> cancelled{false};

@@ -139,6 +139,7 @@ void GrpcServerSession::open_web(CallState& call) {
   request.peer = remote_->address;
   request.common_name = remote_->common_name;
   request.secure = remote_->secure;
+  request.opens_connection = call.opens_connection;
   call.headers.for_each([&](std::string_view name, std::string_view value) {
     if (name == ":path") {
       request.target = value;

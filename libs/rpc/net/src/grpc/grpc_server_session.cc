@@ -59,6 +59,7 @@ Http2Stream* GrpcServerSession::on_request() {
   auto call = std::make_shared<CallState>(
       mailbox_, remote_, *this, options_.max_receive_message_bytes, options_.stream_high_water);
   call->self = call;
+  call->opens_connection = !std::exchange(has_had_request_, true);
   return call.get();
 }
 

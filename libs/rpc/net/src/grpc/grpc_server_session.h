@@ -144,6 +144,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::shared_ptr<const Dismissal> dismissal_;
   std::optional<MonoTime> silent_until_;  ///< nothing is sent until a request comes, by this time
   std::optional<MonoTime> grace_ends_;
+  bool has_had_request_ = false;
   bool has_spoken_ = false;  ///< the server's SETTINGS have been sent, or are due
   bool given_up_ = false;    ///< no request came by `silent_until_`
 };

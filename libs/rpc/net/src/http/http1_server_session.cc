@@ -116,6 +116,7 @@ void Http1ServerSession::on_head(Http1Head head) {
   request_.peer = remote_.address;
   request_.common_name = remote_.common_name;
   request_.secure = remote_.secure;
+  request_.opens_connection = !std::exchange(has_had_request_, true);
   split_target(request_);
   keep_alive_ = head.keep_alive && !shutting_down_;
   if (head.minor >= 1 && !has_field(request_.headers, "host")) {

@@ -96,6 +96,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::shared_ptr<const Dismissal> dismissal_;
   std::optional<MonoTime> grace_ends_;
   MonoTime last_heard_;  ///< or when the wait for the next bytes began
+  bool has_had_request_ = false;
   bool dispatched_ = false;
   bool request_done_ = false;
   bool answer_done_ = false;

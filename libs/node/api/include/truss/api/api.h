@@ -9,6 +9,7 @@
 
 #include "truss/api/peer_metrics.h"
 #include "truss/api/usage.h"
+#include "truss/common/batch_log.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
@@ -35,6 +36,9 @@ struct Tracing {
   net::Metadata headers = {};              ///< sent with each export; names in lower case
   net::Metadata resource_attributes = {};  ///< of all spans; the two names above win over these
 };
+
+/// The requests that the audit log records (`--audit-log`).
+enum class AuditLevel : std::uint8_t { kOff, kWrites, kAll };
 
 /// So much of a stream may wait unsent while memory is short. A net::Server that serves with a
 /// `memory_limit` needs a `stream_high_water` no higher, else nobody hears that it was sent.
@@ -70,6 +74,8 @@ struct Options {
   std::function<std::vector<PeerMetrics>()> peer_metrics;
   /// Returns the loaded certificates at each scrape of /metrics, on a net thread. May be empty.
   std::function<std::vector<net::LoadedCertificate>()> certificates;
+  AuditLevel audit_level = AuditLevel::kOff;
+  std::shared_ptr<BatchLog> audit_output;  ///< required unless the audit log is off
 };
 
 /// The client services of one member: KV, Watch, Lease, Cluster, Maintenance, Auth, Health, the

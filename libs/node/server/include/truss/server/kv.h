@@ -32,6 +32,9 @@ class Kv {
   /// share one round.
   /// Errors: timeout, stopped.
   virtual void linearizable_read_notify(DoneCallback done) = 0;
+
+  /// Starts to report the revisions that this member's proposals create. Call it at most once.
+  virtual void set_change_log(std::shared_ptr<ChangeLog> /*log*/) {}
 };
 
 }  // namespace truss::server

@@ -5,6 +5,7 @@
 
 #include "truss/common/clock.h"
 #include "truss/raft/types.h"
+#include "truss/server/request_origin.h"
 
 namespace truss::server {
 
@@ -17,6 +18,11 @@ struct Requester {
   /// If not zero, the request is a decision of this member as the leader of that term. It is never
   /// forwarded to another leader or proposed in another term.
   raft::Term leader_term{};
+  /// Learns the outcome of a proposal, even after the client has left. May be null.
+  std::shared_ptr<RequestOrigin> origin = nullptr;
+
+  /// Returns a copy that does not keep the origin alive.
+  Requester without_origin() const { return {gone, deadline, leader_term}; }
 
   bool has_left(MonoTime now) const {
     return now >= deadline || (gone != nullptr && gone->load(std::memory_order_relaxed));

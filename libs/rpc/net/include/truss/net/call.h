@@ -48,6 +48,8 @@ class CallContext {
   /// Common name of the client's certificate, which was verified; it may be empty. nullopt: the
   /// client showed none. The view lives as long as this handle.
   std::optional<std::string_view> common_name() const;
+  /// Whether this is the first request on its connection.
+  bool opens_connection() const;
   /// From `grpc-timeout`; the server itself answers DEADLINE_EXCEEDED and cancels when it passes.
   std::optional<MonoTime> deadline() const;
   /// True once nobody waits for the answer any more: the client cancelled, the deadline passed or

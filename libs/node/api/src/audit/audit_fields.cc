@@ -1,0 +1,172 @@
+#include "audit/audit_fields.h"
+
+#include "codec/wire_peek.h"
+
+namespace truss::api {
+namespace {
+
+/// A line stops listing keys at this size, and then has the field `truncated`.
+constexpr std::size_t kMaxAuditLineBytes = 256U << 10;
+constexpr std::size_t kMaxAuditedKeyBytes = 4096;
+
+/// Writes the list `keys` of a line from its construction to end().
+class AuditKeyList {
+ public:
+  explicit AuditKeyList(JsonLine& line) : line_(line) { line_.open("keys", '['); }
+
+  void add(std::string_view op, ByteView key, ByteView range_end = {}, std::int64_t lease = 0,
+           std::optional<std::int64_t> deleted = std::nullopt) {
+    empty_ = false;
+    if (line_.view().size() >= kMaxAuditLineBytes) {
+      truncated_ = true;
+      return;
+    }
+    truncated_ |= std::max(key.size(), range_end.size()) > kMaxAuditedKeyBytes;
+    line_.open({}, '{').word("op", op).text("key", key.substr(0, kMaxAuditedKeyBytes));
+    line_.text("range_end", range_end.substr(0, kMaxAuditedKeyBytes));
+    add_lease_field(line_, lease);
+    if (deleted) line_.number("deleted", *deleted);
+    line_.close('}');
+  }
+
+  /// `type` is the field number of the operation in a RequestOp. The depth of the recursion is
+  /// bounded by WireSchema::kMaxDepth.
+  void add_operation(std::uint32_t type, ByteView request, std::optional<ByteView> response) {
+    if (type == txn_field::kTxn) return add_txn(request, response);
+    const ByteView key = peek_text(request, 1);
+    if (type == txn_field::kPut) return add("put", key, {}, peek_number(request, 3));
+    if (type == txn_field::kRange) return add("get", key, peek_text(request, 2));
+    add("delete", key, peek_text(request, 2), 0,
+        response ? std::optional(peek_number(*response, 2)) : std::nullopt);
+  }
+
+  bool empty() const { return empty_; }
+
+  void end() {
+    line_.close(']');
+    if (truncated_) line_.flag("truncated", true);
+  }
+
+ private:
+  void add_txn(ByteView request, std::optional<ByteView> response) {
+    const bool succeeded = response && peek_number(*response, 2) != 0;
+    PbReader results(response.value_or(ByteView()));
+    for (PbReader in(request); in.next();) {
+      if (in.field() == txn_field::kCompare) continue;
+      if (response && succeeded != (in.field() == txn_field::kSuccess)) continue;
+      const ByteView result = next_result(results);
+      PbReader op(in.bytes());
+      if (op.next()) add_operation(op.field(), op.bytes(), peek_bytes(result, op.field()));
+    }
+  }
+
+  static ByteView next_result(PbReader& txn_response) {
+    while (txn_response.next()) {
+      if (txn_response.field() == 3) return txn_response.bytes();
+    }
+    return {};
+  }
+
+  JsonLine& line_;
+  bool empty_ = true;
+  bool truncated_ = false;
+};
+
+void add_listed_field(JsonLine& line, const AuditedField& field, ByteView request) {
+  const bool is_nested = field.inner_number != 0;
+  const ByteView message = is_nested ? peek_text(request, field.number) : request;
+  const std::uint32_t number = is_nested ? field.inner_number : field.number;
+  const std::int64_t value = peek_number(message, number);
+  switch (field.type) {
+    case AuditedField::Type::kText:
+      line.text(field.label, peek_text(message, number).substr(0, kMaxLoggedName));
+      break;
+    case AuditedField::Type::kNumber:
+      line.number(field.label, value);
+      break;
+    case AuditedField::Type::kLeaseId:
+      add_lease_field(line, value);
+      break;
+    case AuditedField::Type::kMemberId:
+      if (value != 0) line.hex(field.label, static_cast<std::uint64_t>(value), 0);
+      break;
+  }
+}
+
+/// Adds the ID that the server has chosen for a new lease or member.
+void add_created_id(JsonLine& line, const FinishedCall& call) {
+  if (call.method.profile.shape == RpcShape::kLeaseGrant) {
+    add_lease_field(line, peek_number(call.response, 2));
+  } else if (call.method.profile.shape == RpcShape::kMemberAdd) {
+    add_listed_field(line, {"target_member", AuditedField::Type::kMemberId, 2, 1}, call.response);
+  }
+}
+
+/// Returns the field number of a KV method in a RequestOp, or 0 for another method.
+std::uint32_t operation_type(RpcShape shape) {
+  switch (shape) {
+    case RpcShape::kRange:
+      return txn_field::kRange;
+    case RpcShape::kPut:
+      return txn_field::kPut;
+    case RpcShape::kDelete:
+      return txn_field::kDelete;
+    case RpcShape::kTxn:
+      return txn_field::kTxn;
+    default:
+      return 0;
+  }
+}
+
+}  // namespace
+
+void add_lease_field(JsonLine& line, std::int64_t lease) {
+  if (lease != 0) line.hex("lease", static_cast<std::uint64_t>(lease), 16);
+}
+
+void add_request_fields(JsonLine& line, const FinishedCall& call) {
+  const Method& method = call.method;
+  if (method.profile.shape == RpcShape::kHealth) {
+    line.word("operation", "Health" + method.name);
+  } else {
+    line.word("operation", method.name);
+  }
+  if (call.on_behalf_of != nullptr) line.word("via", call.on_behalf_of->name);
+  line.text("user", call.user.substr(0, kMaxLoggedName))
+      .text("certificate", call.caller.certificate.substr(0, kMaxLoggedName))
+      .text("address", call.caller.address)
+      .text("user_agent", call.caller.user_agent.substr(0, kMaxLoggedName));
+  for (const AuditedField& field : method.profile.fields) {
+    if (!field.label.empty()) add_listed_field(line, field, call.request);
+  }
+  add_created_id(line, call);
+}
+
+void add_request_keys(JsonLine& line, const FinishedCall& call) {
+  const RpcProfile& profile = call.method.profile;
+  const auto watch = profile.shape == RpcShape::kWatch ? peek_bytes(call.request, 1) : std::nullopt;
+  const std::uint32_t type = operation_type(profile.shape);
+  if (call.request.empty() || (!watch && type == 0)) return;
+  AuditKeyList keys(line);
+  if (watch) {
+    keys.add("watch", peek_text(*watch, 1), peek_text(*watch, 2));
+  } else {
+    keys.add_operation(type, call.request,
+                       call.response.empty() ? std::nullopt : std::optional(call.response));
+  }
+  if (keys.empty()) keys.add("compare", summarize(profile, call.request).first_key);
+  keys.end();
+  if (type == txn_field::kTxn && !call.response.empty()) {
+    line.flag("succeeded", peek_number(call.response, 2) != 0);
+  }
+}
+
+void add_change_fields(JsonLine& line, const server::Change& change) {
+  line.number("revision", change.revision);
+  if (change.revoked_lease == 0) return;
+  AuditKeyList keys(line);
+  for (const std::string& key : change.lease_keys) keys.add("delete", key, {}, 0, 1);
+  keys.end();
+}
+
+}  // namespace truss::api

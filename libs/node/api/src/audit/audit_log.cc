@@ -1,0 +1,135 @@
+#include "audit/audit_log.h"
+
+#include "audit/audit_fields.h"
+#include "codec/wire_peek.h"
+#include "truss/common/check.h"
+#include "truss/mvcc/store.h"
+
+namespace truss::api {
+namespace {
+
+/// A late line omits a longer list of keys, because it waits in memory. The failed call has the
+/// list.
+constexpr std::size_t kLateWriteBytes = 1024;
+
+JsonLine begin_audit_line(WallTime now, std::string_view member, std::string_view event) {
+  JsonLine line;
+  line.open({}, '{').time("time", now).word("member", member).word("event", event);
+  return line;
+}
+
+std::string describe_dropped(const BatchLog::Lines& dropped, WallTime now,
+                             std::string_view member) {
+  JsonLine line = begin_audit_line(now, member, "gap");
+  line.word("reason", "dropped").number("lines", static_cast<std::int64_t>(dropped.count));
+  if (dropped.serials.last != 0) {
+    line.number("from_revision", dropped.serials.first).number("to_revision", dropped.serials.last);
+  }
+  return std::string(line.end());
+}
+
+}  // namespace
+
+std::shared_ptr<AuditLog> AuditLog::start(server::Server& server, const Options& options,
+                                          const Clock& clock) {
+  if (options.audit_level == AuditLevel::kOff) return nullptr;
+  TRUSS_CHECK(options.audit_output != nullptr, "the audit log has no output");
+  auto log = std::make_shared<AuditLog>(server, options, clock);
+  log->output_->describe_loss_with(
+      [member = log->member_](const BatchLog::Lines& dropped, WallTime now) {
+        return describe_dropped(dropped, now, member);
+      });
+  server.kv().set_change_log(log);
+  server.on_ready([log] { log->begin_coverage(); });
+  return log;
+}
+
+AuditLog::AuditLog(server::Server& server, const Options& options, const Clock& clock)
+    : server_(server),
+      clock_(clock),
+      level_(options.audit_level),
+      output_(options.audit_output),
+      member_(server::id_text(server.member_id())) {}
+
+/// The previous process may have lost its last lines, and its last proposals may have been applied
+/// since. One gap covers both. The flag is set first, so that no revision falls between the two.
+void AuditLog::begin_coverage() {
+  covering_ = true;
+  const std::int64_t revision = server_.store().current_revision();
+  JsonLine line = begin_line("gap");
+  line.word("reason", "start").number("to_revision", revision);
+  output_->write(line.end(), {1, revision});
+}
+
+void AuditLog::stop() {
+  if (!covering_.exchange(false)) return;
+  JsonLine line = begin_line("gap");
+  line.word("reason", "stop").number("from_revision", server_.store().current_revision() + 1);
+  write(line, 0);
+  output_->flush();
+}
+
+void AuditLog::missed(std::int64_t first, std::int64_t last) {
+  if (!covering_) return;
+  JsonLine line = begin_line("gap");
+  line.word("reason", "unattributed").number("from_revision", first).number("to_revision", last);
+  output_->write(line.end(), {first, last});
+}
+
+void AuditLog::log_call(const FinishedCall& call, const server::Change* change) {
+  JsonLine line = begin_line("request");
+  add_request_fields(line, call);
+  add_request_keys(line, call);
+  if (change != nullptr) {
+    add_change_fields(line, *change);
+  } else if (const std::int64_t seen = peek_number(peek_text(call.response, 1), 3)) {
+    line.number("current_revision", seen);
+  }
+  line.word("result", code_name(call.error != nullptr ? call.error->code : Code::kOk));
+  if (call.error != nullptr) {
+    line.text("error", ByteView(call.error->message).substr(0, kMaxLoggedName));
+  }
+  line.number("duration_us", call.took / std::chrono::microseconds(1))
+      .number("bytes_in", static_cast<std::int64_t>(call.bytes_in))
+      .number("bytes_out", static_cast<std::int64_t>(call.bytes_out));
+  write(line, change != nullptr ? change->revision : 0);
+}
+
+void AuditLog::log_stream_message(const FinishedCall& message) {
+  JsonLine line = begin_line("stream_message");
+  add_request_fields(line, message);
+  add_request_keys(line, message);
+  write(line.number("bytes_in", static_cast<std::int64_t>(message.bytes_in)), 0);
+}
+
+std::string AuditLog::late_write_fields(const FinishedCall& call) {
+  JsonLine fields;
+  add_request_fields(fields, call);
+  const std::size_t without_keys = fields.view().size();
+  add_request_keys(fields, call);
+  if (fields.view().size() <= without_keys + kLateWriteBytes) return std::string(fields.view());
+  return std::string(fields.view().substr(0, without_keys)) + R"(,"truncated":true)";
+}
+
+void AuditLog::log_late_write(std::string_view fields, const server::Change& change) {
+  JsonLine line = begin_line("late_write");
+  add_change_fields(line.fields(fields), change);
+  write(line, change.revision);
+}
+
+void AuditLog::changed(server::Change change) {
+  JsonLine line = begin_line("lease_expiry");
+  add_lease_field(line, change.revoked_lease);
+  add_change_fields(line, change);
+  write(line, change.revision);
+}
+
+JsonLine AuditLog::begin_line(std::string_view event) const {
+  return begin_audit_line(clock_.wall(), member_, event);
+}
+
+void AuditLog::write(JsonLine& line, std::int64_t revision) {
+  output_->write(line.end(), {revision, revision});
+}
+
+}  // namespace truss::api

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <optional>
+
+#include "calls/finished_call.h"
+#include "calls/method.h"
+#include "truss/server/request_origin.h"
+
+namespace truss::api {
+
+/// The state of one unary call from its start to its audit line. The server shares the record of a
+/// write, to name its client and to report its revision, which can happen after the call has
+/// failed.
+///
+/// Thread: the one that currently works on the call; any for the functions of RequestOrigin.
+class CallRecord : public server::RequestOrigin {
+ public:
+  /// `request` is canonical, or empty if it was malformed. `bytes_in` is its size as received.
+  CallRecord(const Method& method, const CallInfo& info, SharedBytes request, std::size_t bytes_in,
+             MonoTime start);
+
+  /// Makes the layers below report the cost and the revision of the call to `record`.
+  template <class Record>
+  static void attach(const std::shared_ptr<Record>& record, CallInfo& info) {
+    CallRecord& self = *record;
+    info.cost = &self.cost_;
+    if (self.summary_.kind != RequestKind::kRead) info.requester.origin = record;
+  }
+
+  const CallCost& cost() const { return cost_; }
+  ByteView first_key() const { return summary_.first_key; }
+  /// The result is valid until close().
+  FinishedCall finished(const Result<SharedBytes>& answer, MonoTime now) const;
+  /// Writes the call's audit line if the log covers the call, and releases the request.
+  void close(const FinishedCall& call);
+
+  server::ClientNames client() const override;
+  void changed(server::Change change) override;
+
+ private:
+  const Method& method_;
+  const Method* const on_behalf_of_;
+  SharedBytes request_;
+  const std::size_t bytes_in_;
+  const RequestSummary summary_;
+  const MonoTime start_;
+  AuditLog* const audit_;  // null unless the audit log covers the call
+  CallCost cost_;
+
+  mutable std::mutex mutex_;  // guards the rest, where the server can see it
+  Caller caller_;
+  std::optional<server::Change> change_;
+  std::string late_fields_;  // set when the call has failed without a revision
+};
+
+}  // namespace truss::api

@@ -1,0 +1,114 @@
+#include "calls/stream_record.h"
+
+#include "audit/audit_log.h"
+#include "calls/permit.h"
+#include "codec/wire_peek.h"
+
+namespace truss::api {
+namespace {
+
+/// What accounting needs of a WatchResponse.
+struct WatchResponseSummary {
+  bool created = false;
+  bool canceled = false;
+  std::uint64_t events = 0;
+  ByteView first_key;
+};
+
+WatchResponseSummary summarize_watch_response(ByteView fields) {
+  WatchResponseSummary out;
+  for (PbReader in(fields); in.next();) {
+    if (in.field() == 3) out.created = true;
+    if (in.field() == 4) out.canceled = true;
+    if (in.field() == 11 && out.events++ == 0)
+      out.first_key = peek_text(peek_text(in.bytes(), 2), 1);
+  }
+  return out;
+}
+
+std::string user_of_stream(const Context& context, const CallInfo& info) {
+  auto by = identify(context, info);
+  return by ? std::move(by->user) : std::string();
+}
+
+}  // namespace
+
+StreamRecord::StreamRecord(const Context& context, UsageMeter& meter, const Method& method,
+                           const CallInfo& info)
+    : clock_(context.clock),
+      meter_(meter),
+      method_(method),
+      audit_(info.audit != nullptr && info.audit->covers(method, RequestKind::kOther) ? info.audit
+                                                                                      : nullptr),
+      caller_(info.caller),
+      user_(user_of_stream(context, info)) {
+  if (caller_.opens_connection) add_usage({}, {.connections = 1});
+}
+
+void StreamRecord::add_usage(ByteView key, const Usage& usage) {
+  meter_.add(clock_.now(), client_, key, usage, false);
+}
+
+void StreamRecord::received(const SharedBytes& request, std::size_t bytes) {
+  bytes_in_.fetch_add(bytes, std::memory_order_relaxed);
+  const RequestSummary summary = summarize(method_.profile, request.view());
+  Usage usage = usage_of_request(summary.kind, bytes);
+  usage.watches = summary.kind == RequestKind::kWatch && peek_bytes(request.view(), 1) ? 1 : 0;
+  add_usage(summary.first_key, usage);
+  if (!method_.client_streaming) {
+    const std::lock_guard lock(mutex_);
+    if (request_.view().empty()) request_ = request;  // the services ignore further requests
+  } else if (audit_ != nullptr) {
+    audit_->log_stream_message({.method = method_,
+                                .caller = caller_,
+                                .user = user_,
+                                .request = request.view(),
+                                .bytes_in = bytes});
+  }
+}
+
+void StreamRecord::sent(ByteView fields, std::size_t count, std::size_t bytes) {
+  bytes_out_.fetch_add(bytes, std::memory_order_relaxed);
+  const Usage usage{.bytes_out = bytes};
+  if (method_.profile.shape == RpcShape::kWatch) return sent_watch_responses(fields, count, usage);
+  const std::lock_guard lock(mutex_);
+  add_usage(summarize(method_.profile, request_.view()).first_key, usage);
+}
+
+void StreamRecord::sent_watch_responses(ByteView fields, std::size_t count, Usage usage) {
+  const WatchResponseSummary response = summarize_watch_response(fields);
+  usage.events = response.events * count;
+  usage.failed = response.created && response.canceled ? count : 0;
+  add_usage(response.first_key, usage);
+  if (response.created == response.canceled) return;
+  const std::lock_guard lock(mutex_);
+  const auto watches = static_cast<std::int64_t>(count);
+  if (!ended_) add_open_watches(response.created ? watches : -std::min(watches, open_watches_));
+}
+
+void StreamRecord::add_open_watches(std::int64_t change) {
+  open_watches_ += change;
+  if (change != 0) meter_.add_open_watches(client_, change);
+}
+
+void StreamRecord::ended(const Error& status) {
+  const std::lock_guard lock(mutex_);
+  ended_ = true;
+  add_open_watches(-open_watches_);
+  // Cancellation is the usual way for a client to end a stream.
+  if (status.code != Code::kOk && status.code != Code::kCanceled) {
+    add_usage({}, {.other_requests = bytes_in_ == 0, .failed = 1});
+  }
+  if (audit_ == nullptr) return;
+  audit_->log_call({.method = method_,
+                    .caller = caller_,
+                    .user = user_,
+                    .request = request_.view(),
+                    .error = status.code == Code::kOk ? nullptr : &status,
+                    .took = clock_.now() - start_,
+                    .bytes_in = bytes_in_,
+                    .bytes_out = bytes_out_},
+                   nullptr);
+}
+
+}  // namespace truss::api

@@ -1,0 +1,53 @@
+#include "usage/top_usage.h"
+
+#include <algorithm>
+#include <functional>
+
+namespace truss::api {
+
+TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage) {
+  if (positions_.size() == capacity_) evict_lighter_half();
+  const std::size_t position = positions_.size();
+  if (position == entries_.size()) entries_.emplace_back();
+  positions_.emplace(hash, static_cast<std::uint32_t>(position));
+  Entry& entry = entries_[position];
+  entry.hash = hash;
+  entry.earlier_load = evicted_load_;
+  entry.usage = usage;
+  return entry;
+}
+
+void TopUsage::evict_lighter_half() {
+  const auto most_load = [](const Entry& entry) { return entry.earlier_load + entry.usage.load(); };
+  const std::size_t kept = capacity_ / 2;
+  std::ranges::nth_element(entries_, entries_.begin() + static_cast<std::ptrdiff_t>(kept),
+                           std::greater(), most_load);
+  const std::uint64_t evicted_load = most_load(entries_[kept]);
+  clear();
+  evicted_load_ = evicted_load;
+  for (std::uint32_t i = 0; i < kept; ++i) positions_.emplace(entries_[i].hash, i);
+}
+
+void TopUsage::merge(const TopUsage& other) {
+  for (const Entry& entry : other.entries()) {
+    add(entry.hash, entry.usage, [&entry](std::string& name) { name = entry.name; });
+  }
+}
+
+void TopUsage::clear() {
+  positions_.erase(positions_.begin(), positions_.end());  // clear() would free the memory
+  evicted_load_ = 0;
+}
+
+std::vector<const TopUsage::Entry*> TopUsage::heaviest(std::size_t count) const {
+  std::vector<const Entry*> sorted;
+  for (const Entry& entry : entries()) sorted.push_back(&entry);
+  std::ranges::sort(sorted, [](const Entry* a, const Entry* b) {
+    return a->usage.load() != b->usage.load() ? a->usage.load() > b->usage.load()
+                                              : a->name < b->name;
+  });
+  sorted.resize(std::min(count, sorted.size()));
+  return sorted;
+}
+
+}  // namespace truss::api
