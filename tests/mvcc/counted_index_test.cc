@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "index/key_index.h"
+#include "index_helpers.h"
 #include "truss/common/random.h"
 #include "truss/test_support/soak.h"
 
@@ -143,7 +143,7 @@ class IndexComparison {
     if (put) {
       index_.put(key, revision);
     } else if (reference_.lives(key)) {
-      index_.tombstone(key, revision);
+      delete_from(index_, key, revision);
     } else {
       return;
     }
@@ -181,12 +181,14 @@ class IndexComparison {
     const auto count = index_.count(range, at);
     if (count || at == now_) CHECK(count == static_cast<std::int64_t>(want.size()));
     if (count && at < now_) ++counted_past_;
-    std::vector<std::string> got;
-    index_.visit(range, at, [&](const KeyEntry& entry, const KeyEntry::Item&) {
-      got.emplace_back(entry.key());
-      return true;
-    });
-    CHECK(got == want);
+    IndexScan scan{range, end_of_revision(at), random_.below(2) == 0, random_.below(3) == 0};
+    std::vector<std::string> got = scan_keys(index_, scan, 20 + random_.below(500));
+    if (scan.descending) std::ranges::reverse(got);
+    CHECK(scan.counted + std::ssize(got) == std::ssize(want));
+    if (!scan.count) CHECK(got == want);
+    const std::uint64_t estimated = index_.measure(range, at).keys;
+    CHECK(estimated >= want.size());
+    if (at == now_) CHECK(estimated == want.size());
   }
 
   SeededRandom random_;

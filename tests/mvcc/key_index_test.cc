@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "index_helpers.h"
+
 using namespace truss;
 using namespace truss::mvcc;
 
@@ -18,7 +20,7 @@ KeyIndex two_lives() {
   KeyIndex index;
   index.put("k", {2, 0});
   index.put("k", {4, 1});
-  index.tombstone("k", {6, 0});
+  delete_from(index, "k", {6, 0});
   index.put("k", {8, 0});
   index.put("k", {9, 0});
   return index;
@@ -57,7 +59,7 @@ TEST_CASE("compaction at a tombstone keeps it until the next one") {
   CHECK(index.find("k")->has({6, 0}));
   KeyIndex dead;
   dead.put("d", {2, 0});
-  dead.tombstone("d", {3, 0});
+  delete_from(dead, "d", {3, 0});
   CHECK_FALSE(dead.compact(3, "", 100));
   CHECK(dead.size() == 1);
   CHECK_FALSE(dead.compact(4, "", 100));
@@ -82,16 +84,8 @@ TEST_CASE("keys may hold any bytes and any length") {
                               std::string(5000, '\xff'), "\x80"};
   std::int64_t revision = 2;
   for (const std::string& key : keys) index.put(key, {revision++, 0});
-  std::string previous;
-  int seen = 0;
-  index.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, 100,
-              [&](const KeyEntry& entry, const KeyEntry::Item&) {
-                CHECK(previous < entry.key());
-                previous = entry.key();
-                ++seen;
-                return true;
-              });
-  CHECK(seen == 4);
+  IndexScan scan{{{"\0", 1}, {"\0", 1}}, end_of_revision(100)};
+  CHECK(scan_keys(index, scan, 1) == std::vector{keys[0], keys[1], keys[3], keys[2]});
 }
 
 TEST_CASE("an expected key is put like any other, whatever became of it meanwhile") {
@@ -103,12 +97,12 @@ TEST_CASE("an expected key is put like any other, whatever became of it meanwhil
   CHECK(index.put("k", {4, 0}).version == 2);
 
   index.expect(keys);
-  index.tombstone("k", {5, 0});
+  delete_from(index, "k", {5, 0});
   CHECK(index.put("k", {6, 0}).version == 1);
   CHECK(index.live() == 2);
 
   index.expect(keys);
-  index.tombstone("k", {7, 0});
+  delete_from(index, "k", {7, 0});
   index.compact(8, "", 10);
   CHECK(index.find_to_write("k") == nullptr);
 }

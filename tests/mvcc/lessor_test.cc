@@ -84,6 +84,21 @@ TEST_CASE("revoke deletes the keys, sorted, in one revision with the record") {
   CHECK(f.lessor->leases().empty());
 }
 
+TEST_CASE("a lease with more keys than one slice loses exactly its keys, in one revision") {
+  Leasing f;
+  REQUIRE(f.lessor->grant(LeaseId{5}, 60));
+  {
+    WriteTxn txn = f.store->write();
+    for (int i = 0; i < 1'200; ++i) txn.put(std::to_string(i), "1", LeaseId{i % 2 * 5});
+  }
+  REQUIRE(f.lessor->revoke(LeaseId{5}, *f.store));
+  CHECK(f.store->current_revision() == 3);
+  const RangeResult left = f.get({.key = kAll, .range_end = kAll});
+  CHECK(left.count == 600);
+  CHECK(std::ranges::none_of(left.kvs, [](const KeyValue& kv) { return kv->lease != 0; }));
+  CHECK(f.lessor->lease_of("1199") == kNoLease);
+}
+
 TEST_CASE("only the primary counts time") {
   Leasing f;
   REQUIRE(f.lessor->grant(LeaseId{5}, 10));

@@ -1,7 +1,7 @@
 #include <thread>
 
 #include "fixture.h"
-#include "store/store_impl.h"
+#include "store/range_reader.h"
 
 using namespace truss;
 using namespace truss::mvcc;
@@ -10,42 +10,64 @@ namespace {
 
 constexpr std::int64_t kAt = 100;
 
-/// What find gives if a writer, who waits for the lock when it begins, puts one more key behind the
-/// five that there are.
-Store::Impl::Found find_beside_writer(Fixture& f, std::size_t most) {
+/// Runs `read` on five keys, while a writer that waits for the lock calls `write`.
+template <class Write, class Read>
+auto read_beside_writer(Write write, Read read) {
+  Fixture f;
   Store::Impl store(*f.backend, *f.background, f.world.clock(), f.logger, {.lookup_slice = 2});
-  store.index = KeyIndex({}, 2 * kAt);  // can tell of no revision before without a look at the keys
+  store.index = KeyIndex({}, 2 * kAt);  // The log of creations does not reach back to kAt.
   for (int i = 1; i <= 5; ++i) store.index.put("k" + std::to_string(i), {i, 0});
-  std::optional<Store::Impl::Pin> pin;
+  store.index.put("z", {kAt + 1, 0});  // The tree cannot count the keys at kAt either.
   Store::Impl::ReadLock lock(store.mutex);
-  Thread writer("writer", [&store] {
+  Thread writer("writer", [&] {
     std::unique_lock writing(store.mutex);
-    store.index.put("k6", {6, 0});
+    write(store);
   });
   while (Store::Impl::ReadLock(store.mutex, std::try_to_lock)) std::this_thread::yield();
-  Store::Impl::Found found;
-  const bool done = store.find(lock, pin, {"k", kAll}, kAt, most, found);
-  lock.unlock();
+  RangeReader reader(store, lock, end_of_revision(kAt));
+  auto result = read(reader);
+  if (lock) lock.unlock();
   writer.join();
-  REQUIRE(done);
-  CHECK(pin);
-  return found;
+  return result;
+}
+
+void put_sixth_key(Store::Impl& store) { store.index.put("k6", {6, 0}); }
+
+template <class Write>
+Result<RangeResult> list_beside_writer(Write write, RangeRequest request) {
+  request.key = "k";
+  request.range_end = kAll;
+  request.keys_only = true;
+  return read_beside_writer(write, [&](RangeReader& reader) {
+    return reader.read(request, Store::Impl::Values::kOwned);
+  });
 }
 
 }  // namespace
 
 TEST_CASE("a look-up of many keys lets a writer in") {
-  Fixture f;
-  const auto found = find_beside_writer(f, SIZE_MAX);
+  const RangeResult found = list_beside_writer(put_sixth_key, {}).value();
   CHECK(found.count == 6);
-  CHECK(found.revisions.size() == 6);
+  CHECK(found.kvs.size() == 6);
 }
 
 TEST_CASE("a count in the past lets a writer in, with and without the first keys") {
-  Fixture f;
-  for (const std::size_t most : {0U, 3U}) {
-    const auto found = find_beside_writer(f, most);
-    CHECK(found.count == 6);
-    CHECK(found.revisions.size() == most);
-  }
+  CHECK(list_beside_writer(put_sixth_key, {.count_only = true}).value().count == 6);
+  const RangeResult found = list_beside_writer(put_sixth_key, {.limit = 1}).value();
+  CHECK(found.count == 6);
+  CHECK(found.kvs.size() == 1);
+}
+
+TEST_CASE("a compare over a range lets a writer in") {
+  const Compare before_six{CompareResult::kLess, CompareTarget::kMod, "k", kAll, 6};
+  const auto compare = [&](RangeReader& reader) { return reader.compare(before_six); };
+  CHECK_FALSE(read_beside_writer(put_sixth_key, compare).value().holds);
+}
+
+TEST_CASE("a read stops using the index when a snapshot replaces the database") {
+  const auto replace = [](Store::Impl& store) {
+    store.index = KeyIndex();
+    ++store.generation;
+  };
+  CHECK(list_beside_writer(replace, {}).error().code == Code::kAborted);
 }

@@ -18,12 +18,14 @@ class GoOrder {
 
   GoOrder(Part all, const LessByPosition& less, GoRelease go) : all_(all), less_(less), go_(go) {}
 
-  /// Sorts all items. Partitions are independent, so they are kept on a stack.
-  void run() {
+  /// Sorts the first `limit` items. Partitions are independent, so they are kept on a stack, and
+  /// those after the limit stay unsorted.
+  void run(std::size_t limit) {
     todo_.push_back({all_, static_cast<int>(std::bit_width(all_.size()))});
     while (!todo_.empty()) {
       const Job job = todo_.back();
       todo_.pop_back();
+      if (static_cast<std::size_t>(job.part.data() - all_.data()) >= limit) continue;
       if (job.part.size() <= kShort) {
         for (auto it = job.part.begin(); it != job.part.end(); ++it) sink(job.part.begin(), it);
       } else {
@@ -187,11 +189,12 @@ class GoOrder {
 
 }  // namespace
 
-std::vector<std::size_t> go_sort_order(std::size_t count, const LessByPosition& less,
-                                       GoRelease go) {
+std::vector<std::size_t> go_sort_order(std::size_t count, const LessByPosition& less, GoRelease go,
+                                       std::size_t limit) {
   std::vector<std::size_t> order(count);
   std::iota(order.begin(), order.end(), std::size_t{0});
-  GoOrder(order, less, go).run();
+  GoOrder(order, less, go).run(limit);
+  order.resize(std::min(count, limit));
   return order;
 }
 

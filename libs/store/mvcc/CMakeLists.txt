@@ -35,6 +35,11 @@ truss_library(mvcc
     src/watch/watch_replay.cc
     src/watch/watch_stream.cc
     src/watch/watcher_set.cc
+    src/index/key_tree_ranges.cc
+    src/store/compare.cc
+    src/store/cost.cc
+    src/store/range_reader.cc
+    src/store/response_reads.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

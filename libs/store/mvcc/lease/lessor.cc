@@ -57,6 +57,7 @@ struct Lessor::Impl {
   void restart(Lease& lease);
   void postpone(Lease& lease, Duration time);
   void persist(LeaseId id, const Lease& lease);
+  std::vector<std::string> keys_after(LeaseId id, const std::string* last);
   std::vector<Task> forget(LeaseId id);
   std::vector<Task> clear();
   Result<> load();
@@ -161,20 +162,34 @@ std::vector<Task> Lessor::Impl::forget(LeaseId id) {
   return gone;
 }
 
-Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
+/// Returns the next few keys of a lease, from its first key if `last` is null. It takes the mutex
+/// only for these, so that the revocation of a large lease does not delay renewals.
+std::vector<std::string> Lessor::Impl::keys_after(LeaseId id, const std::string* last) {
+  constexpr std::size_t kKeysPerSlice = 256;
+  std::lock_guard lock(mutex);
+  const auto& all = find(id)->keys;
   std::vector<std::string> keys;
+  for (auto it = last != nullptr ? all.upper_bound(*last) : all.begin();
+       it != all.end() && keys.size() < kKeysPerSlice; ++it) {
+    keys.push_back(*it);
+  }
+  return keys;
+}
+
+Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
   {
     std::lock_guard lock(impl_->mutex);
-    const Lease* lease = impl_->find(id);
-    if (!lease) return Unexpected(mvcc::errors::lease_not_found());
-    keys.assign(lease->keys.begin(), lease->keys.end());
+    if (!impl_->find(id)) return Unexpected(mvcc::errors::lease_not_found());
     ++impl_->counters.revoked;
   }
   {
     // One hold: record and keys vanish in the same bolt transaction.
     const mvcc::Backend::Hold hold(*impl_->backend);
     mvcc::WriteTxn txn = store.write();
-    for (const std::string& key : keys) txn.delete_range(key, {});
+    for (auto keys = impl_->keys_after(id, nullptr); !keys.empty();
+         keys = impl_->keys_after(id, &keys.back())) {
+      txn.delete_keys(std::vector<ByteView>(keys.begin(), keys.end()));
+    }
     txn.end();
     impl_->backend->remove(schema::BucketId::kLease,
                            schema::lease_key(static_cast<std::int64_t>(id)));

@@ -20,8 +20,10 @@ enum class GoRelease : std::uint8_t {
 /// Compares two items, identified by their positions in the unsorted input.
 using LessByPosition = std::function<bool(std::size_t, std::size_t)>;
 
-/// Returns the positions [0, count) in sorted order.
-std::vector<std::size_t> go_sort_order(std::size_t count, const LessByPosition& less, GoRelease go);
+/// Returns the positions [0, count) in sorted order, or the first `limit` of them. A small limit
+/// usually needs only a few comparisons per item.
+std::vector<std::size_t> go_sort_order(std::size_t count, const LessByPosition& less, GoRelease go,
+                                       std::size_t limit = SIZE_MAX);
 
 template <class Item, class Less>
 void go_sort(std::vector<Item>& items, Less less, GoRelease go) {

@@ -8,10 +8,11 @@
 
 namespace truss::mvcc {
 
-KeyEntry::Ptr KeyEntry::make(ByteView key) {
-  void* place = ::operator new(sizeof(KeyEntry) + key.size());
-  auto* entry = new (place) KeyEntry(static_cast<std::uint32_t>(key.size()));
+KeyEntry::Ptr KeyEntry::make(ByteView key, bool leased) {
+  void* place = ::operator new(sizeof(KeyEntry) + key.size() + (leased ? sizeof(std::int64_t) : 0));
+  auto* entry = new (place) KeyEntry(static_cast<std::uint32_t>(key.size()), leased);
   if (!key.empty()) std::memcpy(reinterpret_cast<char*>(entry + 1), key.data(), key.size());
+  entry->store_lease(0);
   return Ptr(entry);
 }
 
@@ -32,33 +33,56 @@ bool KeyEntry::has(Revision revision) const {
   return it != items_.end() && it->revision() == revision;
 }
 
-void KeyEntry::append(Revision revision, bool tombstone) {
-  TRUSS_CHECK(items_.empty() || items_.back().revision() < revision);
-  items_.push_back({revision.main, static_cast<std::uint32_t>(revision.sub), tombstone});
+std::int64_t KeyEntry::stored_lease() const {
+  std::int64_t lease = 0;
+  if (stores_lease_) std::memcpy(&lease, key().data() + key_size_, sizeof(lease));
+  return lease;
 }
 
-void KeyEntry::put(Revision revision) {
+void KeyEntry::store_lease(std::int64_t lease) {
+  if (!stores_lease_) return;
+  std::memcpy(reinterpret_cast<char*>(this + 1) + key_size_, &lease, sizeof(lease));
+}
+
+void KeyEntry::append(const Item& item) {
+  TRUSS_CHECK(items_.empty() || items_.back().revision() < item.revision());
+  items_.push_back(item);
+  largest_ = std::max(largest_, item.size);
+}
+
+void KeyEntry::append_put(Revision revision, RecordTraits traits) {
+  append({revision.main, static_cast<std::uint32_t>(revision.sub), false, traits.lease != 0,
+          traits.size});
+  store_lease(traits.lease);
+}
+
+void KeyEntry::put(Revision revision, RecordTraits traits) {
   if (!live()) {
     created_ = revision.main;
     version_ = 0;
   }
   ++version_;
-  append(revision, false);
+  append_put(revision, traits);
 }
 
-void KeyEntry::tombstone(Revision revision) { append(revision, true); }
+void KeyEntry::tombstone(Revision revision) {
+  append({revision.main, static_cast<std::uint32_t>(revision.sub), true, false, {}});
+}
 
 void KeyEntry::restore(Revision revision, bool tombstone, std::int64_t created,
-                       std::int64_t version) {
-  append(revision, tombstone);
+                       std::int64_t version, RecordTraits traits) {
+  if (tombstone) return this->tombstone(revision);
+  append_put(revision, traits);
   created_ = created;
   version_ = version;
 }
 
 void KeyEntry::follow_up(const KeyEntry& later) {
-  for (const Item& item : later.items_) append(item.revision(), item.tombstone);
+  for (const Item& item : later.items_) append(item);
+  if (std::ranges::all_of(later.items_, &Item::tombstone)) return;
   created_ = later.created_;
   version_ = later.version_;
+  store_lease(later.stored_lease());
 }
 
 void KeyEntry::compact(std::int64_t at) {
@@ -66,7 +90,11 @@ void KeyEntry::compact(std::int64_t at) {
   if (!newest) return;
   const bool keep = !newest->tombstone || newest->main == at;
   const auto first_kept = items_.begin() + (newest - items_.data()) + (keep ? 0 : 1);
-  items_.erase(items_.begin(), first_kept);
+  if (first_kept != items_.begin()) {
+    items_.erase(items_.begin(), first_kept);
+    largest_ = {};
+    for (const Item& item : items_) largest_ = std::max(largest_, item.size);
+  }
   if (items_.size() <= 1) items_.shrink_to_fit();
 }
 

@@ -2,9 +2,12 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
+#include "index/size_class.h"
 #include "truss/mvcc/kv.h"
 
 namespace truss::mvcc {
@@ -24,26 +27,51 @@ struct KeyRange {
   bool before_end(ByteView k) const { return single() ? k == key : endless() || k < end; }
 };
 
+/// The most that a record usually needs in addition to its key and value.
+inline constexpr std::size_t kRecordOverheadBytes = 32;
+
+/// What the index keeps of a record's contents.
+struct RecordTraits {
+  static RecordTraits of(ByteView key, ByteView value, std::int64_t lease) {
+    return {lease, SizeClass(key.size() + value.size() + kRecordOverheadBytes)};
+  }
+  std::int64_t lease = 0;
+  SizeClass size{};
+};
+
+/// A read at an earlier state sees the changes up to a revision. This one includes all of `main`.
+inline Revision end_of_revision(std::int64_t main) { return {main, INT64_MAX}; }
+
 /// The history of one key: when it changed, in order, since the last compaction. The key's bytes
-/// follow the object in the same allocation.
+/// follow the object in the same allocation. If the key was created with a lease, the lease of its
+/// newest put follows them, so that other keys need no memory for one.
 class KeyEntry {
  public:
   struct Item {
     std::int64_t main;
     std::uint32_t sub;
     bool tombstone;
+    bool leased;
+    SizeClass size;
     Revision revision() const { return {main, sub}; }
   };
   struct Deleter {
     void operator()(KeyEntry* entry) const;
   };
   using Ptr = std::unique_ptr<KeyEntry, Deleter>;
-  static Ptr make(ByteView key);
+  static Ptr make(ByteView key, bool leased = false);
 
   ByteView key() const { return {reinterpret_cast<const char*>(this + 1), key_size_}; }
   /// The change that is current at `at`; null if none or a deletion.
   const Item* live_at(std::int64_t at) const {
     const Item* item = newest_at(at);
+    return item != nullptr && !item->tombstone ? item : nullptr;
+  }
+  /// The same for a state that may be in the middle of a transaction.
+  const Item* live_at(Revision at) const {
+    const Item* item = newest_at(at.main);
+    while (item != nullptr && item->revision() > at)
+      item = item == items_.data() ? nullptr : item - 1;
     return item != nullptr && !item->tombstone ? item : nullptr;
   }
   /// The newest change with main <= at, deletions included; null if none.
@@ -63,11 +91,33 @@ class KeyEntry {
   }
   std::int64_t created() const { return created_; }
   std::int64_t version() const { return version_; }
+  /// The newest change. The history must not be empty.
+  const Item& newest() const { return items_.back(); }
+  /// The size of the largest record in the history.
+  SizeClass largest() const { return largest_; }
+  /// A revision after which the key was neither created nor deleted.
+  std::int64_t stable_since() const {
+    return live() ? std::max(created_, items_.front().main) : items_.back().main;
+  }
+  /// Returns the key, the revisions and the version of the record of `put`, which is an item of
+  /// this entry. Returns nullopt if the key has been deleted and created again since.
+  std::optional<schema::KeyValueView> describe(const Item& put) const {
+    const std::int64_t version = version_ - puts_after(put);
+    if (version <= 0) return std::nullopt;
+    return schema::KeyValueView{key(), created_, put.main, version};
+  }
+  /// Returns the lease of the record of `put`, or nullopt if only that record has it.
+  std::optional<std::int64_t> lease_of(const Item& put) const {
+    if (!put.leased) return 0;
+    const std::int64_t lease = puts_after(put) == 0 ? stored_lease() : 0;
+    return lease != 0 ? std::optional(lease) : std::nullopt;
+  }
 
   /// Appends; changes come in ascending order.
-  void put(Revision revision);
+  void put(Revision revision, RecordTraits traits = {});
   void tombstone(Revision revision);
-  void restore(Revision revision, bool tombstone, std::int64_t created, std::int64_t version);
+  void restore(Revision revision, bool tombstone, std::int64_t created, std::int64_t version,
+               RecordTraits traits = {});
   /// Appends what the same key went through after its own last change.
   void follow_up(const KeyEntry& later);
   /// Drops what a compaction at `at` makes unreachable. A deletion at `at` itself stays, as in
@@ -75,14 +125,25 @@ class KeyEntry {
   void compact(std::int64_t at);
 
  private:
-  explicit KeyEntry(std::uint32_t key_size) : key_size_(key_size) {}
-  void append(Revision revision, bool tombstone);
+  KeyEntry(std::uint32_t key_size, bool stores_lease)
+      : key_size_(key_size), stores_lease_(stores_lease) {}
+  void append(const Item& item);
+  void append_put(Revision revision, RecordTraits traits);
+  /// The number of changes after `put`, not counting a final deletion.
+  std::int64_t puts_after(const Item& put) const {
+    return &items_.back() - &put - (items_.back().tombstone ? 1 : 0);
+  }
+  /// Returns 0 if the lease is unknown.
+  std::int64_t stored_lease() const;
+  void store_lease(std::int64_t lease);
   const Item* older_at(std::int64_t at) const;
 
   absl::InlinedVector<Item, 1> items_;
-  std::int64_t created_ = 0;  ///< of the present generation
+  std::int64_t created_ = 0;  ///< of the newest put
   std::int64_t version_ = 0;  ///< of the newest put
   std::uint32_t key_size_;
+  SizeClass largest_;
+  bool stores_lease_;
 };
 
 /// Entries lie all over the heap: a walk would wait for memory at each without this.

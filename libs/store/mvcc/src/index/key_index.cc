@@ -25,40 +25,109 @@ KeyEntry* KeyIndex::find_to_write(ByteView key) {
   return entry != nullptr ? entry : tree_.lower_bound(key).at(key);
 }
 
-KeyIndex::Put KeyIndex::put(ByteView key, Revision revision) {
+KeyIndex::Put KeyIndex::put(ByteView key, Revision revision, RecordTraits traits) {
   if (KeyEntry* known = take_expected(key); known != nullptr && known->live())
-    return put(*known, revision);
+    return put(*known, revision, traits);
   KeyTree::Place place = tree_.lower_bound(key);
   KeyEntry* entry = place.at(key);
-  if (entry != nullptr && entry->live()) return put(*entry, revision);
+  if (entry != nullptr && entry->live()) return put(*entry, revision, traits);
   if (entry != nullptr) {
-    entry->put(revision);
-    tree_.set_live(place, true);
+    tree_.modify(place, [&](KeyEntry& deleted) { deleted.put(revision, traits); });
   } else {
-    KeyEntry::Ptr made = KeyEntry::make(key);
+    KeyEntry::Ptr made = KeyEntry::make(key, traits.lease != 0);
     entry = made.get();
-    entry->put(revision);
+    entry->put(revision, traits);
     tree_.insert(place, std::move(made));
   }
   log_.add(revision.main, *entry, true);
   return {entry->created(), entry->version()};
 }
 
-KeyIndex::Put KeyIndex::put(KeyEntry& live, Revision revision) {
-  const Revision previous = live.last();
-  live.put(revision);
-  return {live.created(), live.version(), previous};
+KeyIndex::Put KeyIndex::put(KeyEntry& live, Revision revision, RecordTraits traits) {
+  const KeyEntry::Item previous = live.newest();
+  const auto append = [&](KeyEntry& entry) { entry.put(revision, traits); };
+  // Most updates change no summary, so they need no search for the entry's place.
+  if (traits.size <= live.largest()) {
+    append(live);
+  } else {
+    tree_.modify(tree_.lower_bound(live.key()), append);
+  }
+  return {live.created(), live.version(), previous.revision(), previous.leased};
 }
 
-Revision KeyIndex::tombstone(ByteView key, Revision revision) {
-  const KeyTree::Place place = tree_.lower_bound(key);
-  KeyEntry* entry = place.at(key);
-  TRUSS_CHECK(entry != nullptr && entry->live());
-  const Revision previous = entry->last();
-  entry->tombstone(revision);
-  tree_.set_live(place, false);
-  log_.add(revision.main, *entry, false);
-  return previous;
+void KeyIndex::tombstone(std::span<KeyEntry* const> live, Revision first) {
+  if (live.empty()) return;
+  KeyTree::Place place = tree_.lower_bound(live.front()->key());
+  for (const KeyEntry* entry : live) {
+    TRUSS_CHECK(entry->live());
+    tree_.advance(place, *entry);
+    tree_.modify(place, [&](KeyEntry& found) { found.tombstone(first); });
+    log_.add(first.main, *entry, false);
+    ++first.sub;
+  }
+}
+
+KeyTree::Ranks KeyIndex::ranks_of(const IndexScan& scan) const {
+  const bool new_start = scan.resume && !scan.descending;
+  const KeyTree::Place first = tree_.lower_bound(new_start ? *scan.resume : scan.range.key);
+  if (!scan.resume || new_start) return {tree_.rank(first), tree_.rank(end_of(scan.range, first))};
+  const KeyTree::Place last = tree_.lower_bound(*scan.resume);
+  return {tree_.rank(first), tree_.rank(last) + (last.at(*scan.resume) != nullptr ? 1 : 0)};
+}
+
+void KeyIndex::next(IndexScan& scan, std::size_t most, KeyTree::Entries& out) const {
+  out.erase(out.begin(), out.end());  // clear() would release the memory.
+  scan.done = true;
+  if (scan.range.single()) {
+    if (KeyEntry* entry = tree_.lower_bound(scan.range.key).at(scan.range.key))
+      out.push_back(entry);
+    return;
+  }
+  // In the middle of a transaction, the summaries say nothing about the keys that it changes.
+  const std::int64_t at = scan.at.main - (scan.at == end_of_revision(scan.at.main) ? 0 : 1);
+  scan.counted += static_cast<std::int64_t>(
+      tree_.select({ranks_of(scan), at, most + 1, scan.descending, scan.count}, out));
+  if (out.size() <= most) return;
+  scan.done = false;
+  scan.resume = out.back()->key();
+  out.pop_back();
+}
+
+RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_t most,
+                              bool descending) const {
+  if (range.single()) {
+    const KeyEntry* entry = find(range.key);
+    const KeyEntry::Item* item = entry != nullptr ? entry->live_at(at) : nullptr;
+    if (item == nullptr) return {.scanned = 1};
+    return {1, 0, 1, item->size.bytes(), item->size.bytes(), range.key.size()};
+  }
+  const KeyTree::Place first = tree_.lower_bound(range.key);
+  const KeyTree::Place last = end_of(range, first);
+  KeyTree::Ranks ranks{tree_.rank(first), tree_.rank(last)};
+  const std::size_t live_first = tree_.live_before(first);
+  const std::size_t live = tree_.live_before(last) - live_first;
+  const bool stable =
+      tree_.summary().stable_since <= at || tree_.summarize(ranks).stable_since <= at;
+  // Each key that was created after `at` can move the end of the result by one live key.
+  const std::size_t changes = stable ? 0 : log_.since(at).value_or(SIZE_MAX);
+  const std::size_t counting = changes <= live ? changes : ranks.last - ranks.first;
+  if (most < live && changes < live - most) {
+    if (descending) {
+      ranks.first = tree_.rank_of_live(live_first + live - most - changes);
+    } else {
+      ranks.last = tree_.rank_of_live(live_first + most + changes);
+    }
+  }
+  const KeySummary found = tree_.summarize(ranks);
+  const std::uint64_t scanned = stable ? found.live : found.entries;
+  const std::uint64_t keys = std::min<std::uint64_t>(scanned, most);
+  const std::uint64_t largest = found.largest.bytes();
+  return {.scanned = scanned,
+          .counting = counting,
+          .keys = keys,
+          .bytes = std::min(stable ? found.live_bytes : found.bytes, keys * largest),
+          .largest_record = largest,
+          .longest_key = found.longest_key};
 }
 
 std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, std::int64_t at) const {

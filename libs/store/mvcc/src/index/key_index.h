@@ -13,6 +13,28 @@
 
 namespace truss::mvcc {
 
+/// The progress of a pass over a range. It stays valid while the index changes.
+struct IndexScan {
+  KeyRange range;
+  Revision at;
+  bool descending = false;
+  bool count = false;  ///< Keys that are known to be live are added to `counted`, not returned.
+
+  std::int64_t counted = 0;
+  bool done = false;
+  std::optional<std::string> resume{};  ///< the first key that has not been returned
+};
+
+/// Upper bounds for a read of a range.
+struct RangeExtent {
+  std::uint64_t scanned = 0;   ///< entries that the search for the keys examines
+  std::uint64_t counting = 0;  ///< entries that a count of the whole range examines
+  std::uint64_t keys = 0;
+  std::uint64_t bytes = 0;  ///< of the records of these keys
+  std::uint64_t largest_record = 0;
+  std::uint64_t longest_key = 0;
+};
+
 /// All keys in byte order, each once, with its history.
 /// Thread: guarded by the store's lock.
 class KeyIndex {
@@ -21,17 +43,19 @@ class KeyIndex {
     std::int64_t created;
     std::int64_t version;
     std::optional<Revision> previous{};  ///< of the put that it replaces
+    bool was_leased = false;
   };
   KeyIndex() = default;
   /// Of keys of which none changed after `newest`.
   KeyIndex(KeyTree keys, std::int64_t newest) : tree_(std::move(keys)) { log_.forget(newest); }
 
   /// Notes a put and returns what its record must say.
-  Put put(ByteView key, Revision revision);
+  Put put(ByteView key, Revision revision, RecordTraits traits = {});
   /// The same for a live key that was found already.
-  static Put put(KeyEntry& live, Revision revision);
-  /// Notes a deletion of a live key; returns the revision of its last put.
-  Revision tombstone(ByteView key, Revision revision);
+  Put put(KeyEntry& live, Revision revision, RecordTraits traits);
+  /// Notes the deletion of live keys, with consecutive sub revisions from `first` on. It is
+  /// fastest if they are in key order.
+  void tombstone(std::span<KeyEntry* const> live, Revision first);
   const KeyEntry* find(ByteView key) const { return tree_.lower_bound(key).at(key); }
   void find_all(std::span<const ByteView> keys, std::span<KeyEntry*> found) const {
     tree_.find_all(keys, found);
@@ -42,33 +66,15 @@ class KeyIndex {
   void expect(std::span<const ByteView> keys);
   KeyEntry* find_to_write(ByteView key);
 
-  /// Calls visit(entry, item) for each key of the range that is live at `at`, in key order, until
-  /// it returns false.
-  template <class Visit>
-  void visit(const KeyRange& range, std::int64_t at, Visit&& visit) const {
-    const KeyTree::Place first = tree_.lower_bound(range.key);
-    KeyTree::walk(first, end_of(range, first), [&](const KeyEntry& entry) {
-      const KeyEntry::Item* item = entry.live_at(at);
-      return item == nullptr || visit(entry, *item);
-    });
-  }
-  /// The same for at most `most` keys, live or not. Returns the key to go on with, nullopt at the
-  /// end or if visit returned false.
-  template <class Visit>
-  std::optional<std::string> visit_some(const KeyRange& range, std::int64_t at, std::size_t most,
-                                        Visit&& visit) const {
-    std::optional<std::string> next;
-    const KeyTree::Place first = tree_.lower_bound(range.key);
-    KeyTree::walk(first, end_of(range, first), [&](const KeyEntry& entry) {
-      if (most-- == 0) {
-        next = entry.key();
-        return false;
-      }
-      const KeyEntry::Item* item = entry.live_at(at);
-      return item == nullptr || visit(entry, *item);
-    });
-    return next;
-  }
+  /// Replaces `out` with the scan's next entries, at most `most` (at least 1) of them. They
+  /// include every key that is live at the scan's revision and is not added to `scan.counted`.
+  void next(IndexScan& scan, std::size_t most, KeyTree::Entries& out) const;
+  /// Returns upper bounds for a read of the first `most` keys of a range at the revision `at`. It
+  /// visits only the entries of a few leaves.
+  RangeExtent measure(const KeyRange& range, std::int64_t at, std::size_t most = SIZE_MAX,
+                      bool descending = false) const;
+  /// The number of creations and deletions that count() goes through; nullopt if it fails.
+  std::optional<std::size_t> changes_since(std::int64_t at) const { return log_.since(at); }
   /// How many keys of the range are live at `at`, told without a look at them; nullopt if so much
   /// has happened since that it takes one.
   std::optional<std::int64_t> count(const KeyRange& range, std::int64_t at) const;
@@ -104,6 +110,8 @@ class KeyIndex {
     if (range.single()) return first.at(range.key) != nullptr ? KeyTree::next(first) : first;
     return range.end <= range.key ? first : tree_.lower_bound(range.end);
   }
+
+  KeyTree::Ranks ranks_of(const IndexScan& scan) const;
 
   /// Null if the key isn't the one expected next.
   KeyEntry* take_expected(ByteView key);

@@ -1,6 +1,7 @@
 #include "index/key_tree.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "truss/common/check.h"
@@ -29,7 +30,11 @@ std::uint32_t count_leading(std::uint32_t size, EntryAt entry_at, Leads leads) {
 }  // namespace
 
 void KeyTree::Builder::add(KeyEntry::Ptr entry) {
-  if (last_->size == kLeafKeys) last_ = new_leaf(last_, nullptr);
+  if (last_->size == kLeafKeys) {
+    last_ = new_leaf(last_, nullptr);
+    summaries_.emplace_back();
+  }
+  summaries_.back().add(KeySummary::of(*entry));
   if (entry->live()) last_->live |= bit(last_->size);
   last_->entries[last_->size++] = entry.release();
 }
@@ -38,27 +43,29 @@ KeyTree KeyTree::Builder::take() {
   std::vector<Child> leaves;
   for (auto* leaf = static_cast<Leaf*>(tree_.root_); leaf != nullptr; leaf = leaf->after) {
     leaves.push_back(as_child(leaf));
-    tree_.size_ += leaf->size;
-    tree_.live_ += leaves.back().live;
   }
-  tree_.plant(std::move(leaves));
+  tree_.plant(std::move(leaves), std::exchange(summaries_, std::vector<KeySummary>(1)));
   return std::move(tree_);
 }
 
 /// Builds the levels above.
-void KeyTree::plant(std::vector<Child> level) {
+void KeyTree::plant(std::vector<Child> level, std::vector<KeySummary> summaries) {
   for (; level.size() > 1; ++height_) {
     std::vector<Child> above;
+    std::vector<KeySummary> summaries_above;
     for (std::size_t at = 0; at < level.size(); at += kFanout) {
       auto* node = new Inner;
       node->size = static_cast<std::uint32_t>(std::min<std::size_t>(kFanout, level.size() - at));
-      std::copy_n(level.begin() + static_cast<std::ptrdiff_t>(at), node->size,
-                  node->children.begin());
-      above.push_back({node, level[at].first, live_in(*node)});
+      std::copy_n(&level[at], node->size, node->children.begin());
+      std::copy_n(&summaries[at], node->size, node->summaries.begin());
+      above.push_back({node, level[at].first});
+      summaries_above.push_back(summary_of(*node));
     }
     level = std::move(above);
+    summaries = std::move(summaries_above);
   }
   root_ = level[0].node;
+  total_ = summaries[0];
 }
 
 KeyTree::Leaf* KeyTree::new_leaf(Leaf* before, Leaf* after) {
@@ -71,20 +78,31 @@ KeyTree::Leaf* KeyTree::new_leaf(Leaf* before, Leaf* after) {
 }
 
 KeyTree::Child KeyTree::as_child(Leaf* leaf) {
-  return {leaf, leaf->size > 0 ? leaf->entries[0] : nullptr,
-          static_cast<std::size_t>(std::popcount(leaf->live))};
+  return {leaf, leaf->size > 0 ? leaf->entries[0] : nullptr};
 }
-std::size_t KeyTree::live_in(const Inner& node) {
-  std::size_t total = 0;
-  for (std::uint32_t i = 0; i < node.size; ++i) total += node.children[i].live;
+
+KeySummary KeyTree::summary_of(const Leaf& leaf, std::uint64_t slots) {
+  const auto each = [&](auto visit) {
+    for (std::uint64_t rest = slots & below(leaf.size); rest != 0; rest &= rest - 1) {
+      visit(leaf.entries[static_cast<std::size_t>(std::countr_zero(rest))]);
+    }
+  };
+  KeySummary total;
+  each([](const KeyEntry* entry) { prefetch_entry(entry); });
+  each([&](const KeyEntry* entry) { total.add(KeySummary::of(*entry)); });
+  return total;
+}
+
+KeySummary KeyTree::summary_of(const Inner& node) {
+  KeySummary total;
+  for (std::uint32_t i = 0; i < node.size; ++i) total.add(node.summaries[i]);
   return total;
 }
 
 void KeyTree::swap(KeyTree& other) noexcept {
   std::swap(root_, other.root_);
   std::swap(height_, other.height_);
-  std::swap(size_, other.size_);
-  std::swap(live_, other.live_);
+  std::swap(total_, other.total_);
 }
 
 void KeyTree::destroy(Node* node, std::size_t height) {
@@ -145,25 +163,42 @@ std::size_t KeyTree::live_before(const Place& place) const {
   auto total = static_cast<std::size_t>(std::popcount(place.leaf->live & below(place.slot)));
   for (std::size_t level = 0; level < height_; ++level) {
     const auto& [node, at] = place.way[level];
-    for (std::uint32_t i = 0; i < at; ++i) total += node->children[i].live;
+    for (std::uint32_t i = 0; i < at; ++i) total += node->summaries[i].live;
   }
   return total;
 }
 
-// -- Changes
-
-void KeyTree::add_live(const Place& place, std::size_t change) {
-  for (std::size_t level = 0; level < height_; ++level) {
-    const auto& [node, at] = place.way[level];
-    node->children[at].live += change;
-  }
-  live_ += change;
+void KeyTree::advance(Place& place, const KeyEntry& entry) const {
+  const Leaf& leaf = *place.leaf;
+  while (place.slot < leaf.size && leaf.entries[place.slot] != &entry) ++place.slot;
+  if (place.slot == leaf.size) place = lower_bound(entry.key());
 }
 
-void KeyTree::set_live(const Place& place, bool live) {
-  TRUSS_CHECK(((place.leaf->live & bit(place.slot)) != 0) != live);
-  place.leaf->live ^= bit(place.slot);
-  add_live(place, live ? 1 : std::size_t{0} - 1);
+// -- Changes
+
+/// Updates the summaries for a change of the entry that follows `place`.
+void KeyTree::account(const Place& place, const KeySummary& before) {
+  const KeySummary after = KeySummary::of(*place.leaf->entries[place.slot]);
+  if (after.live != before.live) place.leaf->live ^= bit(place.slot);
+  const auto update = [&](KeySummary& summary) {
+    summary.add(after);
+    summary.subtract(before);
+  };
+  for (std::size_t level = 0; level < height_; ++level) {
+    update(place.way[level].node->summaries[place.way[level].at]);
+  }
+  update(total_);
+}
+
+/// Recomputes the summaries from the place's leaf up to the root.
+void KeyTree::refresh(const Place& place) {
+  KeySummary summary = summary_of(*place.leaf);
+  for (std::size_t level = 0; level < height_; ++level) {
+    const auto& [node, at] = place.way[level];
+    node->summaries[at] = summary;
+    summary = summary_of(*node);
+  }
+  total_ = summary;
 }
 
 /// `first` is the least key now below the child that the way leads to from `level`.
@@ -182,9 +217,8 @@ void KeyTree::insert(Place& place, KeyEntry::Ptr entry) {
   leaf.live = (leaf.live & below(place.slot)) | (leaf.live & ~below(place.slot)) << 1;
   *at = entry.release();
   ++leaf.size;
-  ++size_;
   if (place.slot == 0) set_first(place, 0, *at);
-  if ((*at)->live()) set_live(place, true);
+  account(place, {});
 }
 
 void KeyTree::make_room(Place& place) {
@@ -198,7 +232,7 @@ void KeyTree::make_room(Place& place) {
   right->size = std::exchange(left.size, kept) - kept;
   right->live = left.live >> kept;
   left.live &= below(kept);
-  add_sibling(place, 0, as_child(right));
+  add_sibling(place, 0, as_child(right), summary_of(left), summary_of(*right));
   if (place.slot < kept) return;
   place.leaf = right;
   place.slot -= kept;
@@ -206,12 +240,14 @@ void KeyTree::make_room(Place& place) {
 }
 
 /// Puts `right`, split off from the child that the way leads to from `level`, behind that child.
-void KeyTree::add_sibling(Place& place, std::size_t level, Child right) {
+void KeyTree::add_sibling(Place& place, std::size_t level, Child right,
+                          const KeySummary& left_summary, const KeySummary& right_summary) {
   if (level == height_) {
     TRUSS_CHECK(height_ < Place::kMaxHeight);
     auto* root = new Inner;
     root->size = 1;
-    root->children[0] = {root_, nullptr, live_};
+    root->children[0] = {root_, nullptr};
+    root->summaries[0] = total_;
     root_ = root;
     place.way[height_++] = {root, 0};
   }
@@ -219,8 +255,11 @@ void KeyTree::add_sibling(Place& place, std::size_t level, Child right) {
   const auto [node, at] = place.way[level];
   const auto begin = node->children.begin();
   std::copy_backward(begin + at + 1, begin + node->size, begin + node->size + 1);
-  node->children[at].live -= right.live;
   node->children[at + 1] = right;
+  const auto sums = node->summaries.begin();
+  std::copy_backward(sums + at + 1, sums + node->size, sums + node->size + 1);
+  sums[at] = left_summary;
+  sums[at + 1] = right_summary;
   ++node->size;
 }
 
@@ -231,15 +270,18 @@ void KeyTree::split(Place& place, std::size_t level) {
   auto* right = new Inner;
   std::copy(left.children.begin() + kept, left.children.begin() + left.size,
             right->children.begin());
+  std::copy(left.summaries.begin() + kept, left.summaries.begin() + left.size,
+            right->summaries.begin());
   right->size = std::exchange(left.size, kept) - kept;
-  add_sibling(place, level + 1, {right, right->children[0].first, live_in(*right)});
+  add_sibling(place, level + 1, {right, right->children[0].first}, summary_of(left),
+              summary_of(*right));
   if (at < kept) return;
   node = right;
   at -= kept;
   ++place.way[level + 1].at;
 }
 
-/// Takes entries, given as bits, out of the place's leaf.
+/// Takes entries, given as bits, out of the place's leaf, whose other entries may have changed.
 void KeyTree::drop(const Place& place, std::uint64_t gone) {
   Leaf& leaf = *place.leaf;
   TRUSS_CHECK((gone & leaf.live) == 0);
@@ -253,9 +295,9 @@ void KeyTree::drop(const Place& place, std::uint64_t gone) {
     if ((leaf.live & bit(i)) != 0) live |= bit(kept);
     leaf.entries[kept++] = leaf.entries[i];
   }
-  size_ -= leaf.size - kept;
   leaf.size = kept;
   leaf.live = live;
+  refresh(place);
   if (kept == 0) {
     remove_leaf(place);
   } else if ((gone & 1) != 0) {
@@ -266,7 +308,7 @@ void KeyTree::drop(const Place& place, std::uint64_t gone) {
 /// Takes out an empty leaf, and the nodes that had nothing else.
 void KeyTree::remove_leaf(const Place& place) {
   if (height_ == 0) return;
-  if (size_ == 0) {
+  if (size() == 0) {
     destroy(std::exchange(root_, new Leaf), std::exchange(height_, 0));
     return;
   }
@@ -279,6 +321,8 @@ void KeyTree::remove_leaf(const Place& place) {
   const auto& [node, at] = place.way[level];
   const auto begin = node->children.begin();
   std::copy(begin + at + 1, begin + node->size, begin + at);
+  const auto sums = node->summaries.begin();
+  std::copy(sums + at + 1, sums + node->size, sums + at);
   --node->size;
   if (at == 0) set_first(place, level + 1, node->children[0].first);
   lower_root();

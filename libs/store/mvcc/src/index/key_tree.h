@@ -1,5 +1,7 @@
 #pragma once
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -10,11 +12,13 @@
 #include <vector>
 
 #include "index/key_entry.h"
+#include "index/key_summary.h"
 
 namespace truss::mvcc {
 
-/// Entries in byte order in a B+-tree whose nodes know how many keys below them live: how many live
-/// between two keys takes two ways down. A node goes when it is empty; nodes are never merged.
+/// Entries in byte order in a B+-tree whose nodes have a summary of each subtree, so that a range
+/// is counted and measured without a visit to its keys. A node goes when it is empty; nodes are
+/// never merged.
 ///
 /// Thread: one that changes it, or any number that read.
 class KeyTree {
@@ -48,6 +52,20 @@ class KeyTree {
 
   class Builder;
 
+  /// The entries [first, last). The rank of an entry is the number of entries before it.
+  struct Ranks {
+    std::size_t first = 0;
+    std::size_t last = 0;
+  };
+  struct Selection {
+    Ranks ranks;
+    std::int64_t at = 0;
+    std::size_t most = 0;  ///< at least 1
+    bool descending = false;
+    bool count = false;  ///< Keys that are known to be live at `at` are counted, not selected.
+  };
+  using Entries = absl::InlinedVector<KeyEntry*, 4>;
+
   KeyTree() : root_(new Leaf) {}
   KeyTree(KeyTree&& other) noexcept : KeyTree() { swap(other); }
   KeyTree& operator=(KeyTree&& other) noexcept {
@@ -56,9 +74,10 @@ class KeyTree {
   }
   ~KeyTree() { destroy(root_, height_); }
 
-  std::size_t size() const { return size_; }
+  std::size_t size() const { return total_.entries; }
   /// Keys not deleted.
-  std::size_t live() const { return live_; }
+  std::size_t live() const { return total_.live; }
+  const KeySummary& summary() const { return total_; }
   /// Before the first entry >= key.
   Place lower_bound(ByteView key) const;
   /// The entry of each key, null if there is none. Several times as fast as one by one in a tree
@@ -72,6 +91,17 @@ class KeyTree {
   }
   /// How many keys before the place live.
   std::size_t live_before(const Place& place) const;
+  std::size_t rank(const Place& place) const;
+  /// Returns the rank of the live key that has `n` live keys before it, or size() if there is none.
+  std::size_t rank_of_live(std::size_t n) const;
+  /// Moves `place` forward to an entry of this tree. That needs no search within the same leaf.
+  void advance(Place& place, const KeyEntry& entry) const;
+
+  /// Fills the empty `out` with the first entries that may be live at the selection's revision.
+  /// Returns the number of keys that were counted instead, up to the last selected entry if `out`
+  /// is full.
+  std::size_t select(const Selection& selection, Entries& out) const;
+  KeySummary summarize(Ranks ranks) const;
 
   /// Calls visit(entry) for those in [first, last) until it returns false.
   template <class Visit>
@@ -79,8 +109,14 @@ class KeyTree {
 
   /// Puts an entry at the place of its key. The place is of no use then.
   void insert(Place& place, KeyEntry::Ptr entry);
-  /// Says that the key behind the place lives now, or no longer.
-  void set_live(const Place& place, bool live);
+  /// Calls change(entry) for the entry that follows `place`, and updates the summaries.
+  template <class Change>
+  void modify(const Place& place, Change&& change) {
+    KeyEntry& entry = *place.leaf->entries[place.slot];
+    const KeySummary before = KeySummary::of(entry);
+    change(entry);
+    account(place, before);
+  }
   /// Calls keep(entry) for at most `limit` entries from `from` on, and drops those it refuses,
   /// which are dead. Returns the key to go on with, nullopt at the end.
   template <class Keep>
@@ -101,20 +137,23 @@ class KeyTree {
   struct Child {
     Node* node = nullptr;
     const KeyEntry* first = nullptr;  ///< the least below it; not kept for a first child
-    std::size_t live = 0;
   };
   struct Inner : Node {
     std::array<Child, kFanout> children;
+    std::array<KeySummary, kFanout> summaries;  ///< separate, so that a search reads less memory
   };
 
   class Searches;
+  struct Subtree;
 
   static void destroy(Node* node, std::size_t height);
   static std::uint32_t child_of(const Inner& node, ByteView key);
   static std::uint32_t slot_of(const Leaf& leaf, ByteView key);
   static Leaf* new_leaf(Leaf* before, Leaf* after);
   static Child as_child(Leaf* leaf);
-  static std::size_t live_in(const Inner& node);
+  /// `slots` has one bit for each entry to include.
+  static KeySummary summary_of(const Leaf& leaf, std::uint64_t slots = UINT64_MAX);
+  static KeySummary summary_of(const Inner& node);
   static void prefetch(const Leaf& leaf, std::uint32_t slot) {
     if (slot < leaf.size) return prefetch_entry(leaf.entries[slot]);
     const Leaf* after = leaf.after;
@@ -124,20 +163,21 @@ class KeyTree {
   }
 
   void swap(KeyTree& other) noexcept;
-  void plant(std::vector<Child> level);
-  void add_live(const Place& place, std::size_t change);
+  void plant(std::vector<Child> level, std::vector<KeySummary> summaries);
+  void account(const Place& place, const KeySummary& before);
+  void refresh(const Place& place);
   void set_first(const Place& place, std::size_t level, const KeyEntry* first);
   void make_room(Place& place);
   void split(Place& place, std::size_t level);
-  void add_sibling(Place& place, std::size_t level, Child right);
+  void add_sibling(Place& place, std::size_t level, Child right, const KeySummary& left_summary,
+                   const KeySummary& right_summary);
   void drop(const Place& place, std::uint64_t gone);
   void remove_leaf(const Place& place);
   void lower_root();
 
   Node* root_;              ///< a leaf if height_ is 0
   std::size_t height_ = 0;  ///< levels above the leaves
-  std::size_t size_ = 0;
-  std::size_t live_ = 0;
+  KeySummary total_;
 };
 
 /// Makes a tree of entries that come in order, without looking for their places.
@@ -154,6 +194,7 @@ class KeyTree::Builder {
  private:
   KeyTree tree_;  ///< the first leaf alone
   Leaf* last_;
+  std::vector<KeySummary> summaries_{KeySummary()};  ///< of each leaf
 };
 
 template <class Visit>
@@ -184,7 +225,7 @@ std::optional<std::string> KeyTree::sweep(ByteView from, std::size_t limit, Keep
     for (std::size_t i = place.slot; i < end; ++i) {
       if (!keep(*leaf.entries[i])) gone |= std::uint64_t{1} << i;
     }
-    if (gone != 0) drop(place, gone);
+    drop(place, gone);
     if (next == nullptr) return std::nullopt;
     if (limit == 0) return std::string(next->key());
     place = lower_bound(next->key());

@@ -42,19 +42,25 @@ Result<RecordFacts> read_facts(ByteView key, ByteView value) {
   if (decoded.revision.sub > UINT32_MAX)
     return fail(Code::kCorruption, "sub revision out of range: " + to_hex(key));
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
-  return RecordFacts{decoded.revision,   decoded.tombstone, kv.key,
-                     kv.create_revision, kv.version,        kv.lease};
+  return RecordFacts{decoded.revision,
+                     decoded.tombstone,
+                     kv.key,
+                     kv.create_revision,
+                     kv.version,
+                     kv.lease,
+                     RecordTraits::of(kv.key, kv.value, kv.lease).size};
 }
 
 ReceivedIndex::Impl::~Impl() {
   for (KeyEntry* entry : entries) KeyEntry::Deleter()(entry);
 }
 
-KeyEntry* ReceivedIndex::Impl::entry_of(ByteView key) {
+KeyEntry* ReceivedIndex::Impl::entry_of(const RecordFacts& record) {
+  const ByteView key = record.key;
   const auto at = !entries.empty() && (*entries.rbegin())->key() < key ? entries.end()
                                                                        : entries.lower_bound(key);
   if (at != entries.end() && (*at)->key() == key) return *at;
-  KeyEntry* entry = KeyEntry::make(key).release();
+  KeyEntry* entry = KeyEntry::make(key, record.lease != 0).release();
   bytes_noted += sizeof(KeyEntry) + key.size();
   entries.insert(at, entry);
   return entry;
@@ -117,9 +123,9 @@ bool ReceivedIndex::Impl::note_pair(ByteView key, ByteView value) {
   }
   const auto facts = read_facts(key, value);
   if (!facts) return false;
-  notes.back().push_back({entry_of(facts->key), facts->revision.main, facts->created,
-                          facts->version, facts->lease,
-                          static_cast<std::uint32_t>(facts->revision.sub), facts->tombstone});
+  notes.back().push_back({entry_of(*facts), facts->revision.main, facts->created, facts->version,
+                          facts->lease, static_cast<std::uint32_t>(facts->revision.sub),
+                          facts->tombstone, facts->size});
   return true;
 }
 

@@ -18,6 +18,7 @@ struct RecordFacts {
   std::int64_t created = 0;
   std::int64_t version = 0;
   std::int64_t lease = 0;
+  SizeClass size{};
 };
 
 /// Of a pair of bucket `key`. Errors: kCorruption.
@@ -27,8 +28,8 @@ struct ReceivedIndex::Impl final : bolt::KnownLeaves {
   explicit Impl(std::size_t most) : most_bytes(most) {}
   ~Impl() override;
 
-  /// The entry of a key, made if there is none.
-  KeyEntry* entry_of(ByteView key);
+  /// The entry of a record's key, made if there is none.
+  KeyEntry* entry_of(const RecordFacts& record);
   /// All keys that have a history by now; the rest is dropped. Once.
   KeyTree take_keys();
 
@@ -40,10 +41,13 @@ struct ReceivedIndex::Impl final : bolt::KnownLeaves {
     const Page& at = pages_[page];
     for (std::uint32_t i = 0; i < at.count; ++i) {
       const Note& n = notes[at.block][at.first + i];
-      TRUSS_TRY(
-          visit(n.entry,
-                RecordFacts{
-                    {n.main, n.sub}, n.tombstone, n.entry->key(), n.created, n.version, n.lease}));
+      TRUSS_TRY(visit(n.entry, RecordFacts{{n.main, n.sub},
+                                           n.tombstone,
+                                           n.entry->key(),
+                                           n.created,
+                                           n.version,
+                                           n.lease,
+                                           n.size}));
     }
     return true;
   }
@@ -65,6 +69,7 @@ struct ReceivedIndex::Impl final : bolt::KnownLeaves {
     std::int64_t lease;
     std::uint32_t sub;
     bool tombstone;
+    SizeClass size;
   };
   struct Page {
     std::uint32_t block = 0;  ///< of `notes`

@@ -50,8 +50,9 @@ Result<> PartReader::pair(const bolt::KeyValue& pair) {
   if (record.revision <= last_) return out_of_order(record.revision, record.tombstone);
   last_ = record.revision;
   if (!first_) first_ = last_;
-  KeyEntry::Ptr entry = KeyEntry::make(record.key);
-  entry->restore(record.revision, record.tombstone, record.created, record.version);
+  KeyEntry::Ptr entry = KeyEntry::make(record.key, record.lease != 0);
+  entry->restore(record.revision, record.tombstone, record.created, record.version,
+                 {record.lease, record.size});
   if (items_.size() == kMany) items_.reserve(kMostUnsorted);
   items_.push_back({std::move(entry), record.lease});
   if (items_.size() == kMostUnsorted) finish();
@@ -68,7 +69,7 @@ class ReceivedIndexReader final : public bolt::LeafReader {
   }
   Result<> pair(const bolt::KeyValue& pair) override {
     TRUSS_ASSIGN(const RecordFacts facts, read_facts(pair.key, pair.value));
-    return add(noted_.entry_of(facts.key), facts);
+    return add(noted_.entry_of(facts), facts);
   }
   std::int64_t newest() const { return last_.main; }
   BytesMap<LeaseId> take_leases() { return std::move(leases_); }
@@ -85,7 +86,8 @@ class ReceivedIndexReader final : public bolt::LeafReader {
 Result<> ReceivedIndexReader::add(KeyEntry* entry, const RecordFacts& record) {
   if (record.revision <= last_) return out_of_order(record.revision, record.tombstone);
   last_ = record.revision;
-  entry->restore(record.revision, record.tombstone, record.created, record.version);
+  entry->restore(record.revision, record.tombstone, record.created, record.version,
+                 {record.lease, record.size});
   if (record.lease != 0)
     leases_.insert_or_assign(std::string(record.key), LeaseId{record.lease});
   else if (!leases_.empty())

@@ -146,6 +146,10 @@ Result<RangeResult> ReadTxn::range(const RangeRequest& request) {
   return impl_->store->range(request, impl_->revision, Store::Impl::Values::kInPlace);
 }
 
+Result<CompareOutcome> ReadTxn::compare(const Compare& compare) {
+  return impl_->store->compare(compare, impl_->revision);
+}
+
 ReadTxn Store::read() { return ReadTxn(std::make_unique<ReadTxn::Impl>(impl_)); }
 
 Result<RangeResult> Store::range(const RangeRequest& request) {

@@ -54,6 +54,8 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
         logger(logger_),
         options(options_) {}
 
+  static Impl& of(const Store& store) { return *store.impl_; }
+
   // Start (restore.cc).
   struct Restored {
     KeyIndex index;
@@ -78,27 +80,13 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   using ReadLock = std::shared_lock<SharedMutex>;
   /// Keeps compactions asked for later away from a revision while it lives.
   class Pin;
-  struct Found {
-    /// Where the first keys changed last; most requests ask for one.
-    absl::InlinedVector<Revision, 1> revisions;
-    std::int64_t count = 0;  ///< of all keys
-  };
-  void find_key(ByteView key, std::int64_t at, Found& found) const;
-  /// The keys of a range, with the revisions of `most`. `lock` is held, but lets writers in after
-  /// each slice; `pin` then holds on to `at`. False if the store went over to another database
-  /// meanwhile.
-  bool find(ReadLock& lock, std::optional<Pin>& pin, const KeyRange& range, std::int64_t at,
-            std::size_t most, Found& found);
-  /// Calls visit(entry, item) as KeyIndex::visit does, in slices as find. False if find gives none.
-  template <class Visit>
-  bool visit_in_slices(ReadLock& lock, std::optional<Pin>& pin, const KeyRange& range,
-                       std::int64_t at, Visit&& visit);
   /// The revision to read at. Needs the lock.
   Result<std::int64_t> read_revision_locked(std::int64_t wanted, std::int64_t now) const;
   enum class Values : std::uint8_t { kOwned, kInPlace };
   /// `now`: what the caller takes for the current revision.
   Result<RangeResult> range(const RangeRequest& request, std::int64_t now,
                             Values values = Values::kOwned);
+  Result<CompareOutcome> compare(const Compare& compare, std::int64_t at);
 
   // Compaction (compaction.cc).
   Result<> compact(std::int64_t revision, CompactionCallback done);
@@ -211,6 +199,22 @@ class Store::Impl::Pin {
  private:
   Impl& store_;
   const std::int64_t revision_;
+};
+
+struct DeferredRange::Impl {
+  /// Needs the store's lock.
+  Impl(std::shared_ptr<Store::Impl> owner, const RangeRequest& asked, Revision state,
+       std::int64_t now);
+
+  const std::shared_ptr<Store::Impl> store;
+  const std::string key;
+  const std::string range_end;
+  RangeRequest request;
+  const Revision at;
+  const std::int64_t revision;  ///< for the header of the result
+  const std::int64_t oldest;    ///< the highest revision at which the store may be compacted
+  const std::uint64_t database;
+  const Store::Impl::Pin pin;
 };
 
 }  // namespace truss::mvcc

@@ -10,61 +10,20 @@
 namespace truss::mvcc {
 namespace {
 
-template <class T>
-int order(const T& a, const T& b) {
-  return a < b ? -1 : (b < a ? 1 : 0);
-}
-
-/// How the target of `kv` stands to the compare's operand: -1, 0, 1.
-int compare_to(const Compare& compare, const schema::KeyValueView& kv) {
-  switch (compare.target) {
-    case CompareTarget::kVersion:
-      return order(kv.version, compare.number);
-    case CompareTarget::kCreate:
-      return order(kv.create_revision, compare.number);
-    case CompareTarget::kMod:
-      return order(kv.mod_revision, compare.number);
-    case CompareTarget::kLease:
-      return order(kv.lease, compare.number);
-    case CompareTarget::kValue:
-      return order(kv.value, compare.value);
+/// The work of a request so far.
+struct TxnWork {
+  template <class Outcome>
+  void add(const Outcome& outcome) {
+    keys_scanned += outcome.keys_scanned;
+    values_fetched += outcome.values_fetched;
   }
-  return 0;  // an unknown target counts as equal
-}
-
-bool holds_for(const Compare& compare, const schema::KeyValueView& kv) {
-  const int result = compare_to(compare, kv);
-  switch (compare.result) {
-    case CompareResult::kEqual:
-      return result == 0;
-    case CompareResult::kNotEqual:
-      return result != 0;
-    case CompareResult::kGreater:
-      return result > 0;
-    case CompareResult::kLess:
-      return result < 0;
+  void report(TxnResult& result) const {
+    result.keys_scanned = keys_scanned;
+    result.values_fetched = values_fetched;
   }
-  return true;  // an unknown result holds
-}
-
-template <class Txn>
-Result<bool> holds(const Compare& compare, Txn& txn) {
-  if constexpr (std::is_same_v<Txn, WriteTxn>) {
-    const bool in_record =
-        compare.target == CompareTarget::kValue || compare.target == CompareTarget::kLease;
-    if (compare.range_end.empty() && !in_record)
-      return holds_for(compare, txn.numbers_of(compare.key));
-  }
-  TRUSS_ASSIGN(const RangeResult found,
-               txn.range({.key = compare.key, .range_end = compare.range_end}));
-  if (found.kvs.empty()) {
-    // An absent key has no value to compare; its numbers count as zero.
-    if (compare.target == CompareTarget::kValue) return false;
-    return holds_for(compare, {});
-  }
-  return std::all_of(found.kvs.begin(), found.kvs.end(),
-                     [&](const KeyValue& kv) { return holds_for(compare, kv.kv); });
-}
+  std::int64_t keys_scanned = 0;
+  std::int64_t values_fetched = 0;
+};
 
 /// Which branch each txn of the tree takes, in the order execution meets them.
 using Path = absl::InlinedVector<bool, 16>;
@@ -74,16 +33,18 @@ const std::vector<RequestOp>& branch_of(const TxnRequest& request, bool succeede
 }
 
 template <class Txn>
-Result<> choose_path(const TxnRequest& request, Txn& txn, Path& path) {
+Result<> choose_path(const TxnRequest& request, Txn& txn, Path& path, TxnWork& work) {
   bool succeeded = true;
   for (const Compare& compare : request.compare) {
-    TRUSS_ASSIGN(succeeded, holds(compare, txn));
+    TRUSS_ASSIGN(const CompareOutcome outcome, txn.compare(compare));
+    work.add(outcome);
+    succeeded = outcome.holds;
     if (!succeeded) break;
   }
   path.push_back(succeeded);
   for (const RequestOp& op : branch_of(request, succeeded))
     if (const auto* nested = std::get_if<TxnRequest>(&op.op))
-      TRUSS_TRY(choose_path(*nested, txn, path));
+      TRUSS_TRY(choose_path(*nested, txn, path, work));
   return {};
 }
 
@@ -141,109 +102,134 @@ Result<> check_path(const Store& store, const WriteTxn& txn, const TxnRequest& r
   return ranges;
 }
 
-/// Reads a range for the response to a write, which must not keep database pages from being reused.
-Result<RangeResult> copy_range(WriteTxn& txn, const RangeRequest& request) {
-  TRUSS_ASSIGN(RangeResult found, txn.range(request));
-  for (KeyValue& kv : found.kvs) {
-    if (!kv.owner.empty()) continue;
-    TRUSS_ASSIGN(kv, KeyValue::wrap(SharedBytes::copy(kv.record)));
-  }
-  found.pages.reset();
+/// Executes the operations of one request in one write transaction.
+class RequestExecution {
+ public:
+  RequestExecution(Store& store, ResponseReads* reads)
+      : store_(store), txn_(store.write()), reads_(reads) {}
+
+  Result<PutResult> put(const PutRequest& request);
+  Result<DeleteRangeResult> delete_range(const DeleteRangeRequest& request);
+  Result<TxnResult> transaction(const TxnRequest& request);
+
+ private:
+  /// `for_response` says that the changes do not depend on the result.
+  Result<RangeResult> read(const RangeRequest& request, bool for_response = true);
+  Result<ResponseOp> execute(const RequestOp& op);
+  Result<TxnResult> execute_branch(const TxnRequest& request);
+
+  Store& store_;
+  WriteTxn txn_;
+  ResponseReads* const reads_;
+  Path path_;
+  std::size_t branches_ = 0;    ///< of `path_` that have been entered
+  std::size_t operations_ = 0;  ///< ranges, puts and deletions that have been executed
+  TxnWork work_;
+};
+
+Result<RangeResult> RequestExecution::read(const RangeRequest& request, bool for_response) {
+  Result<RangeResult> found = for_response && reads_ != nullptr
+                                  ? reads_->read(store_, txn_, request, operations_)
+                                  : txn_.range(request);
+  if (found) work_.add(*found);
   return found;
 }
 
-Result<PutResult> put_in(WriteTxn& txn, const PutRequest& request) {
+Result<PutResult> RequestExecution::put(const PutRequest& request) {
   PutResult result;
   PutRequest put = request;
+  const bool keeps = put.ignore_value || put.ignore_lease;
   std::optional<KeyValue> previous;
-  if (put.prev_kv || put.ignore_value || put.ignore_lease) {
-    TRUSS_ASSIGN(RangeResult found, copy_range(txn, {.key = put.key}));
+  if (put.prev_kv || keeps) {
+    TRUSS_ASSIGN(RangeResult found,
+                 read({.key = put.key, .keys_only = !put.prev_kv && !put.ignore_value}, !keeps));
     if (!found.kvs.empty()) previous = std::move(found.kvs.front());
-    if (!previous && (put.ignore_value || put.ignore_lease))
-      return Unexpected(errors::key_not_found());
+    if (!previous && keeps) return Unexpected(errors::key_not_found());
   }
   if (put.ignore_value) put.value = previous->kv.value;
   if (put.ignore_lease) put.lease = LeaseId{previous->kv.lease};
-  txn.put(put.key, put.value, put.lease);
-  result.revision = txn.revision();
+  txn_.put(put.key, put.value, put.lease);
+  result.revision = txn_.revision();
   if (put.prev_kv) result.prev_kv = std::move(previous);
   return result;
 }
 
-Result<DeleteRangeResult> delete_in(WriteTxn& txn, const DeleteRangeRequest& request) {
+Result<DeleteRangeResult> RequestExecution::delete_range(const DeleteRangeRequest& request) {
   DeleteRangeResult result;
   if (request.prev_kv) {
-    TRUSS_ASSIGN(RangeResult found,
-                 copy_range(txn, {.key = request.key, .range_end = request.range_end}));
+    TRUSS_ASSIGN(RangeResult found, read({.key = request.key, .range_end = request.range_end}));
     result.prev_kvs = std::move(found.kvs);
+    result.keys_scanned = found.keys_scanned;
   }
-  result.deleted = txn.delete_range(request.key, request.range_end);
-  result.revision = txn.revision();
+  result.deleted = txn_.delete_range(request.key, request.range_end);
+  result.revision = txn_.revision();
+  // A deletion skips the keys that are already deleted, without examining them.
+  result.keys_scanned += result.deleted;
+  work_.keys_scanned += result.deleted;
   return result;
 }
 
-Result<TxnResult> execute(WriteTxn& txn, const TxnRequest& request, const Path& path,
-                          std::size_t& at);
-
-Result<ResponseOp> execute_op(WriteTxn& txn, const RequestOp& op, const Path& path,
-                              std::size_t& at) {
+Result<ResponseOp> RequestExecution::execute(const RequestOp& op) {
   ResponseOp out;
+  if (const auto* nested = std::get_if<TxnRequest>(&op.op)) {
+    TRUSS_ASSIGN(out.op, execute_branch(*nested));
+    return out;
+  }
   if (const auto* range = std::get_if<RangeRequest>(&op.op)) {
-    TRUSS_ASSIGN(out.op, copy_range(txn, *range));
-  } else if (const auto* put = std::get_if<PutRequest>(&op.op)) {
-    TRUSS_ASSIGN(out.op, put_in(txn, *put));
+    TRUSS_ASSIGN(out.op, read(*range));
+  } else if (const auto* write = std::get_if<PutRequest>(&op.op)) {
+    TRUSS_ASSIGN(out.op, put(*write));
   } else if (const auto* del = std::get_if<DeleteRangeRequest>(&op.op)) {
-    TRUSS_ASSIGN(out.op, delete_in(txn, *del));
-  } else if (const auto* nested = std::get_if<TxnRequest>(&op.op)) {
-    TRUSS_ASSIGN(out.op, execute(txn, *nested, path, at));
+    TRUSS_ASSIGN(out.op, delete_range(*del));
   } else {
     return Unexpected(errors::key_not_found());
   }
+  ++operations_;
   return out;
 }
 
-Result<TxnResult> execute(WriteTxn& txn, const TxnRequest& request, const Path& path,
-                          std::size_t& at) {
+Result<TxnResult> RequestExecution::execute_branch(const TxnRequest& request) {
   TxnResult result;
-  result.succeeded = path[at++];
+  result.succeeded = path_[branches_++];
   const auto& branch = branch_of(request, result.succeeded);
   result.responses.reserve(branch.size());
   for (const RequestOp& op : branch) {
-    TRUSS_ASSIGN(ResponseOp response, execute_op(txn, op, path, at));
+    TRUSS_ASSIGN(ResponseOp response, execute(op));
     result.responses.push_back(std::move(response));
   }
   return result;
 }
 
+Result<TxnResult> RequestExecution::transaction(const TxnRequest& request) {
+  TRUSS_TRY(choose_path(request, txn_, path_, work_));
+  TRUSS_TRY(check_path(store_, txn_, request, path_));
+  TRUSS_ASSIGN(TxnResult result, execute_branch(request));
+  result.revision = txn_.revision();
+  work_.report(result);
+  return result;
+}
+
 }  // namespace
 
-Result<PutResult> apply_put(Store& store, const PutRequest& request) {
+Result<PutResult> apply_put(Store& store, const PutRequest& request, ResponseReads* reads) {
   TRUSS_TRY(check_lease_exists(store, request.lease));
-  WriteTxn txn = store.write();
-  return put_in(txn, request);
+  return RequestExecution(store, reads).put(request);
 }
 
-Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequest& request) {
-  WriteTxn txn = store.write();
-  return delete_in(txn, request);
+Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequest& request,
+                                             ResponseReads* reads) {
+  return RequestExecution(store, reads).delete_range(request);
 }
 
-Result<TxnResult> apply_txn(Store& store, const TxnRequest& request) {
-  WriteTxn txn = store.write();
-  Path path;
-  TRUSS_TRY(choose_path(request, txn, path));
-  TRUSS_TRY(check_path(store, txn, request, path));
-  std::size_t at = 0;
-  TRUSS_ASSIGN(TxnResult result, execute(txn, request, path, at));
-  result.revision = txn.revision();
-  txn.end();
-  return result;
+Result<TxnResult> apply_txn(Store& store, const TxnRequest& request, ResponseReads* reads) {
+  return RequestExecution(store, reads).transaction(request);
 }
 
 Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
   ReadTxn txn = store.read();
   Path path;
-  TRUSS_TRY(choose_path(request, txn, path));
+  TxnWork work;
+  TRUSS_TRY(choose_path(request, txn, path, work));
   TxnResult result;
   result.revision = txn.revision();
   result.succeeded = path.front();
@@ -254,8 +240,10 @@ Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
                   "read_txn: the transaction contains an operation other than a range request");
     TRUSS_TRY(check_revision(*range, txn.revision(), txn.compact_revision()));
     TRUSS_ASSIGN(RangeResult found, txn.range(*range));
+    work.add(found);
     result.responses.emplace_back().op = std::move(found);
   }
+  work.report(result);
   return result;
 }
 

@@ -1,7 +1,20 @@
+#include <algorithm>
+
+#include "store/compare.h"
 #include "store/store_impl.h"
 #include "truss/common/check.h"
 
 namespace truss::mvcc {
+namespace {
+
+/// Needs the store's lock. It also loads the entries into the cache, which shortens the time for
+/// which their deletion blocks readers.
+void keep_live(KeyTree::Entries& entries) {
+  const auto absent = [](const KeyEntry* entry) { return entry == nullptr || !entry->live(); };
+  entries.erase(std::remove_if(entries.begin(), entries.end(), absent), entries.end());
+}
+
+}  // namespace
 
 struct WriteTxn::Impl {
   explicit Impl(std::shared_ptr<Store::Impl> s)
@@ -9,9 +22,12 @@ struct WriteTxn::Impl {
 
   Revision next_revision() { return {begin + 1, next_sub++}; }
   void write(ByteView key, ByteView value, LeaseId lease);
-  void erase(ByteView key);
+  /// Deletes live keys. It holds the lock on the index once, for all of them.
+  void erase(std::span<KeyEntry* const> entries);
+  /// Returns the version and the revisions of a key, which are 0 if it is absent.
+  schema::KeyValueView numbers_of(ByteView key);
+  std::size_t slice_keys() const { return std::max<std::size_t>(store->options.lookup_slice, 1); }
   void move_lease(ByteView key, LeaseId lease);
-  std::vector<std::string> live_keys(const KeyRange& range) const;
   void publish();
   void record(Revision revision, Change change);
 
@@ -23,7 +39,7 @@ struct WriteTxn::Impl {
   /// The live key that numbers_of() found last, which is most often put next. No compaction frees
   /// its entry while this txn lasts.
   KeyEntry* compared = nullptr;
-  int operations = 0;
+  std::int64_t operations = 0;
   bool ended = false;
   /// A read found corruption, so the changes may be only a part of the transaction. Readers and
   /// watchers must not see them before the caller ends the process.
@@ -49,12 +65,30 @@ std::int64_t WriteTxn::revision() const { return impl_->begin + (impl_->next_sub
 
 Result<RangeResult> WriteTxn::range(const RangeRequest& request) {
   ++impl_->operations;
-  // A compare, a filter or a limit may discard most values of a range, so they are not copied here.
-  using enum Store::Impl::Values;
-  Result<RangeResult> found =
-      impl_->store->range(request, revision(), request.range_end.empty() ? kOwned : kInPlace);
+  Result<RangeResult> found = impl_->store->range(request, revision());
   if (!found && found.error().code == Code::kCorruption) impl_->aborted = true;
   return found;
+}
+
+DeferredRange WriteTxn::defer_range(const RangeRequest& request) {
+  ++impl_->operations;
+  Revision at = end_of_revision(request.revision > 0 ? request.revision : revision());
+  if (at.main > impl_->begin) at.sub = impl_->next_sub - 1;
+  const std::shared_lock lock(impl_->store->mutex);
+  return DeferredRange(
+      std::make_unique<DeferredRange::Impl>(impl_->store, request, at, revision()));
+}
+
+void WriteTxn::skip_range() { ++impl_->operations; }
+
+Result<CompareOutcome> WriteTxn::compare(const Compare& compare) {
+  ++impl_->operations;
+  if (compare.range_end.empty() && !may_need_record(compare)) {
+    return CompareOutcome{holds_for(compare, impl_->numbers_of(compare.key)), 1};
+  }
+  Result<CompareOutcome> outcome = impl_->store->compare(compare, revision());
+  if (!outcome) impl_->aborted = true;
+  return outcome;
 }
 
 bool WriteTxn::contains(ByteView key) const {
@@ -63,13 +97,12 @@ bool WriteTxn::contains(ByteView key) const {
   return entry && entry->live();
 }
 
-schema::KeyValueView WriteTxn::numbers_of(ByteView key) {
-  ++impl_->operations;
-  impl_->store->counters.ranges.fetch_add(1, std::memory_order_relaxed);
-  std::shared_lock lock(impl_->store->mutex);
-  KeyEntry* entry = impl_->store->index.find_to_write(key);
+schema::KeyValueView WriteTxn::Impl::numbers_of(ByteView key) {
+  store->counters.ranges.fetch_add(1, std::memory_order_relaxed);
+  std::shared_lock lock(store->mutex);
+  KeyEntry* entry = store->index.find_to_write(key);
   if (entry == nullptr || !entry->live()) return {};
-  impl_->compared = entry;
+  compared = entry;
   return {.create_revision = entry->created(),
           .mod_revision = entry->last().main,
           .version = entry->version()};
@@ -82,19 +115,20 @@ void WriteTxn::put(ByteView key, ByteView value, LeaseId lease) {
   counters.puts.fetch_add(1, std::memory_order_relaxed);
   counters.put_bytes.fetch_add(key.size() + value.size(), std::memory_order_relaxed);
   impl_->write(key, value, lease);
-  impl_->move_lease(key, lease);
 }
 
 void WriteTxn::Impl::write(ByteView key, ByteView value, LeaseId lease) {
   const Revision revision = next_revision();
+  const auto traits = RecordTraits::of(key, value, static_cast<std::int64_t>(lease));
   std::unique_lock lock(store->mutex);
   const bool known = compared != nullptr && compared->live() && compared->key() == key;
-  const KeyIndex::Put put =
-      known ? KeyIndex::put(*compared, revision) : store->index.put(key, revision);
+  const KeyIndex::Put put = known ? store->index.put(*compared, revision, traits)
+                                  : store->index.put(key, revision, traits);
   lock.unlock();
   const schema::KeyValueView kv{key,         put.created, revision.main,
                                 put.version, value,       static_cast<std::int64_t>(lease)};
   record(revision, {schema::encode_key_value(kv), false, put.previous});
+  if (put.was_leased || lease != kNoLease) move_lease(key, lease);
 }
 
 void WriteTxn::Impl::record(Revision revision, Change change) {
@@ -114,28 +148,52 @@ std::int64_t WriteTxn::delete_range(ByteView key, ByteView range_end) {
   TRUSS_CHECK(!impl_->ended);
   ++impl_->operations;
   impl_->store->counters.deletes.fetch_add(1, std::memory_order_relaxed);
-  const auto keys = impl_->live_keys({key, range_end});
-  for (const std::string& k : keys) impl_->erase(k);
-  return static_cast<std::int64_t>(keys.size());
+  const std::int64_t first = impl_->next_sub;
+  IndexScan scan{.range = {key, range_end}, .at = end_of_revision(impl_->begin + 1)};
+  KeyTree::Entries entries;
+  while (!scan.done) {
+    {
+      const std::shared_lock lock(impl_->store->mutex);
+      impl_->store->index.next(scan, impl_->slice_keys(), entries);
+      keep_live(entries);
+    }
+    impl_->erase(entries);
+  }
+  return impl_->next_sub - first;
 }
 
-std::vector<std::string> WriteTxn::Impl::live_keys(const KeyRange& range) const {
-  std::vector<std::string> keys;
-  std::shared_lock lock(store->mutex);
-  store->index.visit(range, begin + 1, [&](const KeyEntry& entry, const KeyEntry::Item&) {
-    keys.emplace_back(entry.key());
-    return true;
-  });
-  return keys;
+void WriteTxn::delete_keys(std::span<const ByteView> keys) {
+  TRUSS_CHECK(!impl_->ended);
+  impl_->operations += std::ssize(keys);
+  impl_->store->counters.deletes.fetch_add(keys.size(), std::memory_order_relaxed);
+  KeyTree::Entries entries;
+  for (std::size_t at = 0; at < keys.size(); at += impl_->slice_keys()) {
+    entries.resize(std::min(impl_->slice_keys(), keys.size() - at));
+    {
+      const std::shared_lock lock(impl_->store->mutex);
+      impl_->store->index.find_all(keys.subspan(at, entries.size()), entries);
+      keep_live(entries);
+    }
+    impl_->erase(entries);
+  }
 }
 
-void WriteTxn::Impl::erase(ByteView key) {
-  const Revision revision = next_revision();
-  std::unique_lock lock(store->mutex);
-  const Revision previous = store->index.tombstone(key, revision);
-  lock.unlock();
-  record(revision, {schema::encode_key_value({.key = key}), true, previous});
-  move_lease(key, kNoLease);
+/// No compaction frees an entry that is live or that this transaction has deleted, and the key of
+/// an entry never changes. So the keys are read without the lock.
+void WriteTxn::Impl::erase(std::span<KeyEntry* const> entries) {
+  if (entries.empty()) return;
+  absl::InlinedVector<KeyEntry::Item, 1> puts;
+  puts.reserve(entries.size());
+  {
+    const std::unique_lock lock(store->mutex);
+    for (const KeyEntry* entry : entries) puts.push_back(entry->newest());
+    store->index.tombstone(entries, {begin + 1, next_sub});
+  }
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    const ByteView key = entries[i]->key();
+    record(next_revision(), {schema::encode_key_value({.key = key}), true, puts[i].revision()});
+    if (puts[i].leased) move_lease(key, kNoLease);
+  }
 }
 
 void WriteTxn::end() {

@@ -40,6 +40,8 @@ struct RangeResult {
   std::vector<KeyValue> kvs;
   std::int64_t count = 0;  ///< keys in the range, whatever limit and filters
   bool more = false;
+  std::int64_t keys_scanned = 0;    ///< entries of the key index that were examined
+  std::int64_t values_fetched = 0;  ///< records that were read from the database or its batches
 };
 
 struct PutRequest {
@@ -64,6 +66,7 @@ struct DeleteRangeResult {
   std::int64_t revision = 0;
   std::int64_t deleted = 0;
   std::vector<KeyValue> prev_kvs;
+  std::int64_t keys_scanned = 0;  ///< entries of the key index that were examined
 };
 
 enum class CompareResult : std::int32_t { kEqual = 0, kGreater = 1, kLess = 2, kNotEqual = 3 };
@@ -100,6 +103,9 @@ struct TxnResult {
   std::int64_t revision = 0;  ///< 0 in a nested one, as etcd answers
   bool succeeded = false;
   std::vector<ResponseOp> responses;
+  /// The totals of all compares, reads and deletions. They are 0 in a nested transaction.
+  std::int64_t keys_scanned = 0;
+  std::int64_t values_fetched = 0;
 };
 struct ResponseOp {
   std::variant<RangeResult, PutResult, DeleteRangeResult, TxnResult> op;

@@ -41,8 +41,8 @@ struct StoreOptions {
   /// HashKV at the revisions of the last compactions answers what each found there (3.5 and later).
   bool keep_hashes = false;
   Duration watch_victim_retry = std::chrono::milliseconds(10);
-  unsigned restore_threads = 1;       ///< to build the key index of a large database
-  std::size_t lookup_slice = 10'000;  ///< keys looked up before writers are let in
+  unsigned restore_threads = 1;      ///< to build the key index of a large database
+  std::size_t lookup_slice = 1'000;  ///< keys read or deleted per acquisition of the lock
   /// The release whose answers it gives where releases differ.
   cluster::CompatLevel level = cluster::kDefaultLevel;
 };
@@ -72,6 +72,30 @@ struct SlotScan {
   std::uint64_t database = 0;  ///< that it reads
 };
 
+struct CompareOutcome {
+  bool holds = false;
+  std::int64_t keys_scanned = 0;
+  std::int64_t values_fetched = 0;
+};
+
+/// A range request that is bound to the state that a write transaction had at one moment. It delays
+/// later compactions while it lives. Thread: any.
+class DeferredRange {
+ public:
+  DeferredRange(DeferredRange&&) noexcept;
+  DeferredRange& operator=(DeferredRange&&) noexcept;
+  ~DeferredRange();
+  /// Returns what WriteTxn::range would have returned. The store must still be open.
+  /// Errors: kCorruption; compacted if a snapshot has replaced the database and lacks that state.
+  Result<RangeResult> read() const;
+
+ private:
+  friend class WriteTxn;
+  struct Impl;
+  explicit DeferredRange(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
+};
+
 /// A consistent view of all keys at the revision current when it was made. Delays the key index's
 /// compaction, nothing else; keep it short.
 /// Thread: one.
@@ -84,6 +108,8 @@ class ReadTxn {
   std::int64_t compact_revision() const;
   /// Errors: compacted, future_revision, kCorruption.
   Result<RangeResult> range(const RangeRequest& request);
+  /// Evaluates one compare of a transaction. Errors: kCorruption.
+  Result<CompareOutcome> compare(const Compare& compare);
 
  private:
   friend class Store;
@@ -108,13 +134,19 @@ class WriteTxn {
   std::int64_t revision() const;
   /// Sees the transaction's own writes. Errors: as ReadTxn::range, with revision() as current.
   Result<RangeResult> range(const RangeRequest& request);
+  /// Leaves range() for later. The request's revision must be one that range() accepts.
+  DeferredRange defer_range(const RangeRequest& request);
+  /// Counts a range request that is not executed as an operation of this transaction.
+  void skip_range();
+  /// Evaluates one compare of a transaction. Errors: kCorruption.
+  Result<CompareOutcome> compare(const Compare& compare);
   /// Writes one key, attaching it to `lease` (which exists) and detaching it from another.
   void put(ByteView key, ByteView value, LeaseId lease);
   /// Deletes the keys in range; each becomes one sub revision, in key order. Returns their number.
   std::int64_t delete_range(ByteView key, ByteView range_end);
+  /// Deletes those of the distinct `keys` that exist, like one delete_range() for each.
+  void delete_keys(std::span<const ByteView> keys);
   bool contains(ByteView key) const;
-  /// Version and revisions of a key from the index alone, all 0 if it is absent. Counts as a range.
-  schema::KeyValueView numbers_of(ByteView key);
   /// Publishes the changes and notifies watchers.
   void end();
 

@@ -5,6 +5,7 @@
 
 #include "truss/common/error.h"
 #include "truss/mvcc/requests.h"
+#include "truss/mvcc/response_reads.h"
 #include "truss/mvcc/store.h"
 
 /// What etcd's API layer checks before it proposes, and what its apply does with each request.
@@ -34,16 +35,20 @@ std::int64_t put_cost(const PutRequest& request);
 std::int64_t txn_cost(const TxnRequest& request, bool nested);
 inline constexpr std::int64_t kLeaseGrantCost = 64;
 
-// --- Execution. Thread: apply (read_txn: any).
+// --- Execution. Thread: apply (read_txn: any). `reads` serves one request, and decides when the
+// reads for its response run. If it is null, they run immediately.
 
 /// Errors: lease_not_found, key_not_found (ignore_value or ignore_lease of an absent key),
 /// kCorruption.
-Result<PutResult> apply_put(Store& store, const PutRequest& request);
-Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequest& request);
+Result<PutResult> apply_put(Store& store, const PutRequest& request,
+                            ResponseReads* reads = nullptr);
+Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequest& request,
+                                             ResponseReads* reads = nullptr);
 /// Evaluates all compares of all nesting levels against the state before, checks the chosen path,
 /// then executes it in one revision. Errors (nothing is changed): lease_not_found, key_not_found,
 /// compacted, future_revision, kCorruption.
-Result<TxnResult> apply_txn(Store& store, const TxnRequest& request);
+Result<TxnResult> apply_txn(Store& store, const TxnRequest& request,
+                            ResponseReads* reads = nullptr);
 /// A read-only txn at one revision.
 Result<TxnResult> read_txn(Store& store, const TxnRequest& request);
 /// For an encoded txn nested deeper than a stack bears: one of two levels that changes the same in
