@@ -100,7 +100,7 @@ TEST_CASE("serving: a failing member turns clients away, and returns only when i
   const std::uint64_t questions = rig.wire.questions;
   rig.world.run_for(1min);
   CHECK(rig.wire.questions == questions);
-  CHECK(rig.health.peers().empty());
+  CHECK(rig.health.facts().peers.empty());
 }
 
 TEST_CASE("serving: clients return as soon as a first fault has ended, but leadership does not") {
@@ -141,7 +141,9 @@ TEST_CASE("serving: a degraded member keeps its clients and knows the healthier 
   rig.set_peer(3, Condition::kDegraded, 500ms);
   rig.health.report(Fault::kSlowWal, Condition::kDegraded, {.delay = 500ms});
   CHECK(rig.state_after(10ms) == ServingState::kDegraded);
-  CHECK(rig.health.healthier_voters() == std::vector{raft::NodeId(2)});
+  const std::vector<PeerHealth> successors = rig.health.verdict().leadership.successors;
+  REQUIRE(successors.size() == 1);
+  CHECK(successors.front().id == raft::NodeId(2));
   CHECK(rig.state_after(1min) == ServingState::kDegraded);
 }
 
@@ -306,12 +308,128 @@ TEST_CASE("serving: entries that a full disk has kept out are not blamed on the 
 TEST_CASE("serving: a full member learns whether a majority has space") {
   ServingRig rig;
   rig.health.report(Fault::kDiskFull, Condition::kFailing);
-  CHECK_FALSE(rig.health.majority_has_space().has_value());
+  CHECK_FALSE(rig.health.verdict().writes.others_have_space.has_value());
   rig.world.run_for(10ms);
-  CHECK(rig.health.majority_has_space() == std::optional(true));
+  CHECK(rig.health.verdict().writes.others_have_space == std::optional(true));
   rig.set_peer(3, Condition::kFailing, {}, true);
   rig.world.run_for(1s);
-  CHECK(rig.health.majority_has_space() == std::optional(false));
+  CHECK(rig.health.verdict().writes.others_have_space == std::optional(false));
+}
+
+TEST_CASE("serving: a healthy member polls its peers only while a disk alarm is active") {
+  ServingRig rig;
+  rig.health.note_disk_alarm(true);
+  CHECK(rig.state_after(10ms) == ServingState::kServing);
+  CHECK(rig.health.verdict().writes.alarms.has_value());
+  rig.health.note_disk_alarm(false);
+  rig.world.run_for(1s);
+  const std::uint64_t questions = rig.wire.questions;
+  rig.world.run_for(1min);
+  CHECK(rig.wire.questions == questions);
+}
+
+// --- Load and faults -------------------------------------------------------------------------
+
+/// A member whose detector sees the work that a test describes.
+struct LoadRig : ServingRig {
+  LoadRig() { health.note_ready(); }
+  ~LoadRig() { backend->stop(); }
+
+  void tick(int count = 1, Duration lateness = {}) {
+    for (int i = 0; i < count; ++i) {
+      world.run_for(100ms + lateness);
+      detector.tick({lateness, unsynced, {}, true});
+    }
+  }
+  void append(std::size_t mebibytes) {
+    raft::Entry entry;
+    entry.data = mebibyte;
+    unsynced.add(std::vector(mebibytes, entry));
+  }
+  void sync() {
+    member.status.wal_bytes += unsynced.bytes();
+    while (!unsynced.empty()) unsynced.finish_oldest();
+  }
+  /// Applies one entry of a long backlog, after `ticks` of which `work` was spent on that entry.
+  void apply(int ticks, Duration work) {
+    member.status.committed = 1000;
+    tick(ticks);
+    member.status.apply_times.add(0, true, work);
+    ++member.status.applied;
+  }
+  bool had_fault() const { return lines_with("has a local fault") > 0; }
+
+  const SharedBytes mebibyte =
+      SharedBytes::build(1 << 20, [](char* p) { std::fill_n(p, 1 << 20, 'v'); });
+  mvcc::BackendMetrics metrics;
+  UnsyncedAppends unsynced;
+  std::unique_ptr<Executor> backend = world.make_executor("backend");
+  FaultDetector detector{member, {*backend, metrics}};
+};
+
+TEST_CASE("load: long syncs are a fault only if they store little") {
+  for (const std::size_t mebibytes : {1, 65}) {
+    LoadRig rig;
+    for (int batch = 0; batch < 10; ++batch) {
+      rig.append(mebibytes);
+      rig.tick(16);
+      rig.sync();
+    }
+    CHECK(rig.had_fault() == (mebibytes == 1));
+    CHECK(rig.health.delay() >= 1500ms);
+  }
+}
+
+TEST_CASE("load: a flood does not hide a hung WAL") {
+  LoadRig rig;
+  int ticks = 15;
+  SUBCASE("the flood piles up behind the sync") { rig.append(1); }
+  SUBCASE("the sync has the largest size that counts") {
+    rig.append(200);
+    ticks = 41;
+  }
+  for (int i = 0; i < ticks; ++i) {
+    CHECK(!rig.detector.wal_is_hung());
+    rig.append(8);
+    rig.tick();
+  }
+  CHECK(rig.detector.wal_is_hung());
+  CHECK(rig.state_after(400ms) == ServingState::kNotServing);
+}
+
+TEST_CASE("load: late ticks are a fault only if the member stores little") {
+  for (const std::uint64_t mebibytes : {1, 20}) {
+    LoadRig rig;
+    for (int i = 0; i < 20; ++i) {
+      rig.member.status.wal_bytes += mebibytes << 20;
+      rig.tick(1, 300ms);
+    }
+    CHECK(rig.health.has(Fault::kCpuStarved) == (mebibytes == 1));
+  }
+}
+
+TEST_CASE("load: a backlog is a fault unless work explains it") {
+  LoadRig rig;
+  SUBCASE("the entries are expensive, until requests time out") {
+    for (int i = 0; i < 13; ++i) rig.apply(5, 450ms);
+    CHECK(!rig.had_fault());
+    for (int i = 0; i < 2; ++i) rig.apply(5, 450ms);
+  }
+  SUBCASE("the entries are large, until the thread hangs") {
+    for (int i = 0; i < 6; ++i) {
+      rig.member.status.wal_bytes += 64 << 20;
+      rig.apply(5, 1ms);
+    }
+    rig.member.status.wal_bytes += 64 << 20;
+    rig.tick(30);
+    CHECK(!rig.health.has(Fault::kApplyBacklog));
+    rig.tick();
+  }
+  SUBCASE("the thread rarely runs") {
+    for (int i = 0; i < 6; ++i) rig.apply(5, 1ms);
+    rig.tick();
+  }
+  CHECK(rig.health.has(Fault::kApplyBacklog));
 }
 
 }  // namespace

@@ -138,6 +138,22 @@ TEST_CASE("slow member: a leader with a slow WAL hands over, and no request wait
   CHECK(!c.logged(c.first, kTurnsAway));
 }
 
+TEST_CASE("slow member: a leader whose syncs are long because of large puts keeps leading") {
+  SlowCluster c;
+  const std::string value(1 << 20, 'v');
+  for (int batch = 0; batch < 7; ++batch) {
+    c[c.first].hang_disk(true);
+    for (int i = 0; i < 7; ++i) c.put(c.first, value);
+    c.world.run_for(399ms);
+    c[c.first].hang_disk(false);
+    c.world.run_for(1ms);
+  }
+  c.world.run_for(1s);
+  CHECK(c.all_succeed());
+  CHECK(c.elections() == 0);
+  CHECK(!c.logged(c.first, "this member has a local fault"));
+}
+
 TEST_CASE("slow member: the backend's batch limit does not make clients wait for a slow WAL") {
   SlowCluster c(3, [](Config& config) { config.backend_batch_limit = 5; });
   c.load_with_slow_syncs({c.others[0]}, 1s);

@@ -28,13 +28,11 @@ truss_library(server
     src/space/space_plan.cc
     src/space/space_reclaimer.cc
     src/consensus/raft_space.cc
-    src/upkeep/compaction_monitor.cc
     src/upkeep/corruption_monitor.cc
     src/upkeep/divergence_monitor.cc
     src/upkeep/lease_clock.cc
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
-    src/upkeep/peer_health_poll.cc
     src/upkeep/serving_monitor.cc
     src/upkeep/peer_url_check.cc
     src/upkeep/upkeep.cc
@@ -91,6 +89,7 @@ truss_library(server
     src/members/corruption.cc
     src/members/divergence.cc
     src/members/health.cc
+    src/members/health_policy.cc
     src/members/lost_data.cc
     src/members/membership.cc
     src/members/newcomer_check.cc

@@ -102,7 +102,7 @@ BUGS = [
     Bug("recovery-never-promotes-rejoined-member", "libs/node/recovery/src/rejoin.cc",
         "if (!was_voter()) return;", "if (BUG || !was_voter()) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
-        "if (is_needed(id)) continue;", "if (BUG || is_needed(id)) continue;", liveness=True),
+        "if (is_needed(id) ||", "if (BUG || is_needed(id) ||", liveness=True),
     Bug("proxy-watch-joins-future-revision", PROXY + "shared_watches.cc", "watcher->next = source->next;",
         "watcher->next = std::max(source->next, BUG ? first_needed(*sources_[source->terms].front()) : 0);", test=PROXY_MODEL),
     Bug("proxy-watch-joins-compacted-revision", PROXY + "shared_watches.cc",

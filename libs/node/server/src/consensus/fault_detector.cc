@@ -29,6 +29,14 @@ std::uint64_t count_of(const DurationCounts& durations) {
   return std::accumulate(sample.counts.begin(), sample.counts.end(), std::uint64_t{0});
 }
 
+Duration time_in_applies(const ApplyTimes& times) {
+  double seconds = 0;
+  for (std::size_t op = 0; op < ApplyTimes::kOps.size(); ++op) {
+    seconds += times.of(op).good.sample().sum_seconds + times.of(op).failed.sample().sum_seconds;
+  }
+  return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
+}
+
 }  // namespace
 
 FaultDetector::FaultDetector(ThisMember& member, Database database)
@@ -40,7 +48,10 @@ FaultDetector::FaultDetector(ThisMember& member, Database database)
       backend_(std::max<Ticks>(election_ticks_ / 2, 2), ticks_to_fault(election_ticks_)) {}
 
 void FaultDetector::tick(const Sample& sample) {
-  check_cpu(sample.lateness);
+  const MonoTime now = member_.clock().now();
+  const Duration elapsed = now - std::exchange(last_tick_, now);
+  measure_load(elapsed);
+  check_cpu(sample.lateness, elapsed);
   check_wal(sample.unsynced);
   check_database(sample.sends_snapshot);
   disk_is_slow_.store(wal_.was_slow() || backend_.was_slow() || backend_.stalled() > 0,
@@ -48,13 +59,18 @@ void FaultDetector::tick(const Sample& sample) {
   check_backlog(sample);
 }
 
+void FaultDetector::measure_load(Duration elapsed) {
+  const std::uint64_t written = member_.status.wal_bytes.load(std::memory_order_relaxed);
+  load_ += time_to_store(written - std::exchange(wal_bytes_, written)) - elapsed;
+  load_ = std::clamp(load_, Duration{}, time_to_store(UINT64_MAX));
+}
+
 /// A single pause is not starvation, however long it is, so each late tick counts only up to a
 /// limit.
-void FaultDetector::check_cpu(Duration lateness) {
-  const MonoTime now = member_.clock().now();
-  const Duration elapsed = now - std::exchange(last_tick_, now);
+void FaultDetector::check_cpu(Duration lateness, Duration elapsed) {
+  const MonoTime now = last_tick_;
   const Duration limit = ticks_to_fault(election_ticks_) * tick_;
-  const bool late = lateness >= std::max(tick_, kSchedulingNoise);
+  const bool late = lateness >= std::max({tick_, kSchedulingNoise, load_});
   time_lost_ += late ? std::min(lateness, limit * 3 / 5) : -elapsed;
   time_lost_ = std::clamp(time_lost_, Duration{}, 2 * limit);
   const bool starved = time_lost_ >= limit;
@@ -69,7 +85,8 @@ void FaultDetector::check_cpu(Duration lateness) {
 
 void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
   wal_.sample(!unsynced.empty(),
-              unsynced.finished() + member_.status.wal_syncs.load(std::memory_order_relaxed));
+              unsynced.finished() + member_.status.wal_syncs.load(std::memory_order_relaxed),
+              time_to_store(unsynced.bytes()) / tick_);
   member_.status.disk_dead = wal_.is_hung();
   const bool failing = wal_.is_hung() || (wal_.is_slow() && unsynced.over_limit());
   Evidence evidence{.delay = wal_.delay() * tick_};
@@ -83,7 +100,7 @@ void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
 void FaultDetector::check_database(bool sends_snapshot) {
   probe_database(sends_snapshot);
   const std::uint64_t run = probes_run_.load(std::memory_order_relaxed);
-  backend_.sample(run < probes_sent_ && !member_.status.applying_snapshot, run);
+  backend_.sample(run < probes_sent_ && !member_.status.applying_snapshot, run, load_ / tick_);
   member_.health.report(Fault::kSlowDatabase, condition_of(backend_.is_slow(), false),
                         {.delay = backend_.delay() * tick_});
 }
@@ -118,15 +135,29 @@ void FaultDetector::check_backlog(const Sample& sample) {
   if ((marked && apply_.age() == 0) || member_.health.is_ready()) caught_up_ = true;
   const Ticks age = caught_up_ ? apply_.age() : 0;
   const bool disk_fault = wal_.is_slow() || backend_.is_slow() || member_.status.appends_paused;
-  // A member that catches up after a local fault lacks entries too, but not because of its links.
-  entries_missing_ = age > 0 && committed < apply_.mark() && !disk_fault &&
-                     !member_.health.has(Fault::kDiskFull) &&
-                     !member_.health.has(Fault::kApplyBacklog);
+  // A member that catches up after a local fault is behind because of neither links nor load.
+  const bool local_cause = disk_fault || member_.health.has(Fault::kDiskFull) ||
+                           member_.health.has(Fault::kApplyBacklog);
+  next_entry_.sample(std::min(target, applied + 1), applied);
+  const bool busy = is_working_off(apply_.age()) && !local_cause;
+  entries_missing_ = age > 0 && committed < apply_.mark() && !local_cause && !busy;
   const Ticks limit = disk_fault ? ticks_to_fault(election_ticks_) : 3 * election_ticks_;
-  const bool failing = age >= limit && !entries_missing_;
+  const bool failing = age >= limit && !entries_missing_ && !busy;
   Evidence evidence{.delay = age * tick_};
   if (failing) evidence.detail = std::to_string(target - applied) + " entries are not applied";
   member_.health.report(Fault::kApplyBacklog, condition_of(false, failing), std::move(evidence));
+}
+
+/// Whether load explains a backlog of this age: entries keep being applied, and they are either
+/// large or take most of the time. Once the backlog makes requests time out, clients are better off
+/// with a member that keeps up, whatever the cause is.
+bool FaultDetector::is_working_off(Ticks age) {
+  if (age == 0) return false;
+  const Duration total = time_in_applies(member_.status.apply_times);
+  if (age == 1) apply_time_ = total;
+  if (next_entry_.age() >= 3 * election_ticks_) return false;
+  if (age * tick_ >= member_.config.request_timeout()) return false;
+  return is_loaded() || 2 * (total - apply_time_) >= age * tick_;
 }
 
 }  // namespace truss::server

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "truss/common/clock.h"
 #include "truss/raft/types.h"
 
 /// Instruments that are read once per raft tick. They count ticks instead of reading the clock, so
@@ -13,6 +14,14 @@ namespace truss::server {
 /// A number of heartbeat intervals.
 using Ticks = std::int64_t;
 
+/// The time in which even a modest healthy machine stores `bytes`. A delay up to this long is load,
+/// not a fault. The limit on the size bounds how long load can hide a hung disk.
+constexpr Duration time_to_store(std::uint64_t bytes) {
+  constexpr std::int64_t kBytesPerSecond = 16 << 20;
+  const auto counted = static_cast<std::int64_t>(std::min<std::uint64_t>(bytes, 64 << 20));
+  return Duration(std::chrono::seconds(1)) * counted / kBytesPerSecond;
+}
+
 /// Measures how long the operations of one thread take, from a counter of finished operations.
 class StallGauge {
  public:
@@ -20,11 +29,15 @@ class StallGauge {
   /// `sustained` more ticks in slow operations than outside them.
   StallGauge(Ticks slow, Ticks sustained) : slow_(slow), sustained_(sustained) {}
 
-  void sample(bool busy, std::uint64_t finished) {
+  /// `work` is the time that the amount of work justifies. An operation that takes less is neither
+  /// slow nor hung. Only the value at its start counts, because work piles up behind a hung disk.
+  void sample(bool busy, std::uint64_t finished, Ticks work = 0) {
     const bool same_operation = busy && was_busy_ && finished == finished_;
     was_busy_ = busy;
     finished_ = finished;
-    same_operation ? continue_operation() : end_operation();
+    if (same_operation) return continue_operation();
+    end_operation();
+    allowed_ = std::max(slow_, work);
   }
 
   /// How long the current operation has run.
@@ -32,22 +45,23 @@ class StallGauge {
   /// The duration of the current operation or of the last slow one, whichever is longer.
   Ticks delay() const { return std::max(stalled_, last_slow_); }
   bool is_slow() const { return excess_ >= sustained_; }
-  /// Whether there was any slow operation recently.
-  bool was_slow() const { return excess_ > 0; }
+  /// Whether there was any long operation recently, whatever its cause.
+  bool was_slow() const { return excess_ > 0 || stalled_ >= slow_; }
   /// One operation can consist of several syncs, so a disk that is known to be slow gets more time.
   bool is_hung() const {
     constexpr Ticks kSyncsPerOperation = 4;
-    return stalled_ >= sustained_ + kSyncsPerOperation * std::min(last_slow_, sustained_);
+    return stalled_ >= allowed_ &&
+           stalled_ >= sustained_ + kSyncsPerOperation * std::min(last_slow_, sustained_);
   }
 
  private:
   void continue_operation() {
-    if (++stalled_ < slow_) return;
+    if (++stalled_ < allowed_) return;
     // The first ticks of an operation count only once it has turned out to be slow.
-    excess_ = std::min(excess_ + (stalled_ == slow_ ? slow_ + 1 : 1), 2 * sustained_);
+    excess_ = std::min(excess_ + (stalled_ == allowed_ ? allowed_ + 1 : 1), 2 * sustained_);
   }
   void end_operation() {
-    if (stalled_ >= slow_) {
+    if (stalled_ >= allowed_) {
       last_slow_ = stalled_ + 1;
     } else {
       excess_ = std::max<Ticks>(excess_ - stalled_ - 1, 0);
@@ -58,6 +72,7 @@ class StallGauge {
 
   const Ticks slow_;
   const Ticks sustained_;
+  Ticks allowed_ = slow_;  ///< the current operation is slow if it spans this many ticks
   bool was_busy_ = false;
   std::uint64_t finished_ = 0;
   Ticks stalled_ = 0;

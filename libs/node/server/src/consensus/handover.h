@@ -10,7 +10,7 @@
 
 namespace truss::server {
 
-/// Keeps leadership away from a member that has a fault, as long as another voter is better off.
+/// Carries out the health policy's verdict on leadership.
 ///
 /// A leader with a fault transfers leadership to the most up-to-date of the healthier voters. Raft
 /// accepts no proposals during a transfer, so an attempt that does not succeed quickly is
@@ -31,14 +31,6 @@ class Handover {
   void on_election_message(const raft::RawNode& node, const raft::Message& message);
 
  private:
-  /// How urgently this member should stop leading.
-  enum class Urgency : std::uint8_t {
-    kNone,
-    kSlow,    ///< the fault may be caused by the load of leading, and move with the leadership
-    kUnable,  ///< the fault is certainly local
-  };
-
-  Urgency urgency() const;
   void lead(raft::RawNode& node, bool link_is_broken);
   void stop_leading();
   std::vector<const raft::Progress*> successors(const raft::Status& status, bool any_lag) const;
@@ -51,7 +43,7 @@ class Handover {
   ThisMember& member_;
   const Ticks election_ticks_;
   Ticks now_ = 0;
-  Urgency urgency_ = Urgency::kNone;
+  HealthVerdict::Leadership verdict_;  ///< at the last tick
   bool holds_back_ = false;
   bool needed_ = false;  ///< a candidate lacks entries that this member has
 
@@ -65,8 +57,7 @@ class Handover {
   Ticks deadline_ = 0;   ///< of the attempt in progress
   Ticks next_attempt_ = 0;
 
-  int recent_handovers_ = 0;
-  Ticks last_handover_ = 0;
+  std::size_t abdications_ = 0;
 };
 
 }  // namespace truss::server

@@ -36,10 +36,10 @@ LinkWatch::LinkWatch(ThisMember& member)
       election_ticks_(member.config.election_ticks()),
       slow_(std::max<Ticks>(election_ticks_ * 3 / 10, 2)) {}
 
-void LinkWatch::tick(const raft::RawNode& node, Ticks missing_entries) {
+void LinkWatch::tick(const raft::RawNode& node, const FaultDetector& faults) {
   ++now_;
   if (probe_.bytes > 0) ++probe_.age;
-  if (member_.status.is_leader) return watch_commits(node);
+  if (member_.status.is_leader) return watch_commits(node, faults.is_loaded());
   const Probe last = std::exchange(probe_, {});
   commit_ = {};
   round_trip_ = stalled_ = 0;
@@ -47,12 +47,13 @@ void LinkWatch::tick(const raft::RawNode& node, Ticks missing_entries) {
   if (last.bytes > 0 && last.age >= election_ticks_ - 1) {
     return report(Condition::kFailing, last.age, *last.silent.begin(), "large packets are lost");
   }
+  const Ticks missing_entries = faults.missing_entries_for();
   if (missing_entries < 2 * election_ticks_) return member_.health.clear(Fault::kSlowLink);
   report(Condition::kFailing, missing_entries, raft::NodeId(member_.status.leader.load()),
          "heartbeats arrive, but committed entries do not");
 }
 
-void LinkWatch::watch_commits(const raft::RawNode& node) {
+void LinkWatch::watch_commits(const raft::RawNode& node, bool loaded) {
   const raft::BasicStatus own = node.basic_status();
   commit_.sample(own.last_index, own.hard_state.commit);
   if (commit_.age() >= slow_) {
@@ -69,7 +70,8 @@ void LinkWatch::watch_commits(const raft::RawNode& node) {
     return report(Condition::kFailing, stalled_, slow_peer_,
                   probes_lost ? "large packets are lost" : "entries are not acknowledged");
   }
-  const bool slow = round_trip_ >= slow_ && now_ - echoed_at_ <= 2 * election_ticks_;
+  // Under load, a probe waits behind the entries that were sent before it.
+  const bool slow = !loaded && round_trip_ >= slow_ && now_ - echoed_at_ <= 2 * election_ticks_;
   slow ? report(Condition::kDegraded, round_trip_, slow_peer_)
        : member_.health.clear(Fault::kSlowLink);
 }

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <set>
 
-#include "consensus/gauges.h"
+#include "consensus/fault_detector.h"
 #include "members/this_member.h"
 #include "truss/raft/raw_node.h"
 
@@ -25,8 +25,7 @@ class LinkWatch {
 
   explicit LinkWatch(ThisMember& member);
 
-  /// `missing_entries` is FaultDetector::missing_entries_for().
-  void tick(const raft::RawNode& node, Ticks missing_entries);
+  void tick(const raft::RawNode& node, const FaultDetector& faults);
   /// Call this with each response to a heartbeat.
   void on_response(const raft::Message& response) {
     if (response.context.size() == probe_.bytes && probe_.bytes > 0) count_echo(response.from);
@@ -42,7 +41,7 @@ class LinkWatch {
     std::set<raft::NodeId> silent{};  ///< the voters that have not echoed it
   };
 
-  void watch_commits(const raft::RawNode& node);
+  void watch_commits(const raft::RawNode& node, bool loaded);
   void watch_progress(const raft::Status& status);
   void send_probe(const raft::Status& status);
   void count_echo(raft::NodeId peer);

@@ -8,7 +8,7 @@ void RaftLoop::check_health(MonoTime now) {
   const bool hears_leader = std::cmp_less_equal(leader_silent_for_, election_ticks_ / 2);
   faults_.tick({now - next_tick_, unsynced_, cluster_commit_, hears_leader,
                 retention_.sends().is_sending()});
-  links_.tick(*node_, faults_.missing_entries_for());
+  links_.tick(*node_, faults_);
   handover_.tick(*node_, links_.is_broken(), leader_silent_for_);
   restrict_campaigns();
   if (!status_.disk_full) throttle_.note_space();

@@ -8,22 +8,11 @@ namespace truss::server {
 void poll_hashes(PeerQueries& queries, const std::vector<Member>& members, ClusterId cluster,
                  std::int64_t revision, Duration timeout,
                  absl::AnyInvocable<void(std::vector<PeerHash>)> done) {
-  std::vector<raft::NodeId> ids;
-  for (const Member& member : members) ids.push_back(member.id);
-  PeerPoll<PeerHashKv>::begin(
-      members,
-      [&queries, cluster, revision, timeout](const std::string& url,
-                                             PeerPoll<PeerHashKv>::Answer answer) {
-        queries.hash_kv(url, cluster, revision, timeout, std::move(answer));
-      },
-      [ids = std::move(ids),
-       done = std::move(done)](std::vector<Result<PeerHashKv>> answers) mutable {
-        std::vector<PeerHash> hashes;
-        for (std::size_t i = 0; i < answers.size(); ++i) {
-          hashes.push_back({ids[i], std::move(answers[i])});
-        }
-        done(std::move(hashes));
-      });
+  const auto question = [&queries, cluster, revision, timeout](const std::string& url,
+                                                               auto answer) {
+    queries.hash_kv(url, cluster, revision, timeout, std::move(answer));
+  };
+  poll_members<PeerHashKv>(members, question, std::move(done));
 }
 
 std::vector<raft::NodeId> differing(const mvcc::HashKv& own, const std::vector<PeerHash>& others) {

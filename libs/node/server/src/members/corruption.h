@@ -13,10 +13,7 @@
 namespace truss::server {
 
 /// What one other member said of its data.
-struct PeerHash {
-  raft::NodeId member;
-  Result<PeerHashKv> answer;
-};
+using PeerHash = MemberAnswer<PeerHashKv>;
 
 /// Asks all of `members` for their hash at `revision`. `done` as PeerPoll's.
 void poll_hashes(PeerQueries& queries, const std::vector<Member>& members, ClusterId cluster,

@@ -9,20 +9,8 @@ namespace {
 constexpr int kLongestHoldFactor = 16;
 /// A fault that returns within this many holds counts as the same intermittent fault.
 constexpr int kHoldsOfRelapse = 4;
-/// A peer's delays must be this many times shorter. Members that share an overloaded machine or
-/// disk cross a threshold at different moments, but their delays are similar.
-constexpr int kClearlyShorterFactor = 4;
-/// A thread that waits for the CPU looks like one that waits for its disk. It can wait this many
-/// times longer than the raft thread, whose waits are measured, because it runs for longer.
-constexpr int kCpuWaitFactor = 8;
-
-bool is_failing_peer(const PeerHealth& peer) {
-  return peer.reachable && peer.condition == Condition::kFailing;
-}
-
-bool can_serve(const PeerHealth& peer) {
-  return peer.reachable && peer.condition != Condition::kFailing;
-}
+/// After this many election timeouts, a handover is no longer recent.
+constexpr int kTimeoutsToForget = 600;
 
 }  // namespace
 
@@ -31,8 +19,10 @@ Condition Health::Record::held(MonoTime now) const {
   return std::max(reported, now < degraded_until ? Condition::kDegraded : Condition::kHealthy);
 }
 
-Health::Health(const Clock& clock, Duration election_timeout)
-    : clock_(clock), least_hold_(kHoldTimeouts * election_timeout) {}
+Health::Health(const Clock& clock, raft::NodeId self, Duration heartbeat, Duration election_timeout)
+    : clock_(clock),
+      least_hold_(kHoldTimeouts * election_timeout),
+      stored_{.self = self, .heartbeat = heartbeat, .election_timeout = election_timeout} {}
 
 void Health::report(Fault fault, Condition condition, Evidence evidence) {
   const std::lock_guard lock(mutex_);
@@ -79,108 +69,50 @@ void Health::begin(Record& record, Condition condition, MonoTime now) const {
   }
 }
 
-Condition Health::condition_at(MonoTime now) const {
-  if (state() == ServingState::kNotServing) return Condition::kFailing;
-  Condition worst = Condition::kHealthy;
-  for (const Record& record : records_) worst = std::max(worst, record.held(now));
-  return worst;
-}
-
-Duration Health::delay_at(MonoTime now) const {
-  Duration longest{};
-  for (const Record& record : records_) {
-    const bool recent = now - record.peak_at <= least_hold_;
-    longest = std::max(longest, recent ? record.peak : record.latest);
-    if (record.held(now) != Condition::kHealthy) longest = std::max(longest, record.worst.delay);
-  }
-  return longest;
-}
-
-Condition Health::condition() const {
-  const std::lock_guard lock(mutex_);
-  return condition_at(clock_.now());
-}
-
-Duration Health::delay() const {
-  const std::lock_guard lock(mutex_);
-  return delay_at(clock_.now());
-}
-
-bool Health::has(Fault fault) const {
-  const std::lock_guard lock(mutex_);
-  return records_.at(static_cast<std::size_t>(fault)).held(clock_.now()) != Condition::kHealthy;
-}
-
-std::vector<ActiveFault> Health::faults() const {
+void Health::note_handover() {
   const std::lock_guard lock(mutex_);
   const MonoTime now = clock_.now();
-  std::vector<ActiveFault> active;
+  stored_.handovers = facts_at(now).handovers + 1;
+  last_handover_ = now;
+}
+
+void Health::note_disk_alarm(bool active) {
+  const std::lock_guard lock(mutex_);
+  if (!disk_alarm_.exchange(active) && active && worsened_) worsened_();
+}
+
+HealthFacts Health::facts_at(MonoTime now) const {
+  HealthFacts facts = stored_;
+  facts.turns_away = state() == ServingState::kNotServing;
+  if (now - last_handover_ > kTimeoutsToForget * facts.election_timeout) facts.handovers = 0;
+  for (std::size_t i = 0; i < kFaults.size(); ++i) {
+    const Record& record = records_[i];
+    const Duration recent = now - record.peak_at <= least_hold_ ? record.peak : record.latest;
+    facts.faults[i] = record.held(now);
+    facts.delay = std::max(facts.delay, recent);
+    if (facts.has(kFaults[i])) facts.delay = std::max(facts.delay, record.worst.delay);
+    if (kFaults[i] == Fault::kCpuStarved) facts.cpu_wait = recent;
+    if (kFaults[i] == Fault::kDiskFull) facts.disk_full = record.reported == Condition::kFailing;
+  }
+  return facts;
+}
+
+HealthFacts Health::facts() const {
+  const std::lock_guard lock(mutex_);
+  return facts_at(clock_.now());
+}
+
+ServingStatus Health::status() const {
+  const std::lock_guard lock(mutex_);
+  const MonoTime now = clock_.now();
+  ServingStatus status{state(), {}};
   for (const Fault fault : kFaults) {
     const Record& record = records_.at(static_cast<std::size_t>(fault));
     const Condition held = record.held(now);
-    if (held != Condition::kHealthy) active.push_back({fault, held, record.worst, record.since});
+    if (held == Condition::kHealthy) continue;
+    status.faults.push_back({fault, held, record.worst, record.since});
   }
-  return active;
-}
-
-std::vector<PeerHealth> Health::peers() const {
-  const std::lock_guard lock(mutex_);
-  return peers_;
-}
-
-bool Health::is_better_off(const PeerHealth& peer, MonoTime now) const {
-  const Condition own = condition_at(now);
-  if (peer.is_learner || !peer.reachable || peer.condition >= own) return false;
-  const bool beyond_comparison = std::ranges::any_of(kFaults, [&](Fault fault) {
-    return !is_delay_fault(fault) && records_.at(static_cast<std::size_t>(fault)).held(now) == own;
-  });
-  const Duration own_delay = delay_at(now);
-  if (beyond_comparison || own_delay == Duration{}) return true;
-  const Record& cpu = records_.at(static_cast<std::size_t>(Fault::kCpuStarved));
-  const Duration cpu_wait = now - cpu.peak_at <= least_hold_ ? cpu.peak : cpu.latest;
-  const Duration certain = std::max(cpu_wait, own_delay - kCpuWaitFactor * cpu_wait);
-  return peer.delay * kClearlyShorterFactor <= certain;
-}
-
-std::vector<raft::NodeId> Health::healthier_voters() const {
-  const std::lock_guard lock(mutex_);
-  const MonoTime now = clock_.now();
-  std::vector<raft::NodeId> ids;
-  for (const PeerHealth& peer : peers_) {
-    if (is_better_off(peer, now)) ids.push_back(peer.id);
-  }
-  return ids;
-}
-
-std::optional<bool> Health::majority_of(
-    const std::function<bool(const PeerHealth&)>& counts) const {
-  if (voters_ == 0) return std::nullopt;
-  std::size_t counted = 0;
-  std::size_t known = 0;
-  for (const PeerHealth& peer : peers_) {
-    if (peer.is_learner) continue;
-    ++known;
-    if (counts(peer)) ++counted;
-  }
-  if (counted > voters_ / 2) return true;
-  return known < other_voters_ ? std::nullopt : std::optional(false);
-}
-
-std::optional<bool> Health::majority_has_space() const {
-  const std::lock_guard lock(mutex_);
-  return majority_of([](const PeerHealth& peer) { return peer.reachable && !peer.disk_full; });
-}
-
-bool Health::majority_serves_better() const {
-  const std::lock_guard lock(mutex_);
-  const MonoTime now = clock_.now();
-  return majority_of([&](const PeerHealth& peer) { return is_better_off(peer, now); })
-      .value_or(false);
-}
-
-bool Health::majority_can_serve() const {
-  const std::lock_guard lock(mutex_);
-  return majority_of(can_serve).value_or(false);
+  return status;
 }
 
 void Health::on_worsened(std::function<void()> worsened) {
@@ -188,30 +120,18 @@ void Health::on_worsened(std::function<void()> worsened) {
   worsened_ = std::move(worsened);
 }
 
-void Health::set_peers(std::vector<PeerHealth> peers, std::size_t voters,
-                       std::size_t other_voters) {
+void Health::set_peers(std::size_t voters, std::vector<PeerHealth> peers) {
   const std::lock_guard lock(mutex_);
-  peers_ = std::move(peers);
-  voters_ = voters;
-  other_voters_ = other_voters;
-  // A failing peer can turn its clients away only if a majority can serve them. If that majority
-  // needs this member, a long hold does more harm than flapping would.
-  if (std::ranges::none_of(peers_, is_failing_peer) || majority_of(can_serve).value_or(true)) {
-    return;
-  }
+  stored_.voters = voters;
+  stored_.peers = std::move(peers);
   const MonoTime now = clock_.now();
-  // A full peer rejects every write, so even a member that was slow a moment ago serves better.
-  const bool peer_is_full = std::ranges::any_of(peers_, &PeerHealth::disk_full);
+  const HealthFacts facts = facts_at(now);
   for (const Fault fault : kFaults) {
     Record& record = records_.at(static_cast<std::size_t>(fault));
-    const Duration quiet =
-        peer_is_full && is_delay_fault(fault) ? least_hold_ / kHoldTimeouts : least_hold_;
-    const auto shorten = [&](MonoTime& until) {
-      const MonoTime last_observed = until - record.hold;
-      if (now < until && now - last_observed >= quiet) until = now;
-    };
-    shorten(record.failing_until);
-    shorten(record.degraded_until);
+    for (MonoTime* until : {&record.failing_until, &record.degraded_until}) {
+      const MonoTime last_observed = *until - record.hold;
+      if (now < *until && now - last_observed >= longest_hold(facts, fault)) *until = now;
+    }
   }
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "truss/common/error.h"
+#include "truss/common/executor.h"
 #include "truss/common/spelling.h"
 #include "truss/server/vocabulary.h"
 
@@ -69,5 +70,36 @@ class PeerPoll final : public std::enable_shared_from_this<PeerPoll<T>> {
   std::vector<Result<T>> answers_;
   std::size_t open_;
 };
+
+/// The response of one member to a poll.
+template <class T>
+struct MemberAnswer {
+  raft::NodeId member;
+  Result<T> answer;
+};
+
+/// Like PeerPoll::begin(), but each response comes with the ID of its member.
+template <class T>
+void poll_members(const std::vector<Member>& members, typename PeerPoll<T>::Question question,
+                  absl::AnyInvocable<void(std::vector<MemberAnswer<T>>)> done) {
+  auto add_ids = [members, done = std::move(done)](std::vector<Result<T>> answers) mutable {
+    std::vector<MemberAnswer<T>> all;
+    for (std::size_t i = 0; i < answers.size(); ++i) {
+      all.push_back({members[i].id, std::move(answers[i])});
+    }
+    done(std::move(all));
+  };
+  PeerPoll<T>::begin(members, std::move(question), std::move(add_ids));
+}
+
+/// Returns a callback for one call from any thread, which passes its result to `step` on
+/// `executor`.
+template <class Step>
+auto continue_on(Executor& executor, Step step) {
+  return [&executor, step = std::move(step)](auto result) mutable {
+    executor.post(
+        [next = std::move(step), value = std::move(result)]() mutable { next(std::move(value)); });
+  };
+}
 
 }  // namespace truss::server

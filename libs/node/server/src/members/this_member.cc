@@ -29,7 +29,7 @@ ThisMember::ThisMember(Config configured, const Environment& environment, raft::
       cluster(cluster_id),
       level(compat),
       request_ids(id, env.runtime.clock().wall()),
-      health(env.runtime.clock(), config.election_timeout),
+      health(env.runtime.clock(), id, config.heartbeat_interval, config.election_timeout),
       membership(config.max_learners) {}
 
 std::vector<Member> ThisMember::other_members() const {
@@ -39,7 +39,7 @@ std::vector<Member> ThisMember::other_members() const {
 }
 
 bool ThisMember::others_may_have_space() const {
-  if (const auto known = health.majority_has_space()) return *known;
+  if (const auto known = health.verdict().writes.others_have_space) return *known;
   return std::ranges::count(*members(), false, &Member::is_learner) > 2;
 }
 

@@ -1,7 +1,6 @@
 #include "space/disk_alarm.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "requests/log_request.h"
@@ -61,55 +60,33 @@ std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
   return members;
 }
 
-void DiskAlarm::review() {
+bool DiskAlarm::review() {
   const bool full = member_.status.disk_full;
-  if (!full) majority_has_space_ = majority_is_full_ = announced_ = false;
+  if (!full) announced_ = false;
   for (const raft::NodeId id : quota_alarms(p_, automatic_alarms())) {
     if (full || !p_.quota.available(p_.quota.limit_bytes() / 4)) break;
     clear(id,
           [this, id] { return std::ranges::count(quota_alarms(p_, automatic_alarms()), id) > 0; });
   }
-  if ((!full && automatic_alarms().empty()) || std::exchange(polling_, true)) return;
-  const std::vector<Member> others = member_.other_members();
-  if (others.empty()) return decide({}, {});
-  poll_versions(
-      member_.env.queries, others, member_.poll_timeout(),
-      [this, others](PolledVersions responses) {
-        p_.executor.post([this, others, all = std::move(responses)] { decide(others, all); });
-      });
-}
-
-/// A member that does not respond counts neither as full nor as having space.
-void DiskAlarm::decide(const std::vector<Member>& others, const PolledVersions& responses) {
-  polling_ = false;
-  if (member_.stopping) return;
-  std::map<raft::NodeId, bool> is_full{{member_.id, member_.status.disk_full.load()}};
-  for (std::size_t i = 0; i < others.size(); ++i) {
-    if (responses[i]) is_full[others[i].id] = responses[i]->disk_full;
-  }
-  std::set<raft::NodeId> voters;
-  std::size_t full = 0;
-  std::size_t with_space = 0;
   const auto members = member_.members();
-  for (const Member& member : *members) {
-    if (member.is_learner) continue;
-    voters.insert(member.id);
-    if (is_full.contains(member.id)) ++(is_full[member.id] ? full : with_space);
-  }
-  majority_has_space_ = 2 * with_space > voters.size();
-  majority_is_full_ = 2 * full > voters.size();
-  // A single voter rejects all puts by itself, so it needs no alarm.
+  const std::vector<raft::NodeId> earlier = std::exchange(active_, automatic_alarms());
+  member_.health.note_disk_alarm(!active_.empty());
+  const HealthVerdict::Writes verdict = member_.health.verdict().writes;
   const auto is_needed = [&](raft::NodeId id) {
-    const bool has_space = is_full.contains(id) && !is_full[id];
-    return !majority_has_space_ && voters.size() > 1 && voters.contains(id) && !has_space;
+    return verdict.alarms && std::ranges::count(*verdict.alarms, id) > 0;
   };
-  if (is_needed(member_.id)) raise();
-  for (const raft::NodeId id : automatic_alarms()) {
-    if (is_needed(id)) continue;
+  // One failed query must not block the puts of the whole cluster.
+  const bool was_needed = std::exchange(was_needed_, is_needed(member_.id));
+  if (is_needed(member_.id) && (verdict.all_reachable || was_needed)) raise();
+  if (!verdict.alarms) return !full && active_.empty();
+  // Only the alarms of the previous review are certainly older than the responses of the peers.
+  for (const raft::NodeId id : earlier) {
+    if (is_needed(id) || std::ranges::count(active_, id) == 0) continue;
     clear(id, [this, id, members] {
       return member_.members() == members && std::ranges::count(automatic_alarms(), id) > 0;
     });
   }
+  return true;
 }
 
 /// A lost proposal is repeated by the next review.

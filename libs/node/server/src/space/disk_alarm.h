@@ -4,14 +4,13 @@
 #include <string>
 #include <vector>
 
-#include "members/version_poll.h"
 #include "serve/proposer.h"
 
 namespace truss::server {
 
-/// Raises and clears the automatic NOSPACE alarms. A voter with a full disk raises its alarm if the
-/// voters with free space are not a majority. Any member clears such an alarm when it sees that the
-/// cause is gone, so the alarm does not depend on the member that raised it.
+/// Raises and clears the automatic NOSPACE alarms. A voter raises its own alarm when the health
+/// policy asks for it. Any member clears such an alarm when it sees that the cause is gone, so the
+/// alarm does not depend on the member that raised it.
 ///
 /// With `--auto-disarm`, this class also clears this member's quota alarm.
 /// Lives on: space executor.
@@ -26,19 +25,12 @@ class DiskAlarm {
   };
   explicit DiskAlarm(Parts parts);
 
-  /// Asks the other members for their disks if an alarm may have to change, and then changes it.
-  void review();
+  /// Raises and clears alarms. Returns false if that has to wait for the responses of the peers.
+  bool review();
   /// Whether `--auto-disarm` waits for the database to shrink.
   bool awaits_smaller_database() const;
 
-  // These results of the last review hold only while this member's disk is full.
-  /// Whether the other voters with free space form a majority.
-  bool is_dispensable() const { return majority_has_space_; }
-  /// Whether the voters with full disks form a majority.
-  bool majority_is_full() const { return majority_is_full_; }
-
  private:
-  void decide(const std::vector<Member>& others, const PolledVersions& responses);
   std::vector<raft::NodeId> automatic_alarms() const;
   bool is_on(raft::NodeId member) const;
   void raise();
@@ -51,9 +43,8 @@ class DiskAlarm {
   /// Earlier releases recorded in this file that a full disk had caused the member's alarm.
   const std::string legacy_mark_;
   bool has_legacy_mark_;
-  bool polling_ = false;
-  bool majority_has_space_ = false;
-  bool majority_is_full_ = false;
+  std::vector<raft::NodeId> active_;  ///< the automatic alarms at the previous review
+  bool was_needed_ = false;           ///< whether the previous review asked for this member's alarm
   bool announced_ = false;
   std::set<raft::NodeId> clearing_;
 };

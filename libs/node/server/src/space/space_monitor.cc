@@ -87,8 +87,9 @@ std::optional<SpacePlan> SpaceMonitor::measure() const {
 
 SpaceGate::Allowance SpaceMonitor::allowance(const SpacePlan& plan, raft::Index stored,
                                              raft::Index applied) {
-  return {plan.budget(!alarm_.is_dispensable()), stored, applied, plan.remeasure_bytes(),
-          status_.disk_full && alarm_.majority_is_full()};
+  const HealthVerdict::Writes verdict = member_.health.verdict().writes;
+  return {plan.budget(!verdict.dispensable), stored, applied, plan.remeasure_bytes(),
+          verdict.majority_is_full};
 }
 
 void SpaceMonitor::poll() {
@@ -121,7 +122,8 @@ bool SpaceMonitor::manage_disks() {
   }
   if (status_.disk_full) reclaimer_.shrink_database();
   if (plan->wants_purge() || status_.disk_full) reclaimer_.purge_wal();
-  smaller_database_.pursue(*plan, status_.appends_paused && alarm_.is_dispensable());
+  const bool stuck = status_.appends_paused && member_.health.verdict().writes.dispensable;
+  smaller_database_.pursue(*plan, stuck);
   const bool many = applied - std::exchange(polled_, applied) >= kBusyEntries;
   return (activity.appended && (many || status_.disk_low)) || status_.disk_full;
 }
@@ -183,9 +185,8 @@ void SpaceMonitor::review_cluster() {
   const MonoTime now = member_.clock().now();
   const std::uint64_t leader = status_.leader;
   if (std::exchange(reviewed_leader_, leader) == leader && now < next_review_) return;
-  next_review_ = now + kReviewInterval;
   if (alarm_.awaits_smaller_database()) reclaimer_.shrink_database();
-  alarm_.review();
+  if (alarm_.review()) next_review_ = now + kReviewInterval;
 }
 
 }  // namespace truss::server

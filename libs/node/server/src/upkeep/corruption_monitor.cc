@@ -1,41 +1,38 @@
 #include "upkeep/corruption_monitor.h"
 
+#include <functional>
+#include <utility>
+
 namespace truss::server {
 
-void CorruptionMonitor::check() {
-  if (busy_ || !member_.status.is_leader || member_.stopping) return;
-  busy_ = true;
-  maintenance_.hash_kv(0, [this](Result<mvcc::HashKv> own) {
-    executor_.post([this, own = std::move(own)] { own ? ask_others(*own) : give_up(own.error()); });
-  });
+void CorruptionMonitor::ask_others(const mvcc::HashKv& own, Comparison compare) {
+  poll_hashes(member_.env.queries, member_.other_members(), member_.cluster, own.hash_revision,
+              member_.config.request_timeout(),
+              continue_on(executor_, std::bind_front(compare, this, own)));
 }
 
-void CorruptionMonitor::ask_others(const mvcc::HashKv& before) {
-  poll_hashes(member_.env.queries, member_.other_members(), member_.cluster, before.hash_revision,
-              member_.config.request_timeout(), [this, before](std::vector<PeerHash> others) {
-                executor_.post([this, before, others = std::move(others)]() mutable {
-                  look_again(before, std::move(others));
-                });
-              });
+void CorruptionMonitor::check_data() {
+  if (!may_check() || std::exchange(checking_data_, true)) return;
+  maintenance_.hash_kv(0, continue_on(executor_, [this](const Result<mvcc::HashKv>& own) {
+                         own ? ask_others(*own, &CorruptionMonitor::look_again)
+                             : give_up(own.error());
+                       }));
 }
 
 /// A member that seems ahead may just be faster. Compare again after a linearizable read.
-void CorruptionMonitor::look_again(const mvcc::HashKv& before, std::vector<PeerHash> others) {
-  proposer_.linearizable_read_notify(
-      [this, before, others = std::move(others)](Result<> read) mutable {
-        if (!read) return executor_.post([this, why = read.error()] { give_up(why); });
-        maintenance_.hash_kv(
-            0, [this, before, others = std::move(others)](Result<mvcc::HashKv> own) mutable {
-              executor_.post([this, before, others = std::move(others), own = std::move(own)] {
-                own ? judge(before, *own, others) : give_up(own.error());
-              });
-            });
-      });
+void CorruptionMonitor::look_again(const mvcc::HashKv& before,
+                                   const std::vector<PeerHash>& others) {
+  const auto compare = [this, before, others](const Result<mvcc::HashKv>& after) {
+    after ? compare_data(before, *after, others) : give_up(after.error());
+  };
+  proposer_.linearizable_read_notify(continue_on(executor_, [this, compare](const Result<>& read) {
+    read ? maintenance_.hash_kv(0, continue_on(executor_, compare)) : give_up(read.error());
+  }));
 }
 
-void CorruptionMonitor::judge(const mvcc::HashKv& before, const mvcc::HashKv& after,
-                              const std::vector<PeerHash>& others) {
-  busy_ = false;
+void CorruptionMonitor::compare_data(const mvcc::HashKv& before, const mvcc::HashKv& after,
+                                     const std::vector<PeerHash>& others) {
+  checking_data_ = false;
   std::uint64_t checked = 0;
   for (const PeerHash& other : others) checked += other.answer ? 1 : 0;
   const auto verdict = judge_hashes(member_.id, before, after, others);
@@ -46,13 +43,55 @@ void CorruptionMonitor::judge(const mvcc::HashKv& before, const mvcc::HashKv& af
   member_.logger().error(
       "members have different data; raising the CORRUPT alarm (see docs/guides/repair.md)",
       {{"member-id", id_text(verdict->member)}, {"reason", verdict->why}});
-  divergence_.suspect(before.hash_revision);
+  divergence_.compare_at(before.hash_revision);
   proposer_.raise_corrupt(verdict->member);
 }
 
 void CorruptionMonitor::give_up(const Error& why) {
-  busy_ = false;
+  checking_data_ = false;
   member_.logger().warn("failed hash KV check", {{"error", why.message}});
+}
+
+void CorruptionMonitor::check_compactions() {
+  if (!may_check() || checking_compactions_) return;
+  left_ = store_.compaction_hashes(checked_);
+  if (left_.empty()) return;
+  newest_ = left_.back().hash_revision;
+  ask_next_compaction();
+}
+
+/// Compares compactions from newest to oldest, until it finds one that all members have completed.
+void CorruptionMonitor::ask_next_compaction() {
+  checking_compactions_ = !left_.empty() && !member_.stopping;
+  if (checking_compactions_) {
+    ask_others(left_.back(), &CorruptionMonitor::compare_compaction);
+    return left_.pop_back();
+  }
+  // A member whose compaction was interrupted has no hash for it, so the same compaction may be
+  // checked repeatedly without a result. It is logged only once.
+  if (std::exchange(reported_, newest_) == newest_) return;
+  member_.logger().info("finished compaction hash check",
+                        {{"revision", newest_}, {"checked-revision", checked_}});
+}
+
+void CorruptionMonitor::compare_compaction(const mvcc::HashKv& own,
+                                           const std::vector<PeerHash>& others) {
+  checking_compactions_ = false;
+  const CompactionVerdict verdict = judge_compaction(member_.id, own, others);
+  for (const raft::NodeId member : verdict.differing) {
+    member_.logger().error("Detected compaction hash mismatch",
+                           {{"member-id", id_text(member)},
+                            {"revision", own.hash_revision},
+                            {"leader-hash", std::uint64_t{own.hash}}});
+    proposer_.raise_corrupt(member);
+  }
+  if (!verdict.differing.empty()) return;
+  if (verdict.compared == others.size()) {
+    checked_ = own.hash_revision;
+    reported_ = 0;
+    left_.clear();
+  }
+  ask_next_compaction();
 }
 
 }  // namespace truss::server

@@ -1,6 +1,7 @@
 #pragma once
 
-#include <memory>
+#include <cstdint>
+#include <vector>
 
 #include "members/corruption.h"
 #include "serve/maintenance_requests.h"
@@ -8,36 +9,54 @@
 
 namespace truss::server {
 
-/// On the leader: compares the members' data from time to time, and raises the alarm CORRUPT, under
-/// which nobody writes or reads, when they can't come from one history.
+/// On the leader, compares the members' hashes, and raises the CORRUPT alarm if they cannot come
+/// from one history. That alarm blocks all reads and writes. Each check does nothing on another
+/// member, or while the same check is in progress.
 ///
 /// Lives on: upkeep executor.
 class CorruptionMonitor {
  public:
   CorruptionMonitor(ThisMember& member, Executor& executor, Proposer& proposer,
-                    MaintenanceRequests& maintenance, DivergenceMonitor& divergence)
+                    MaintenanceRequests& maintenance, const mvcc::Store& store,
+                    DivergenceMonitor& divergence)
       : member_(member),
         executor_(executor),
         proposer_(proposer),
         maintenance_(maintenance),
+        store_(store),
         divergence_(divergence) {}
 
-  /// Looks, if this member leads and isn't looking already.
-  void check();
+  /// Compares the hashes of all data. Source: etcdserver/corrupt.go, PeriodicCheck.
+  void check_data();
+  /// Compares the hashes that the members computed during recent compactions, which reads no data.
+  /// Source: etcdserver/corrupt.go, CompactHashCheck.
+  void check_compactions();
 
  private:
-  void ask_others(const mvcc::HashKv& before);
-  void look_again(const mvcc::HashKv& before, std::vector<PeerHash> others);
-  void judge(const mvcc::HashKv& before, const mvcc::HashKv& after,
-             const std::vector<PeerHash>& others);
+  using Comparison = void (CorruptionMonitor::*)(const mvcc::HashKv& own,
+                                                 const std::vector<PeerHash>& others);
+
+  bool may_check() const { return member_.status.is_leader && !member_.stopping; }
+  void ask_others(const mvcc::HashKv& own, Comparison compare);
+  void look_again(const mvcc::HashKv& before, const std::vector<PeerHash>& others);
+  void compare_data(const mvcc::HashKv& before, const mvcc::HashKv& after,
+                    const std::vector<PeerHash>& others);
   void give_up(const Error& why);
+  void ask_next_compaction();
+  void compare_compaction(const mvcc::HashKv& own, const std::vector<PeerHash>& others);
 
   ThisMember& member_;
   Executor& executor_;
   Proposer& proposer_;
   MaintenanceRequests& maintenance_;
+  const mvcc::Store& store_;
   DivergenceMonitor& divergence_;  ///< finds the keys
-  bool busy_ = false;
+  bool checking_data_ = false;
+  bool checking_compactions_ = false;
+  std::vector<mvcc::HashKv> left_;  ///< compactions still to compare, oldest first
+  std::int64_t checked_ = 0;        ///< every member agreed at this revision
+  std::int64_t newest_ = 0;         ///< the newest compaction in the current check
+  std::int64_t reported_ = 0;       ///< the value of `newest_` when a check was last logged
 };
 
 }  // namespace truss::server

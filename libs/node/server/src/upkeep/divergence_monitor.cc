@@ -1,9 +1,9 @@
 #include "upkeep/divergence_monitor.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
-#include "members/peer_poll.h"
 #include "truss/common/text.h"
 
 namespace truss::server {
@@ -61,23 +61,20 @@ void DivergenceMonitor::choose_revision() {
 }
 
 void DivergenceMonitor::check() {
-  if (busy_ || member_.stopping) return;
+  if (!round_.expired() || member_.stopping) return;
   std::vector<Member> others = member_.other_members();
   store_.hash_slots(!others.empty());
   if (!member_.status.is_leader || others.empty()) return forget();
   choose_revision();
-  busy_ = true;
-  PeerPoll<SlotHashes>::begin(
+  const auto round = std::make_shared<Round>(Round{revision_, others, {{member_.id, {}}}, {}});
+  round_ = round;
+  poll_members<SlotHashes>(
       others,
       [&queries = member_.env.queries, cluster = member_.cluster, revision = revision_,
        timeout = member_.config.request_timeout()](const std::string& url, auto answer) {
         queries.slot_hashes(url, cluster, revision, timeout, std::move(answer));
       },
-      [this, others](std::vector<Result<SlotHashes>> answers) {
-        executor_.post([this, others, answers = std::move(answers)]() mutable {
-          take_slots(others, std::move(answers));
-        });
-      });
+      continue_on(executor_, std::bind_front(&DivergenceMonitor::take_slots, this, round)));
 }
 
 bool DivergenceMonitor::was_restarted(raft::NodeId member, std::uint64_t started) {
@@ -87,90 +84,66 @@ bool DivergenceMonitor::was_restarted(raft::NodeId member, std::uint64_t started
 
 /// A restarted member may have a different database file, so a restart invalidates earlier
 /// comparisons.
-void DivergenceMonitor::take_slots(const std::vector<Member>& others,
-                                   std::vector<Result<SlotHashes>> answers) {
-  Round round;
-  round.revision = revision_;
-  round.slots.push_back({member_.id, {}});
-  bool reading = false;
+void DivergenceMonitor::take_slots(const SharedRound& round,
+                                   std::vector<MemberAnswer<SlotHashes>> answers) {
+  bool responded = false;
   bool restarted = false;
-  for (std::size_t i = 0; i < others.size(); ++i) {
-    if (!answers[i] || answers[i]->revision != round.revision) continue;
-    restarted = was_restarted(others[i].id, answers[i]->started) || restarted;
-    if (answers[i]->slots.size() == cluster::kSlots) {
-      round.others.push_back(others[i]);
-      round.slots.push_back({others[i].id, *std::move(answers[i])});
-    } else {
-      reading = true;
-    }
+  for (auto& [id, answer] : answers) {
+    if (!answer || answer->revision != round->revision) continue;
+    responded = true;
+    restarted = was_restarted(id, answer->started) || restarted;
+    // A member that is still reading its database responds without slots.
+    if (answer->slots.size() == cluster::kSlots) round->slots.push_back({id, *std::move(answer)});
   }
   if (restarted) {
     compare_at(store_.current_revision());
-    busy_ = false;
+    round_.reset();
     return check();
   }
-  if (round.others.empty() && !reading) {
-    busy_ = false;
-    return;
-  }
-  const std::int64_t revision = round.revision;
-  slots_.hashes(revision, [this, round = std::move(round)](Result<SlotHashes> own) mutable {
-    executor_.post([this, round = std::move(round), own = std::move(own)]() mutable {
-      if (!own || own->slots.empty() || round.others.empty()) {
-        busy_ = false;
-        return;
-      }
-      round.slots.front().found = *std::move(own);
-      compare(std::move(round));
-    });
+  if (!responded) return;
+  slots_.hashes(round->revision,
+                continue_on(executor_, std::bind_front(&DivergenceMonitor::compare, this, round)));
+}
+
+void DivergenceMonitor::compare(const SharedRound& round, Result<SlotHashes> own) {
+  if (!own || own->slots.empty() || round->slots.size() == 1) return;
+  round->slots.front().found = *std::move(own);
+  round->differing = differing_slots(round->slots);
+  if (round->differing.empty()) return finish(*round, {});
+  round->searched = slots_to_search(round->differing.size(), store_.live_keys());
+  SlotKeysRequest request{round->revision, round->differing};
+  request.slots.resize(round->searched);
+  slots_.keys(request, continue_on(executor_, [this, round, request](Result<SlotKeys> keys) {
+                // Otherwise the revision was compacted, and the next round uses the compaction's
+                // revision.
+                if (keys) ask_keys(round, request, *std::move(keys));
+              }));
+}
+
+void DivergenceMonitor::ask_keys(const SharedRound& round, const SlotKeysRequest& request,
+                                 SlotKeys own) {
+  std::erase_if(round->others, [&](const Member& other) {
+    return std::ranges::count(round->slots, other.id, &MemberSlots::member) == 0;
   });
-}
-
-void DivergenceMonitor::compare(Round round) {
-  round.differing = differing_slots(round.slots);
-  if (round.differing.empty()) return finish(round, {});
-  round.searched = slots_to_search(round.differing.size(), store_.live_keys());
-  ask_keys(std::move(round));
-}
-
-void DivergenceMonitor::ask_keys(Round round) {
-  SlotKeysRequest request{round.revision, round.differing};
-  request.slots.resize(round.searched);
-  slots_.keys(std::move(request), [this, round = std::move(round)](Result<SlotKeys> own) mutable {
-    executor_.post([this, round = std::move(round), own = std::move(own)]() mutable {
-      if (own) return ask_others_for_keys(std::move(round), {member_.id, *std::move(own)});
-      busy_ = false;  // the revision was compacted; the next round uses the compaction's revision
-    });
-  });
-}
-
-void DivergenceMonitor::ask_others_for_keys(Round round, MemberKeys own) {
-  SlotKeysRequest request{round.revision, round.differing};
-  request.slots.resize(round.searched);
-  std::vector<Member> others = round.others;
-  PeerPoll<SlotKeys>::begin(
-      std::move(others),
-      [&queries = member_.env.queries, cluster = member_.cluster, request = std::move(request),
+  std::vector<MemberKeys> keys = {{member_.id, std::move(own)}};
+  auto receive = [this, round,
+                  all = std::move(keys)](std::vector<MemberAnswer<SlotKeys>> answers) mutable {
+    for (auto& [id, answer] : answers) {
+      if (!answer) return;
+      all.push_back({id, *std::move(answer)});
+    }
+    compare_keys(*round, all);
+  };
+  poll_members<SlotKeys>(
+      round->others,
+      [&queries = member_.env.queries, cluster = member_.cluster, request,
        timeout = member_.config.request_timeout()](const std::string& url, auto answer) {
         queries.slot_keys(url, cluster, request, timeout, std::move(answer));
       },
-      [this, round = std::move(round),
-       own = std::move(own)](std::vector<Result<SlotKeys>> answers) mutable {
-        std::vector<MemberKeys> keys = {std::move(own)};
-        for (std::size_t i = 0; i < answers.size(); ++i) {
-          if (answers[i]) keys.push_back({round.others[i].id, *std::move(answers[i])});
-        }
-        executor_.post([this, round = std::move(round), keys = std::move(keys)] {
-          compare_keys(round, keys);
-        });
-      });
+      continue_on(executor_, std::move(receive)));
 }
 
 void DivergenceMonitor::compare_keys(const Round& round, const std::vector<MemberKeys>& keys) {
-  if (keys.size() < round.slots.size()) {
-    busy_ = false;  // a member did not respond in this round
-    return;
-  }
   std::vector<DivergingKeys> counts;
   for (const Divergence& found : find_divergences(keys, member_.members()->size())) {
     const std::uint64_t all = found.keys.size() * round.differing.size() / round.searched;
@@ -208,7 +181,6 @@ void DivergenceMonitor::report(const Round& round, const Divergence& found, std:
 /// Members without differences are reported with a count of zero, so that their metric exists for
 /// alerts.
 void DivergenceMonitor::finish(const Round& round, std::vector<DivergingKeys> found) {
-  busy_ = false;
   if (found.empty()) reported_.clear();
   for (const MemberSlots& m : round.slots) {
     const bool there = std::any_of(found.begin(), found.end(),

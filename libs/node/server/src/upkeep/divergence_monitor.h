@@ -2,11 +2,13 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
 
 #include "members/divergence.h"
+#include "members/peer_poll.h"
 #include "serve/slot_requests.h"
 
 namespace truss::server {
@@ -27,12 +29,13 @@ class DivergenceMonitor {
   /// has peers, it also makes compactions compute slot hashes.
   void check();
   /// Makes the next comparison use `revision`, at which members are known to differ.
-  void suspect(std::int64_t revision) { compare_at(revision); }
+  void compare_at(std::int64_t revision);
   /// See Counters. Thread: any.
   std::vector<DivergingKeys> diverging_keys() const;
 
  private:
   /// One round of comparison among the members that responded. This member is first in `slots`.
+  /// The steps of a round share it, so the round ends when a step starts no further one.
   struct Round {
     std::int64_t revision = 0;
     std::vector<Member> others;
@@ -40,14 +43,13 @@ class DivergenceMonitor {
     std::vector<std::uint32_t> differing;
     std::size_t searched = 0;  ///< how many differing slots are searched for keys
   };
+  using SharedRound = std::shared_ptr<Round>;
 
-  void compare_at(std::int64_t revision);
   void choose_revision();
   bool was_restarted(raft::NodeId member, std::uint64_t started);
-  void take_slots(const std::vector<Member>& others, std::vector<Result<SlotHashes>> answers);
-  void compare(Round round);
-  void ask_keys(Round round);
-  void ask_others_for_keys(Round round, MemberKeys own);
+  void take_slots(const SharedRound& round, std::vector<MemberAnswer<SlotHashes>> answers);
+  void compare(const SharedRound& round, Result<SlotHashes> own);
+  void ask_keys(const SharedRound& round, const SlotKeysRequest& request, SlotKeys own);
   void compare_keys(const Round& round, const std::vector<MemberKeys>& keys);
   void report(const Round& round, const Divergence& found, std::uint64_t keys);
   void finish(const Round& round, std::vector<DivergingKeys> found);
@@ -62,7 +64,7 @@ class DivergenceMonitor {
   MonoTime chosen_at_{};
   std::int64_t compacted_ = 0;  ///< the latest compaction that was compared or skipped
   std::map<raft::NodeId, std::uint64_t> starts_;  ///< each peer's last SlotHashes::started
-  bool busy_ = false;
+  std::weak_ptr<Round> round_;                    ///< in progress
   std::map<raft::NodeId, std::string> reported_;  ///< the last report logged for each member
 
   mutable std::mutex mutex_;

@@ -3,32 +3,30 @@
 #include <algorithm>
 #include <utility>
 
+#include "members/peer_poll.h"
+#include "members/version_poll.h"
 #include "truss/common/log_text.h"
 
 namespace truss::server {
 namespace {
 
 constexpr int kHeartbeatsPerHealthPoll = 2;
-/// The peers must look better in two polls, because a fault that they share reaches them a moment
-/// later.
-constexpr int kHeartbeatsToConfirm = kHeartbeatsPerHealthPoll + 1;
-/// One lost query must not bring the clients back to a failing member.
-constexpr int kTimeoutsWithoutMajority = 2;
 
 bool lists_fault(const std::vector<ActiveFault>& faults, Fault fault) {
   return std::ranges::find(faults, fault, &ActiveFault::fault) != faults.end();
 }
 
-bool is_failing_fault(const ActiveFault& fault) { return fault.condition == Condition::kFailing; }
+PeerHealth health_in(raft::NodeId id, const std::optional<PeerVersions>& response) {
+  if (!response) return {.id = id, .known = true};
+  // Earlier releases report a full disk, but no condition.
+  const Condition condition = response->disk_full ? Condition::kFailing : response->condition;
+  return {id, true, true, condition, response->disk_full, response->delay};
+}
 
 }  // namespace
 
 ServingMonitor::ServingMonitor(ThisMember& member, Executor& executor, Kv& kv)
-    : member_(member),
-      health_(member.health),
-      executor_(executor),
-      kv_(kv),
-      poll_(member, executor, [this] { review(); }) {
+    : member_(member), health_(member.health), executor_(executor), kv_(kv) {
   health_.on_worsened([this] { executor_.post([this] { wake(); }); });
   if (health_.condition() != Condition::kHealthy) executor_.post([this] { wake(); });
 }
@@ -50,50 +48,68 @@ void ServingMonitor::wake() {
 void ServingMonitor::tick() {
   if (member_.stopping) return;
   review();
-  ticking_ = health_.state() != ServingState::kServing;
-  if (!ticking_) return poll_.forget();
-  poll_.ask();
+  ticking_ = health_.needs_peers();
+  if (!ticking_) {
+    peers_.clear();
+    return health_.set_peers(0, {});
+  }
+  for (const Member& peer : member_.other_members()) ask(peer);
+  publish_peers();
   const Duration interval = kHeartbeatsPerHealthPoll * member_.config.heartbeat_interval;
   executor_.post_at(member_.clock().now() + interval, [this] { tick(); });
 }
 
-void ServingMonitor::review() {
+/// Each voter is asked independently, so that a silent one does not delay the news of the others.
+void ServingMonitor::ask(const Member& peer) {
+  if (peer.is_learner || !asked_.insert(peer.id).second) return;
+  const auto receive = [this, id = peer.id](PolledVersions responses) {
+    asked_.erase(id);
+    if (!ticking_) return;
+    peers_[id] = health_in(id, responses.front());
+    publish_peers();
+    review();
+  };
+  poll_versions(member_.env.queries, {peer}, member_.config.election_timeout,
+                continue_on(executor_, receive));
+}
+
+void ServingMonitor::publish_peers() {
+  std::size_t voters = 0;
+  std::vector<PeerHealth> others;
+  const auto members = member_.members();
+  for (const Member& member : *members) {
+    if (member.is_learner) continue;
+    ++voters;
+    if (member.id == member_.id) continue;
+    others.push_back(peers_.try_emplace(member.id, PeerHealth{.id = member.id}).first->second);
+  }
+  health_.set_peers(voters, std::move(others));
+}
+
+void ServingMonitor::review(bool caught_up) {
   if (member_.stopping) return;
   const MonoTime now = member_.clock().now();
-  const std::vector<ActiveFault> faults = health_.faults();
-  const bool failing = std::ranges::any_of(faults, is_failing_fault);
-  const ServingState before = health_.state();
-  const bool away = before == ServingState::kNotServing ? should_stay_away(failing, now)
-                                                        : should_turn_away(failing, now);
-  const ServingState present = faults.empty() ? ServingState::kServing : ServingState::kDegraded;
-  change_to(away ? ServingState::kNotServing : present, is_merely_late({before, faults}));
-  log_faults(faults, now);
-  log_change(before, failing);
+  const ServingStatus before = health_.status();
+  HealthFacts facts = health_.facts();
+  facts.caught_up = caught_up;
+  const bool failing = std::ranges::max(facts.faults) == Condition::kFailing;
+  const bool away = confirm(decide_health(facts).clients, facts.turns_away, now);
+  const auto present = before.faults.empty() ? ServingState::kServing : ServingState::kDegraded;
+  change_to(away ? ServingState::kNotServing : present, is_merely_late(before));
+  log_faults(before.faults, now);
+  log_change(before.state, failing);
+  if (away && !failing) check_progress();
 }
 
-bool ServingMonitor::should_turn_away(bool failing, MonoTime now) {
-  if (!failing || !health_.majority_serves_better()) {
-    dispensable_since_.reset();
-    return false;
+/// Returns whether to turn clients away now, given that the member does so if `away`.
+bool ServingMonitor::confirm(const HealthVerdict::Clients& verdict, bool away, MonoTime now) {
+  if (verdict.turn_away != away && now - change_since_.value_or(now) < verdict.wait) {
+    if (!change_since_) executor_.post_at(now + verdict.wait, [this] { review(); });
+    change_since_ = change_since_.value_or(now);
+    return away;
   }
-  const MonoTime confirmed =
-      dispensable_since_.value_or(now) + kHeartbeatsToConfirm * member_.config.heartbeat_interval;
-  if (!dispensable_since_) {
-    dispensable_since_ = now;
-    executor_.post_at(confirmed, [this] { review(); });
-  }
-  majority_seen_at_ = now;
-  return now >= confirmed;
-}
-
-bool ServingMonitor::should_stay_away(bool failing, MonoTime now) {
-  if (health_.majority_can_serve()) majority_seen_at_ = now;
-  if (now - majority_seen_at_ > kTimeoutsWithoutMajority * member_.config.election_timeout) {
-    return false;
-  }
-  if (failing) caught_up_ = false;
-  if (!failing && !caught_up_) check_progress();
-  return !caught_up_;
+  change_since_.reset();
+  return verdict.turn_away;
 }
 
 /// The member's own commit index says nothing while it lacks entries. A linearizable read completes
@@ -105,8 +121,7 @@ void ServingMonitor::check_progress() {
     const bool quick = read && member_.clock().now() - began < member_.config.election_timeout;
     executor_.post([this, quick] {
       reading_ = false;
-      caught_up_ = quick && health_.state() == ServingState::kNotServing;
-      if (caught_up_) review();
+      if (quick) review(true);
     });
   });
 }
@@ -117,8 +132,6 @@ void ServingMonitor::change_to(ServingState state, bool merely_late) {
     if (other_cause && state == ServingState::kNotServing && changed_) changed_(state);
     return;
   }
-  if (health_.state() == ServingState::kNotServing) dispensable_since_.reset();
-  caught_up_ = false;
   health_.set_state(state);
   if (changed_) changed_(state);
 }

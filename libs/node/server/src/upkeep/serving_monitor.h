@@ -1,18 +1,18 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
-#include "upkeep/peer_health_poll.h"
+#include "members/this_member.h"
 
 namespace truss::server {
 
-/// Derives the serving state from ThisMember::health, announces it, and logs the start and the end
-/// of each fault. It does nothing while the member has no fault.
-///
-/// A member turns its clients away only while it is failing and the other voters are a majority
-/// that can serve them. It takes clients back when it has caught up, or when that majority is gone.
+/// Polls the health of the other voters, sets and announces the serving state that the health
+/// policy decides, and logs the start and the end of each fault. It does nothing while the member
+/// has no fault and no automatic NOSPACE alarm is active.
 ///
 /// Lives on: its own executor, which never touches a disk. on_change() may be called on any thread.
 class ServingMonitor {
@@ -30,9 +30,10 @@ class ServingMonitor {
  private:
   void wake();
   void tick();
-  void review();
-  bool should_turn_away(bool failing, MonoTime now);
-  bool should_stay_away(bool failing, MonoTime now);
+  void ask(const Member& peer);
+  void publish_peers();
+  void review(bool caught_up = false);
+  bool confirm(const HealthVerdict::Clients& verdict, bool away, MonoTime now);
   void check_progress();
   void change_to(ServingState state, bool merely_late);
   void log_faults(const std::vector<ActiveFault>& faults, MonoTime now);
@@ -42,14 +43,13 @@ class ServingMonitor {
   Health& health_;
   Executor& executor_;
   Kv& kv_;
-  PeerHealthPoll poll_;
   std::function<void(ServingState)> changed_;
   std::vector<ActiveFault> logged_;
   bool ticking_ = false;
-  std::optional<MonoTime> dispensable_since_;  ///< since when a majority has served better
-  MonoTime majority_seen_at_;                  ///< when a majority could last serve
-  bool reading_ = false;                       ///< a read of check_progress() is in flight
-  bool caught_up_ = false;
+  std::set<raft::NodeId> asked_;              ///< the peers with a query in flight
+  std::map<raft::NodeId, PeerHealth> peers_;  ///< the results since the polling began
+  std::optional<MonoTime> change_since_;      ///< since when the policy has asked for a change
+  bool reading_ = false;                      ///< a read of check_progress() is in flight
   bool merely_late_ = true;
 };
 

@@ -25,8 +25,7 @@ Upkeep::Upkeep(Parts parts)
       publisher_(member_, executor_, p_.proposer, [this] { published(); }),
       versions_(member_, executor_, p_.proposer, p_.downgrades),
       divergence_(member_, executor_, p_.slots, p_.store),
-      corruption_(member_, executor_, p_.proposer, p_.maintenance, divergence_),
-      compactions_(member_, executor_, p_.proposer, p_.store),
+      corruption_(member_, executor_, p_.proposer, p_.maintenance, p_.store, divergence_),
       lease_clock_({member_, executor_, p_.proposer, p_.leases, p_.lessor}),
       peer_urls_(member_),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
@@ -54,10 +53,10 @@ void Upkeep::start() {
       kDivergenceCheck, [this] { divergence_.check(); }, kVersionCheck / 2);
   every(member_.config.purge_interval, [this] { purger_.purge(p_.snapshots.older_root()); });
   if (member_.config.corrupt_check_time > Duration{}) {
-    every(member_.config.corrupt_check_time, [this] { corruption_.check(); });
+    every(member_.config.corrupt_check_time, [this] { corruption_.check_data(); });
   }
   if (member_.config.compact_hash_check_time > Duration{}) {
-    every(member_.config.compact_hash_check_time, [this] { compactions_.check(); });
+    every(member_.config.compact_hash_check_time, [this] { corruption_.check_compactions(); });
   }
   start_auto_compaction();
 }

@@ -7,7 +7,6 @@
 #include "apply/apply_loop.h"
 #include "requests/notification.h"
 #include "serve/lease_requests.h"
-#include "upkeep/compaction_monitor.h"
 #include "upkeep/corruption_monitor.h"
 #include "upkeep/divergence_monitor.h"
 #include "upkeep/lease_clock.h"
@@ -78,7 +77,6 @@ class Upkeep final : public ApplyLoop::Listener {
   VersionMonitor versions_;
   DivergenceMonitor divergence_;
   CorruptionMonitor corruption_;
-  CompactionMonitor compactions_;
   LeaseClock lease_clock_;
   PeerUrlCheck peer_urls_;
   Purger purger_;

@@ -1,0 +1,129 @@
+#include "members/health_policy.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace truss::server {
+namespace {
+
+// --- Comparisons with the peers --------------------------------------------------------------
+
+bool can_serve(const PeerHealth& peer) {
+  return peer.reachable && peer.condition != Condition::kFailing;
+}
+bool cannot_serve(const PeerHealth& peer) { return peer.reachable && !can_serve(peer); }
+bool has_disk_space(const PeerHealth& peer) { return peer.reachable && !peer.disk_full; }
+
+/// Whether the peers for which `counts` holds, and this member if `with_self`, are a majority of
+/// the voters. Returns nullopt if that can still depend on a response.
+template <class Predicate>
+std::optional<bool> is_majority(const HealthFacts& f, Predicate counts, bool with_self = false) {
+  if (f.voters == 0) return std::nullopt;
+  const bool self_votes = with_self && f.voters > f.peers.size();
+  const auto counted = static_cast<std::size_t>(std::ranges::count_if(f.peers, counts));
+  if (counted + (self_votes ? 1 : 0) > f.voters / 2) return true;
+  return std::ranges::all_of(f.peers, &PeerHealth::known) ? std::optional(false) : std::nullopt;
+}
+
+/// A member that turns clients away counts as failing until it has caught up.
+Condition own_condition(const HealthFacts& f) {
+  return f.turns_away ? Condition::kFailing : std::ranges::max(f.faults);
+}
+
+bool is_better_off(const HealthFacts& f, const PeerHealth& peer) {
+  // Members that share an overloaded machine or disk cross a threshold at different moments, but
+  // their delays are similar. A peer's delays must therefore be this many times shorter.
+  constexpr int kClearlyShorterFactor = 4;
+  // A thread that waits for the CPU looks like one that waits for its disk. It can wait this many
+  // times longer than the raft thread, whose waits are measured, because it runs for longer.
+  constexpr int kCpuWaitFactor = 8;
+  const Condition own = own_condition(f);
+  if (!peer.reachable || peer.condition >= own) return false;
+  const bool beyond_comparison = std::ranges::any_of(
+      kFaults, [&](Fault fault) { return !is_delay_fault(fault) && f.of(fault) == own; });
+  if (beyond_comparison || f.delay == Duration{}) return true;
+  const Duration certain = std::max(f.cpu_wait, f.delay - kCpuWaitFactor * f.cpu_wait);
+  return peer.delay * kClearlyShorterFactor <= certain;
+}
+
+// --- The policy ------------------------------------------------------------------------------
+
+HealthVerdict::Leadership decide_leadership(const HealthFacts& f) {
+  // These faults are certainly local. The other delays may move with the leadership.
+  const bool unable = f.has(Fault::kCorruption) || f.has(Fault::kRecovery) ||
+                      f.has(Fault::kDiskFull) || f.of(Fault::kSlowWal) == Condition::kFailing;
+  // A link that is merely slow is as slow from its other end, so it is no reason to hand over.
+  const bool slow = f.has(Fault::kSlowWal) || f.has(Fault::kSlowDatabase) ||
+                    f.has(Fault::kCpuStarved) || f.has(Fault::kApplyBacklog) ||
+                    f.of(Fault::kSlowLink) == Condition::kFailing;
+  HealthVerdict::Leadership out{.yields = unable || slow};
+  std::ranges::copy_if(f.peers, std::back_inserter(out.successors),
+                       [&](const PeerHealth& peer) { return is_better_off(f, peer); });
+  // A successor needs this member's vote if the others are no quorum. That vote takes a WAL sync
+  // and some CPU time, and every commit would still wait for them afterwards.
+  out.needs_quorum = f.has(Fault::kSlowWal) || f.has(Fault::kCpuStarved) || f.has(Fault::kSlowLink);
+  // All peers need this long to report their health, and their lag needs this long to show.
+  out.wait = 2 * f.heartbeat;
+  out.longest_ack = f.election_timeout - f.heartbeat;
+  if (unable) return out;
+  // A member of etcd does not report a slow disk, so its acknowledgements must be prompt.
+  out.longest_ack = std::min(f.delay / 4, f.election_timeout / 2);
+  // Clients do not notice a slow WAL, so there is time to see whether the peers' disks are slow
+  // too.
+  if (f.has(Fault::kSlowWal)) out.wait = std::max(out.wait, f.election_timeout * 3 / 5);
+  // If leading is what makes a member slow, leadership must not circle through the cluster.
+  if (f.handovers > 1) out.wait = f.election_timeout * (1 << std::min(f.handovers, 5));
+  return out;
+}
+
+HealthVerdict::Clients decide_clients(const HealthFacts& f) {
+  const bool failing = std::ranges::max(f.faults) == Condition::kFailing;
+  if (!f.turns_away) {
+    // The peers must look better in two polls, because a shared fault reaches them a moment later.
+    const auto better = [&](const PeerHealth& peer) { return is_better_off(f, peer); };
+    return {failing && is_majority(f, better).value_or(false), 3 * f.heartbeat};
+  }
+  if (!failing && f.caught_up) return {false, Duration{}};
+  // A failing member is better than none, but one lost query must not bring the clients back.
+  return {is_majority(f, can_serve).value_or(false), 2 * f.election_timeout};
+}
+
+/// A voter that does not respond counts neither as full nor as having space.
+HealthVerdict::Writes decide_writes(const HealthFacts& f) {
+  HealthVerdict::Writes out{.others_have_space = is_majority(f, has_disk_space)};
+  out.dispensable = f.disk_full && out.others_have_space.value_or(false);
+  out.majority_is_full =
+      f.disk_full && is_majority(f, &PeerHealth::disk_full, true).value_or(false);
+  out.all_reachable = std::ranges::all_of(f.peers, &PeerHealth::reachable);
+  const std::optional<bool> quorum_has_space = is_majority(f, has_disk_space, !f.disk_full);
+  if (!quorum_has_space) return out;
+  out.alarms.emplace();
+  // The alarm blocks puts everywhere, so it is the last resort. A single voter needs none, because
+  // it rejects all puts by itself.
+  if (*quorum_has_space || f.voters == 1) return out;
+  if (f.disk_full && f.voters > f.peers.size()) out.alarms->push_back(f.self);
+  for (const PeerHealth& peer : f.peers) {
+    if (!has_disk_space(peer)) out.alarms->push_back(peer.id);
+  }
+  return out;
+}
+
+}  // namespace
+
+HealthVerdict decide_health(const HealthFacts& facts) {
+  return {own_condition(facts), decide_leadership(facts), decide_clients(facts),
+          decide_writes(facts)};
+}
+
+/// A failing peer can turn its clients away only if a majority can serve them. If that majority
+/// needs this member, a long hold does more harm than flapping would.
+Duration longest_hold(const HealthFacts& facts, Fault fault) {
+  const bool needed = std::ranges::any_of(facts.peers, cannot_serve) &&
+                      !is_majority(facts, can_serve).value_or(true);
+  if (!needed) return Duration::max();
+  // A full peer rejects every write, so even a member that was slow a moment ago serves better.
+  const bool peer_is_full = std::ranges::any_of(facts.peers, &PeerHealth::disk_full);
+  return (peer_is_full && is_delay_fault(fault) ? 1 : kHoldTimeouts) * facts.election_timeout;
+}
+
+}  // namespace truss::server

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <array>
+#include <optional>
+#include <vector>
+
+#include "truss/server/serving.h"
+
+/// The health policy: one pure function decides from the measurements of a member and its peers
+/// whether the member should lead, serve clients and admit writes.
+namespace truss::server {
+
+/// What another voter last said about itself. A member of etcd or of an earlier release counts as
+/// healthy as long as it responds and does not report a full disk.
+struct PeerHealth {
+  raft::NodeId id;
+  bool known = false;  ///< a query has been answered or has failed
+  bool reachable = false;
+  Condition condition = Condition::kHealthy;
+  bool disk_full = false;
+  Duration delay{};  ///< its HealthFacts::delay
+};
+
+/// The input of the policy.
+struct HealthFacts {
+  raft::NodeId self;
+  Duration heartbeat{};
+  Duration election_timeout{};
+
+  std::array<Condition, kFaults.size()> faults{};  ///< in the order of `Fault`, with their holds
+  bool disk_full = false;                          ///< at this moment, without a hold
+  Duration delay{};     ///< the longest recent delay, whether or not it amounted to a fault
+  Duration cpu_wait{};  ///< the longest recent wait of the raft thread for the CPU
+  int handovers = 0;    ///< how often this member has recently given up leadership
+  bool turns_away = false;
+  bool caught_up = false;  ///< a linearizable read has just completed quickly
+
+  std::size_t voters = 0;           ///< of the whole cluster; 0 while the peers are not polled
+  std::vector<PeerHealth> peers{};  ///< the other voters
+
+  Condition of(Fault fault) const { return faults.at(static_cast<std::size_t>(fault)); }
+  bool has(Fault fault) const { return of(fault) != Condition::kHealthy; }
+};
+
+/// The output of the policy.
+struct HealthVerdict {
+  struct Leadership {
+    bool yields = false;  ///< the member should leave leadership to one of `successors`
+    std::vector<PeerHealth> successors{};  ///< the voters that are clearly better off
+    Duration wait{};                       ///< how long a leader yields before it hands over
+    Duration longest_ack{};                ///< a successor must acknowledge entries this quickly
+    bool needs_quorum = false;             ///< the other voters must be a quorum by themselves
+  };
+  struct Clients {
+    bool turn_away = false;
+    Duration wait{};  ///< how long a change of `turn_away` must last before it takes effect
+  };
+  struct Writes {
+    /// Whether the other voters with disk space form a majority; nullopt if not known yet. If they
+    /// do, the puts of a full member wait for its clients to move. Otherwise they are rejected.
+    std::optional<bool> others_have_space{};
+    bool dispensable = false;       ///< this member is full, and the quorum does not need it
+    bool majority_is_full = false;  ///< this member is full, and so is a majority of the voters
+    /// The voters whose disks justify a NOSPACE alarm; nullopt if not known yet.
+    std::optional<std::vector<raft::NodeId>> alarms{};
+    bool all_reachable = false;  ///< `alarms` does not depend on a failed query
+  };
+
+  Condition condition = Condition::kHealthy;  ///< what the member tells its peers
+  Leadership leadership{};
+  Clients clients{};
+  Writes writes{};
+};
+
+/// After a first occurrence, a fault is held for this many election timeouts. See Health.
+inline constexpr int kHoldTimeouts = 3;
+
+HealthVerdict decide_health(const HealthFacts& facts);
+/// For how long after its end `fault` may still be held.
+Duration longest_hold(const HealthFacts& facts, Fault fault);
+
+}  // namespace truss::server
