@@ -21,7 +21,7 @@ set(TRUSS_LIBS
   common raft cluster wal bolt
   rpc/proto rpc/net rpc/client
   store/snap store/schema store/auth store/mvcc
-  peer
+  peer top
   node/server node/api node/ui node/proxy node/discovery node/recovery
   tools/tool tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)

@@ -225,11 +225,32 @@ Result<> Member::start_server() {
 }
 
 void Member::install_ui() {
-  if (options.listen_metrics_urls.empty() && !options.enable_ui) return;
-  ui = std::make_unique<ui::Ui>(
-      *server, runtime, ui::Options{options.api.peer_metrics, &logger, options.api.certificates});
-  ui->install(*metrics_listeners);
-  if (options.enable_ui) ui->install(*client_listeners, ui::Visitors::kClients);
+  ui::Options shown{.peer_metrics = options.api.peer_metrics,
+                    .logger = &logger,
+                    .certificates = options.api.certificates,
+                    .usage = [this] { return api->usage(); },
+                    .peer_calls = {.tls = [this] { return tls.peer_calls(); },
+                                   .local_address = options.peer_local_address},
+                    .common_names = options.api.common_names,
+                    .metrics_pages = options.listen_metrics_urls};
+  if (options.enable_ui) {
+    const bool http_apart = !options.listen_client_http_urls.empty();
+    shown.client_pages =
+        http_apart ? options.listen_client_http_urls : options.server.advertise_client_urls;
+  }
+  ui = std::make_unique<ui::Ui>(*server, runtime, peer_thread, std::move(shown));
+  ui->install_for_peers(*peer_listeners);
+  ui->install_page(*metrics_listeners, ui::Visitors::kAnybody);
+  ui->install_json(*metrics_listeners, ui::Visitors::kAnybody);
+  ui->install_grpc(*client_listeners);
+  if (options.enable_ui) {
+    ui->install_page(*client_listeners, ui::Visitors::kClients);
+  } else {
+    ui::Ui::install_page_hint(*client_listeners);
+  }
+  // Without the gateway, a web page cannot read keys, so it must not read their names here.
+  if (options.enable_ui || options.api.enable_grpc_gateway)
+    ui->install_json(*client_listeners, ui::Visitors::kClients);
 }
 
 void Member::prepare() {

@@ -77,7 +77,7 @@ struct Member {
   std::unique_ptr<auth::TokenProvider> tokens;  ///< of users who logged in
   std::unique_ptr<server::Server> server;
   std::unique_ptr<api::Api> api;
-  std::unique_ptr<ui::Ui> ui;          ///< null: no listener shows it
+  std::unique_ptr<ui::Ui> ui;
   std::unique_ptr<Profiles> profiles;  ///< null: not served
   std::unique_ptr<Watchdog> watchdog;  ///< null: systemd doesn't ask for one
   std::atomic<bool> removed{false};    ///< from the cluster, for good

@@ -7,8 +7,9 @@ namespace truss::peerbench {
 struct Commands::Impl {
   explicit Impl(Environment environment) : session(std::move(environment)) {}
   Session session;
-  tool::Command root{"peerbench",
-                     "benchmark the channels between members, and diagnose disk, network and CPU"};
+  tool::Command root{
+      "peerbench",
+      "benchmark the channels between members, and diagnose disk, network, CPU and clients"};
 };
 
 Commands::Commands(Environment environment)
@@ -19,9 +20,12 @@ Commands::Commands(Environment environment)
           "Finds the bottleneck of a cluster: the disk, the network, the CPU, the channels between "
           "members, or the time taken to apply entries. Latencies are measured in microseconds, "
           "without coordinated omission. Start with `peerbench doctor`. With -o json, reports are "
-          "JSON documents with stable keys, which the Cereal library can also load.")
+          "JSON documents with stable keys. The Cereal library can also load the reports of "
+          "measurements.")
       .example("Find a member's bottleneck, and get recommended timeouts:",
                "peerbench doctor --data-dir /var/lib/etcd --peers http://10.0.0.2:2380")
+      .example("Find the clients that load a cluster:",
+               "peerbench top --endpoints http://10.0.0.1:2379")
       .example("Test whether a snapshot transfer delays heartbeats:",
                "peerbench heartbeat --against etcd");
   tool::add_output_options(root, session.output);
@@ -30,6 +34,7 @@ Commands::Commands(Environment environment)
   add_mix(root, session);
   add_doctor(root, session);
   add_compare(root, session);
+  add_top(root, session);
 }
 
 Commands::~Commands() = default;

@@ -5,6 +5,7 @@
 
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
+#include "truss/snaptool/member_options.h"
 #include "truss/tool/command.h"
 
 namespace truss::peerbench {
@@ -13,7 +14,8 @@ namespace truss::peerbench {
 struct Environment {
   FileSystem& files;  ///< borrowed, as the next
   Runtime& runtime;
-  std::string command_line;  ///< as it goes into reports
+  std::string command_line;         ///< as it goes into reports
+  snaptool::Variables variables{};  ///< Reads environment variables. Null means that none are set.
 };
 
 /// The description of peerbench's command line, ready for tool::run_tool().

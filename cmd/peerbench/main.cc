@@ -1,4 +1,6 @@
 // peerbench: measures the channels between members, and what they stand on.
+#include <cstdlib>
+
 #include "commands.h"
 #include "truss/tool/next.h"
 
@@ -10,6 +12,10 @@ int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
   std::vector<std::string> typed = {"peerbench"};
   typed.insert(typed.end(), words.begin(), words.end());
-  const peerbench::Commands commands({files, runtime, tool::command_line(typed)});
+  const auto variable = [](const std::string& name) {
+    const char* const value = std::getenv(name.c_str());
+    return std::string(value != nullptr ? value : "");
+  };
+  const peerbench::Commands commands({files, runtime, tool::command_line(typed), variable});
   return tool::run_tool(commands.root(), words, console);
 }

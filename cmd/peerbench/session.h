@@ -18,6 +18,15 @@
 
 namespace truss::peerbench {
 
+struct TopOptions {
+  snaptool::MemberOptions member;
+  bool once = false;
+  bool follow = false;
+  Duration interval = std::chrono::seconds(2);
+  std::string period = "minute";
+  std::uint64_t limit = 10;
+};
+
 /// State that all peerbench commands share, including the parsed command-line options.
 struct Session : tool::Session {
   explicit Session(Environment with)
@@ -32,6 +41,7 @@ struct Session : tool::Session {
   peertool::DoctorOptions doctor;
   peertool::LimitsOptions limits;
   peertool::MixOptions mix;
+  TopOptions top;
   net::TlsOptions tls;
   bool measure_limits = false;
   bool no_contrast = false;
@@ -48,6 +58,7 @@ void add_heartbeat(tool::Command& root, Session& session);
 void add_mix(tool::Command& root, Session& session);
 void add_doctor(tool::Command& root, Session& session);
 void add_compare(tool::Command& root, Session& session);
+void add_top(tool::Command& root, Session& session);
 
 /// Shows a measurement's progress on a terminal, and stops the measurement on Ctrl-C.
 class RunMonitor {

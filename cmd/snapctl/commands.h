@@ -3,9 +3,9 @@
 #include <functional>
 #include <memory>
 
-#include "member_options.h"
 #include "truss/common/clock.h"
 #include "truss/common/file_system.h"
+#include "truss/snaptool/member_options.h"
 #include "truss/tool/command.h"
 #include "truss/tool/names.h"
 
@@ -17,7 +17,7 @@ struct Environment {
   Clock& clock;
   unsigned processors;                 ///< The number of threads that scan a whole file.
   std::function<void(Duration)> wait;  ///< Sleeps for the given duration.
-  Variables variables{};  ///< Reads environment variables. Null means that none are set.
+  snaptool::Variables variables{};  ///< Reads environment variables. Null means that none are set.
   tool::Names* names =
       nullptr;  ///< Sets the owner of restored files. If null, the caller owns them.
 };

@@ -71,7 +71,7 @@ void warn_of_revision_reuse(const RestoreArguments& args, tool::Console& console
 /// reported when it is read.
 Result<> wait_for_file(Session& session, const RestoreArguments& args) {
   if (args.timeout.empty()) return {};
-  TRUSS_ASSIGN(const Duration timeout, flag_time("--timeout", args.timeout));
+  TRUSS_ASSIGN(const Duration timeout, snaptool::flag_time("--timeout", args.timeout));
   const MonoTime end = session.clock.now() + timeout;
   while (session.clock.now() < end) {
     const auto file = snaptool::DbFile::open(session.files, args.options.snapshot);

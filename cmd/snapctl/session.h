@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "member_options.h"
 #include "truss/snaptool/db_file.h"
 #include "truss/snaptool/key_source.h"
+#include "truss/snaptool/member_options.h"
 #include "truss/tool/command.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/names.h"
@@ -20,8 +20,8 @@ namespace truss::snapctl {
 struct Session : tool::Session {
   unsigned processors;                 ///< threads for walks over whole files
   std::function<void(Duration)> wait;  ///< returns that much later
-  MemberOptions member{};
-  Variables variables{};  ///< null: there are none
+  snaptool::MemberOptions member{};
+  snaptool::Variables variables{};  ///< null: there are none
   tool::Names* names = nullptr;
 };
 

@@ -11,6 +11,7 @@ _peerbench() {
     'peerbench mix') path='peerbench mix' ;;
     'peerbench doctor') path='peerbench doctor' ;;
     'peerbench compare') path='peerbench compare' ;;
+    'peerbench top') path='peerbench top' ;;
     esac
   done
   case "$last" in
@@ -38,15 +39,23 @@ _peerbench() {
   --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --seed) return ;;
   --peers) return ;;
+  --endpoints) return ;;
+  --period) COMPREPLY=($(compgen -W 'minute hour' -- "$word")); return ;;
+  --limit) return ;;
+  --user) return ;;
+  --password) return ;;
+  --dial-timeout) return ;;
+  --command-timeout) return ;;
   esac
   case "$path" in
-  'peerbench') COMPREPLY=($(compgen -W 'channels heartbeat mix doctor compare --output --no-progress --help' -- "$word")) ;;
+  'peerbench') COMPREPLY=($(compgen -W 'channels heartbeat mix doctor compare top --output --no-progress --help' -- "$word")) ;;
   'peerbench channels') COMPREPLY=($(compgen -W '--output --no-progress --self --against --temp-dir --keep --tls --snapshot-rate --target --cacert --cert --key --insecure-skip-tls-verify --rate --duration --warm-up --saturation --append-bytes --snapshot-size --snapshots --limits --help' -- "$word")) ;;
   'peerbench heartbeat') COMPREPLY=($(compgen -W '--output --no-progress --self --against --temp-dir --keep --tls --snapshot-rate --during-snapshot --interval --gaps --election-timeout --no-contrast --plot --help' -- "$word")) ;;
   'peerbench mix') COMPREPLY=($(compgen -W '--output --no-progress --self --against --temp-dir --keep --tls --snapshot-rate --profile --data-dir --rate --duration --warm-up --seed --help' -- "$word")) ;;
   'peerbench doctor') COMPREPLY=($(compgen -W '--output --no-progress --data-dir --peers --cacert --cert --key --insecure-skip-tls-verify --duration --help' -- "$word")) ;;
   'peerbench compare') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --help' -- "$word")) ;;
+  'peerbench top') COMPREPLY=($(compgen -W '--output --no-progress --endpoints --once --follow --interval --period --limit --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   esac
 }
 complete -o filenames -F _peerbench peerbench

@@ -17,7 +17,7 @@ for program in member walctl snapctl boltctl peerbench; do
   check "with manual and completion" ls "$root"/share/{man/man1/$program.1,bash-completion/completions/$program}
 done
 check "the alert rules and the dashboard are there" ls "$root"/share/truss/monitoring/truss-{alerts.yml,dashboard.json}
-runbook=$(sed -n 's|.*runbook_url: file:///usr/local\(.*\)#trussmemberdown|\1|p' "$root/share/truss/monitoring/truss-alerts.yml")
+runbook=$(sed -n 's|.*"file:///usr/local\(.*\)" }}\(.*\)#trussmemberdown.*|\1\2|p' "$root/share/truss/monitoring/truss-alerts.yml")
 check "the alerts link to the manual in the archive" test -f "$root$runbook"
 check "licences are there" ls "$root"/share/doc/truss/{LICENSE,licences/{libssl-dev,libc6-dev,LGPL-2.1}}
 

@@ -6,6 +6,7 @@ truss_test(peerbench
     metrics_text_test.cc
     profile_test.cc
     report_test.cc
+    top_test.cc
   LINK peertool peerbench_commands net peer tool wal truss_test_support)
 target_include_directories(tests-peerbench PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
 

@@ -69,6 +69,9 @@ TEST_CASE("what no option takes is said in one line, with exit code 2, before an
   const std::vector<std::vector<std::string>> bad = {
       {"channels", "--rate", "0"},
       {"channels", "--rate", "nan"},
+      {"top", "--limit", "0"},
+      {"top", "--interval", "soon"},
+      {"top", "--once", "--follow"},
       {"channels", "--rate", "1e300"},
       {"channels", "--rate", "-5"},
       {"channels", "--duration", "0s"},

@@ -1,5 +1,5 @@
 // etcdctl's flags and variables.
-#include "member_options.h"
+#include "truss/snaptool/member_options.h"
 
 #include <doctest/doctest.h>
 
@@ -14,7 +14,7 @@ using Variables = std::map<std::string, std::string>;
 
 /// What `words` and `variables` mean together.
 Result<snaptool::Endpoint> meaning(const std::vector<std::string>& words, Variables variables) {
-  snapctl::MemberOptions options;
+  snaptool::MemberOptions options;
   Result<snaptool::Endpoint> out = fail(Code::kUnknown, "not run");
   tool::Command root("program", "test");
   options.add_endpoints_to(root, "--endpoints", "where");

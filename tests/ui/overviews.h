@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "truss/top/noisy.h"
 #include "truss/ui/overview.h"
 
 /// Sample clusters for the page, healthy and unhealthy. Some names and keys look like HTML.
@@ -9,6 +10,35 @@ namespace truss::ui::testing {
 
 inline const std::string kEvilName = "<script>alert(1)</script>\x01\xFF\xE2\x80\xAE evil";
 inline const std::string kEvilKey = "\"><img src=x onerror=alert(1)>&amp;'/";
+
+/// An hour of the traffic of a Kubernetes cluster.
+inline top::Load calm_load() {
+  const auto usage = [](std::uint64_t reads, std::uint64_t writes) {
+    top::Usage out{.requests = reads + writes, .reads = reads, .writes = writes};
+    out.bytes_in = 1900 * writes + 70 * reads;
+    out.bytes_out = 2100 * out.requests;
+    out.keys_scanned = 3 * reads;
+    out.events = writes;
+    out.server_time_us = 1700 * out.requests;
+    out.load = 70'000 * out.requests;
+    return out;
+  };
+  const auto window = [&](std::uint64_t seconds) {
+    const auto of = [&](std::uint64_t reads, std::uint64_t writes) {
+      return usage(reads * seconds, writes * seconds);
+    };
+    return top::Window{static_cast<double>(seconds),
+                       of(500, 900),
+                       {{{"", "kube-apiserver", "10.0.1.1", "grpc-go/1.68.1"}, of(280, 510)},
+                        {{"", "kube-apiserver", "10.0.1.2", "grpc-go/1.68.1"}, of(220, 390)}},
+                       {{"/registry/leases/", of(310, 500)}, {"/registry/pods/", of(190, 400)}}};
+  };
+  top::Load out{window(15), window(65), window(3600)};
+  for (int i = 0; i < 60; ++i)
+    out.minutes.push_back(
+        {1300.0 + i % 13 * 14 + i % 5 * 20, 1.7e6, 2.9e6, 0.0016, 0.005 + i % 7 * 0.0002});
+  return out;
+}
 
 inline Overview calm() {
   using std::chrono::milliseconds;
@@ -55,11 +85,41 @@ inline Overview calm() {
   out.watches = 1234;
   out.watch_streams = 87;
   out.leases = 402;
+  for (Member& m : out.members)
+    m.status = {"truss", "0.5.0", "3.6.14", "serving", "", 1'400'000'000, 700, 0.006};
+  out.members[2].status = {"etcd", "", "3.6.14", "running", "", 1'460'000'000};
+  out.load = calm_load();
+  out.events = {{1'798'365'912, "election", "s1 became the leader in term 7."},
+                {1'798'365'911, "fault", "s2 has a local fault: slow WAL sync (took 1.2s)."},
+                {1'798'362'160, "membership", "s3 was promoted to a voting member."}};
+  return out;
+}
+
+/// A client has been listing all pods for a minute.
+inline Overview loaded() {
+  Overview out = calm();
+  const top::Usage lists{.requests = 112,
+                         .reads = 112,
+                         .bytes_in = 4480,
+                         .bytes_out = 2'900'000'000,
+                         .keys_scanned = 5'600'000,
+                         .server_time_us = 41'000'000,
+                         .throttled_us = 23'000'000,
+                         .load = 6'900'000'000};
+  const top::Window minute{65,
+                           lists,
+                           {{{"", "backup-job", "10.0.4.17", "grpc-go/1.71.0"}, lists}},
+                           {{"/registry/pods/", lists}}};
+  out.load = top::combine({out.load, {{}, minute, minute, {{2, 70, 4.5e7, 0.002, 0.021}}}});
+  out.noisy = top::find_noisy(out.load);
   return out;
 }
 
 inline Overview troubled() {
   Overview out = calm();
+  out.members[2].status = {.state = "unreachable", .down = top::Outage{1'798'367'000, true}};
+  out.load.last_minute.clients[0].identity.user_agent = kEvilName;
+  out.events[0].text = kEvilName + " was removed.";
   out.members[2].connected = false;
   out.members[2].name = kEvilName;
   out.members[1].lag = 18'234;

@@ -122,18 +122,44 @@ TEST_CASE("addresses stay one word of a command, and never become markup") {
   CHECK_FALSE(contains(page(now), "<a "));
 }
 
-TEST_CASE("members and the leader are links when the URLs of their pages can be derived") {
+TEST_CASE("a member is a link only if it reports a page that the visitor can reach") {
+  const auto link = [](std::vector<std::string> client_pages,
+                       std::vector<std::string> metrics_pages, bool on_client_url,
+                       const std::string& peer_url = "http://10.1.0.2:2380") {
+    Overview now = calm();
+    now.members[1].peers = {peer_url};
+    now.members[1].client_pages = std::move(client_pages);
+    now.members[1].metrics_pages = std::move(metrics_pages);
+    link_members(now, on_client_url);
+    CHECK(contains(page(now), "<a href") == !now.members[1].page.empty());
+    return now.members[1].page;
+  };
+  CHECK(link({}, {}, true).empty());  // etcd reports no page
+  CHECK(link({"https://b:2379"}, {"http://b:9"}, true) == "https://b:2379/ui");
+  CHECK(link({"https://b:2379"}, {"http://b:9"}, false) == "http://b:9/ui");
+  CHECK(link({}, {"http://0.0.0.0:9"}, true) == "http://10.0.0.2:9/ui");
+  CHECK(link({}, {"unix://metrics:0", "http://[::]:9"}, false) == "http://10.0.0.2:9/ui");
+  CHECK(link({}, {"http://127.0.0.1:9"}, false).empty());
+  CHECK(link({}, {"http://127.0.0.1:9"}, false, "http://localhost:2380") ==
+        "http://127.0.0.1:9/ui");
+}
+
+TEST_CASE("a noisy client comes before the slow disk that it causes") {
+  Overview now = truss::ui::testing::loaded();
+  now.log_sync = {1000, 0.012, 0.083};
+  const auto found = findings(now);
+  REQUIRE(found.size() == 2);
+  CHECK(found[0].what ==
+        "Noisy client: certificate backup-job at 10.0.4.17 (grpc-go/1.71.0) received 2.70 GiB in "
+        "the last minute, mostly for /registry/pods/");
+  CHECK(found[0].commands.at(0).starts_with("peerbench top --endpoints http://10.0.0.1:2379,"));
+}
+
+TEST_CASE("the local fault of another member is a finding") {
   Overview now = calm();
-  std::swap(now.members[0].leader, now.members[1].leader);
-  now.members[2].clients = {"http://10.0.0.1:22379"};
-  link_members(now, "http://10.0.0.1:2381", false);
-  CHECK(contains(page(now), R"(<a href="http://10.0.0.2:2381/ui"><bdi>s2</bdi></a>)"));
-  CHECK(contains(page(now), R"(<a href="http://10.0.0.2:2381/ui">the leader's page</a>)"));
-  CHECK(now.members[2].page.empty());  // the same machine, so another port
-  link_members(now, "http://localhost:2381", false);
-  CHECK(now.members[1].page.empty());
-  link_members(now, "http://10.0.0.1:2379", true);
-  CHECK(now.members[2].page == "http://10.0.0.1:22379/ui");
+  now.members[1].status.state = "not_serving";
+  now.members[1].status.faults = "full disk";
+  CHECK(findings(now).at(0).what == "Member s2 is turning clients away");
 }
 
 TEST_CASE("long names that differ at their ends remain distinguishable") {

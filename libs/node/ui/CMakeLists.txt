@@ -10,6 +10,10 @@ truss_library(ui
     src/key_groups.cc
     src/page.cc
     src/ui.cc
-    src/units.cc
-  PUBLIC common net cluster server
-  PRIVATE auth)
+    src/cluster_sections.cc
+    src/cluster_view.cc
+    src/collector.cc
+    src/events.cc
+    src/survey.cc
+  PUBLIC common net cluster server api top
+  PRIVATE auth peer)

@@ -19,5 +19,6 @@ truss_library(snaptool
     src/key_source.cc
     src/diff.cc
     src/undelete.cc
-  PUBLIC common raft cluster bolt schema snap client
-  PRIVATE tool wal absl::btree absl::flat_hash_map absl::flat_hash_set)
+    src/member_options.cc
+  PUBLIC common raft cluster bolt schema snap client tool
+  PRIVATE wal absl::btree absl::flat_hash_map absl::flat_hash_set)

@@ -31,6 +31,7 @@ class TestOperation(Scenario):
         assert self.m1.follow("metrics-check").endswith(" 1\n")
         assert '"health":"true"' in self.m1.follow("health-check")
         self.m1.follow("log-warnings", "troubleshoot-log", "troubleshoot-status")
+        assert "No client is noisy" in self.m1.follow("troubleshoot-top", lines=0)
 
     def test_windows_line_endings_are_removed(self):
         settings = self.m1.shell("cat /etc/truss/member.conf")

@@ -259,3 +259,93 @@ tests:
           - {labels: '{alertname="TrussBackupDestinationChanged", instance="a"}', value: 1}
           - {labels: '{alertname="TrussDrillFailed", instance="d"}', value: 1}
           - {labels: '{alertname="TrussDrillOverdue", instance="d"}', value: 1}
+
+  - name: Slow and failing requests, but not those of a nearly idle member or of clients' mistakes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j", instance="a"}', values: 1x40}
+      - {series: 'truss_member_info{job="j", instance="a"}', values: 1x40}
+      - {series: 'grpc_server_started_total{job="j", instance="a", grpc_type="unary", grpc_method="Put"}', values: 0+1000x40}
+      - {series: 'truss_slow_requests_total{job="j", instance="a", type="write"}', values: 0+20x20 400x20}
+      - {series: 'grpc_server_handled_total{job="j", instance="a", grpc_type="unary", grpc_code="OK"}', values: 0+900x40}
+      - {series: 'grpc_server_handled_total{job="j", instance="a", grpc_type="unary", grpc_code="Unavailable"}', values: 0+100x20 2000x20}
+      - {series: 'grpc_server_handled_total{job="j", instance="a", grpc_type="unary", grpc_code="NotFound"}', values: 0+200x40}
+      - {series: 'up{job="j", instance="idle"}', values: 1x40}
+      - {series: 'truss_member_info{job="j", instance="idle"}', values: 1x40}
+      - {series: 'grpc_server_started_total{job="j", instance="idle", grpc_type="unary", grpc_method="Put"}', values: 0+2x40}
+      - {series: 'truss_slow_requests_total{job="j", instance="idle", type="write"}', values: 0+1x40}
+      - {series: 'grpc_server_handled_total{job="j", instance="idle", grpc_type="unary", grpc_code="Unavailable"}', values: 0+1x40}
+      - {series: 'grpc_server_started_total{job="j", instance="busy", grpc_type="unary", grpc_method="Put"}', values: 0+100000x40}
+      - {series: 'truss_slow_requests_total{job="j", instance="busy", type="write"}', values: 0+20x40}
+      - {series: 'grpc_server_handled_total{job="j", instance="etcd", grpc_type="unary", grpc_code="Unavailable"}', values: 0+100x40}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TrussSlowRequests", instance="a"}', value: 1}
+          - {labels: '{alertname="TrussRequestErrors", instance="a"}', value: 1}
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+
+  - name: Lasting throttling and traffic, but no burst
+    interval: 1m
+    input_series:
+      - {series: 'truss_admission_throttled_seconds_total{job="j", instance="delaying"}', values: 0+600x30}
+      - {series: 'truss_admission_rejected_requests_total{job="j", instance="rejecting"}', values: 0+1x30}
+      - {series: 'truss_admission_throttled_seconds_total{job="j", instance="a"}', values: 0+5x30}
+      - {series: 'truss_admission_rejected_requests_total{job="j", instance="a"}', values: 0x10 500x20}
+      - {series: 'up{job="j", instance="a"}', values: 1x30}
+      - {series: 'truss_member_info{job="j", instance="a"}', values: 1x30}
+      - {series: 'etcd_network_client_grpc_sent_bytes_total{job="j", instance="a"}', values: 0+2880000000x30}
+      - {series: 'etcd_network_client_grpc_received_bytes_total{job="j", instance="a"}', values: 0+1000x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{alertname="TrussClientsThrottled", instance="delaying"}', value: 1}
+          - {labels: '{alertname="TrussClientsThrottled", instance="rejecting"}', value: 1}
+      - expr: *firing
+        eval_time: 22m
+        exp_samples:
+          - {labels: '{alertname="TrussClientsThrottled", instance="delaying"}', value: 1}
+          - {labels: '{alertname="TrussClientsThrottled", instance="rejecting"}', value: 1}
+          - {labels: '{alertname="TrussHighClientTraffic", instance="a"}', value: 1}
+
+  - name: A database that keeps growing, but not one after an import, and the base URL of the runbook
+    interval: 1m
+    external_labels: {truss_docs: "https://git.example.com/truss/docs"}
+    input_series:
+      - {series: 'up{job="j", instance="a"}', values: 1x90}
+      - {series: 'truss_member_info{job="j", instance="a"}', values: 1x90}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="j", instance="a"}', values: 200+4x90}
+      - {series: 'etcd_server_quota_backend_bytes{job="j", instance="a"}', values: 1000x90}
+      - {series: 'up{job="j", instance="import"}', values: 1x90}
+      - {series: 'truss_member_info{job="j", instance="import"}', values: 1x90}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="j", instance="import"}', values: 10x15 600x75}
+      - {series: 'etcd_server_quota_backend_bytes{job="j", instance="import"}', values: 1000x90}
+    alert_rule_test:
+      - {alertname: TrussDatabaseGrowing, eval_time: 25m, exp_alerts: []}
+      - alertname: TrussDatabaseGrowing
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a}
+            exp_annotations:
+              summary: At its current growth, the database of a reaches its quota within four hours.
+              runbook_url: https://git.example.com/truss/docs/guides/alerts.md#trussdatabasegrowing
+
+  - name: Without a base URL, the runbook is the installed file
+    interval: 1m
+    input_series:
+      - {series: 'truss_disk_full{job="j", instance="a"}', values: 1x5}
+    alert_rule_test:
+      - alertname: TrussDiskFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a}
+            exp_annotations:
+              summary: The disk of a is full, so the member rejects puts.
+              runbook_url: file:///usr/share/doc/truss/docs/guides/alerts.md#trussdiskfull

@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import os
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -145,6 +146,34 @@ def test_a_database_that_reaches_its_quota(lab):
     member.call("maintenance/defragment")
     member.ctl("alarm", "disarm")
     prometheus.wait_until_resolved("TrussDatabaseNearQuota", "TrussAlarmActive")
+
+
+def test_a_database_that_grows_until_puts_fail(lab):
+    member = single_member(lab, f"--quota-backend-bytes={8 << 20}", "--warning-unary-request-duration=1us")
+    prometheus = watch(lab, member)
+    for _ in range(25):
+        member.put("key", "v" * 100_000)
+
+    def put(size):
+        with contextlib.suppress(GatewayError):
+            member.put("key", "v" * size)
+            member.call("maintenance/hash")  # This commits the database.
+    prometheus.wait_until_firing("TrussDatabaseGrowing", member, meanwhile=lambda: put(1000))
+    prometheus.wait_until_firing("TrussSlowRequests", member, meanwhile=lambda: put(1000))
+    prometheus.wait_until_firing("TrussRequestErrors", member, meanwhile=lambda: put(1_000_000))
+
+
+def test_a_client_that_lists_everything_concurrently(lab):
+    member = single_member(lab)
+    for number in range(20):
+        member.put(f"/large/{number}", "v" * 1_000_000)
+    prometheus = watch(lab, member)
+
+    def list_all():
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(lambda _: member.ctl("get", "--prefix", "/large/", code=None).code, range(48)))
+    prometheus.wait_until_firing("TrussHighClientTraffic", member, meanwhile=list_all)
+    prometheus.wait_until_firing("TrussClientsThrottled", member, meanwhile=list_all)
 
 
 def test_corruption_on_a_running_member(lab):

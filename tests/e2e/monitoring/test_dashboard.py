@@ -45,7 +45,7 @@ def test_the_panels_use_the_chosen_data_source_and_do_not_overlap():
 
 @pytest.mark.long
 def test_every_query_returns_data_of_the_chosen_cluster(lab):
-    cluster = monitored_cluster(lab, TRUSS, TRUSS, TRUSS, flags=["--auto-tls", f"--memory-limit={1 << 30}"]).start()
+    cluster = monitored_cluster(lab, TRUSS, TRUSS, TRUSS, flags=["--auto-tls", "--metrics=extensive", f"--memory-limit={1 << 30}"]).start()
     other = monitored_cluster(lab, TRUSS, flags=["--auto-tls"]).start()
     archive, archiver, (exporter, drill_file) = Archive(lab), f"127.0.0.1:{lab.port()}", textfile_exporter(lab)
     archive.follow(cluster[0], "--listen-metrics", archiver, every="1s")

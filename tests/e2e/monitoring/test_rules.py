@@ -8,7 +8,7 @@ from e2e.monitoring.prometheus import ALERTS, RULES, promtool
 from harness import SOURCE, TRUSS, http, wait_for
 
 HERE = Path(__file__).parent
-INSTALLED_DOCS = "file:///usr/share/doc/truss/"
+BASE_URL = '{{ or $externalLabels.truss_docs "file:///usr/share/doc/truss/docs" }}'
 
 
 def test_the_rules_are_valid():
@@ -25,8 +25,8 @@ def test_each_alert_has_a_unit_test_and_a_test_of_its_fault():
 
 
 def test_each_alert_links_to_its_own_section_of_an_installed_page():
-    links = re.findall(r"runbook_url: (\S+)", RULES.read_text())
-    assert links == [f"{INSTALLED_DOCS}docs/guides/alerts.md#{name.lower()}" for name in ALERTS]
+    links = re.findall(r"runbook_url: '(.+)'", RULES.read_text())
+    assert links == [f"{BASE_URL}/guides/alerts.md#{name.lower()}" for name in ALERTS]
     assert {name.lower() for name in ALERTS} <= anchors(GUIDES / "alerts.md")
     assert sorted(re.findall(r"^### (\w+)$", (GUIDES / "alerts.md").read_text(), re.MULTILINE)) == sorted(ALERTS)
     assert "docs/guides/alerts.md" in (SOURCE / "cmake/TrussPackaging.cmake").read_text()

@@ -1,17 +1,19 @@
 """Renders /ui with headless Chromium. The screenshots are saved in the directory `ui` next to the programs' directory."""
 import os
+import re
 import shutil
 
 import pytest
 
-from harness import BIN, TRUSS, Unavailable, run
+from e2e.monitoring.test_top import HOSTILE, hold_watches
+from harness import BIN, ETCD, TRUSS, Unavailable, run, truss, wait_for
 
 pytestmark = pytest.mark.long
 
 OUT = BIN.parent / "ui"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update",
          "--disable-sync", "--hide-scrollbars", *["--no-sandbox"] * (os.geteuid() == 0)]
-VIEWS = {"wide": ["--window-size=1200,1500"], "phone": ["--window-size=500,2600"], "dark": ["--window-size=1200,1500", "--force-dark-mode"]}
+VIEWS = {"wide": ["--window-size=1200,2500"], "phone": ["--window-size=500,4000"], "dark": ["--window-size=1200,2500", "--force-dark-mode"]}
 
 
 def browse(lab, *words):
@@ -29,7 +31,7 @@ def screenshot(lab, name, url, view):
 
 
 @pytest.mark.parametrize("view", VIEWS)
-@pytest.mark.parametrize("page", ["calm", "troubled", "alone", "stuck"])
+@pytest.mark.parametrize("page", ["calm", "loaded", "troubled", "alone", "stuck"])
 def test_a_sample_page_renders(lab, page, view):
     run(BIN / "truss_ui_pages", lab.dir)
     screenshot(lab, page, f"file://{lab.dir}/{page}.html", view)
@@ -44,3 +46,20 @@ def test_keys_that_look_like_markup_do_not_run_as_scripts(lab):
         member.put(f"{markup}/{number}", "x")
     screenshot(lab, "member", f"{url}/ui", "wide")
     assert "<title>Truss member</title>" in browse(lab, "--dump-dom", f"{url}/ui").out
+
+
+def test_the_page_of_a_mixed_cluster_with_a_noisy_client_and_a_failed_member(lab):
+    cluster = lab.cluster(truss("3.4"), truss("3.4"), ETCD, start=False)
+    viewer, failed, _ = cluster
+    viewer.flags.append("--enable-ui")
+    cluster.start()
+    hold_watches(lab, viewer, agent=HOSTILE)
+    failed.kill()
+    cluster.leader()
+    wait_for(lambda: "down since" in viewer.http("/ui").text, "the failure on the page")
+    for view in "wide", "phone":
+        screenshot(lab, "cluster", f"{viewer.client_url}/ui", view)
+    document = browse(lab, "--dump-dom", f"{viewer.client_url}/ui").out
+    assert "Noisy client" in re.search(r"<h3>.*?</h3>", document)[0]
+    assert "down since" in document and "<bdi>etcd 3.4.23</bdi>" in document
+    assert "<img" not in document and "<a " not in document

@@ -36,26 +36,30 @@ std::string_view web_host(std::string_view url) {
   return parts.authority.substr(0, parts.authority.size() - (port ? port->size() + 1 : 0));
 }
 
-bool serves_clients_on(const Member& m, std::string_view host) {
-  return !host.empty() &&
-         std::any_of(m.clients.begin(), m.clients.end(),
-                     [host](const std::string& url) { return web_host(url) == host; });
+bool is_loopback(std::string_view host) {
+  return host == "localhost" || host == "[::1]" || host.starts_with("127.");
 }
 
-std::string page_of(const Member& other, const Member& self, std::string_view visited,
-                    bool on_client_urls) {
-  const std::string_view here = web_host(visited);
-  const bool by_client_url =
-      std::find(self.clients.begin(), self.clients.end(), visited) != self.clients.end();
-  for (const std::string& url : other.clients) {
-    const std::string_view there = web_host(url);
-    if (there.empty()) continue;
-    // A member on another machine probably serves its page on the same port, unless the visitor
-    // came through a tunnel.
-    if (!by_client_url && serves_clients_on(self, here) && !serves_clients_on(self, there)) {
-      return std::string(visited).replace(visited.find('/') + 2, here.size(), there) + "/ui";
-    }
-    if (on_client_urls) return url + "/ui";
+/// Returns the URL at which a visitor reaches a listener of `member`, or an empty string.
+std::string reachable_url(const Member& member, std::string url) {
+  if (!split_url(url).is_http() || member.peers.empty()) return {};
+  const std::string_view machine = web_host(member.peers.front());
+  const std::string_view host = web_host(url);
+  if (is_loopback(host) && !is_loopback(machine)) return {};
+  if (!host.empty() && host != "0.0.0.0" && host != "[::]") return url;
+  // Clients may be on a network that the peers do not use.
+  const std::string_view for_clients = member.clients.empty() ? "" : web_host(member.clients[0]);
+  const std::string_view name =
+      for_clients.empty() || is_loopback(for_clients) ? machine : for_clients;
+  return name.empty() ? "" : url.replace(url.find('/') + 2, host.size(), name);
+}
+
+std::string page_of(const Member& member, bool on_client_url) {
+  std::vector<std::string> urls = member.metrics_pages;
+  urls.insert(on_client_url ? urls.begin() : urls.end(), member.client_pages.begin(),
+              member.client_pages.end());
+  for (const std::string& url : urls) {
+    if (const std::string found = reachable_url(member, url); !found.empty()) return found + "/ui";
   }
   return {};
 }
@@ -74,6 +78,11 @@ std::string status_command(const Overview& now) {
          " endpoint status -w table";
 }
 
+std::string top_command(const Overview& now) {
+  return "peerbench top --endpoints " +
+         url_list(now, &Member::clients, [](const Member& m) { return m.connected; });
+}
+
 std::string disk_doctor(const Overview& now) {
   return "peerbench doctor --data-dir " + shell_word(now.log_dir);
 }
@@ -83,12 +92,9 @@ std::string network_doctor(const Overview& now) {
          url_list(now, &Member::peers, [](const Member& m) { return !m.self; });
 }
 
-void link_members(Overview& now, std::string_view visited, bool on_client_urls) {
-  const auto self =
-      std::find_if(now.members.begin(), now.members.end(), [](const Member& m) { return m.self; });
-  if (self == now.members.end()) return;
+void link_members(Overview& now, bool on_client_url) {
   for (Member& m : now.members) {
-    if (!m.self) m.page = page_of(m, *self, visited, on_client_urls);
+    if (!m.self) m.page = page_of(m, on_client_url);
   }
 }
 

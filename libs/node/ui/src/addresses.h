@@ -13,13 +13,12 @@ namespace truss::ui {
 std::string etcdctl(const Overview& now, std::string_view words);
 /// Returns the command that asks every member for its status. It works without a leader.
 std::string status_command(const Overview& now);
+std::string top_command(const Overview& now);
 std::string disk_doctor(const Overview& now);
 std::string network_doctor(const Overview& now);
 
-/// Fills in Member::page. Members do not publish their metrics URLs, so this assumes that the other
-/// members are configured like this one.
-/// \param visited  scheme, host and port at which this page was requested
-/// \param on_client_urls  whether this member serves the page on its client URLs
-void link_members(Overview& now, std::string_view visited, bool on_client_urls);
+/// Fills in Member::page for the other members that report a page which a visitor can reach.
+/// \param on_client_url  whether the visitor uses a client URL, and should stay on client URLs
+void link_members(Overview& now, bool on_client_url);
 
 }  // namespace truss::ui

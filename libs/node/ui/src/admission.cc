@@ -53,4 +53,14 @@ Admission admission(const auth::AuthStore& users, std::string_view authorization
   return who ? by_permission(users, *who) : Admission{401, {}, "invalid auth token"};
 }
 
+Result<> admit_call(const auth::AuthStore& users, std::string_view token,
+                    std::optional<std::string_view> certificate_user) {
+  if (!users.enabled()) return {};
+  if (token.empty() && !certificate_user) return Unexpected(auth::errors::user_empty());
+  const std::optional<auth::AuthInfo> who =
+      token.empty() ? users.info_from_common_name(*certificate_user) : users.info_from_token(token);
+  if (!who) return Unexpected(auth::errors::invalid_auth_token());
+  return users.is_range_permitted(*who, kFirstKey, kNoEnd);
+}
+
 }  // namespace truss::ui

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,5 +22,10 @@ struct Admission {
 /// of CPU.
 /// \param bcrypt_cost  cost of the stored hashes, so that checking an unknown user takes as long
 Admission admission(const auth::AuthStore& users, std::string_view authorization, int bcrypt_cost);
+
+/// Decides the same for a gRPC call, which has a token or else the user name of a certificate.
+/// Errors: etcd's errors for a missing user, an invalid or old token, and a missing permission.
+Result<> admit_call(const auth::AuthStore& users, std::string_view token,
+                    std::optional<std::string_view> certificate_user);
 
 }  // namespace truss::ui

@@ -237,6 +237,33 @@ void add_serving_state(const Overview& now, std::vector<Finding>& out) {
                  {}});
 }
 
+void add_sick_members(const Overview& now, std::vector<Finding>& out) {
+  for (const Member& m : now.members) {
+    if (m.self || m.status.faults.empty()) continue;
+    out.push_back(
+        {kDanger,
+         "Member " + display_name(m) +
+             (m.status.state == "not_serving" ? " is turning clients away" : " has a local fault"),
+         "The cause: " + m.status.faults + ".",
+         "Fix the cause on that member's machine. Its own status page and log have the details.",
+         {}});
+  }
+}
+
+void add_noisy_clients(const Overview& now, std::vector<Finding>& out) {
+  for (const top::Noisy& noisy : now.noisy) {
+    out.push_back({kDanger,
+                   "Noisy client: " + noisy.summary,
+                   "That is " + top::percent_text(noisy.share) +
+                       " of the total of all clients. Such a load can slow down other clients, and "
+                       "make the disks and the network look slow.",
+                   now.names_hidden
+                       ? kHowToSeeNames
+                       : "Fix, slow down or stop that client. To follow the load live, run:",
+                   {top_command(now)}});
+  }
+}
+
 void add_disk_space(const Overview& now, std::vector<Finding>& out) {
   const Space& s = now.space;
   if (!s.disk_low) return;
@@ -265,10 +292,12 @@ void add_watches(const Overview& now, std::vector<Finding>& out) {
 
 std::vector<Finding> findings(const Overview& now) {
   std::vector<Finding> out;
+  add_noisy_clients(now, out);  // It comes first, because it can cause the other findings.
   add_no_leader(now, out);
   add_disk_space(now, out);
   add_serving_state(now, out);
   add_alarms(now, out);
+  add_sick_members(now, out);
   add_expiring_certificates(now, out);
   add_lost_members(now, out);
   add_leader_changes(now, out);

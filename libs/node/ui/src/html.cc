@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "truss/common/text.h"
+#include "truss/top/text.h"
 
 namespace truss::ui {
 namespace {
@@ -29,25 +30,6 @@ void append_escaped(std::string& out, std::string_view character) {
   }
 }
 
-bool is_control(std::string_view character) {
-  const auto first = static_cast<unsigned char>(character.front());
-  const bool c1 =
-      character.size() == 2 && first == 0xC2 && static_cast<unsigned char>(character[1]) < 0xA0;
-  return first < 0x20 || first == 0x7F || c1;
-}
-
-/// Whether the character is invisible or changes the text direction: U+200B to U+200F, U+2028 to
-/// U+202E, U+2060 to U+206F, or U+FEFF.
-bool is_invisible(std::string_view character) {
-  if (character.size() != 3) return false;
-  const auto last = static_cast<unsigned char>(character[2]);
-  if (character.starts_with("\xE2\x80")) {
-    return (last >= 0x8B && last <= 0x8F) || (last >= 0xA8 && last <= 0xAE);
-  }
-  return (character.starts_with("\xE2\x81") && last >= 0xA0 && last <= 0xAF) ||
-         character == "\xEF\xBB\xBF";
-}
-
 }  // namespace
 
 Html& Html::text(std::string_view bytes, std::size_t most) {
@@ -59,15 +41,7 @@ Html& Html::text(std::string_view bytes, std::size_t most) {
     }
     const std::size_t length = utf8_length(bytes);
     const std::string_view character = bytes.substr(0, length == 0 ? 1 : length);
-    if (length == 0 || is_control(character) || is_invisible(character)) {
-      for (const char c : character) {
-        char escape[5];
-        std::snprintf(escape, sizeof escape, "\\x%02x", static_cast<unsigned char>(c));
-        out_ += escape;
-      }
-    } else {
-      append_escaped(out_, character);
-    }
+    for (const char c : top::displayable(character)) append_escaped(out_, {&c, 1});
     bytes.remove_prefix(character.size());
   }
   out_ += "</bdi>";
@@ -93,6 +67,12 @@ Html& Html::number(double value) {
   std::snprintf(text, sizeof text, "%.2f", value);
   out_ += text;
   return *this;
+}
+
+Html pair(Markup name, const std::string& value) {
+  Html out;
+  out << "<dt>" << name << "</dt><dd>";
+  return out.text(value) << "</dd>";
 }
 
 }  // namespace truss::ui

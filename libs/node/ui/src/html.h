@@ -45,4 +45,7 @@ class Html {
   std::string out_;
 };
 
+/// Returns one entry of a definition list.
+Html pair(Markup name, const std::string& value);
+
 }  // namespace truss::ui

@@ -2,6 +2,7 @@
 #include <optional>
 
 #include "charts.h"
+#include "cluster_sections.h"
 #include "html.h"
 #include "style.h"
 #include "truss/common/log_text.h"
@@ -34,12 +35,6 @@ std::string p99_text(const Latency& latency) {
   return latency.count == 0 ? "–" : seconds_text(latency.p99);
 }
 
-Html pair(Markup name, const std::string& value) {
-  Html out;
-  out << "<dt>" << name << "</dt><dd>";
-  return out.text(value) << "</dd>";
-}
-
 // --- Findings ----------------------------------------------------------------------------------
 
 Html finding(const Finding& f) {
@@ -55,7 +50,7 @@ Html finding(const Finding& f) {
       out << "<div class=find><h3><span class=sign aria-label=\"Notice:\">●</span>";
       break;
   }
-  out.text(f.what) << "</h3><p>";
+  out.text(f.what, 400) << "</h3><p>";
   out.text(f.why, 400) << "</p><p>";
   out.text(f.advice, 400) << "</p>";
   for (const std::string& command : f.commands) {
@@ -75,64 +70,12 @@ Html all_findings(const Overview& now) {
   return out;
 }
 
-// --- Members -----------------------------------------------------------------------------------
-
-Html role(const Member& m) {
-  Html out;
-  if (!m.connected) return out << "<b>▲ unreachable</b>";
-  if (m.leader) return out << "<b>leader</b>";
-  if (m.learner) return out << "learner";
-  return out << "follower";
-}
-
-Html member_row(const Member& m) {
-  Html out;
-  out << "<tr><td><b>";
-  out.link(m.page, Html().text(m.name.empty() ? "never started" : shortened(m.name, kShownBytes)))
-      << "</b>";
-  if (m.self) out << " <span class=soft>this member</span>";
-  out << "<br><span class=\"soft detail\">";
-  out.text(m.id);
-  for (const std::string& url : m.clients) {
-    out << " · ";
-    out.text(shortened(url, kShownBytes));
-  }
-  out << "</span><td class=role>" << role(m) << "<td class=num>";
-  if (m.lag) {
-    out.text(*m.lag == 0 ? "none" : plural(*m.lag, "entry", "entries"));
-  } else {
-    out << "<span class=soft>–</span>";
-  }
-  out << "<td class=num>";
-  if (m.self || !m.connected || m.round_trip.count == 0) {
-    out << "<span class=soft>–</span>";
-  } else {
-    out.text(seconds_text(m.round_trip.p50));
-  }
-  return out << "</tr>";
-}
-
-Html members(const Overview& now) {
-  Html out;
-  out << "<section class=wide><h2>Members</h2><div class=scroll><table "
-         "class=members><tr><th>Name<th>Role"
-         "<th class=num>Raft lag<th class=num>Round trip</tr>";
-  for (const Member& m : now.members) out << member_row(m);
-  out << "</table></div>";
-  for (const Member& m : now.members) {
-    if (!m.leader || m.self) continue;
-    out << "<p class=soft>The raft lag of each member is shown on ";
-    out.link(m.page, Html() << "the leader's page") << ".</p>";
-  }
-  return out << "</section>";
-}
-
 // --- Load and latency --------------------------------------------------------------------------
 
 Html load(const Overview& now) {
   Html out;
   const Moment last = now.moments.empty() ? Moment{} : now.moments.back();
-  out << "<section><h2>Load</h2><span class=big>";
+  out << "<section><h2>Writes</h2><span class=big>";
   out.text(rate_text(last.writes)) << "</span> writes <span class=soft>(chart: ";
   out.text(chart_period(now)) << ")</span>"
                               << line_chart(series(now, [](const Moment& m) { return m.writes; }));
@@ -200,13 +143,10 @@ Html legend(Markup key, Markup name, std::uint64_t bytes) {
   return out.text(binary_size_text(bytes)) << "</span>";
 }
 
-Html key_groups(const Space& space) {
+Html key_groups(const Space& space, bool hidden) {
   Html out;
   if (space.groups.empty()) return out;
-  if (space.groups_hidden) {
-    return out << "<p class=soft>The largest key prefixes are shown only to logged-in users, or on "
-                  "the client URLs if --enable-ui is set.</p>";
-  }
+  if (hidden) return out << "<p class=soft>The largest key prefixes are hidden on this URL.</p>";
   const double most = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
   out << "<div class=scroll><table><tr><th>Key prefix<th class=num>Keys<th class=num>Est. "
          "size<th></tr>";
@@ -249,7 +189,7 @@ Html space(const Overview& now) {
   out << pair(
       "Revisions since the last compaction",
       count_text(static_cast<std::uint64_t>(s.revision - std::max<std::int64_t>(s.compacted, 0))));
-  return out << "</dl>" << key_groups(s) << "</section>";
+  return out << "</dl>" << key_groups(s, now.names_hidden) << "</section>";
 }
 
 // --- Clients -----------------------------------------------------------------------------------
@@ -274,7 +214,7 @@ Html head(const Overview& now) {
   Html out;
   out << "<!doctype html><html lang=en><head><meta charset=utf-8>"
          "<meta name=viewport content=\"width=device-width,initial-scale=1\">"
-         "<meta http-equiv=refresh content=15><title>Truss member</title>"
+         "<meta http-equiv=refresh content=10><title>Truss member</title>"
       << kStyle << "</head><body><header><h1>";
   out.text(shortened(now.self, kShownBytes)) << "</h1><span>";
   if (now.members.size() == 1) {
@@ -293,10 +233,11 @@ Html head(const Overview& now) {
 
 std::string page(const Overview& now) {
   Html out;
-  out << head(now) << "<main>" << all_findings(now) << members(now) << load(now) << latency(now)
-      << space(now) << clients(now) << "</main><footer class=soft>";
+  out << head(now) << "<main>" << all_findings(now) << members_section(now) << traffic_sections(now)
+      << usage_sections(now) << events_section(now) << "<h2 class=part>This member</h2>"
+      << load(now) << latency(now) << space(now) << clients(now) << "</main><footer class=soft>";
   out.text("Truss " + std::string(release_version()) + " · cluster " + now.cluster +
-           " · figures are from this member; the page refreshes every 15 seconds");
+           " · times are in UTC; the page refreshes every 10 seconds");
   return (out << "</footer></body></html>\n").take();
 }
 

@@ -20,7 +20,7 @@ header{display:flex;flex-wrap:wrap;gap:.25rem 1.5rem;align-items:baseline;margin
 main{display:grid;grid-template-columns:repeat(12,1fr);gap:1rem}
 section{grid-column:span 6;min-width:0;background:var(--card);border:1px solid var(--line);border-radius:.6rem;padding:1rem 1.1rem}
 section.wide{grid-column:1/-1}
-.find{grid-column:1/-1;border-radius:.6rem;padding:.8rem 1.1rem;border-left:.4rem solid;background:var(--notebg);border-color:var(--s0)}
+.find{grid-column:1/-1;min-width:0;overflow-wrap:anywhere;border-radius:.6rem;padding:.8rem 1.1rem;border-left:.4rem solid;background:var(--notebg);border-color:var(--s0)}
 .find.stop{background:var(--stopbg);border-color:var(--stop)}.find.danger{background:var(--dangerbg);border-color:var(--danger)}
 .find.fine{background:none;border:0;padding:0 0 .2rem;color:var(--fine);font-weight:600}
 .sign{display:inline-block;width:1.4em;font-weight:700}.stop .sign{color:var(--stop)}.danger .sign{color:var(--danger)}
@@ -35,10 +35,13 @@ svg.line polygon{fill:var(--s0);opacity:.13}svg.bar{width:100%;height:.75rem;bor
 .s0{fill:var(--s0)}.s1{fill:var(--s1)}.s2{fill:var(--s2)}.s3{fill:var(--s3)}.s4{fill:var(--s4)}
 .key{width:.7rem;height:.7rem;margin-right:.4rem}.legend{display:flex;flex-wrap:wrap;gap:.1rem 1.2rem}
 a{color:var(--s0)}footer{margin-top:1.2rem}
-td:first-child{min-width:6.5rem}.role{white-space:nowrap}
-@media(max-width:48rem){section{grid-column:1/-1}body{padding:1rem .7rem 2rem}.detail{display:none}td,th{padding-right:.5rem}
-.members,.members tbody{display:block}.members tr{display:grid;grid-template-columns:1fr 7rem 6rem;border-top:1px solid var(--line);padding:.35rem 0}
-.members tr:first-child{border:0}.members td,.members th{border:0;padding:0}.members td:first-child{grid-column:1/-1}.members th:first-child{display:none}}
+td:first-child{min-width:6.5rem}.role{white-space:nowrap}.part{grid-column:1/-1;margin:.6rem 0 -.4rem;font-size:1.2rem}
+.usage td{font-size:.875rem}.usage td:first-child{min-width:13rem}.usage .period th{padding-top:1rem;border-top:0}
+.events{max-height:16rem;overflow-y:auto}.events td:first-child{white-space:nowrap;width:11rem}.events tr:first-child td{border:0}
+@media(max-width:48rem){section{grid-column:1/-1}body{padding:1rem .7rem 2rem}main{column-gap:0}.detail{display:none}td,th{padding-right:.5rem}
+.members,.members tbody{display:block}.members tr{display:flex;flex-wrap:wrap;gap:0 1rem;border-top:1px solid var(--line);padding:.35rem 0}
+.members tr:first-child{display:none}.members tr:nth-child(2){border:0}.members td{border:0;padding:0}.members td:first-child{flex-basis:100%}
+.members td[data-name]::before{content:attr(data-name) " ";color:var(--soft);font-size:.875rem}.events td:first-child{white-space:normal;width:6.5rem}}
 </style>)";
 
 }  // namespace truss::ui

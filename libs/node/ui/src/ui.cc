@@ -1,72 +1,51 @@
 #include "truss/ui/ui.h"
 
-#include <algorithm>
 #include <atomic>
-#include <cstdio>
-#include <mutex>
+#include <optional>
+#include <utility>
 
 #include "addresses.h"
 #include "admission.h"
-#include "history.h"
-#include "key_groups.h"
-#include "truss/raft/status.h"
+#include "cluster_view.h"
+#include "collector.h"
+#include "survey.h"
+#include "truss/auth/errors.h"
+#include "truss/common/coding.h"
+#include "truss/top/json.h"
 
 namespace truss::ui {
 namespace {
 
-constexpr int kMaxWaiting = 16;  // queued requests; each may need a password hash
-constexpr Duration kWhileStarting = std::chrono::milliseconds(250);  // between samples
+constexpr int kMaxWaiting = 16;  // pending requests of one kind; each may need a password hash
+constexpr Duration kSurveyLifetime = std::chrono::milliseconds(500);
 constexpr std::size_t kLoggedNameBytes = 128;
 
+enum class View : bool { kPage, kJson };
+
 struct Visit {
+  View view;
   std::string authorization;
   std::string remote;
-  std::string site;  ///< scheme, host and port, as the visitor requested them
   Visitors visitors;
 };
 
-std::string time_of_day(WallTime time) {
-  const auto seconds =
-      std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count() % 86400;
-  char text[16];
-  std::snprintf(text, sizeof text, "%02d:%02d:%02d", static_cast<int>(seconds / 3600),
-                static_cast<int>(seconds / 60 % 60), static_cast<int>(seconds % 60));
-  return text;
+/// A place in a bounded queue, which is free again when the object is destroyed.
+using QueueSlot = std::unique_ptr<std::atomic<int>, void (*)(std::atomic<int>*)>;
+
+/// Returns null if kMaxWaiting places are taken.
+QueueSlot take_slot(std::atomic<int>& taken) {
+  QueueSlot slot(&taken, [](std::atomic<int>* count) { --*count; });
+  if (taken.fetch_add(1) >= kMaxWaiting) slot.reset();
+  return slot;
 }
 
-AlarmKind kind_of(server::AlarmType type) {
-  if (type == server::AlarmType::kNoSpace) return AlarmKind::kNoSpace;
-  return type == server::AlarmType::kCorrupt ? AlarmKind::kCorrupt : AlarmKind::kOther;
-}
+constexpr const char* kBusy = "Too many requests for this page are pending; try again in a second.";
 
-/// Capitalizes `text` and ends it with a period.
-std::string sentence(std::string_view text) {
-  std::string out(text);
-  if (!out.empty() && out[0] >= 'a' && out[0] <= 'z')
-    out[0] = static_cast<char>(out[0] - 'a' + 'A');
-  if (!out.empty() && !out.ends_with('.')) out += '.';
-  return out;
-}
+const net::Metadata kTextHeaders = {{"Content-Type", "text/plain; charset=utf-8"}};
 
-/// Explains why there is no leader. `seen` is a few seconds old and may predate the leader's loss.
-std::string why_no_leader(const raft::Status& seen) {
-  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost moments ago.";
-  return sentence(raft::reason(seen.no_leader));
-}
-
-/// Fills in the recent latencies and event counts from the cumulative counters in `past`.
-void add_events(const History& past, Overview& out) {
-  const Sample& now = past.now();
-  const Sample& recent = past.recent();
-  out.log_sync = latency_between(recent.log_syncs, now.log_syncs);
-  out.commit = latency_between(recent.commits, now.commits);
-  out.late_heartbeats = now.late_heartbeats - past.first().late_heartbeats;
-  out.leader_changes = now.leader_changes - past.first().leader_changes;
-  out.slow_applies = now.slow_applies - past.first().slow_applies;
-  out.leases_expired = now.leases_expired - past.first().leases_expired;
-  out.moments = past.moments();
-  out.moment_length = History::kInterval;
-}
+const net::Metadata kJsonHeaders = {{"Content-Type", "application/json"},
+                                    {"X-Content-Type-Options", "nosniff"},
+                                    {"Cache-Control", "no-store"}};
 
 // These headers forbid scripts, external resources, framing and caching.
 const net::Metadata kHeaders = {{"Content-Type", "text/html; charset=utf-8"},
@@ -77,222 +56,202 @@ const net::Metadata kHeaders = {{"Content-Type", "text/html; charset=utf-8"},
                                 {"Referrer-Policy", "no-referrer"},
                                 {"Cache-Control", "no-store"}};
 
+void send_busy(net::HttpReply& reply) {
+  reply.send(429, {kTextHeaders.front(), {"Retry-After", "1"}}, std::string(kBusy) + "\n");
+}
+
+/// Responds with status 405 and returns false unless the request only reads.
+bool accept_read(const net::HttpRequest& request, net::HttpReply& reply) {
+  if (request.method == "GET" || request.method == "HEAD") return true;
+  reply.send(405, {{"Allow", "GET"}}, "");
+  return false;
+}
+
 }  // namespace
 
-/// Everything except the constructor, install() and stop() runs on `thread`.
+/// Everything except the constructor, the accept functions and stop() runs on `thread`.
 struct Ui::Impl {
-  /// The latest status from the raft thread. It is shared because a callback may outlive the Ui.
-  struct Raft {
-    std::mutex mutex;
-    raft::Status status;
-    std::atomic<bool> ready{false};
-  };
-
-  Impl(server::Server& s, Runtime& r, Options o)
-      : server(s), runtime(r), options(std::move(o)), thread(r.make_executor("ui")) {
-    server.on_ready([shared = raft] { shared->ready = true; });
-    thread->post([this] { take_sample(); });
+  Impl(server::Server& s, Runtime& runtime, net::IoThread& peer_thread, Options o)
+      : server(s),
+        clock(runtime.clock()),
+        options(std::move(o)),
+        client(std::make_unique<net::HttpClient>(peer_thread, clock, options.peer_calls)),
+        thread(runtime.make_executor("ui")) {
+    thread->post([this] { tick(); });
   }
 
-  /// Takes a sample and schedules the next one.
-  void take_sample() {
-    history.add(sample());
-    server.maintenance().raft_status([raft = raft](const raft::Status& status) {
-      std::lock_guard lock(raft->mutex);
-      raft->status = status;
-    });
-    const Duration pause = history.now().starting ? kWhileStarting : History::kInterval;
-    thread->post_at(runtime.clock().now() + pause, [this] { take_sample(); });
+  void stop() {
+    thread->stop();
+    client.reset();
+    after_survey.clear();
   }
 
-  std::vector<cluster::PeerMetrics> peers() const {
-    return options.peer_metrics ? options.peer_metrics() : std::vector<cluster::PeerMetrics>{};
+  void tick() {
+    const Duration pause = collector.tick();
+    thread->post_at(clock.now() + pause, [this] { tick(); });
   }
 
-  /// Queues a request for `thread`. Runs on a network thread.
-  void queue(Visit visit, net::HttpReply reply) {
-    if (waiting.fetch_add(1) >= kMaxWaiting) {
-      --waiting;
-      return reply.send(429, {{"Content-Type", "text/plain; charset=utf-8"}, {"Retry-After", "1"}},
-                        "Too many requests for this page are pending; try again in a second.\n");
-    }
-    thread->post([this, reply, who = std::move(visit)]() mutable {
-      reply.closed() ? reply.abort() : answer(who, reply);
-      --waiting;
+  void accept_visit(View view, Visitors visitors, const net::HttpRequest& request,
+                    net::HttpReply reply) {
+    if (!accept_read(request, reply)) return;
+    QueueSlot slot = take_slot(waiting_visits);
+    if (!slot) return send_busy(reply);
+    Visit visit{view, std::string(request.header("authorization")), request.peer, visitors};
+    thread->post([this, reply, visit = std::move(visit), slot = std::move(slot)]() mutable {
+      reply.closed() ? reply.abort() : answer_visit(visit, reply, std::move(slot));
     });
   }
 
-  void answer(const Visit& visit, net::HttpReply& reply) const {
+  void answer_visit(const Visit& visit, net::HttpReply reply, QueueSlot slot) {
     const Admission verdict =
         admission(server.auth_store(), visit.authorization, server.config().bcrypt_cost);
     if (verdict.status != 200) return reject(visit, verdict, reply);
-    Overview now = overview();
-    now.space.groups_hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
-    link_members(now, visit.site, on_client_urls);
-    reply.send(200, kHeaders, page(now));
+    const bool hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
+    with_peer_reports([this, reply, visit, hidden, slot = std::move(slot)]() mutable {
+      Overview now = overview(hidden ? top::Names::kHidden : top::Names::kShown);
+      if (visit.view == View::kJson)
+        return reply.send(200, kJsonHeaders, top::to_json(report_of(now)) + "\n");
+      collector.add_contents(now);
+      link_members(now, visit.visitors == Visitors::kClients);
+      reply.send(200, kHeaders, page(now));
+    });
   }
 
   void reject(const Visit& visit, const Admission& verdict, net::HttpReply& reply) const {
     if (options.logger != nullptr && !verdict.refusal.empty()) {
-      options.logger->warn("rejected a login to /ui",
-                           {{"user", std::string_view(verdict.user).substr(0, kLoggedNameBytes)},
-                            {"remote-addr", visit.remote},
-                            {"error", verdict.refusal}});
+      options.logger->warn(
+          visit.view == View::kPage ? "rejected a login to /ui" : "rejected a login to /top",
+          {{"user", std::string_view(verdict.user).substr(0, kLoggedNameBytes)},
+           {"remote-addr", visit.remote},
+           {"error", verdict.refusal}});
     }
-    const int status = verdict.status;
-    net::Metadata headers = {{"Content-Type", "text/plain; charset=utf-8"}};
-    if (status == 401)
+    net::Metadata headers = kTextHeaders;
+    if (verdict.status == 401)
       headers.emplace_back("WWW-Authenticate", "Basic realm=\"etcd\", charset=\"UTF-8\"");
-    reply.send(status, headers,
+    reply.send(verdict.status, headers,
                "To see this page, log in as a user with permission to read every key.\n");
   }
 
-  Sample sample() const;
-  Overview overview() const;
-  std::vector<Member> members(const raft::Status& seen, const History& past) const;
-  Space space(const server::Status& status) const;
+  void accept_call(const net::CallContext& call, net::UnaryReply reply) {
+    const auto certificate = options.common_names ? call.common_name() : std::nullopt;
+    // Calls need no password hash, so they are checked before they take a place in the queue.
+    if (auto status = admit_call(server.auth_store(), call.metadata("token"), certificate); !status)
+      return reply.finish(Unexpected(status.error()));
+    QueueSlot slot = take_slot(waiting_calls);
+    if (!slot) return reply.finish(fail(Code::kUnavailable, kBusy));
+    Task answer = [this, reply = std::move(reply), slot = std::move(slot)]() mutable {
+      std::string response;
+      PbWriter(response).put_bytes(1, top::to_json(report_of(overview(top::Names::kShown))));
+      reply.finish(SharedBytes::copy(response));
+    };
+    thread->post(
+        [this, answer = std::move(answer)]() mutable { with_peer_reports(std::move(answer)); });
+  }
 
-  std::string name_of(raft::NodeId id) const;
+  void accept_peer(const net::HttpRequest& request, net::HttpReply reply) {
+    if (!accept_read(request, reply)) return;
+    if (request.header("x-etcd-cluster-id") != server::id_text(server.cluster_id()))
+      return reply.send(412, kTextHeaders, "cluster ID mismatch\n");
+    QueueSlot slot = take_slot(waiting_peers);
+    if (!slot) return send_busy(reply);
+    thread->post([this, reply, slot = std::move(slot)]() mutable {
+      collector.observe();
+      reply.send(200, kJsonHeaders, top::to_json(collector.report()));
+    });
+  }
+
+  /// Runs `task` when `peers` is current. Concurrent requests share one survey. The thread never
+  /// waits for it, because the peers may be surveying this member at the same time.
+  void with_peer_reports(Task task) {
+    if (surveyed && clock.now() - *surveyed < kSurveyLifetime) return task();
+    after_survey.push_back(std::move(task));
+    if (after_survey.size() > 1) return;
+    std::vector<Survey::Target> targets;
+    for (const Member& m : collector.members()) {
+      if (!m.self && m.connected) targets.push_back({m.id, m.peers, m.clients});
+    }
+    const std::uint64_t committed = server.maintenance().status().committed.value();
+    survey.run(targets, [this, committed](std::vector<top::MemberReport> reports) {
+      peers = {committed, std::move(reports)};
+      surveyed = clock.now();
+      for (Task& waiting : std::exchange(after_survey, {})) waiting();
+    });
+  }
+
+  /// Makes a request on the peer thread, and runs `done` on `thread`.
+  void fetch(net::HttpCall call, net::HttpClient::Done done) {
+    client->fetch(std::move(call),
+                  [this, done = std::move(done)](Result<net::HttpResponse> response) mutable {
+                    thread->post([done = std::move(done), got = std::move(response)]() mutable {
+                      done(std::move(got));
+                    });
+                  });
+  }
+
+  Overview overview(top::Names names) {
+    collector.observe();
+    Overview now = collector.overview();
+    add_cluster(collector.report(), peers, names, now);
+    return now;
+  }
 
   server::Server& server;
-  Runtime& runtime;
+  Clock& clock;
   const Options options;
-  const std::shared_ptr<Raft> raft = std::make_shared<Raft>();
-  History history;
-  std::atomic<bool> on_client_urls{false};
-  std::atomic<int> waiting{0};  ///< requests queued for `thread`
+  std::atomic<int> waiting_visits{0};
+  std::atomic<int> waiting_calls{0};
+  std::atomic<int> waiting_peers{0};
+  Collector collector{server, clock, options};
+  std::unique_ptr<net::HttpClient> client;
+  Survey survey{clock, server::id_text(server.cluster_id()),
+                [this](net::HttpCall call, net::HttpClient::Done done) {
+                  fetch(std::move(call), std::move(done));
+                }};
+  PeerReports peers;
+  std::optional<MonoTime> surveyed;  ///< when `peers` was completed
+  std::vector<Task> after_survey;    ///< not empty while a survey is running
   std::unique_ptr<Executor> thread;
 };
 
-Sample Ui::Impl::sample() const {
-  const bool starting = !raft->ready;  // read before the counters that it describes
-  const server::Counters counters = server.maintenance().counters();
-  const mvcc::StoreCounters store = server.store().counters();
-  Sample out{.at = runtime.clock().now(),
-             .writes = counters.proposals_applied,
-             .reads = store.ranges,
-             .file_bytes = static_cast<std::uint64_t>(server.maintenance().status().db_size_bytes),
-             .leader_changes = counters.leader_changes,
-             .late_heartbeats = counters.late_heartbeats,
-             .slow_applies = counters.slow_applies,
-             .leases_expired = counters.leases_expired,
-             .log_syncs = counters.wal_sync_durations,
-             .commits = counters.backend_commit_durations,
-             .round_trips = {},
-             .starting = starting};
-  for (const auto& peer : peers()) out.round_trips[peer.peer] = peer.round_trips;
-  return out;
-}
-
-std::string Ui::Impl::name_of(raft::NodeId id) const {
-  const auto list = server.members();
-  const auto it =
-      std::find_if(list->begin(), list->end(), [&](const auto& m) { return m.id == id; });
-  return it == list->end() || it->name.empty() ? server::id_text(id) : it->name;
-}
-
-std::vector<Member> Ui::Impl::members(const raft::Status& seen, const History& past) const {
-  const raft::NodeId leader = server.maintenance().status().leader;
-  const auto links = peers();
-  std::vector<Member> out;
-  const auto members = server.members();  // Keeps the list alive if the membership changes.
-  for (const server::Member& m : *members) {
-    Member member{.id = server::id_text(m.id), .name = m.name, .clients = m.client_urls};
-    member.self = m.id == server.member_id();
-    member.leader = m.id == leader;
-    member.learner = m.is_learner;
-    const auto link =
-        std::find_if(links.begin(), links.end(), [&](const auto& l) { return l.peer == m.id; });
-    member.connected = member.self || (link != links.end() && link->active);
-    for (const raft::PeerStatus& peer : seen.peers) {
-      if (peer.progress.id != m.id) continue;
-      member.lag = peer.behind;
-      if (peer.behind > 0) member.lag_reason = sentence(raft::reason(peer.lag));
-    }
-    if (member.leader) member.lag = 0;
-    member.round_trip = past.round_trip(m.id);
-    member.peers = m.peer_urls;
-    out.push_back(std::move(member));
-  }
-  std::stable_sort(out.begin(), out.end(), [](const Member& a, const Member& b) {
-    return a.name.empty() != b.name.empty() ? b.name.empty() : a.name < b.name;
-  });
-  return out;
-}
-
-Space Ui::Impl::space(const server::Status& status) const {
-  mvcc::Store& store = server.store();
-  return {.file_bytes = static_cast<std::uint64_t>(status.db_size_bytes),
-          .used_bytes = static_cast<std::uint64_t>(status.db_in_use_bytes),
-          .quota_bytes = static_cast<std::uint64_t>(std::max<std::int64_t>(status.quota_bytes, 0)),
-          .keys = store.live_keys(),
-          .revision = store.current_revision(),
-          .compacted = store.compact_revision(),
-          .auto_compacts = server.config().auto_compaction != server::AutoCompaction::kOff,
-          .groups = key_groups(store),
-          .disk_low = status.disk_space != server::DiskSpace::kAmple,
-          .disk_full = status.disk_space == server::DiskSpace::kFull,
-          .disk_free_bytes = status.disk_free_bytes};
-}
-
-Overview Ui::Impl::overview() const {
-  raft::Status raft_now;
-  {
-    std::lock_guard lock(raft->mutex);
-    raft_now = raft->status;
-  }
-  const server::Status status = server.maintenance().status();
-  const mvcc::WatchStats watches = server.store().watch_stats();
-  Overview out{.self = server.config().name,
-               .cluster = server::id_text(server.cluster_id()),
-               .release = status.version,
-               .time = time_of_day(runtime.clock().wall())};
-  out.term = status.term.value();
-  out.faults = server::describe(status.serving);
-  out.turns_clients_away = status.serving.state == server::ServingState::kNotServing;
-  if (status.leader == raft::kNoNode) out.no_leader_reason = why_no_leader(raft_now);
-  const History past = history.with(sample());
-  out.members = members(raft_now, past);
-  for (const server::AlarmMember& alarm : server.maintenance().alarms()) {
-    out.alarms.push_back({kind_of(alarm.alarm), name_of(alarm.member)});
-  }
-  add_events(past, out);
-  out.heartbeat_interval = server.config().heartbeat_interval;
-  out.election_timeout = server.config().election_timeout;
-  out.log_dir =
-      server.config().wal_dir.empty() ? server.config().data_dir : server.config().wal_dir;
-  out.space = space(status);
-  out.watches = watches.watchers;
-  out.watch_streams = watches.streams;
-  out.slow_watches = watches.slow_watchers;
-  out.pending_events = watches.pending_events;
-  out.leases = server.lessor().leases().size();
-  out.wall_time = runtime.clock().wall();
-  if (options.certificates) out.certificates = options.certificates();
-  return out;
-}
-
-Ui::Ui(server::Server& server, Runtime& runtime, Options options)
-    : impl_(std::make_unique<Impl>(server, runtime, std::move(options))) {}
+Ui::Ui(server::Server& server, Runtime& runtime, net::IoThread& peer_thread, Options options)
+    : impl_(std::make_unique<Impl>(server, runtime, peer_thread, std::move(options))) {}
 
 Ui::~Ui() { stop(); }
 
-void Ui::stop() { impl_->thread->stop(); }
+void Ui::stop() { impl_->stop(); }
 
-void Ui::install(net::Server& net, Visitors visitors) {
-  if (visitors == Visitors::kClients) impl_->on_client_urls = true;
-  net.add_http({.path = "/ui",
-                .handler = [impl = impl_.get(), visitors](const net::HttpRequest& request,
-                                                          net::HttpReply reply) {
-                  if (request.method != "GET" && request.method != "HEAD") {
-                    return reply.send(405, {{"Allow", "GET"}}, "");
-                  }
-                  const std::string site = (request.secure ? "https://" : "http://") +
-                                           std::string(request.header("host"));
-                  impl->queue(
-                      {std::string(request.header("authorization")), request.peer, site, visitors},
-                      std::move(reply));
-                }});
+void Ui::install_page(net::Server& net, Visitors visitors) {
+  net.add_http(
+      {.path = "/ui",
+       .handler = std::bind_front(&Impl::accept_visit, impl_.get(), View::kPage, visitors)});
+}
+
+void Ui::install_page_hint(net::Server& net) {
+  net.add_http(
+      {.path = "/ui", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
+         reply.send(404, kTextHeaders,
+                    "404 page not found: start the member with --enable-ui, open /ui on one of its "
+                    "--listen-metrics-urls, or run peerbench top\n");
+       }});
+}
+
+void Ui::install_json(net::Server& net, Visitors visitors) {
+  net.add_http(
+      {.path = "/top",
+       .handler = std::bind_front(&Impl::accept_visit, impl_.get(), View::kJson, visitors)});
+}
+
+void Ui::install_grpc(net::Server& net) {
+  net.add_unary(
+      std::string(top::kReportMethod),
+      [impl = impl_.get()](const net::CallContext& call, const SharedBytes&,
+                           net::UnaryReply reply) { impl->accept_call(call, std::move(reply)); });
+}
+
+void Ui::install_for_peers(net::Server& net) {
+  net.add_http({.path = std::string(kMemberReportPath),
+                .handler = std::bind_front(&Impl::accept_peer, impl_.get()),
+                .max_body_bytes = 1024});
 }
 
 }  // namespace truss::ui

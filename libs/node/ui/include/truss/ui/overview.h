@@ -7,6 +7,7 @@
 
 #include "truss/common/clock.h"
 #include "truss/net/certificate_validity.h"
+#include "truss/top/report.h"
 
 /// The data that the /ui page shows, as plain values. Names and keys come from users and may
 /// contain any bytes.
@@ -27,13 +28,15 @@ struct Member {
   bool leader = false;
   bool learner = false;
   bool connected = true;  ///< whether the local member is connected to it
-  /// Number of raft log entries by which the member is behind the leader. Only the leader knows
-  /// this for other members.
+  /// Number of raft log entries by which the member is behind the leader.
   std::optional<std::uint64_t> lag{};
   std::string lag_reason{};          ///< one sentence; may be empty
   Latency round_trip{};              ///< measured from the local member
   std::vector<std::string> peers{};  ///< peer URLs
   std::string page{};                ///< URL of the member's /ui page; empty if unknown
+  top::MemberStatus status{};
+  std::vector<std::string> client_pages{};   ///< see top::MemberReport
+  std::vector<std::string> metrics_pages{};  ///< see top::MemberReport
 };
 
 enum class AlarmKind : std::uint8_t { kNoSpace, kCorrupt, kOther };
@@ -59,9 +62,8 @@ struct Space {
   bool auto_compacts = false;
   /// Largest first; the group without a prefix holds all other keys.
   std::vector<KeyGroup> groups{};
-  bool groups_hidden = false;  ///< the visitor may not see key prefixes
-  bool disk_low = false;       ///< the disk is nearly full
-  bool disk_full = false;      ///< only the member's disk reserve is left
+  bool disk_low = false;   ///< the disk is nearly full
+  bool disk_full = false;  ///< only the member's disk reserve is left
   std::uint64_t disk_free_bytes = 0;
 };
 
@@ -109,7 +111,16 @@ struct Overview {
   WallTime wall_time{};
   /// The loaded certificates. Within each use, the first to expire comes first.
   std::vector<net::LoadedCertificate> certificates{};
+
+  top::Load load{};                  ///< of all members that report it
+  std::vector<top::Noisy> noisy{};   ///< the worst first
+  std::vector<top::Event> events{};  ///< newest first
+  bool names_hidden = false;         ///< the visitor may not see clients and key prefixes
 };
+
+inline constexpr const char* kHowToSeeNames =
+    "The metrics URLs show clients and key prefixes only to logged-in users. Run peerbench top, or "
+    "use a client URL, where /ui needs --enable-ui.";
 
 /// A problem that the operator should know about, with its cause and what to do.
 struct Finding {

@@ -6,7 +6,7 @@
 #include "truss/snaptool/endpoint.h"
 #include "truss/tool/command.h"
 
-namespace truss::snapctl {
+namespace truss::snaptool {
 
 /// The value of an environment variable, "" if it isn't set.
 using Variables = std::function<std::string(const std::string& name)>;
@@ -28,10 +28,10 @@ class MemberOptions {
 
   const std::string& endpoints() const { return endpoints_; }
   /// Of `--endpoints`, or of another address. May ask for a password. *Errors:* kInvalidArgument.
-  Result<snaptool::Endpoint> endpoint(const std::string& address) const;
+  Result<Endpoint> endpoint(const std::string& address) const;
 
  private:
-  Result<> log_in_as(snaptool::Endpoint& out) const;
+  Result<> log_in_as(Endpoint& out) const;
 
   std::string endpoints_ = "127.0.0.1:2379";
   std::string user_;
@@ -43,4 +43,4 @@ class MemberOptions {
   std::string trouble_;  ///< with a variable
 };
 
-}  // namespace truss::snapctl
+}  // namespace truss::snaptool

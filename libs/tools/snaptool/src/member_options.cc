@@ -1,4 +1,4 @@
-#include "member_options.h"
+#include "truss/snaptool/member_options.h"
 
 #include <unistd.h>
 
@@ -8,7 +8,7 @@
 #include "truss/common/go_bool.h"
 #include "truss/common/go_duration.h"
 
-namespace truss::snapctl {
+namespace truss::snaptool {
 
 using tool::Hint;
 
@@ -38,7 +38,7 @@ void MemberOptions::add_to(tool::Command& command) {
             "is given; https:// endpoints always use TLS",
             &insecure_transport_)
       .option("--user", "NAME[:PASSWORD]",
-              "log in as this user; snapctl prompts for the password if none is given", &user_)
+              "log in as this user; the command prompts for the password if none is given", &user_)
       .option("--password", "PASSWORD",
               "password for --user. With this flag, --user is not split at a colon. Prefer "
               "ETCDCTL_PASSWORD, because other local users can see command lines",
@@ -78,9 +78,9 @@ void MemberOptions::take(const Variables& variables) {
   }
 }
 
-Result<snaptool::Endpoint> MemberOptions::endpoint(const std::string& address) const {
+Result<Endpoint> MemberOptions::endpoint(const std::string& address) const {
   if (!trouble_.empty()) return fail(Code::kInvalidArgument, trouble_);
-  snaptool::Endpoint out;
+  Endpoint out;
   out.address = address;
   out.tls = tls_;
   out.insecure_transport = insecure_transport_;
@@ -91,7 +91,7 @@ Result<snaptool::Endpoint> MemberOptions::endpoint(const std::string& address) c
 }
 
 /// As etcdctl: with --password the whole of --user is the name.
-Result<> MemberOptions::log_in_as(snaptool::Endpoint& out) const {
+Result<> MemberOptions::log_in_as(Endpoint& out) const {
   const std::size_t colon = password_.empty() ? user_.find(':') : std::string::npos;
   out.user = user_.substr(0, colon);
   out.password = colon == std::string::npos ? password_ : user_.substr(colon + 1);
@@ -106,4 +106,4 @@ Result<> MemberOptions::log_in_as(snaptool::Endpoint& out) const {
   return {};
 }
 
-}  // namespace truss::snapctl
+}  // namespace truss::snaptool

@@ -1,0 +1,109 @@
+#include "top_source.h"
+
+#include <algorithm>
+#include <optional>
+#include <sstream>
+
+#include "truss/common/field_reader.h"
+#include "truss/top/json.h"
+#include "truss/top/text.h"
+
+namespace truss::peerbench {
+namespace {
+
+constexpr std::size_t kMaxAddresses = 64;
+
+std::size_t reached_members(const top::Report& report) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      report.members, [](const top::Member& m) { return m.status.state != "unreachable"; }));
+}
+
+Result<top::Report> decode_report(const SharedBytes& response) {
+  ByteView json;
+  for (FieldReader in(response.view()); in.next();) {
+    if (in.field() == 1) json = in.bytes();
+  }
+  return top::parse_report(json);
+}
+
+bool lacks_credentials(const Error& error) {
+  return error.code == Code::kUnauthenticated || error.code == Code::kPermissionDenied ||
+         error.message.ends_with("user name is empty");
+}
+
+/// Whether another member may succeed. All members reject the same credentials and TLS files.
+bool is_worth_another_member(const Error& error) {
+  return error.code == Code::kDeadlineExceeded || error.code == Code::kUnimplemented;
+}
+
+}  // namespace
+
+TopSource::TopSource(FileSystem& files, Clock& clock, snaptool::Endpoint endpoint)
+    : files_(files), clock_(clock), endpoint_(std::move(endpoint)) {
+  std::istringstream list(endpoint_.address);
+  for (std::string address; std::getline(list, address, ',');) add_address(address);
+}
+
+void TopSource::add_address(const std::string& address) {
+  if (!address.empty() && addresses_.size() < kMaxAddresses &&
+      std::ranges::find(addresses_, address) == addresses_.end())
+    addresses_.push_back(address);
+}
+
+void TopSource::add_other_members() {
+  const auto members = client_->members();
+  if (!members) return;
+  for (const client::Member& member : *members) {
+    for (const std::string& url : member.client_urls) add_address(url);
+  }
+}
+
+Result<top::Report> TopSource::ask(const std::string& address) {
+  if (!client_ || client_->endpoint() != address) {
+    client_.reset();
+    endpoint_.address = address;
+    TRUSS_ASSIGN(client_, snaptool::connect(files_, clock_, endpoint_));
+  }
+  auto report = client_->call(top::kReportMethod, {}).and_then(decode_report);
+  if (report) return report;
+  const Error& error = report.error();
+  if (error.code == Code::kUnimplemented) {
+    add_other_members();
+    return fail(Code::kUnimplemented, address + " is not a member of Truss 0.5 or later");
+  }
+  client_.reset();
+  if (!lacks_credentials(error))
+    return fail(Code::kDeadlineExceeded, address + ": " + error.message);
+  return fail(Code::kPermissionDenied,
+              address + ": " + error.message +
+                  "; log in with --user as a user with permission to read every key");
+}
+
+Result<top::Report> TopSource::fetch() {
+  if (addresses_.empty()) return fail(Code::kInvalidArgument, "--endpoints: no address was given");
+  std::optional<top::Report> best;
+  std::string failures;
+  bool responded = false;
+  // ask() may append addresses.
+  for (std::size_t i = 0; i < addresses_.size(); ++i) {
+    auto report = ask(std::string(addresses_[i]));
+    if (!report) {
+      const std::string message = top::displayable(report.error().message);
+      if (!is_worth_another_member(report.error())) return fail(report.error().code, message);
+      responded = responded || report.error().code == Code::kUnimplemented;
+      failures += (failures.empty() ? "" : "; ") + message;
+    } else if (2 * reached_members(*report) > report->members.size()) {
+      std::swap(addresses_.front(), addresses_[i]);
+      return report;
+    } else if (!best || reached_members(*report) > reached_members(*best)) {
+      best = *std::move(report);
+    }
+  }
+  if (best) return *std::move(best);
+  if (!responded) return fail(Code::kDeadlineExceeded, failures);
+  return fail(
+      Code::kFailedPrecondition,
+      "no reachable member reports its clients; add a Truss member to --endpoints: " + failures);
+}
+
+}  // namespace truss::peerbench

@@ -1,0 +1,104 @@
+#include "top_view.h"
+
+#include <algorithm>
+#include <cmath>
+#include <sstream>
+#include <vector>
+
+#include "truss/tool/report.h"
+#include "truss/top/json.h"
+#include "truss/top/text.h"
+
+namespace truss::peerbench {
+namespace {
+
+using TextRows = std::vector<std::vector<std::string>>;
+
+/// Renders rows of which the first has the titles. The first `figures` columns are right-aligned.
+std::string render_rows(TextRows rows, std::size_t figures, tool::Format format) {
+  for (std::size_t column = 0; column < figures; ++column) {
+    std::size_t width = 0;
+    for (const auto& row : rows) width = std::max(width, row[column].size());
+    for (auto& row : rows) row[column].insert(0, width - row[column].size(), ' ');
+  }
+  std::vector<tool::Column> columns;
+  for (const std::string& title : rows.front()) columns.push_back({title, ""});
+  tool::Table table(std::move(columns));
+  for (std::size_t i = 1; i < rows.size(); ++i) table.add({rows[i].begin(), rows[i].end()});
+  return table.render(format);
+}
+
+std::string members_table(const top::Report& report, tool::Format format) {
+  TextRows rows = {{"Member", "Role", "Software", "Database", "Lag", "Requests", "p99", "State"}};
+  for (const top::Member& m : report.members) {
+    const top::MemberStatus& s = m.status;
+    rows.push_back({m.name.empty() ? m.id : top::shortened(m.name, 40), m.role,
+                    s.software.empty() ? "-" : top::software_text(s),
+                    s.database_bytes ? top::bytes_text(*s.database_bytes) : "-",
+                    m.lag ? top::count_text(*m.lag) : "-",
+                    s.requests_per_second ? top::rate_text(*s.requests_per_second) : "-",
+                    s.p99_seconds.value_or(0) > 0 ? top::seconds_text(*s.p99_seconds) : "-",
+                    top::state_text(s) + (s.faults.empty() ? "" : ": " + s.faults) +
+                        (s.requests_per_second ? "" : " (its clients are not counted)")});
+  }
+  return render_rows(std::move(rows), 0, format);
+}
+
+std::string entry_text(const top::Client& client) { return top::client_text(client.identity); }
+
+std::string entry_text(const top::Prefix& prefix) {
+  return prefix.prefix.empty() ? "(no prefix)" : prefix.prefix;
+}
+
+/// The name is the last column, so that long and wide names do not shift the figures. Columns
+/// without any figure are left out to make room for it.
+template <class Entry>
+std::string usage_table(const char* title, const std::vector<Entry>& entries,
+                        const top::Usage& total, const TopView& view) {
+  const std::size_t shown = std::min(entries.size(), view.rows);
+  std::vector<std::vector<top::UsageCell>> cells;
+  for (std::size_t i = 0; i < shown; ++i)
+    cells.push_back(top::usage_cells(entries[i].usage, total));
+  if (cells.empty()) return {};
+  TextRows rows(shown + 1);
+  for (std::size_t column = 0; column < cells.front().size(); ++column) {
+    if (std::ranges::all_of(cells, [&](const auto& row) { return row[column].text == "-"; }))
+      continue;
+    rows.front().emplace_back(cells.front()[column].title);
+    for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(cells[i][column].text);
+  }
+  const std::size_t figures = rows.front().size();
+  rows.front().emplace_back(title);
+  for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(entry_text(entries[i]));
+  return "\n" + render_rows(std::move(rows), figures, view.format);
+}
+
+}  // namespace
+
+std::string render_top(const top::Report& report, const TopView& view) {
+  if (view.format == tool::Format::kJson) return top::to_json(report) + "\n";
+  const top::Window& window = view.last_hour ? report.load.last_hour : report.load.last_minute;
+  std::string out = "Cluster " + report.cluster + " at " + top::time_text(report.time) +
+                    " UTC, as seen by " + report.reported_by + "\n";
+  for (const top::Noisy& noisy : report.noisy) out += "Noisy client: " + noisy.summary + "\n";
+  if (report.noisy.empty()) out += "No client is noisy.\n";
+  out += "\n" + members_table(report, view.format);
+  out += "\nTotals of the last " + std::to_string(std::llround(window.seconds)) +
+         " seconds: " + top::plural(window.total.requests, "request", "requests") + ", " +
+         top::count_text(window.total.failed) + " failed, " +
+         top::bytes_text(window.total.bytes_in) + " in, " +
+         top::bytes_text(window.total.bytes_out) + " out\n";
+  return out + usage_table("Client", window.clients, window.total, view) +
+         usage_table("Prefix", window.prefixes, window.total, view);
+}
+
+std::string repaint(const std::string& text, std::size_t height) {
+  std::string out = "\x1b[H\x1b[?7l";  // Moves to the top, and turns line wrapping off.
+  std::istringstream lines(text);
+  std::string line;
+  for (std::size_t row = 1; row < height && std::getline(lines, line); ++row)
+    out += "\x1b[2K" + line + "\n";
+  return out + "\x1b[?7h\x1b[J";
+}
+
+}  // namespace truss::peerbench

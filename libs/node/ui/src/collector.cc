@@ -1,0 +1,259 @@
+#include "collector.h"
+
+#include <algorithm>
+#include <cstdio>
+
+#include "cluster_view.h"
+#include "key_groups.h"
+#include "truss/common/version.h"
+
+namespace truss::ui {
+namespace {
+
+constexpr Duration kWhileStarting = std::chrono::milliseconds(250);  // between ticks
+constexpr Duration kBetweenTicks = std::chrono::seconds(1);
+
+std::int64_t unix_seconds(WallTime time) {
+  return time.time_since_epoch() / std::chrono::seconds(1);
+}
+
+const char* alarm_word(server::AlarmType type) {
+  if (type == server::AlarmType::kNoSpace) return "NOSPACE";
+  return type == server::AlarmType::kCorrupt ? "CORRUPT" : "unknown";
+}
+
+std::string time_of_day(WallTime time) {
+  const auto seconds =
+      std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count() % 86400;
+  char text[16];
+  std::snprintf(text, sizeof text, "%02d:%02d:%02d", static_cast<int>(seconds / 3600),
+                static_cast<int>(seconds / 60 % 60), static_cast<int>(seconds % 60));
+  return text;
+}
+
+AlarmKind kind_of(server::AlarmType type) {
+  if (type == server::AlarmType::kNoSpace) return AlarmKind::kNoSpace;
+  return type == server::AlarmType::kCorrupt ? AlarmKind::kCorrupt : AlarmKind::kOther;
+}
+
+/// Capitalizes `text` and ends it with a period.
+std::string sentence(std::string_view text) {
+  std::string out(text);
+  if (!out.empty() && out[0] >= 'a' && out[0] <= 'z')
+    out[0] = static_cast<char>(out[0] - 'a' + 'A');
+  if (!out.empty() && !out.ends_with('.')) out += '.';
+  return out;
+}
+
+/// Explains why there is no leader. `seen` is a few seconds old and may predate the leader's loss.
+std::string why_no_leader(const raft::Status& seen) {
+  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost moments ago.";
+  return sentence(raft::reason(seen.no_leader));
+}
+
+/// Fills in the recent latencies and event counts from the cumulative counters in `past`.
+void add_events(const History& past, Overview& out) {
+  const Sample& now = past.now();
+  const Sample& recent = past.recent();
+  out.log_sync = latency_between(recent.log_syncs, now.log_syncs);
+  out.commit = latency_between(recent.commits, now.commits);
+  out.late_heartbeats = now.late_heartbeats - past.first().late_heartbeats;
+  out.leader_changes = now.leader_changes - past.first().leader_changes;
+  out.slow_applies = now.slow_applies - past.first().slow_applies;
+  out.leases_expired = now.leases_expired - past.first().leases_expired;
+  out.moments = past.moments();
+  out.moment_length = History::kInterval;
+}
+
+}  // namespace
+
+Collector::Collector(server::Server& server, const Clock& clock, const Options& options)
+    : server_(server), clock_(clock), options_(options) {
+  server.on_ready([shared = raft_] { shared->ready = true; });
+}
+
+Duration Collector::tick() {
+  observe();
+  if (clock_.now() >= next_sample_) {
+    history_.add(sample());
+    if (!history_.now().starting) next_sample_ = clock_.now() + History::kInterval;
+  }
+  server_.maintenance().raft_status([shared = raft_](const raft::Status& status) {
+    const std::lock_guard lock(shared->mutex);
+    shared->status = status;
+  });
+  return history_.now().starting ? kWhileStarting : kBetweenTicks;
+}
+
+void Collector::observe() {
+  Observation now{.time = unix_seconds(clock_.wall()),
+                  .starting = !raft_->ready,  // read before the state that it describes
+                  .self = server_.config().name};
+  const server::Status status = server_.maintenance().status();
+  if (status.leader != raft::kNoNode) now.leader = name_of(status.leader);
+  now.term = status.term.value();
+  for (const Member& m : members())
+    now.members[m.id] = {m.name.empty() ? m.id : m.name, m.learner, m.connected, m.peers};
+  for (const server::AlarmMember& alarm : server_.maintenance().alarms())
+    now.alarms.insert(std::string(alarm_word(alarm.alarm)) + " alarm of " + name_of(alarm.member));
+  for (const server::ActiveFault& fault : status.serving.faults)
+    now.faults[std::string(server::fault_name(fault.fault))] = server::describe(fault);
+  now.turns_clients_away = status.serving.state == server::ServingState::kNotServing;
+  now.last_repair = server_.maintenance().counters().last_repair_unix_seconds;
+  events_.observe(std::move(now));
+}
+
+std::vector<cluster::PeerMetrics> Collector::peers() const {
+  return options_.peer_metrics ? options_.peer_metrics() : std::vector<cluster::PeerMetrics>{};
+}
+
+raft::Status Collector::raft_status() const {
+  const std::lock_guard lock(raft_->mutex);
+  return raft_->status;
+}
+
+Sample Collector::sample() const {
+  const bool starting = !raft_->ready;  // read before the counters that it describes
+  const server::Counters counters = server_.maintenance().counters();
+  const mvcc::StoreCounters store = server_.store().counters();
+  Sample out{.at = clock_.now(),
+             .writes = counters.proposals_applied,
+             .reads = store.ranges,
+             .file_bytes = static_cast<std::uint64_t>(server_.maintenance().status().db_size_bytes),
+             .leader_changes = counters.leader_changes,
+             .late_heartbeats = counters.late_heartbeats,
+             .slow_applies = counters.slow_applies,
+             .leases_expired = counters.leases_expired,
+             .log_syncs = counters.wal_sync_durations,
+             .commits = counters.backend_commit_durations,
+             .round_trips = {},
+             .starting = starting};
+  for (const auto& peer : peers()) out.round_trips[peer.peer] = peer.round_trips;
+  return out;
+}
+
+std::string Collector::name_of(raft::NodeId id) const {
+  const auto list = server_.members();
+  const auto it =
+      std::find_if(list->begin(), list->end(), [&](const auto& m) { return m.id == id; });
+  return it == list->end() || it->name.empty() ? server::id_text(id) : it->name;
+}
+
+std::vector<Member> Collector::members() const {
+  const raft::NodeId leader = server_.maintenance().status().leader;
+  const auto links = peers();
+  std::vector<Member> out;
+  const auto all = server_.members();  // Keeps the list alive if the membership changes.
+  for (const server::Member& m : *all) {
+    Member member{.id = server::id_text(m.id), .name = m.name, .clients = m.client_urls};
+    member.self = m.id == server_.member_id();
+    member.leader = m.id == leader;
+    member.learner = m.is_learner;
+    const auto link = std::ranges::find(links, m.id, &cluster::PeerMetrics::peer);
+    member.connected = member.self || (link != links.end() && link->active);
+    member.peers = m.peer_urls;
+    out.push_back(std::move(member));
+  }
+  std::stable_sort(out.begin(), out.end(), [](const Member& a, const Member& b) {
+    return a.name.empty() != b.name.empty() ? b.name.empty() : a.name < b.name;
+  });
+  return out;
+}
+
+std::vector<top::PeerView> Collector::peer_views() const {
+  const raft::Status seen = raft_status();
+  std::vector<top::PeerView> out;
+  const auto all = server_.members();
+  for (const server::Member& m : *all) {
+    if (m.id == server_.member_id()) continue;
+    top::PeerView view{server::id_text(m.id)};
+    view.down = events_.outage(view.id);
+    for (const raft::PeerStatus& peer : seen.peers) {
+      if (peer.progress.id != m.id) continue;
+      view.lag = peer.behind;
+      if (peer.behind > 0) view.lag_reason = sentence(raft::reason(peer.lag));
+    }
+    out.push_back(std::move(view));
+  }
+  return out;
+}
+
+top::MemberReport Collector::report() const {
+  const server::Status status = server_.maintenance().status();
+  top::MemberReport out{
+      .id = server::id_text(server_.member_id()),
+      .status = {.software = "truss",
+                 .truss_version = std::string(release_version()),
+                 .etcd_version = status.version,
+                 .state = std::string(server::state_name(status.serving.state)),
+                 .faults = server::describe(status.serving),
+                 .database_bytes = static_cast<std::uint64_t>(status.db_size_bytes)},
+      .started = unix_seconds(started_),
+      .committed = status.committed.value(),
+      .applied = status.applied.value(),
+      .client_pages = options_.client_pages,
+      .metrics_pages = options_.metrics_pages,
+      .peers = peer_views(),
+      .events = events_.events(),
+      .load = load_of(options_.usage())};
+  const top::Window& minute = out.load.last_minute;
+  out.status.requests_per_second = top::per_second(minute.total.requests, minute);
+  out.status.p99_seconds = top::recent_p99(out.load.minutes);
+  return out;
+}
+
+Space Collector::space(const server::Status& status) const {
+  mvcc::Store& store = server_.store();
+  return {.file_bytes = static_cast<std::uint64_t>(status.db_size_bytes),
+          .used_bytes = static_cast<std::uint64_t>(status.db_in_use_bytes),
+          .quota_bytes = static_cast<std::uint64_t>(std::max<std::int64_t>(status.quota_bytes, 0)),
+          .keys = store.live_keys(),
+          .revision = store.current_revision(),
+          .compacted = store.compact_revision(),
+          .auto_compacts = server_.config().auto_compaction != server::AutoCompaction::kOff,
+          .disk_low = status.disk_space != server::DiskSpace::kAmple,
+          .disk_full = status.disk_space == server::DiskSpace::kFull,
+          .disk_free_bytes = status.disk_free_bytes};
+}
+
+Overview Collector::overview() const {
+  const server::Status status = server_.maintenance().status();
+  const mvcc::WatchStats watches = server_.store().watch_stats();
+  Overview out{.self = server_.config().name,
+               .cluster = server::id_text(server_.cluster_id()),
+               .release = status.version,
+               .time = time_of_day(clock_.wall())};
+  out.term = status.term.value();
+  out.faults = server::describe(status.serving);
+  out.turns_clients_away = status.serving.state == server::ServingState::kNotServing;
+  if (status.leader == raft::kNoNode) out.no_leader_reason = why_no_leader(raft_status());
+  const History past = history_.with(sample());
+  out.members = members();
+  for (const cluster::PeerMetrics& link : peers()) {
+    const auto member = std::ranges::find(out.members, server::id_text(link.peer), &Member::id);
+    if (member != out.members.end()) member->round_trip = past.round_trip(link.peer);
+  }
+  for (const server::AlarmMember& alarm : server_.maintenance().alarms()) {
+    out.alarms.push_back({kind_of(alarm.alarm), name_of(alarm.member)});
+  }
+  add_events(past, out);
+  out.heartbeat_interval = server_.config().heartbeat_interval;
+  out.election_timeout = server_.config().election_timeout;
+  out.log_dir =
+      server_.config().wal_dir.empty() ? server_.config().data_dir : server_.config().wal_dir;
+  out.space = space(status);
+  out.watches = watches.watchers;
+  out.watch_streams = watches.streams;
+  out.slow_watches = watches.slow_watchers;
+  out.pending_events = watches.pending_events;
+  out.wall_time = clock_.wall();
+  if (options_.certificates) out.certificates = options_.certificates();
+  return out;
+}
+
+void Collector::add_contents(Overview& now) const {
+  now.space.groups = key_groups(server_.store());
+  now.leases = server_.lessor().leases().size();
+}
+
+}  // namespace truss::ui

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "truss/top/report.h"
+
+/// Formats numbers and names for display. Sizes and times have three significant digits and a unit.
+namespace truss::top {
+
+std::string count_text(std::uint64_t count);  ///< `12,345,678`
+std::string seconds_text(double seconds);     ///< `0.270 ms`
+std::string rate_text(double a_second);       ///< `1,234 /s`
+/// Shortens `name` to about `most` bytes. It keeps the beginning and the end, where names usually
+/// differ.
+std::string shortened(std::string_view name, std::size_t most);
+/// Formats a count with its noun: `1 member`, `3 members`.
+std::string plural(std::uint64_t count, const std::string& one, const std::string& many);
+std::string bytes_text(std::uint64_t bytes);               ///< `1.25 GiB`
+std::string microseconds_text(std::uint64_t duration_us);  ///< `13.7 ms`
+std::string percent_text(double share);                    ///< `97%` for 0.97
+std::string time_text(std::int64_t unix_seconds);          ///< `2026-12-27 10:33:12`, in UTC
+
+/// Replaces each byte of invalid UTF-8, and of control, bidirectional and invisible characters,
+/// with an escape such as `\x1b`. The result is safe on a terminal, and a second call keeps it.
+std::string displayable(std::string_view bytes);
+
+/// Names a client on one line: `user alice, certificate app at 10.0.0.7 (grpc-go/1.71.0)`.
+std::string client_text(const Identity& identity);
+/// `Truss 0.5.0 (etcd 3.6.14)`, `etcd 3.6.14`, or an empty string if the software is unknown.
+std::string software_text(const MemberStatus& status);
+/// `serving`, or `down since 2026-12-27 10:33:12`.
+std::string state_text(const MemberStatus& status);
+
+/// One figure of the tables of clients and prefixes.
+struct UsageCell {
+  const char* title;
+  std::string text;
+};
+/// Returns the figures of one row. `total` is the usage of all clients.
+std::vector<UsageCell> usage_cells(const Usage& usage, const Usage& total);
+
+}  // namespace truss::top

@@ -1,0 +1,169 @@
+#include "truss/top/text.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdio>
+#include <ctime>
+#include <utility>
+
+#include "truss/common/text.h"
+
+namespace truss::top {
+namespace {
+
+std::string three_digits(double value) {
+  char text[32];
+  const int decimals = value >= 99.95 ? 0 : value >= 9.995 ? 1 : 2;
+  std::snprintf(text, sizeof text, "%.*f", decimals, value);
+  return text;
+}
+
+/// Whether a valid UTF-8 sequence is a control character, is invisible, or changes the direction
+/// of the text.
+bool is_hidden_character(std::string_view character) {
+  constexpr std::pair<char32_t, char32_t> kRanges[] = {
+      {0, 0x1F},        {0x7F, 0x9F},     {0xAD, 0xAD},      {0x61C, 0x61C},
+      {0x180E, 0x180E}, {0x200B, 0x200F}, {0x2028, 0x202E},  {0x2060, 0x206F},
+      {0xFEFF, 0xFEFF}, {0xFFF9, 0xFFFB}, {0xE0000, 0xE007F}};
+  char32_t code = static_cast<unsigned char>(character.front());
+  if (character.size() > 1) code &= 0xFFU >> (character.size() + 1);
+  for (const char c : character.substr(1))
+    code = code << 6 | (static_cast<unsigned char>(c) & 0x3FU);
+  return std::ranges::any_of(
+      kRanges, [code](const auto& range) { return code >= range.first && code <= range.second; });
+}
+
+}  // namespace
+
+std::string count_text(std::uint64_t count) {
+  std::string out = std::to_string(count);
+  for (std::size_t at = out.size(); at > 3; at -= 3) out.insert(at - 3, 1, ',');
+  return out;
+}
+
+std::string seconds_text(double seconds) {
+  if (seconds >= 0.9995) return three_digits(seconds) + " s";
+  return three_digits(seconds * 1000) + " ms";
+}
+
+std::string rate_text(double a_second) {
+  if (a_second >= 9.5)
+    return count_text(static_cast<std::uint64_t>(std::llround(a_second))) + " /s";
+  char text[32];
+  std::snprintf(text, sizeof text, "%.1f /s", a_second);
+  return text;
+}
+
+std::string shortened(std::string_view name, std::size_t most) {
+  if (name.size() <= most) return std::string(name);
+  const auto inside = [&](std::size_t at) {
+    return (static_cast<unsigned char>(name[at]) & 0xC0) == 0x80;
+  };
+  std::size_t head = most / 2;
+  std::size_t tail = name.size() - most / 2;
+  for (int i = 0; i < 3 && head > 0 && inside(head); ++i) --head;
+  for (int i = 0; i < 3 && tail + 1 < name.size() && inside(tail); ++i) ++tail;
+  return std::string(name.substr(0, head)) + "…" + std::string(name.substr(tail));
+}
+
+std::string plural(std::uint64_t count, const std::string& one, const std::string& many) {
+  return count_text(count) + " " + (count == 1 ? one : many);
+}
+
+std::string bytes_text(std::uint64_t bytes) {
+  if (bytes < 1024) return std::to_string(bytes) + " B";
+  constexpr const char* kUnits[] = {" KiB", " MiB", " GiB", " TiB", " PiB", " EiB"};
+  double value = static_cast<double>(bytes) / 1024;
+  std::size_t unit = 0;
+  for (; value >= 1024; value /= 1024) ++unit;
+  return three_digits(value) + kUnits[unit];
+}
+
+std::string microseconds_text(std::uint64_t duration_us) {
+  return seconds_text(static_cast<double>(duration_us) / 1e6);
+}
+
+std::string percent_text(double share) {
+  return std::to_string(std::lround(std::clamp(share, 0.0, 1.0) * 100)) + "%";
+}
+
+std::string time_text(std::int64_t unix_seconds) {
+  constexpr std::int64_t kEndOfYear9999 = 253'402'300'799;
+  const std::time_t time = std::clamp<std::int64_t>(unix_seconds, 0, kEndOfYear9999);
+  std::tm parts{};
+  gmtime_r(&time, &parts);
+  char text[32];
+  return {text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &parts)};
+}
+
+std::string displayable(std::string_view bytes) {
+  std::string out;
+  while (!bytes.empty()) {
+    const std::size_t length = utf8_length(bytes);
+    const std::string_view character = bytes.substr(0, std::max<std::size_t>(length, 1));
+    bytes.remove_prefix(character.size());
+    if (length > 0 && !is_hidden_character(character)) {
+      out += character;
+      continue;
+    }
+    for (const char c : character) {
+      char escape[5];
+      std::snprintf(escape, sizeof escape, "\\x%02x", static_cast<unsigned char>(c));
+      out += escape;
+    }
+  }
+  return out;
+}
+
+std::string client_text(const Identity& identity) {
+  constexpr std::size_t kNameBytes = 64;
+  std::string out;
+  if (!identity.user.empty()) out = "user " + shortened(identity.user, kNameBytes);
+  if (!identity.certificate.empty() && identity.certificate != identity.user) {
+    out += (out.empty() ? "certificate " : ", certificate ") +
+           shortened(identity.certificate, kNameBytes);
+  }
+  if (!identity.address.empty())
+    out += (out.empty() ? "" : " at ") +
+           (identity.address == "@" ? "a Unix socket" : identity.address);
+  if (out.empty()) out = "an unknown client";
+  if (!identity.user_agent.empty()) out += " (" + shortened(identity.user_agent, kNameBytes) + ")";
+  return out;
+}
+
+std::string software_text(const MemberStatus& status) {
+  if (status.software.empty()) return {};
+  const std::string etcd = "etcd " + status.etcd_version;
+  if (status.software != "truss") return etcd;
+  return "Truss " + (status.truss_version.empty() ? "before 0.5" : status.truss_version) + " (" +
+         etcd + ")";
+}
+
+std::string state_text(const MemberStatus& status) {
+  if (status.down)
+    return (status.down->exact ? "down since " : "down at least since ") +
+           time_text(status.down->since);
+  std::string out = status.state;
+  std::ranges::replace(out, '_', ' ');
+  return out;
+}
+
+std::vector<UsageCell> usage_cells(const Usage& usage, const Usage& total) {
+  const auto unless_zero = [](std::uint64_t amount, std::string (*format)(std::uint64_t)) {
+    return amount == 0 ? "-" : format(amount);
+  };
+  const auto all = static_cast<double>(std::max<std::uint64_t>(total.load, 1));
+  return {{"Load", percent_text(static_cast<double>(usage.load) / all)},
+          {"Requests", unless_zero(usage.requests, count_text)},
+          {"Writes", unless_zero(usage.writes, count_text)},
+          {"In", unless_zero(usage.bytes_in, bytes_text)},
+          {"Out", unless_zero(usage.bytes_out, bytes_text)},
+          {"Scanned", unless_zero(usage.keys_scanned, count_text)},
+          {"Watches", unless_zero(std::max(usage.watches, usage.open_watches), count_text)},
+          {"Events", unless_zero(usage.events, count_text)},
+          {"Leases", unless_zero(usage.leases, count_text)},
+          {"Time", unless_zero(usage.server_time_us, microseconds_text)},
+          {"Throttled", unless_zero(usage.throttled_us, microseconds_text)}};
+}
+
+}  // namespace truss::top

@@ -1,0 +1,76 @@
+#include "cluster_view.h"
+
+#include <doctest/doctest.h>
+
+#include "overviews.h"
+#include "truss/top/json.h"
+#include "truss/top/text.h"
+
+namespace {
+
+/// Three members, of which the first makes the view and the second leads.
+struct ThreeMembers {
+  ThreeMembers() {
+    now.members = {{.id = "1", .name = "s1", .self = true},
+                   {.id = "2", .name = "s2", .leader = true},
+                   {.id = "3", .name = "s3"}};
+    peers.reports = {
+        {.id = "2", .status = {.state = "serving"}, .committed = 1500, .applied = 1500}};
+  }
+  void assemble(truss::top::Names names = truss::top::Names::kShown) {
+    add_cluster(own, peers, names, now);
+  }
+
+  truss::ui::Overview now;
+  truss::top::MemberReport own{.id = "1", .committed = 9000, .applied = 1400};
+  truss::ui::PeerReports peers{.committed = 1400};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(ThreeMembers, "a follower shows the lag of every member") {
+  peers.reports[0].peers = {{.id = "3", .lag = 77}};
+  assemble();
+  CHECK(now.members[0].lag == 100);
+  CHECK(now.members[1].lag == 0);  // Entries that were committed during the survey do not count.
+  CHECK(now.members[2].lag == 77);
+  CHECK(now.members[2].status.state == "not_responding");
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "a restarted member learns from a peer when a third one failed") {
+  now.members[2].connected = false;
+  own.peers = {{.id = "3", .down = truss::top::Outage{500, false}}};
+  peers.reports[0].peers = {{.id = "3", .down = truss::top::Outage{61, true}}};
+  assemble();
+  CHECK(truss::top::state_text(now.members[2].status) == "down since 1970-01-01 00:01:01");
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "the loads of the members are added, with or without names") {
+  own.load = truss::ui::testing::calm_load();
+  peers.reports[0].load = truss::ui::testing::loaded().load;
+  peers.reports[0].load.minutes.resize(2);
+  for (const auto names : {truss::top::Names::kShown, truss::top::Names::kHidden}) {
+    assemble(names);
+    CHECK(now.noisy.size() == 1);
+    CHECK(now.load.minutes.size() == 60);
+    CHECK(now.load.last_minute.total.writes == 2 * own.load.last_minute.total.writes);
+    CHECK(now.load.last_minute.clients.size() == (names == truss::top::Names::kShown ? 3 : 0));
+    for (const std::string& view : {page(now), truss::top::to_json(report_of(now))}) {
+      for (const char* name :
+           {"backup-job", "10.0.4.17", "grpc-go", "kube-apiserver", "/registry/"})
+        CHECK((view.find(name) != std::string::npos) == (names == truss::top::Names::kShown));
+    }
+  }
+}
+
+TEST_CASE("a report survives JSON, and its text is inert afterwards") {
+  const std::string json = truss::top::to_json(report_of(truss::ui::testing::troubled()));
+  CHECK(truss::top::to_json(truss::top::parse_report(json).value()) == json);
+  CHECK(json.find('<') == std::string::npos);
+  const auto parsed = truss::top::parse_report(
+      R"({"cluster":"\u001b[2J\u009b\u202e\u2066\u061cä","members":7,"later":[]})");
+  CHECK(parsed.value().cluster == R"(\x1b[2J\xc2\x9b\xe2\x80\xae\xe2\x81\xa6\xd8\x9cä)");
+  CHECK(truss::top::displayable("a\xff\r\n\x7f") == R"(a\xff\x0d\x0a\x7f)");
+  for (const char* bad : {"", "[]", "{", "null"})
+    CHECK_FALSE(truss::top::parse_report(bad).has_value());
+}
