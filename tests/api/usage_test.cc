@@ -56,7 +56,7 @@ TEST_CASE("usage: a noisy client that starts late is found among 1,000 quiet one
     }
   }
   const UsageReport report = m.meter.report();
-  for (const UsageWindow& window : {report.last_minute, report.last_hour}) {
+  for (const UsageWindow& window : {report.last_seconds, report.last_minute, report.last_hour}) {
     CHECK(window.span == 12s);
     CHECK(window.total.reads == 12'200);
     REQUIRE(window.clients.size() == kTopUsageEntries);
@@ -73,6 +73,7 @@ TEST_CASE("usage: requests leave the minute and then the hour, even on an idle m
   for (int i = 1; i <= 100; ++i) m.read("a", "/k", 1, i * 1ms);
   m.clock.advance(65s);
   CHECK(m.meter.report().last_minute.total.reads == 100);
+  CHECK(m.meter.report().last_seconds.total.reads == 0);
   m.clock.advance(5s);
   UsageReport report = m.meter.report();
   CHECK(report.last_minute.clients.empty());

@@ -99,7 +99,7 @@ void add_member(const top::MemberReport& own, const PeerReports& peers, Member& 
 }  // namespace
 
 top::Load load_of(const api::UsageReport& usage) {
-  top::Load out{window_of(usage.last_minute), window_of(usage.last_minute),
+  top::Load out{window_of(usage.last_seconds), window_of(usage.last_minute),
                 window_of(usage.last_hour)};
   for (const api::MinuteUsage& minute : usage.minutes) out.minutes.push_back(minute_of(minute));
   return out;

@@ -109,13 +109,14 @@ UsageReport UsageMeter::report() {
   }
   const std::lock_guard lock(history_mutex_);
   const Duration uptime = clock_.now() - start_;
-  return {window(slots_, kUsageSlot, uptime), window(minutes_, kUsageMinute, uptime),
-          minutes(uptime)};
+  return {window(slots_, kUsageSlots, kUsageSlot, uptime),
+          window(minutes_, kUsageMinutes, kUsageMinute, uptime), minutes(uptime),
+          window(slots_, 2, kUsageSlot, uptime)};
 }
 
-UsageWindow UsageMeter::window(const std::vector<Period>& ring, Duration length,
+UsageWindow UsageMeter::window(const std::vector<Period>& ring, std::size_t count, Duration length,
                                Duration uptime) const {
-  const std::int64_t oldest = oldest_period(uptime / length, ring.size());
+  const std::int64_t oldest = oldest_period(uptime / length, count);
   Period sum(kReportCapacity);
   for (const Period& period : ring) {
     if (period.number >= oldest) sum.merge(period);

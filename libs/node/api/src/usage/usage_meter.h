@@ -62,7 +62,9 @@ class UsageMeter {
 
   Shard& own_shard();
   void archive(Period& period, std::int64_t next_slot);
-  UsageWindow window(const std::vector<Period>& ring, Duration length, Duration uptime) const;
+  /// Sums the newest `count` periods of `ring`, each of which has this `length`.
+  UsageWindow window(const std::vector<Period>& ring, std::size_t count, Duration length,
+                     Duration uptime) const;
   std::vector<MinuteUsage> minutes(Duration uptime) const;
 
   const Clock& clock_;

@@ -111,6 +111,8 @@ struct UsageReport {
   UsageWindow last_hour;    ///< the last 60 to 61 minutes
   /// Every minute of `last_hour`, including idle ones, from the oldest to the current one.
   std::vector<MinuteUsage> minutes;
+  /// The last 10 to 20 seconds, in which the rate of a client that has just begun already shows.
+  UsageWindow last_seconds;
 };
 
 }  // namespace truss::api
