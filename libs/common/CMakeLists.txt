@@ -30,8 +30,8 @@ truss_library(common
     src/shared_bytes_pool.cc
     src/saved_text.cc
     src/text.cc
-    src/thread_executor.cc
-    src/turn_end.cc
+    src/pool_executor.cc
+    src/inline_scope.cc
     src/url.cc
     src/version.cc
     src/cgroup.cc
@@ -40,6 +40,7 @@ truss_library(common
     src/pem.cc
     src/own_files.cc
     src/batch_log.cc
+    src/thread_pool.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)
 

@@ -5,12 +5,13 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "truss/common/executor.h"
-#include "truss/common/turn_end.h"
+#include "truss/common/inline_scope.h"
 
 using namespace truss;
 
@@ -25,46 +26,58 @@ void in_turn(ThreadRuntime& runtime, const std::function<void()>& body) {
   relay->stop();
 }
 
-/// Dispatches `work` to a sleeping executor from a relay, again and again until the relay ran it.
+/// Dispatches `work` to an idle executor from a relay, and stops it. Returns whether it ran inline.
 bool is_lent(ThreadRuntime& runtime, Executor& executor, const std::function<void()>& work) {
-  for (int i = 0; i < 5000; ++i) {
-    std::promise<std::thread::id> ran;
-    std::thread::id relay;
-    in_turn(runtime, [&] {
-      relay = std::this_thread::get_id();
-      executor.dispatch([&] {
-        work();
-        ran.set_value(std::this_thread::get_id());
-      });
+  const auto relay = runtime.make_relay("relay", Lent::kYes);
+  std::promise<bool> ran_inline;
+  relay->post([&] {
+    executor.dispatch([&] {
+      work();
+      ran_inline.set_value(relay->is_current());
     });
-    if (ran.get_future().get() == relay) return true;
-    std::this_thread::sleep_for(1ms);
-  }
-  return false;
+  });
+  const bool result = ran_inline.get_future().get();
+  executor.stop();
+  return result;
 }
 
-/// Says what was asked of it.
-class Noted final : public LentLoop {
- public:
-  explicit Noted(Turns& turns) : turns_(turns) {}
-  void visit() override {
-    ++visits;
-    if (and_then != nullptr) CHECK(turns_.promise(std::exchange(and_then, nullptr)));
+/// Records its calls in `events`.
+struct RecordingTarget final : InlineTarget {
+  RecordingTarget(std::vector<std::string>& record, std::string label, bool blocks)
+      : events(record), name(std::move(label)), blocking(blocks) {}
+  void run_inline() override {
+    events.push_back("run " + name);
+    if (and_then) and_then();
   }
-  void rouse() override { ++wakings; }
-  int visits = 0;
-  int wakings = 0;
-  std::shared_ptr<LentLoop> and_then;
+  void wake() override { events.push_back("wake " + name); }
+  bool may_block() const override { return blocking; }
 
- private:
-  Turns& turns_;
+  std::vector<std::string>& events;
+  const std::string name;
+  const bool blocking;
+  std::function<void()> and_then;
+};
+
+struct ScopeFixture {
+  using Events = std::vector<std::string>;
+  std::shared_ptr<RecordingTarget> target(const std::string& name, bool blocks = false) {
+    return std::make_shared<RecordingTarget>(events, name, blocks);
+  }
+  void defer(const std::shared_ptr<InlineTarget>& to) {
+    InlineScope::defer_or_wake(runtime.turns(), to);
+  }
+
+  Events events;
+  ThreadRuntime runtime;
+  InlineScope scope{runtime.turns()};
+  int runs_left = InlineScope::kMaxRuns;
 };
 
 }  // namespace
 
 TEST_CASE("a sleeping executor lends itself to who has turns, as itself") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("idle");
+  const auto executor = runtime.make_relay("idle", Lent::kYes);
   bool was_current = false;
   CHECK(is_lent(runtime, *executor, [&] { was_current = executor->is_current(); }));
   CHECK(was_current);
@@ -74,7 +87,7 @@ TEST_CASE("a sleeping executor lends itself to who has turns, as itself") {
 
 TEST_CASE("what is dispatched runs when the turn ends, never before") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("later");
+  const auto executor = runtime.make_relay("later", Lent::kYes);
   int early = 0;
   for (int i = 0; i < 50; ++i) {
     std::this_thread::sleep_for(1ms);  // so that it sleeps
@@ -93,25 +106,15 @@ TEST_CASE("what is dispatched runs when the turn ends, never before") {
   CHECK(early == 0);
 }
 
-TEST_CASE("an executor that is not lent runs on its own thread, woken when the turn ends") {
+TEST_CASE("a worker runs neither blocking nor background tasks inline") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_relay("disk", Lent::kNo);
-  std::promise<std::thread::id> own;
-  executor->post([&] { own.set_value(std::this_thread::get_id()); });
-  const std::thread::id thread = own.get_future().get();
-  for (int i = 0; i < 100; ++i) {
-    std::this_thread::sleep_for(100us);
-    std::promise<std::thread::id> ran;
-    in_turn(runtime,
-            [&] { executor->dispatch([&] { ran.set_value(std::this_thread::get_id()); }); });
-    CHECK(ran.get_future().get() == thread);
-  }
-  executor->stop();
+  CHECK_FALSE(is_lent(runtime, *runtime.make_relay("disk", Lent::kNo), [] {}));
+  CHECK_FALSE(is_lent(runtime, *runtime.make_executor("background"), [] {}));
 }
 
-TEST_CASE("nobody's turn: the executor's own thread is woken") {
+TEST_CASE("a thread without an inline scope wakes a worker") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("woken");
+  const auto executor = runtime.make_relay("woken", Lent::kYes);
   for (int i = 0; i < 200; ++i) {
     std::promise<std::thread::id> ran;
     executor->dispatch([&] { ran.set_value(std::this_thread::get_id()); });
@@ -122,7 +125,7 @@ TEST_CASE("nobody's turn: the executor's own thread is woken") {
 
 TEST_CASE("a busy executor queues what is dispatched, in order") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("busy");
+  const auto executor = runtime.make_relay("busy", Lent::kYes);
   std::promise<void> gate;
   std::vector<int> seen;
   executor->post([wait = gate.get_future().share()] { wait.wait(); });
@@ -135,48 +138,27 @@ TEST_CASE("a busy executor queues what is dispatched, in order") {
   CHECK(seen == std::vector{1, 2, 3});
 }
 
-TEST_CASE("what a guest leaves behind is the executor's own work") {
+TEST_CASE("posted tasks and timers never run inline, nor do the tasks that follow them") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("left");
-  std::vector<std::promise<std::thread::id>> ran(3);
-  const auto note = [&](std::size_t i) { ran[i].set_value(std::this_thread::get_id()); };
-  std::thread::id guest;
-  bool once = false;
-  REQUIRE(is_lent(runtime, *executor, [&] {
-    if (std::exchange(once, true)) return;
-    guest = std::this_thread::get_id();
-    executor->post([&] { note(0); });
-    executor->dispatch([&] { note(1); });
-    executor->post_at(runtime.clock().now(), [&] { note(2); });
-    std::this_thread::sleep_for(20ms);  // the timer wakes the thread
-  }));
-  const auto posted = ran[0].get_future().get();
-  CHECK(ran[1].get_future().get() == posted);  // behind it
-  ran[2].get_future().wait();
-  executor->stop();
-}
-
-TEST_CASE("a posted task never runs on a guest's thread") {
-  ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("own");
-  std::promise<std::thread::id> own;
-  executor->post([&] { own.set_value(std::this_thread::get_id()); });
-  const std::thread::id thread = own.get_future().get();
-  std::atomic<int> strangers{0};
-  const auto check = [&, thread] { strangers += std::this_thread::get_id() != thread; };
-  for (int i = 0; i < 300; ++i) {
-    in_turn(runtime, [&] {
-      executor->dispatch([&] { executor->post(check); });
-      if (i % 2 == 0) executor->post(check);
+  const auto executor = runtime.make_relay("left", Lent::kYes);
+  const auto relay = runtime.make_relay("relay", Lent::kYes);
+  std::vector<std::promise<bool>> ran_inline(4);
+  const auto note = [&](std::size_t i) { ran_inline[i].set_value(relay->is_current()); };
+  relay->post([&] {
+    executor->dispatch([&] {
+      note(0);
+      executor->post([&] { note(1); });
+      executor->dispatch([&] { note(2); });
+      executor->post_at(runtime.clock().now(), [&] { note(3); });
     });
-  }
+  });
+  for (std::size_t i = 0; i < 4; ++i) CHECK(ran_inline[i].get_future().get() == (i == 0));
   executor->stop();
-  CHECK(strangers == 0);
 }
 
 TEST_CASE("guests, posts and timers never run at once, and none is lost") {
   ThreadRuntime runtime;
-  const auto executor = runtime.make_executor("mixed");
+  const auto executor = runtime.make_relay("mixed", Lent::kYes);
   constexpr int kThreads = 3;
   constexpr int kEach = 3000;
   int ran = 0;  // no lock: one task at a time
@@ -221,7 +203,7 @@ TEST_CASE("relays hand work around, each lent by the one before it") {
 
 TEST_CASE("a stopped executor drops what is dispatched, and a promise may outlive it") {
   ThreadRuntime runtime;
-  auto executor = runtime.make_executor("stopped");
+  auto executor = runtime.make_relay("stopped", Lent::kYes);
   std::this_thread::sleep_for(5ms);
   bool ran = false;
   bool ran_late = false;
@@ -235,60 +217,56 @@ TEST_CASE("a stopped executor drops what is dispatched, and a promise may outliv
   CHECK_FALSE(ran_late);
 }
 
-TEST_CASE("a turn's end keeps each promise once, and those that the visits make") {
-  Turns turns;
-  const auto first = std::make_shared<Noted>(turns);
-  const auto second = std::make_shared<Noted>(turns);
-  CHECK_FALSE(turns.promise(first));
-  TurnEnd end(turns);
-  CHECK_FALSE(turns.promise(first));
-  end.open();
-  first->and_then = second;
-  CHECK(turns.promise(first));
-  CHECK(turns.promise(first));
-  CHECK(first->visits == 0);
-  int left = TurnEnd::kMaxVisits;
-  CHECK(end.run(left));
-  CHECK_FALSE(end.run(left));
-  CHECK(first->visits == 1);
-  CHECK(second->visits == 1);
-  CHECK(left == TurnEnd::kMaxVisits - 2);
+TEST_CASE_FIXTURE(ScopeFixture, "a scope runs each target once, and the targets that those add") {
+  const auto first = target("first");
+  first->and_then = [&] { defer(target("second")); };
+  scope.open();
+  defer(first);
+  defer(first);
+  CHECK(events.empty());
+  CHECK(scope.run_pending(runs_left));
+  CHECK_FALSE(scope.run_pending(runs_left));
+  CHECK(events == Events{"run first", "run second"});
+  CHECK(runs_left == InlineScope::kMaxRuns - 2);
 }
 
-TEST_CASE("loops beyond the visits of a turn are woken, and those of a turn that just ended") {
-  Turns turns;
-  TurnEnd end(turns);
-  end.open();
-  std::vector<std::shared_ptr<Noted>> loops;
-  for (int i = 0; i < 3; ++i) loops.push_back(std::make_shared<Noted>(turns));
-  for (const auto& loop : loops) CHECK(turns.promise(loop));
-  int left = 2;
-  CHECK(end.run(left));
-  CHECK(loops[1]->visits == 1);
-  CHECK(loops[2]->visits == 0);
-  CHECK(loops[2]->wakings == 1);
-  CHECK(turns.promise(loops[0]));
-  end.close();
-  CHECK(loops[0]->wakings == 1);
-  CHECK_FALSE(turns.promise(loops[0]));
+TEST_CASE_FIXTURE(ScopeFixture, "a scope wakes the targets that it does not run") {
+  defer(target("early"));
+  scope.open();
+  defer(target("disk", true));
+  defer(target("first"));
+  defer(target("beyond the limit"));
+  runs_left = 1;
+  CHECK(scope.run_pending(runs_left));
+  defer(target("pending"));
+  scope.close();
+  defer(target("late"));
+  CHECK(events == Events{"wake early", "wake disk", "run first", "wake beyond the limit",
+                         "wake pending", "wake late"});
 }
 
-TEST_CASE("each thread keeps its own promises, and a seat is free again when its thread is done") {
-  Turns turns;
-  TurnEnd mine(turns);
-  mine.open();
-  const auto loop = std::make_shared<Noted>(turns);
-  for (std::size_t i = 0; i < 2 * Turns::kThreads; ++i) {
+TEST_CASE_FIXTURE(ScopeFixture, "no target is pending while a thread runs blocking work") {
+  scope.open(true);
+  defer(target("wal", true));
+  scope.run_pending(runs_left);
+  defer(target("raft"));  // The turn has used all its rounds, so run_pending() does not follow.
+  defer(target("apply", true));
+  scope.run_blocking();
+  CHECK(events == Events{"run raft", "wake apply", "run wal"});
+}
+
+TEST_CASE_FIXTURE(ScopeFixture, "each thread has its own scope, whose slot is reused") {
+  scope.open();
+  for (int i = 0; i < 600; ++i) {
     Thread("other", [&] {
-      CHECK_FALSE(turns.promise(loop));
-      TurnEnd end(turns);
-      end.open();
-      CHECK(turns.promise(loop));
-      int left = 1;
-      CHECK(end.run(left));
-    });
+      defer(target("unscoped"));
+      InlineScope other(runtime.turns());
+      other.open();
+      defer(target("scoped"));
+      int one = 1;
+      other.run_pending(one);
+    }).join();
+    CHECK(std::exchange(events, {}) == Events{"wake unscoped", "run scoped"});
   }
-  CHECK(loop->visits == static_cast<int>(2 * Turns::kThreads));
-  int left = 1;
-  CHECK_FALSE(mine.run(left));
+  CHECK_FALSE(scope.run_pending(runs_left));
 }

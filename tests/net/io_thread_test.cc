@@ -140,12 +140,13 @@ class Interrupted final : public Clock {
 };
 
 TEST_CASE("a timer set while an IoThread ends its turn is not forgotten, whenever that is") {
-  for (int nth = 1; nth <= 2; ++nth) {  // a turn's end reads it for what is due and for the next
+  for (int nth = 1; nth <= 3; ++nth) {  // two turns end, and one looks for due timers
     CAPTURE(nth);
     Interrupted clock(nth);
     IoThread loop("ending", clock);
     loop.post([&] {
       loop.post_at(clock.now() + 1h, [] {});
+      loop.post_at(clock.now(), [] {});
       clock.loop = &loop;
     });
     CHECK(clock.ran.reaches(1));

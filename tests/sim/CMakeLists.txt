@@ -38,3 +38,4 @@ truss_test(sim_server_long BUSY
   LABELS long TIMEOUT 7200)
 
 add_subdirectory(cluster)
+add_subdirectory(threads)

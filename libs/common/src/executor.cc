@@ -5,9 +5,6 @@
 #include <thread>
 #include <utility>
 
-#include "thread_executor.h"
-#include "truss/common/turn_end.h"
-
 namespace truss {
 
 struct Thread::Impl {
@@ -35,18 +32,6 @@ Thread::~Thread() { join(); }
 
 void Thread::join() {
   if (impl_ && impl_->thread.joinable()) impl_->thread.join();
-}
-
-ThreadRuntime::ThreadRuntime() : turns_(std::make_unique<Turns>()) {}
-
-ThreadRuntime::~ThreadRuntime() = default;
-
-std::unique_ptr<Executor> ThreadRuntime::make_executor(const std::string& name) {
-  return std::make_unique<ThreadExecutor>(name, clock_, *turns_, Lent::kYes, false);
-}
-
-std::unique_ptr<Executor> ThreadRuntime::make_relay(const std::string& name, Lent lent) {
-  return std::make_unique<ThreadExecutor>(name, clock_, *turns_, lent, true);
 }
 
 }  // namespace truss

@@ -51,12 +51,13 @@ class Load(subprocess.Popen):
         member_us is each member's CPU time per renewal, in microseconds. thread_us splits the first member's value by thread.
         """
         self.execute(f"rate {rate} {int(churn)}")
-        start, before = time.monotonic(), [cpu_seconds_by_thread(member) for member in self.members]
+        start, before = time.monotonic(), cpu_seconds_by_thread(self.members[0])
+        total_before = [member.cpu_seconds() for member in self.members]  # This also counts the threads that exit.
         work()
         out = self.execute("rate 0 0")
-        seconds, used = time.monotonic() - start, [cpu_seconds_by_thread(member) - earlier for member, earlier in zip(self.members, before)]
+        seconds, used = time.monotonic() - start, cpu_seconds_by_thread(self.members[0]) - before
         scale = 1e6 / max(out["renewals"], 1)
         return {**out, "seconds": round(seconds, 1), "per_second": round(out["renewals"] / seconds),
-                "member_us": [round(sum(threads.values()) * scale, 1) for threads in used],
-                "thread_us": {name: round(s * scale, 1) for name, s in used[0].most_common() if s * scale >= 0.1},
+                "member_us": [round((member.cpu_seconds() - earlier) * scale, 1) for member, earlier in zip(self.members, total_before)],
+                "thread_us": {name: round(s * scale, 1) for name, s in used.most_common() if s * scale >= 0.1},
                 "anonymous_mb": round(self.members[0].anonymous_mb())}

@@ -2,6 +2,7 @@
 
 This test also runs under TSan, where `member` is the only program that is built.
 """
+import contextlib
 import copy
 import json
 import re
@@ -23,7 +24,10 @@ THREADS, GATEWAY_CLIENTS, GRPC_CLIENTS, WATCHERS, ROUNDS = 4, 18, 6, 9, 15
 
 def wakeups(member):
     """Returns how often each thread of the client port has been woken, by the name of its event loop."""
-    tasks = {task: (task / "comm").read_text().strip() for task in Path(f"/proc/{member.pid}/task").iterdir()}
+    tasks = {}
+    for task in Path(f"/proc/{member.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # A worker of the pool can exit at any time.
+            tasks[task] = (task / "comm").read_text().strip()
     return {(name, task.name): int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text())[1])
             for task, name in tasks.items() if re.fullmatch(r"net-\d+", name)}
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <mutex>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -50,7 +51,6 @@ struct PasswordWorkers::Impl {
     options.cost = usable(options.cost);
     for (std::size_t i = 0; i < std::max<std::size_t>(options.threads, 1); ++i) {
       workers.push_back({runtime.make_executor("password-" + std::to_string(i))});
-      if (i > 0) workers.back().loop->post([this] { options.on_spare_thread(); });
     }
   }
 
@@ -81,18 +81,35 @@ struct PasswordWorkers::Impl {
     }
     const bool late = clock.now() - job.since > options.patience;
     if (job.mac.empty()) {
-      job.hashed(late ? timed_out() : hash_password(job.password, options.cost));
+      Result<std::string> hash = timed_out();
+      if (!late) compute(worker, [&] { hash = hash_password(job.password, options.cost); });
+      job.hashed(std::move(hash));
     } else if (late) {
       answer(job.mac, timed_out());
     } else {
-      compare(job);
+      compare(worker, job);
     }
     OPENSSL_cleanse(job.password.data(), job.password.size());
     worker.loop->post([this, &worker] { work(worker); });
   }
 
-  void compare(const Job& job) {
-    const bool right = password_matches(job.hash, job.password);
+  /// Runs bcrypt. A thread cannot raise its priority again, so every worker but the first uses a
+  /// temporary thread instead of lowering the priority of a pooled one.
+  void compute(const Worker& worker, const std::function<void()>& bcrypt) {
+    if (&worker == &workers.front()) return bcrypt();
+    try {
+      Thread("password", [&] {
+        options.on_spare_thread();
+        bcrypt();
+      }).join();
+    } catch (const std::system_error&) {
+      bcrypt();  // The process has reached its limit of threads.
+    }
+  }
+
+  void compare(const Worker& worker, const Job& job) {
+    bool right = false;
+    compute(worker, [&] { right = password_matches(job.hash, job.password); });
     if (right) {
       const std::lock_guard lock(mutex);
       cache.add(job.mac, clock.now());

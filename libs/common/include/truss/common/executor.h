@@ -19,9 +19,9 @@ using Task = absl::AnyInvocable<void()>;
 /// Names a timer of one executor; 0 is never used.
 enum class TimerId : std::uint64_t { kNone = 0 };
 
-/// A serial queue of tasks: one "thread" of the house. Tasks posted by one thread run in the order
-/// posted. In production each executor is a thread; in the simulator all share one, and the next
-/// runnable task is picked by seed.
+/// A serial queue of tasks. Tasks posted by one thread run in the order posted. In production, the
+/// executors share a thread pool (docs/internals/threads.md). In the simulator, they share one
+/// thread, and the seed picks the next runnable task.
 ///
 /// Thread: post, post_at, cancel may be called from any thread.
 class Executor {
@@ -29,10 +29,10 @@ class Executor {
   virtual ~Executor() = default;
   /// Queues the task. After stop() it is dropped (destroyed unrun).
   virtual void post(Task task) = 0;
-  /// As post(), for short work that others wait for. If this executor sleeps, a calling thread with
-  /// turns (TurnEnd) runs the task itself, as this executor (is_current() holds), when its turn
-  /// ends, and nobody need be woken. Tasks still run one at a time and in order. Never runs the
-  /// task before it returns. The simulator just queues.
+  /// Like post(), for short work that others wait for. If this executor is idle, the calling thread
+  /// may run the task inline after its own task has ended, which saves a wake-up. is_current() then
+  /// holds, and tasks still run one at a time and in order. The task never runs inside this call.
+  /// The simulator only queues the task.
   virtual void dispatch(Task task) { post(std::move(task)); }
   /// Runs the task at or soon after `when`.
   virtual TimerId post_at(MonoTime when, Task task) = 0;
@@ -40,7 +40,7 @@ class Executor {
   virtual void cancel(TimerId id) = 0;
   /// True when called from a task of this executor.
   virtual bool is_current() const = 0;
-  /// Runs what is queued (not timers), then ends the thread and waits for it. Idempotent.
+  /// Waits until the queued tasks have run. Timers and later tasks never run. Idempotent.
   /// Must not be called from a task of this executor.
   virtual void stop() = 0;
   /// Waits for something that tasks (of this executor or others) will bring about: calls `block`,
@@ -52,8 +52,8 @@ class Executor {
   }
 };
 
-/// Whether any thread with turns may run a sleeping executor's tasks. If not (they may block), its
-/// thread is woken, unless a socket poller that has a stand-in runs them; see TurnEnd::open().
+/// kYes: the executor's tasks never block, so pollers and relays can run them inline. kNo: the
+/// tasks may block, so only a poller whose event loop has a second poller runs them inline.
 enum class Lent : std::uint8_t { kNo, kYes };
 
 /// Makes executors and owns the clock: the only place where a thread starts.
@@ -61,17 +61,17 @@ class Runtime {
  public:
   virtual ~Runtime() = default;
   virtual Clock& clock() = 0;
-  /// `name` shows in the thread list (15 characters at most are kept).
+  /// Makes a background executor, whose tasks may block. `name` identifies it in simulations.
   virtual std::unique_ptr<Executor> make_executor(const std::string& name) = 0;
-  /// An executor whose thread has turns, one a task: what a task dispatches to a sleeping executor
-  /// is done when the task ends. So its tasks never wait for what they dispatch, and are short.
+  /// Makes an executor that takes part in inline execution. What a task dispatches may start only
+  /// when that task ends, so its tasks must be short and must not wait for what they dispatch.
   virtual std::unique_ptr<Executor> make_relay(const std::string& name, Lent lent) {
     static_cast<void>(lent);
     return make_executor(name);
   }
 };
 
-/// Threads and the kernel's clock.
+/// A thread pool and the kernel's clock. It must outlive its executors.
 class ThreadRuntime final : public Runtime {
  public:
   ThreadRuntime();

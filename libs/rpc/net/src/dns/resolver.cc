@@ -10,6 +10,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <system_error>
 #include <utility>
 
 #include "dns/lookup.h"
@@ -17,6 +18,9 @@
 
 namespace truss::net {
 namespace {
+
+/// The resolver's thread exits after this long without a lookup.
+constexpr Duration kResolverIdleTime = std::chrono::seconds(2);
 
 /// Returns the canonical form of `host` if it is an IP address, including short forms such as `0`
 /// and `127.1`.
@@ -68,10 +72,12 @@ class Resolver::Impl {
   SystemClock clock_;           ///< c-ares always uses the system clock
   std::map<Query, Open> open_;  ///< accessed only by the resolver's thread
   std::size_t rotations_ = 0;   ///< likewise
+  MonoTime last_busy_;          ///< likewise
 
   std::mutex mutex_;  ///< guards the members below
   std::vector<Asked> asked_;
   bool stopped_ = false;
+  bool thread_runs_ = false;
   int wake_ = -1;  ///< constant while the thread runs
   Thread thread_;
 };
@@ -88,10 +94,15 @@ void Resolver::Impl::ask(LookupKind kind, const std::string& name, Duration limi
 
 Result<> Resolver::Impl::start_thread(const std::string& name) {
   if (stopped_) return lookup_canceled(name);
-  if (wake_ >= 0) return {};
-  wake_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  if (thread_runs_) return {};
+  if (wake_ < 0) wake_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (wake_ < 0) return fail_errno("lookup " + name, errno);
-  thread_ = Thread("names", [this] { run(); });
+  try {
+    thread_ = Thread("names", [this] { run(); });
+  } catch (const std::system_error& error) {
+    return fail(Code::kUnavailable, "lookup " + name + ": cannot start a thread: " + error.what());
+  }
+  thread_runs_ = true;
   return {};
 }
 
@@ -118,12 +129,15 @@ void Resolver::Impl::run() {
   open_.clear();
 }
 
-/// Moves new queries to `open_`. Returns false once the resolver has been stopped.
+/// Moves new queries to `open_`. Returns false if the thread must exit.
 bool Resolver::Impl::take_queries() {
   const std::lock_guard lock(mutex_);
   for (Asked& one : asked_) open_[one.query].callers.emplace(one.deadline, std::move(one.done));
   asked_.clear();
-  return !stopped_;
+  const MonoTime now = clock_.now();
+  if (!open_.empty()) last_busy_ = now;
+  thread_runs_ = !stopped_ && now - last_busy_ < kResolverIdleTime;
+  return thread_runs_;
 }
 
 /// Returns true when the lookup has finished and all its callers have been notified.
@@ -159,7 +173,7 @@ NameSettings Resolver::Impl::current_settings() {
 
 void Resolver::Impl::sleep() {
   std::vector<pollfd> sockets = {{wake_, POLLIN, 0}};
-  Duration time = std::chrono::hours(1);
+  Duration time = kResolverIdleTime;
   for (const auto& [query, open] : open_) {
     open.lookup->add_sockets(sockets);
     time = std::min(time, open.lookup->time_until_due(clock_.now()));

@@ -1,5 +1,8 @@
 #include "io/dialer.h"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cerrno>
 
@@ -19,17 +22,26 @@ std::string bracketed(const std::string& host) {
 }
 
 /// Returns the text of a system error with a lower-case first letter, as in Go.
-std::string text_of(const std::error_code& error) {
-  std::string text = error.message();
+std::string text_of(int error) {
+  std::string text = std::system_category().message(error);
   if (!text.empty() && text[0] >= 'A' && text[0] <= 'Z') text[0] = static_cast<char>(text[0] + 32);
   return text;
 }
 
-/// Detects a TCP self-connection. When dialing an unused local port in the ephemeral range, the
-/// kernel may choose the same port as the source port and connect the socket to itself.
-bool connected_to_itself(const asio::ip::tcp::socket& socket) {
-  std::error_code failed;
-  return socket.local_endpoint(failed) == socket.remote_endpoint(failed) && !failed;
+/// Returns 0 if the socket is connected, EINPROGRESS if it is still connecting, or else the error.
+int connect_status(int fd) {
+  asio::ip::tcp::endpoint local;
+  asio::ip::tcp::endpoint remote;
+  auto size = static_cast<socklen_t>(remote.capacity());
+  if (::getpeername(fd, remote.data(), &size) == 0 && ::getsockname(fd, local.data(), &size) == 0) {
+    // When dialing an unused local port in the ephemeral range, the kernel may choose the same port
+    // as the source port and connect the socket to itself.
+    return local == remote ? ECONNREFUSED : 0;
+  }
+  int error = 0;
+  size = sizeof(error);
+  if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
+  return error != 0 ? error : EINPROGRESS;
 }
 
 }  // namespace
@@ -40,6 +52,12 @@ Dialer::Dialer(IoThread::Impl& thread, std::string host, std::string port, Done 
       port_(std::move(port)),
       subject_(is_unix_host(host_) ? host_ : "dial tcp " + bracketed(host_) + ":" + port_),
       done_(std::move(done)) {}
+
+Dialer::~Dialer() {
+  for (const int fd : attempts_) {
+    if (fd >= 0) ::close(fd);
+  }
+}
 
 void Dialer::start(std::optional<MonoTime> deadline) {
   if (is_unix_host(host_)) {
@@ -84,48 +102,54 @@ void Dialer::try_next() {
   thread_.cancel(next_timer_);
   if (failures_ == addresses_.size()) return finish(Unexpected(last_error_));
   if (attempts_.size() == addresses_.size()) return;
-  const Endpoint& remote = addresses_[attempts_.size()];
-  Socket& socket = attempts_.emplace_back(thread_.context());
-  if (const std::error_code failed = bind_to(socket, remote)) {
-    return attempt_failed(socket, "bind " + local_->to_string(), failed);
+  const std::size_t attempt = attempts_.size();
+  const Endpoint& remote = addresses_[attempt];
+  const int fd = attempts_.emplace_back(
+      ::socket(remote.protocol().family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (fd < 0) return attempt_failed(attempt, "connect", errno);
+  if (local_ && local_->is_v4() == remote.address().is_v4()) {
+    const Endpoint source(*local_, 0);
+    if (::bind(fd, source.data(), static_cast<socklen_t>(source.size())) != 0) {
+      const int error = errno;
+      return attempt_failed(attempt, "bind " + local_->to_string(), error);
+    }
   }
-  socket.async_connect(remote, [self = shared_from_this(), &socket](const std::error_code& error) {
-    self->thread_.turn([&] { self->connected(socket, error); });
-  });
+  if (::connect(fd, remote.data(), static_cast<socklen_t>(remote.size())) != 0 &&
+      errno != EINPROGRESS) {
+    return attempt_failed(attempt, "connect", errno);
+  }
+  await_connection(attempt);
   if (attempts_.size() < addresses_.size()) {
     next_timer_ = at(thread_.clock().now() + kHeadStart, &Dialer::try_next);
   }
 }
 
-std::error_code Dialer::bind_to(Socket& socket, const Endpoint& remote) {
-  std::error_code failed;
-  if (!local_ || local_->is_v4() != remote.address().is_v4()) return failed;
-  socket.open(remote.protocol(), failed);
-  if (!failed) socket.bind(Endpoint(*local_, 0), failed);
-  return failed;
+void Dialer::await_connection(std::size_t attempt) {
+  const auto check = [self = shared_from_this(), attempt] { self->check_connection(attempt); };
+  thread_.sockets().await_write(attempts_[attempt], make_waiter(check));
 }
 
-void Dialer::connected(Socket& socket, const std::error_code& error) {
-  if (!done_) return;
-  const std::error_code failure =
-      !error && connected_to_itself(socket) ? asio::error::connection_refused : error;
-  if (failure) return attempt_failed(socket, "connect", failure);
-  std::error_code failed;
-  socket.native_non_blocking(true, failed);
-  const int fd = socket.release(failed);
-  if (failed) return finish(fail(Code::kUnavailable, subject_ + ": " + text_of(failed)));
-  finish(fd);
+void Dialer::check_connection(std::size_t attempt) {
+  const int status = connect_status(attempts_[attempt]);
+  if (status == EINPROGRESS) return await_connection(attempt);
+  if (status != 0) return attempt_failed(attempt, "connect", status);
+  finish(take_socket(attempt));
+}
+
+/// Ends an attempt. Returns its socket, or -1 if it has none.
+int Dialer::take_socket(std::size_t attempt) {
+  const int fd = std::exchange(attempts_[attempt], -1);
+  if (fd >= 0) thread_.sockets().remove(fd);
+  return fd;
 }
 
 /// Records a failed attempt. "Connection refused" takes precedence over other errors, because it
 /// shows that the host is up.
-void Dialer::attempt_failed(Socket& socket, const std::string& step, const std::error_code& error) {
-  std::error_code ignored;
-  socket.close(ignored);
+void Dialer::attempt_failed(std::size_t attempt, const std::string& step, int error) {
+  if (const int fd = take_socket(attempt); fd >= 0) ::close(fd);
   ++failures_;
   if (last_error_.sys_errno != ECONNREFUSED) {
-    last_error_ = {Code::kUnavailable, subject_ + ": " + step + ": " + text_of(error),
-                   error.value()};
+    last_error_ = {Code::kUnavailable, subject_ + ": " + step + ": " + text_of(error), error};
   }
   try_next();
 }
@@ -153,8 +177,9 @@ void Dialer::cancel() {
   done_ = nullptr;
   thread_.cancel(deadline_timer_);
   thread_.cancel(next_timer_);
-  std::error_code ignored;
-  for (Socket& socket : attempts_) socket.close(ignored);
+  for (std::size_t attempt = 0; attempt < attempts_.size(); ++attempt) {
+    if (const int fd = take_socket(attempt); fd >= 0) ::close(fd);
+  }
 }
 
 }  // namespace truss::net

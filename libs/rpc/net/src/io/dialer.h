@@ -1,7 +1,6 @@
 #pragma once
 
 #include <asio/ip/tcp.hpp>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -24,6 +23,7 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   using Done = std::function<void(Result<int> fd)>;
 
   Dialer(IoThread::Impl& thread, std::string host, std::string port, Done done);
+  ~Dialer();
   /// `deadline`: none means for ever. `done` comes later, never inside this call.
   void start(std::optional<MonoTime> deadline);
   /// Calls from this address, if it is one and of the same kind as the other end's. Before start().
@@ -35,13 +35,13 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
 
  private:
   using Endpoint = asio::ip::tcp::endpoint;
-  using Socket = asio::ip::tcp::socket;
 
   void resolved(const NameRecords& found);
   void try_next();
-  std::error_code bind_to(Socket& socket, const Endpoint& remote);
-  void connected(Socket& socket, const std::error_code& error);
-  void attempt_failed(Socket& socket, const std::string& step, const std::error_code& error);
+  void await_connection(std::size_t attempt);
+  void check_connection(std::size_t attempt);
+  void attempt_failed(std::size_t attempt, const std::string& step, int error);
+  int take_socket(std::size_t attempt);
   void time_out();
   TimerId at(MonoTime when, void (Dialer::*step)());
   void finish(Result<int> outcome);
@@ -54,7 +54,7 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   std::optional<asio::ip::address> local_;
   bool ipv4_first_ = false;
   std::vector<Endpoint> addresses_;
-  std::deque<Socket> attempts_;  ///< one for each address tried so far
+  std::vector<int> attempts_;  ///< a socket for each address tried so far; -1 once it is closed
   std::size_t failures_ = 0;
   TimerId deadline_timer_ = TimerId::kNone;
   TimerId next_timer_ = TimerId::kNone;

@@ -7,97 +7,85 @@ namespace truss::net {
 
 namespace {
 
-/// More work than this is for the own thread: a guest has its own to go on with.
-constexpr std::size_t kGuestWork = 8;
-/// What comes after this many rounds of a guest likewise.
-constexpr int kGuestRounds = 4;
-/// What is queued still after this many rounds comes after the timers and sockets that are due.
-constexpr int kRoundsPerTurn = 16;
+/// A longer queue wakes a poller, because the dispatching thread has its own work to continue.
+constexpr std::size_t kMostInlineTasks = 8;
+/// Work that remains after this many rounds of an inline run wakes a poller.
+constexpr int kInlineRounds = 4;
 
 }  // namespace
 
-IoThread::Impl::Impl(const std::string& name, Clock& clock, Turns* turns)
-    : name_(name),
-      clock_(clock),
-      turns_(turns),
-      context_(1),
-      work_(context_.get_executor()),
-      timer_(context_) {
-  thread_ = Thread(name, [this] { run(); });
-  const Lock lock(mutex_);
-  add_poller();
-}
-
-void IoThread::Impl::run() {
-  std::optional<TurnEnd> turn_end;
-  if (turns_ != nullptr) turn_end_ = &turn_end.emplace(*turns_);
-  context_.run();
-}
-
-/// Something short is queued: who has the turn sees it, or a guest will, or the own thread.
-void IoThread::Impl::announce(Lock lock) {
-  if (!turn_.free()) return;
-  const bool lent = turns_ != nullptr && commands_.size() + tasks_.size() <= kGuestWork;
-  const bool called = !lent && turn_.call();
-  lock.unlock();
-  if (called) wake();
-  if (lent && !turns_->promise(shared_from_this())) rouse();
-}
-
-void IoThread::Impl::rouse() {
-  Lock lock(mutex_);
-  const bool called = !stopped_ && has_queued() && turn_.call();
-  lock.unlock();
-  if (called) wake();
-}
+IoThread::Impl::Impl(const std::string& name, Clock& clock, Turns* threads)
+    : name_(name), clock_(clock), threads_(threads), poller_(name, [this] { poll(); }) {}
 
 void IoThread::Impl::push(Command command) {
   Lock lock(mutex_);
   if (stopped_) return;
   commands_.push_back(std::move(command));
-  announce(std::move(lock));
+  announce_dispatch(std::move(lock));
 }
 
 void IoThread::Impl::dispatch(Task task) {
   Lock lock(mutex_);
   if (stopped_) return;
   tasks_.push_back(std::move(task));
-  announce(std::move(lock));
+  announce_dispatch(std::move(lock));
 }
 
 void IoThread::Impl::post(Task task) {
   Lock lock(mutex_);
   if (stopped_) return;
   tasks_.push_back(std::move(task));
-  const bool called = turn_.call();
-  lock.unlock();
-  if (called) wake();
+  wake_poller(std::move(lock));
 }
 
-void IoThread::Impl::visit() {
-  {
-    const Lock lock(mutex_);
-    if (stopped_ || !has_queued() || !turn_.borrow()) return;
+void IoThread::Impl::announce_dispatch(Lock lock) {
+  if (is_running() || poller_woken_) return;
+  if (threads_ == nullptr || commands_.size() + tasks_.size() > kMostInlineTasks) {
+    return wake_poller(std::move(lock));
   }
-  for (int i = 0; i < kGuestRounds && run_queued(); ++i) flush_dirty();
-  arm_timer();
-  Lock lock(mutex_);
-  const bool called = turn_.give_back(has_queued());
   lock.unlock();
-  if (called) wake();
+  InlineScope::defer_or_wake(*threads_, shared_from_this());
+}
+
+/// Does nothing while the loop has a runner, because the runner does this when it finishes.
+void IoThread::Impl::wake_poller(Lock lock) {
+  if (is_running() || !has_work() || std::exchange(poller_woken_, true)) return;
+  lock.unlock();
+  sockets_.interrupt();
+}
+
+void IoThread::Impl::release(Lock lock) {
+  runner_ = std::thread::id();
+  if (last_turn_) return last_turn_ended_.notify_all();
+  wake_poller(std::move(lock));
+}
+
+/// An inline run only writes to sockets, which never blocks. It leaves input and timers to pollers.
+void IoThread::Impl::run_inline() {
+  Lock lock(mutex_);
+  if (is_running() || poller_woken_ || last_turn_ || !has_work()) return;
+  runner_ = std::this_thread::get_id();
+  lock.unlock();
+  for (int i = 0; i < kInlineRounds && run_queued(); ++i) flush_dirty();
+  release(Lock(mutex_));
 }
 
 TimerId IoThread::Impl::post_at(MonoTime when, Task task) {
-  Lock lock(mutex_);
+  const MonoTime now = clock_.now();
+  const Lock lock(mutex_);
   if (stopped_) return TimerId::kNone;
   const std::uint64_t id = ++last_timer_;
   timers_.emplace(std::pair(when, id), std::move(task));
   timer_times_.emplace(id, when);
-  const bool first = timers_.begin()->first.second == id;
-  const bool called = first && !is_current() && turn_.call_anyway();
-  lock.unlock();
-  if (called) wake();
+  set_alarm(now);
   return TimerId{id};
+}
+
+/// Ensures that the alarm comes no later than the first timer.
+void IoThread::Impl::set_alarm(MonoTime now) {
+  if (timers_.empty() || timers_.begin()->first.first >= alarm_at_) return;
+  alarm_at_ = timers_.begin()->first.first;
+  sockets_.set_alarm(std::max(alarm_at_, now) - now);
 }
 
 void IoThread::Impl::cancel(TimerId id) {
@@ -109,49 +97,6 @@ void IoThread::Impl::cancel(TimerId id) {
   doomed = std::move(timer->second);
   timers_.erase(timer);
   timer_times_.erase(found);
-}
-
-void IoThread::Impl::begin_turn() {
-  Lock lock(mutex_);
-  turn_.take(lock);
-  if (turn_end_ != nullptr) turn_end_->open();
-}
-
-/// Timers run once, and rounds are counted: neither a timer that is behind its times and sets
-/// itself again nor a queue that never empties keeps the others from their turn.
-void IoThread::Impl::end_turn(TurnEnd* turn_end) {
-  int visits_left = TurnEnd::kMaxVisits;
-  int rounds_left = kRoundsPerTurn;
-  run_queued();
-  run_timers();
-  flush_dirty();
-  do {
-    const auto visit_others = [&] { return turn_end != nullptr && turn_end->run(visits_left); };
-    while (rounds_left-- > 0 && (run_queued() || visit_others() || !dirty_.empty())) flush_dirty();
-    arm_timer();
-  } while (!leave_turn(rounds_left > 0));
-}
-
-/// False if something was queued or handed over meanwhile, or an earlier timer was set.
-/// Without `patience` what is queued gets the next turn.
-bool IoThread::Impl::leave_turn(bool patience) {
-  Lock lock(mutex_);
-  if (!handed_over_.empty()) {
-    running_events_.swap(handed_over_);
-    lock.unlock();
-    sockets_.deliver(running_events_);
-    running_events_.clear();
-    return false;
-  }
-  const bool more = has_queued() || !dirty_.empty();
-  if (more && patience) return false;
-  if (!timers_.empty() && (!armed_for_ || timers_.begin()->first.first < *armed_for_)) return false;
-  if (std::exchange(poller_has_turn_, false)) note_load();
-  turn_.end();
-  const bool called = more && turn_.call();
-  lock.unlock();
-  if (called) wake();
-  return true;
 }
 
 void IoThread::Impl::flush_dirty() {
@@ -186,24 +131,10 @@ void IoThread::Impl::run_timers() {
       timer_times_.erase(timers_.begin()->first.second);
       timers_.erase(timers_.begin());
     }
+    alarm_at_ = MonoTime::max();
+    set_alarm(now);
   }
   for (Task& task : due) std::move(task)();
-}
-
-void IoThread::Impl::arm_timer() {
-  std::optional<MonoTime> next;
-  {
-    const std::lock_guard lock(mutex_);
-    if (!timers_.empty()) next = timers_.begin()->first.first;
-  }
-  if (!next || (armed_for_ && *armed_for_ <= *next)) return;
-  armed_for_ = next;
-  const Duration wait = std::max(*next - clock_.now(), Duration::zero());
-  timer_.expires_after(std::chrono::duration_cast<asio::steady_timer::duration>(wait));
-  timer_.async_wait([this](const std::error_code& error) {
-    if (error) return;  // re-armed for an earlier time
-    turn([this] { armed_for_.reset(); });
-  });
 }
 
 void IoThread::Impl::stop() {
@@ -212,15 +143,19 @@ void IoThread::Impl::stop() {
     if (stopped_) return;
   }
   TRUSS_CHECK(!is_current(), "a net thread can't wait for itself");
-  post([this] { context_.stop(); });
-  thread_.join();
+  post([this] {
+    const Lock task_lock(mutex_);
+    last_turn_ = true;
+  });
+  Lock lock(mutex_);
+  last_turn_ended_.wait(lock, [this] { return last_turn_ && !is_running(); });
+  lock.unlock();
   resolver_.stop();
   absl::btree_map<std::pair<MonoTime, std::uint64_t>, Task> timers;
   std::vector<Command> commands;
   std::vector<Task> tasks;
-  Lock lock(mutex_);
-  turn_.await_guest(lock);
-  stopped_ = true;
+  lock.lock();
+  if (std::exchange(stopped_, true)) return;
   timers.swap(timers_);
   timer_times_.clear();
   commands.swap(commands_);

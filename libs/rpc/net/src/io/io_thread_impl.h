@@ -3,23 +3,21 @@
 #include <absl/container/btree_map.h>
 #include <absl/container/flat_hash_map.h>
 
-#include <asio/executor_work_guard.hpp>
-#include <asio/io_context.hpp>
-#include <asio/steady_timer.hpp>
 #include <atomic>
+#include <condition_variable>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <span>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "io/load_meter.h"
 #include "io/mailbox.h"
 #include "io/socket_set.h"
 #include "truss/common/executor.h"
-#include "truss/common/lent_turn.h"
-#include "truss/common/turn_end.h"
+#include "truss/common/inline_scope.h"
 #include "truss/net/io_thread.h"
 #include "truss/net/resolver.h"
 
@@ -32,18 +30,19 @@ class Flushable {
   virtual void flush() = 0;
 };
 
-/// The loop behind IoThread: Asio's context, the mailbox, timers, and the list of connections to
-/// flush. Outlives its IoThread as long as handles of calls point to it; then it drops what it
-/// gets.
+/// The event loop behind IoThread: the sockets, the mailbox, timers, and the list of connections to
+/// flush. Handles of calls can keep it alive after its IoThread. It then drops all new work.
 ///
-/// One thread at a time has the turn: a poller, which waits for the established connections and the
-/// mailbox; the thread of Asio, which waits for timers, listeners and dials; or a guest while these
-/// sleep. "This thread" below is the one that has it.
+/// At most one thread, the runner, runs the loop at a time. The runner is one of the loop's
+/// pollers, or another thread that runs dispatched work inline.
+///
+/// Invariant: queued work always has a thread that will look at it. That thread is the runner, a
+/// poller that has been woken, or a thread on whose InlineScope the loop is pending.
 class IoThread::Impl final : public Mailbox,
-                             public LentLoop,
+                             public InlineTarget,
                              public std::enable_shared_from_this<Impl> {
  public:
-  Impl(const std::string& name, Clock& clock, Turns* turns);
+  Impl(const std::string& name, Clock& clock, Turns* threads);
 
   // Any thread.
   void push(Command command) override;
@@ -51,27 +50,20 @@ class IoThread::Impl final : public Mailbox,
   void dispatch(Task task);
   TimerId post_at(MonoTime when, Task task);
   void cancel(TimerId id);
-  bool is_current() const { return turn_.is_mine(); }
+  bool is_current() const {
+    return runner_.load(std::memory_order_relaxed) == std::this_thread::get_id();
+  }
   void stop();
   /// After stop(). A poller may still be running another executor's task until then.
   void join_pollers();
-  void visit() override;
-  void rouse() override;
+  void run_inline() override;
+  void wake() override { wake_poller(Lock(mutex_)); }
   /// Stops with the loop.
   Resolver& resolver() { return resolver_; }
 
-  // This thread only.
-  asio::io_context& context() { return context_; }
+  // The runner only.
   Clock& clock() { return clock_; }
   SocketSet& sockets() { return sockets_; }
-  /// Runs `body` as one turn. Every handler given to Asio does all its work in here.
-  template <class Body>
-  void turn(Body&& body) {
-    begin_turn();
-    body();
-    end_turn(turn_end_);
-    if (turn_end_ != nullptr) turn_end_->close();
-  }
   /// Flushes `target` at the end of this turn; it must live until then.
   void flush_later(std::shared_ptr<Flushable> target) { dirty_.push_back(std::move(target)); }
   /// Scratch space for one read or one write, valid within one handler.
@@ -79,45 +71,38 @@ class IoThread::Impl final : public Mailbox,
   std::string& write_buffer() { return write_buffer_; }
 
  private:
-  using Lock = LentTurn::Lock;
+  using Lock = std::unique_lock<std::mutex>;
+  using Events = std::span<const SocketSet::Event>;
   static constexpr std::size_t kReadBufferBytes = 256u << 10;
 
-  void run();
-  void begin_turn();
-  void end_turn(TurnEnd* turn_end);
-  bool leave_turn(bool patience);
+  // These need the lock.
+  bool is_running() const { return runner_.load(std::memory_order_relaxed) != std::thread::id(); }
+  bool has_work() const { return !commands_.empty() || !tasks_.empty() || !handed_over_.empty(); }
+  void announce_dispatch(Lock lock);
+  void wake_poller(Lock lock);
+  void release(Lock lock);
+  void set_alarm(MonoTime now);
+
   bool run_queued();
   void run_timers();
   void flush_dirty();
-  void arm_timer();
-  bool has_queued() const { return !commands_.empty() || !tasks_.empty(); }
-  void announce(Lock lock);
-  void wake() { sockets_.interrupt(); }
 
   // io_pollers.cc
-  void add_poller();
-  void add_spare_poller();
   void poll();
-  bool take_turn_for(std::span<const SocketSet::Event> events);
-  void rest_while_saturated();
+  void hand_over(Lock lock, Events events);
+  void handle(Events events);
   void add_late_events(std::span<SocketSet::Event> buffer, std::size_t handled);
-  void note_load();
-  bool can_spare_poller() const;
-  bool leave_post();
-  void run_blocking_work(TurnEnd& turn_end);
+  void finish_turn(InlineScope* scope, MonoTime start);
+  void run_blocking_work(InlineScope& scope);
+  void start_spare_poller();
 
   const std::string name_;
   Clock& clock_;
-  Turns* const turns_;
+  Turns* const threads_;  ///< null: the loop takes no part in inline execution
   Resolver resolver_;
-  asio::io_context context_;
-  asio::executor_work_guard<asio::io_context::executor_type> work_;
-  asio::steady_timer timer_;
-  std::optional<MonoTime> armed_for_;
   SocketSet sockets_;
   std::vector<std::shared_ptr<Flushable>> dirty_;
   std::vector<std::shared_ptr<Flushable>> flushing_;
-  TurnEnd* turn_end_ = nullptr;  ///< of Asio's thread
   /// Not filled: what no read has reached takes no memory.
   const std::unique_ptr<char[]> read_buffer_ =
       std::make_unique_for_overwrite<char[]>(kReadBufferBytes);
@@ -125,27 +110,26 @@ class IoThread::Impl final : public Mailbox,
   std::vector<Command> running_commands_;
   std::vector<Task> running_tasks_;
   std::vector<SocketSet::Event> running_events_;
-  /// Pollers that wait for the sockets or handle them, rather than resting or doing blocking work.
-  std::atomic<int> available_pollers_ = 0;
-  std::atomic<bool> may_add_poller_ = true;
-  std::atomic<MonoTime> saturated_until_{};
+  /// Both pollers serve the sockets. A poller may block or pause only if it has reset this flag.
+  std::atomic<bool> both_polling_ = false;
+  std::atomic<bool> wanted_spare_ = false;
 
-  std::mutex mutex_;  ///< guards those below
+  std::mutex mutex_;                       ///< guards the members below
+  std::atomic<std::thread::id> runner_{};  ///< is_current() reads it without the lock
   std::vector<Command> commands_;
   std::vector<Task> tasks_;
+  std::vector<SocketSet::Event> handed_over_;  ///< received by a poller while the loop was running
   absl::btree_map<std::pair<MonoTime, std::uint64_t>, Task> timers_;
   absl::flat_hash_map<std::uint64_t, MonoTime> timer_times_;
-  std::atomic<bool> stopped_ = false;  ///< pollers read it without the lock
-  LentTurn turn_;
-  bool poller_has_turn_ = false;
-  std::vector<SocketSet::Event> handed_over_;  ///< from other pollers to the one with the turn
-  MonoTime turn_start_;                        ///< written only by the poller that has the turn
-  MonoTime period_start_;
-  Duration busy_time_{};  ///< of the pollers' turns since `period_start_`
-  std::vector<Thread> pollers_;
-
   std::uint64_t last_timer_ = 0;
-  Thread thread_;
+  MonoTime alarm_at_ = MonoTime::max();
+  LoadMeter load_;
+  bool poller_woken_ = false;
+  bool last_turn_ = false;  ///< no thread becomes the runner any more
+  bool stopped_ = false;    ///< new work is dropped
+  std::condition_variable last_turn_ended_;
+  Thread spare_poller_;
+  Thread poller_;
 };
 
 }  // namespace truss::net

@@ -252,27 +252,23 @@ void limit_unsent(int fd, std::size_t bytes) {
 
 Listener::Listener(IoThread::Impl& thread, int fd, Logger& logger,
                    std::function<void(int fd)> accepted)
-    : thread_(thread),
-      descriptor_(thread.context(), fd),
-      logger_(logger),
-      accepted_(std::move(accepted)) {}
+    : thread_(thread), fd_(fd), logger_(logger), accepted_(std::move(accepted)) {}
+
+Listener::~Listener() {
+  if (!closed_) ::close(fd_);
+}
 
 void Listener::start() { wait(); }
 
 void Listener::wait() {
   if (closed_) return;
-  descriptor_.async_wait(asio::posix::stream_descriptor::wait_read,
-                         [self = shared_from_this()](const std::error_code& error) {
-                           self->thread_.turn([&] {
-                             if (!error && !self->closed_) self->accept_some();
-                           });
-                         });
+  const auto waiter = make_waiter([self = shared_from_this()] { self->accept_some(); });
+  thread_.sockets().await_read(fd_, waiter, false);
 }
 
 void Listener::accept_some() {
   for (int i = 0; i < kAcceptsPerTurn && !closed_; ++i) {
-    const int fd =
-        ::accept4(descriptor_.native_handle(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int fd = ::accept4(fd_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
       tune_socket(fd);
       accepted_(fd);
@@ -292,8 +288,8 @@ void Listener::accept_some() {
 
 void Listener::close() {
   if (std::exchange(closed_, true)) return;
-  std::error_code ignored;
-  descriptor_.close(ignored);
+  thread_.sockets().remove(fd_);
+  ::close(fd_);
 }
 
 }  // namespace truss::net

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <asio/posix/stream_descriptor.hpp>
 #include <functional>
 #include <memory>
 #include <string>
@@ -49,6 +48,7 @@ class Listener final : public std::enable_shared_from_this<Listener> {
  public:
   /// `accepted` gets each new non-blocking socket.
   Listener(IoThread::Impl& thread, int fd, Logger& logger, std::function<void(int fd)> accepted);
+  ~Listener();
   void start();
   void close();
 
@@ -57,7 +57,7 @@ class Listener final : public std::enable_shared_from_this<Listener> {
   void accept_some();
 
   IoThread::Impl& thread_;
-  asio::posix::stream_descriptor descriptor_;
+  const int fd_;
   Logger& logger_;
   std::function<void(int fd)> accepted_;
   bool closed_ = false;

@@ -1,6 +1,7 @@
 #include "io/socket_set.h"
 
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,16 +15,34 @@ namespace {
 constexpr std::uint32_t kBrokenFlags = EPOLLERR | EPOLLHUP;
 constexpr std::uint32_t kEndingFlags = kBrokenFlags | EPOLLRDHUP | EPOLLPRI;
 
+class CallbackWaiter final : public SocketWaiter {
+ public:
+  explicit CallbackWaiter(std::function<void()> ready) : ready_(std::move(ready)) {}
+  void socket_readable() override { ready_(); }
+  void socket_writable() override { ready_(); }
+
+ private:
+  const std::function<void()> ready_;
+};
+
 }  // namespace
+
+std::shared_ptr<SocketWaiter> make_waiter(std::function<void()> ready) {
+  return std::make_shared<CallbackWaiter>(std::move(ready));
+}
 
 SocketSet::SocketSet()
     : epoll_(::epoll_create1(EPOLL_CLOEXEC)),
-      interrupter_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  TRUSS_CHECK(epoll_ >= 0 && interrupter_ >= 0, "cannot create an event loop; raise ulimit -n");
+      interrupter_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      alarm_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {
+  TRUSS_CHECK(epoll_ >= 0 && interrupter_ >= 0 && alarm_ >= 0,
+              "cannot create an event loop; raise ulimit -n");
   arm(interrupter_, {});
+  arm(alarm_, {});
 }
 
 SocketSet::~SocketSet() {
+  ::close(alarm_);
   ::close(interrupter_);
   ::close(epoll_);
 }
@@ -37,6 +56,18 @@ std::span<const SocketSet::Event> SocketSet::collect(std::span<Event> buffer,
 
 /// Each write is a new edge, so the counter is never read.
 void SocketSet::interrupt() const { (void)::eventfd_write(interrupter_, 1); }
+
+void SocketSet::set_alarm(Duration delay) const {
+  const auto time = std::max(delay, Duration(1));  // Zero would disarm the timer.
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(time);
+  const itimerspec once{.it_interval = {}, .it_value = {seconds.count(), (time - seconds).count()}};
+  (void)::timerfd_settime(alarm_, 0, &once, nullptr);
+}
+
+bool SocketSet::has_alarm(std::span<const Event> events) const {
+  return std::ranges::any_of(events,
+                             [this](const Event& event) { return event.data.fd == alarm_; });
+}
 
 /// Registering a socket again makes the kernel report its present state as a new event.
 void SocketSet::arm(int fd, const Entry& entry) const {

@@ -4,8 +4,11 @@
 #include <sys/epoll.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
+
+#include "truss/common/clock.h"
 
 namespace truss::net {
 
@@ -17,11 +20,14 @@ class SocketWaiter {
   virtual void socket_writable() = 0;
 };
 
-/// The established connections of one event loop, in an edge-triggered epoll set. Several threads
+/// Returns a waiter that calls `ready`.
+std::shared_ptr<SocketWaiter> make_waiter(std::function<void()> ready);
+
+/// The sockets and the alarm of one event loop, in an edge-triggered epoll set. Several threads
 /// can wait at once, and the kernel wakes one of them for an event. Asio's reactor allows only one
 /// waiting thread; see docs/decisions/0030-run-to-completion.md.
 ///
-/// Thread: wait() and interrupt() from any; the rest from the thread that has the loop's turn.
+/// Thread: wait(), interrupt() and set_alarm() from any; the rest from the loop's runner.
 class SocketSet {
  public:
   using Event = epoll_event;
@@ -37,6 +43,9 @@ class SocketSet {
   std::span<const Event> check(std::span<Event> buffer) const { return collect(buffer, 0); }
   /// Makes one present or future wait() return.
   void interrupt() const;
+  /// Causes one event after `delay`, in place of the previous alarm.
+  void set_alarm(Duration delay) const;
+  bool has_alarm(std::span<const Event> events) const;
 
   /// Calls `waiter` once when `fd` is readable, and keeps it alive until then. `drained` promises
   /// that a read has emptied the socket since the previous call, which saves a system call.
@@ -64,6 +73,7 @@ class SocketSet {
 
   const int epoll_;
   const int interrupter_;
+  const int alarm_;
   absl::flat_hash_map<int, Entry> entries_;
 };
 

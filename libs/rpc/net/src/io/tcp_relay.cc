@@ -24,12 +24,12 @@ constexpr int kReadsPerTurn = 8;
 /// Thread: the relay's. Pending handlers keep the object alive until both directions have closed.
 class SocketPair final : public std::enable_shared_from_this<SocketPair> {
  public:
-  using Descriptor = asio::posix::stream_descriptor;
-
   SocketPair(IoThread::Impl& thread, int one, int other, std::function<void()> closed)
-      : thread_(thread),
-        ends_{Descriptor(thread.context(), one), Descriptor(thread.context(), other)},
-        closed_(std::move(closed)) {}
+      : thread_(thread), ends_{one, other}, closed_(std::move(closed)) {}
+  ~SocketPair() {
+    if (closed_ == nullptr) return;
+    for (const int end : ends_) ::close(end);
+  }
 
   void start() {
     pass(0);
@@ -37,9 +37,13 @@ class SocketPair final : public std::enable_shared_from_this<SocketPair> {
   }
 
   void close() {
-    std::error_code ignored;
-    for (Descriptor& end : ends_) end.close(ignored);
-    if (const auto closed = std::exchange(closed_, nullptr)) closed();
+    const auto closed = std::exchange(closed_, nullptr);
+    if (closed == nullptr) return;
+    for (const int end : ends_) {
+      thread_.sockets().remove(end);
+      ::close(end);
+    }
+    closed();
   }
 
  private:
@@ -54,7 +58,7 @@ class SocketPair final : public std::enable_shared_from_this<SocketPair> {
       if (closed_ == nullptr || directions_[from].finished) return;
       if (!write_rest(from) || !read_chunk(from)) return;
     }
-    wait(ends_[from], Descriptor::wait_read, from);
+    await_input(from);
   }
 
   /// Writes the buffered bytes. Returns false if some remain.
@@ -73,26 +77,25 @@ class SocketPair final : public std::enable_shared_from_this<SocketPair> {
   /// Returns how many bytes the kernel accepted. If that is not all of them, waits for the
   /// destination to become writable.
   std::size_t write(std::size_t from, ByteView bytes) {
-    Descriptor& reader = ends_[1 - from];
-    const ssize_t sent =
-        ::send(reader.native_handle(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+    const int reader = ends_[1 - from];
+    const ssize_t sent = ::send(reader, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     if (sent < 0 && errno != EAGAIN && errno != EINTR) {
       close();
       return 0;
     }
     const std::size_t taken = sent < 0 ? 0 : static_cast<std::size_t>(sent);
-    if (taken < bytes.size()) wait(reader, Descriptor::wait_write, from);
+    if (taken < bytes.size()) thread_.sockets().await_write(reader, resume(from));
     return taken;
   }
 
   /// Reads and forwards one chunk. Returns false if nothing was read or the write was partial.
   bool read_chunk(std::size_t from) {
     const std::span<char> buffer = thread_.read_buffer();
-    const ssize_t got = ::recv(ends_[from].native_handle(), buffer.data(), buffer.size(), 0);
+    const ssize_t got = ::recv(ends_[from], buffer.data(), buffer.size(), 0);
     if (got == 0) return finish_direction(from);
     if (got < 0) {
       if (errno == EAGAIN || errno == EINTR) {
-        wait(ends_[from], Descriptor::wait_read, from);
+        await_input(from);
       } else {
         close();
       }
@@ -107,21 +110,21 @@ class SocketPair final : public std::enable_shared_from_this<SocketPair> {
 
   bool finish_direction(std::size_t from) {
     directions_[from].finished = true;
-    ::shutdown(ends_[1 - from].native_handle(), SHUT_WR);
+    ::shutdown(ends_[1 - from], SHUT_WR);
     if (directions_[1 - from].finished) close();
     return false;
   }
 
-  void wait(Descriptor& end, Descriptor::wait_type what, std::size_t from) {
-    end.async_wait(what, [self = shared_from_this(), from](const std::error_code& error) {
-      self->thread_.turn([&] {
-        if (!error) self->pass(from);
-      });
-    });
+  void await_input(std::size_t from) {
+    thread_.sockets().await_read(ends_[from], resume(from), false);
+  }
+
+  std::shared_ptr<SocketWaiter> resume(std::size_t from) {
+    return make_waiter([self = shared_from_this(), from] { self->pass(from); });
   }
 
   IoThread::Impl& thread_;
-  std::array<Descriptor, 2> ends_;
+  const std::array<int, 2> ends_;
   std::array<Direction, 2> directions_;
   std::function<void()> closed_;  ///< null once the sockets are closed
 };

@@ -12,19 +12,19 @@ class Turns;
 
 namespace truss::net {
 
-/// An Executor whose queue is an Asio loop, so that sockets and posted tasks share one thread.
-/// Work runs in turns: a turn handles one socket event or wake-up, then all that was posted
-/// meanwhile, then flushes every connection that got output, each with as few writes as possible.
+/// An Executor whose queue is an event loop, so that sockets and tasks never run concurrently.
+/// Work runs in turns: a turn handles the socket events that are ready, then the queued tasks, and
+/// then flushes every connection that has output, each with as few writes as possible.
 ///
-/// While its thread sleeps, one that has turns (TurnEnd) lends itself for what is dispatched: it
-/// runs a turn in its place when its own ends, the writes to the sockets included, which never
-/// block.
+/// While the loop is idle, a thread that dispatches a task can run that task inline. The thread
+/// then also writes the task's output to the sockets, which never blocks. See
+/// docs/internals/threads.md.
 ///
 /// Thread: Executor's methods from any; the rest of libs/rpc/net reaches the loop through impl().
 class IoThread final : public Executor {
  public:
-  /// `name` shows in the thread list. The thread starts at once. With `turns` it lends itself to
-  /// the other loops there, and they to it.
+  /// `name` shows in the thread list. The thread starts at once. With `turns`, the loop takes
+  /// part in the inline execution of that runtime.
   IoThread(const std::string& name, Clock& clock, Turns* turns = nullptr);
   ~IoThread() override;
 

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <condition_variable>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "truss/common/executor.h"
+#include "truss/common/inline_scope.h"
+
+namespace truss {
+
+/// Worker threads that run jobs at given times. The pool grows on demand and shrinks when idle.
+///
+/// Invariant: while a job is scheduled, an idle worker wakes up no later than the earliest job is
+/// due. A job that blocks therefore delays no other job. If the system refuses another thread, due
+/// jobs wait for a worker in the order in which they were scheduled.
+///
+/// The pool has at most one worker for each job, plus one.
+///
+/// Thread: any.
+class ThreadPool {
+ public:
+  static constexpr MonoTime kNow = MonoTime::min();
+  static constexpr MonoTime kNever = MonoTime::max();
+  /// These workers never exit, so the process keeps working if it later reaches its pids limit.
+  static constexpr std::size_t kMinWorkers = 4;
+  /// Further workers exit when the pool has had workers to spare for this long.
+  static constexpr Duration kShrinkDelay = std::chrono::seconds(5);
+
+  class Job {
+   public:
+    virtual ~Job() = default;
+    /// Runs on a worker, whose scope is `scope`. Returns when the job must run next.
+    virtual MonoTime run(InlineScope& scope) = 0;
+  };
+
+  ThreadPool(Clock& clock, Turns& threads) : clock_(clock), threads_(threads) {}
+  /// Waits for the running jobs, and drops the others.
+  ~ThreadPool();
+
+  /// Starts the first kMinWorkers workers unless they run. Ends the process if that fails.
+  void start();
+  /// Runs `job` at `when`, if it still exists then. Requests for one job merge into the earliest.
+  void schedule(std::weak_ptr<Job> job, MonoTime when);
+
+ private:
+  using Lock = std::unique_lock<std::mutex>;
+  struct Entry {
+    std::weak_ptr<Job> job;
+    MonoTime when;
+  };
+  struct Worker {
+    std::condition_variable wake;
+    MonoTime deadline = kNow;  ///< when this worker, if idle, next looks for a job
+    bool exited = false;
+    Thread thread;
+  };
+
+  void add_entry(std::weak_ptr<Job> job, MonoTime when);
+  void wake_worker_and_unlock(Lock& lock);
+  Worker* choose_worker();
+  bool add_worker();
+  void work(Worker& self);
+  bool run_due_job(Lock& lock, InlineScope& scope, MonoTime now);
+  void sleep(Lock& lock, Worker& self);
+
+  Clock& clock_;
+  Turns& threads_;
+
+  std::mutex mutex_;  ///< guards the members below
+  std::vector<Entry> entries_;
+  /// An exited worker's element is reused, not erased, so it can be notified without the lock.
+  std::list<Worker> workers_;
+  std::vector<Worker*> idle_;  ///< the most recently used worker is last
+  std::size_t live_workers_ = 0;
+  MonoTime last_shortage_;  ///< when a job last started and left at most one worker idle
+  bool stopping_ = false;
+};
+
+}  // namespace truss
