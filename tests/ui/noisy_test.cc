@@ -186,6 +186,14 @@ TEST_CASE("a prefix that only other clients use is not blamed") {
   CHECK(find_noisy(traffic.load())[0].prefix.empty());
 }
 
+TEST_CASE("the prefix of watches is named long after they were created") {
+  const Usage held{.open_watches = 5000};
+  const Usage created{.watches = 5000, .open_watches = 5000};
+  const truss::top::Window idle{15, held, {{kCulprit, held}}};
+  const truss::top::Window hour{3600, created, {{kCulprit, created}}, {{"/held/", created}}};
+  CHECK(find_noisy({idle, idle, hour}).at(0).prefix == "/held/");
+}
+
 TEST_CASE("several noisy clients are named, the worst first, or all without names") {
   Traffic traffic(15);
   traffic.add({.user = "watcher"}, kNoises[7], 10);

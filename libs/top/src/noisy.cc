@@ -128,6 +128,14 @@ Noisy describe(const Suspect& suspect, const Window& minute, Names names) {
   return out;
 }
 
+/// Open watches may have been created before the window in which they made their client noisy.
+void add_prefix_of_watches(const Window& window, Suspect& suspect) {
+  if (!suspect.prefix.empty() || suspect.measure->amount != &Usage::open_watches) return;
+  const auto listed = std::ranges::find(window.clients, suspect.client.identity, &Client::identity);
+  if (listed != window.clients.end())
+    suspect.prefix = main_prefix(*listed, &Usage::watches, window);
+}
+
 /// Appends the noisy clients of `window` that are not in `suspects` yet, the worst first.
 void add_suspects(const Window& window, std::vector<Suspect>& suspects) {
   const auto known = static_cast<std::ptrdiff_t>(suspects.size());
@@ -146,6 +154,10 @@ std::vector<Noisy> find_noisy(const Load& load, Names names) {
   std::vector<Suspect> suspects;
   add_suspects(load.recent, suspects);
   add_suspects(load.last_minute, suspects);
+  for (Suspect& suspect : suspects) {
+    add_prefix_of_watches(load.last_minute, suspect);
+    add_prefix_of_watches(load.last_hour, suspect);
+  }
   std::vector<Noisy> out;
   for (std::size_t i = 0; i < std::min(suspects.size(), kMaxNoisy); ++i)
     out.push_back(describe(suspects[i], load.last_minute, names));
