@@ -3,7 +3,6 @@
 
 #include "member_start.h"
 #include "session.h"
-#include "truss/cluster/revision_bump.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -125,7 +124,7 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
   json.field("committed", judgement.committed.value()).field("committedBy", judgement.committed_by);
   json.field("needed", judgement.needed.value());
   json.field("lastIndex", evidence.entries.last().value());
-  if (evidence.db) json.field("consistentIndex", evidence.db->consistent_index);
+  if (evidence.db) json.field("consistentIndex", evidence.db->meta.consistent_index);
   json.key("faults");
   fault_table(evidence).write_json(json);
   json.key("lostKeys").begin_array();
@@ -189,36 +188,6 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   out << "\n";
 }
 
-/// Names a recovery that can keep more data than the command `next`, but that the operator has to
-/// choose. Returns an empty string if there is none.
-std::string better_recovery(const Session& session, const waltool::DataDir& where,
-                            const Evidence& evidence, const Judgement& judgement,
-                            const std::vector<std::string>& next) {
-  if (next.size() < 2 || where.db.empty()) return {};
-  const raft::Index last = evidence.entries.last();
-  const bool wal_has_everything = waltool::founded_through(evidence) == raft::Index(0) &&
-                                  last >= evidence.state.commit &&
-                                  evidence.entries.good_through(raft::Index(0)) == last;
-  if (next[1] == "restore" && !judgement.mismatches.empty() && wal_has_everything) {
-    return "the WAL holds the whole history of this member; to recover its keys, run `" +
-           tool::command_line({"mv", where.db, where.db + ".broken"}) +
-           "` and then walctl repair. The command after `next:` keeps only the keys of the "
-           "database that does not belong here";
-  }
-  if (next[1] != "salvage") return {};
-  if (evidence.db && !evidence.db_lost() && !judgement.lost.empty() &&
-      judgement.lost.front().first > raft::Index(evidence.db->consistent_index + 1)) {
-    return "to keep every entry before entry " +
-           std::to_string(judgement.lost.front().first.value()) +
-           ", copy the directory and start a Truss member once with --force-new-cluster " +
-           cluster::kRevisionBumpFlags + ". That can keep more writes than boltctl salvage";
-  }
-  if (session.wal_dir.empty()) return {};
-  return "boltctl salvage replays only a WAL that is inside the data directory; to keep the "
-         "entries in " +
-         where.wal + ", first copy that directory to " + join_path(parent_path(where.snap), "wal");
-}
-
 }  // namespace
 
 void add_fsck(tool::Command& root, Session& session) {
@@ -256,12 +225,7 @@ void add_fsck(tool::Command& root, Session& session) {
           TRUSS_ASSIGN(Evidence evidence, session.examine(*dir, console));
           const MemberStart member = forecast_member(session, where, evidence);
           Judgement judgement = waltool::judge(evidence);
-          auto next = next_after(session, *dir, evidence, judgement);
-          if (judgement.repair.kind == waltool::RepairKind::kRefused)
-            prefer_peers(session, where, member, judgement.why, next);
-          if (auto better = better_recovery(session, where, evidence, judgement, next);
-              !better.empty())
-            judgement.why.push_back(std::move(better));
+          const auto next = advise(session, where, member, evidence, judgement, judgement.why);
           const auto restore = restore_of(session, *dir, evidence);
           if (judgement.verdict == waltool::Verdict::kUnknown && !restore.empty() &&
               restore != next)

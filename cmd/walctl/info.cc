@@ -75,13 +75,13 @@ tool::Table snap_files(const Evidence& e) {
 tool::Record database(const Evidence& e) {
   tool::Record out;
   if (!e.db) return out.add("error", "error", e.db_error);
-  out.add("consistent index", "consistentIndex", e.db->consistent_index);
+  out.add("consistent index", "consistentIndex", e.db->meta.consistent_index);
   out.add("revision", "revision", e.db->revision);
-  out.add("compacted revision", "compactRevision", e.db->compacted);
-  out.add("members", "members", std::uint64_t{e.db->members.size()});
-  out.add("cluster version", "clusterVersion", e.db->cluster_version);
-  if (!e.db->storage_version.empty())
-    out.add("storage version", "storageVersion", e.db->storage_version);
+  out.add("compacted revision", "compactRevision", e.db->meta.finished_compact.value_or(0));
+  out.add("members", "members", std::uint64_t{e.db->membership.members.size()});
+  out.add("cluster version", "clusterVersion", e.db->membership.cluster_version);
+  if (e.db->meta.storage_version)
+    out.add("storage version", "storageVersion", *e.db->meta.storage_version);
   return out;
 }
 
@@ -102,7 +102,7 @@ void print_json(std::ostream& out, const Evidence& e) {
   if (e.has_db) {
     json.key("db").begin_object();
     database(e).write_fields(json);
-    if (e.db) write_ids(json, e.db->members);
+    if (e.db) write_ids(json, waltool::member_ids(e.db->membership.members));
     json.end_object();
   }
   json.end_object();

@@ -3,10 +3,12 @@
 #include <array>
 #include <set>
 
+#include "truss/cluster/revision_bump.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/sync_record.h"
+#include "truss/waltool/repair.h"
 
 namespace truss::walctl {
 namespace {
@@ -31,7 +33,7 @@ const OutcomeWords& words_for(Outcome outcome) {
 
 /// Returns nullopt unless the snapshot directory is the `member/snap` of some data directory.
 std::optional<server::Config> config_of(const waltool::DataDir& where) {
-  const std::string member = parent_path(where.snap.empty() ? where.wal : where.snap);
+  const std::string& member = where.member;
   server::Config config;
   config.wal_dir = where.wal;
   config.map_populate = false;
@@ -77,6 +79,13 @@ bool wal_lists_peers(const waltool::Evidence& evidence) {
   return members.size() > 1;
 }
 
+/// Whether replaying the WAL on an empty database yields all keys of the member.
+bool holds_whole_history(const waltool::Evidence& evidence) {
+  const raft::Index last = evidence.entries.last();
+  return waltool::founded_through(evidence) == raft::Index(0) && last >= evidence.state.commit &&
+         evidence.entries.good_through(raft::Index(0)) == last;
+}
+
 }  // namespace
 
 MemberStart forecast_member(Session& session, const waltool::DataDir& where,
@@ -106,11 +115,12 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
 }
 
 Result<> repair_as_member(Session& session, const waltool::DataDir& where,
-                          const waltool::Evidence& evidence) {
-  const server::Config config = config_of(where).value();
+                          const waltool::Evidence& evidence, bool discard_lost) {
+  server::Config config = config_of(where).value();
+  config.force_new_cluster = discard_lost;
   const std::string member = join_path(config.data_dir, "member");
   if (where.snap.empty()) {
-    TRUSS_TRY(session.files.make_dir(join_path(member, "snap")));
+    TRUSS_TRY(make_dirs(session.files, join_path(member, "snap")));
     TRUSS_TRY(session.files.sync_dir(member));
   }
   const Result<> repaired = with_offline_member(
@@ -124,15 +134,64 @@ Result<> repair_as_member(Session& session, const waltool::DataDir& where,
   return repaired;
 }
 
-void prefer_peers(Session& session, const waltool::DataDir& where, const MemberStart& member,
-                  std::vector<std::string>& lines, std::vector<std::string>& next) {
-  if (!member || member->outcome != Outcome::kNeedsPeers) return;
-  if (!wal::read_sync_record(session.files, where.wal)) return;
-  lines.push_back(
-      "start the Truss member with its usual flags, while the other members are running or "
-      "starting; only if it exits, run `" +
-      tool::command_line(next) + "`");
-  next.clear();
+bool may_discard_lost(const MemberStart& member) {
+  return member && member->cases.back() == "no-copy";
+}
+
+std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
+                                const MemberStart& member, const waltool::Evidence& evidence,
+                                const waltool::Judgement& judgement,
+                                std::vector<std::string>& lines) {
+  const std::string dir = session.asked;
+  std::vector<std::string> next = next_after(session, dir, evidence, judgement);
+  if (judgement.repair.kind != waltool::RepairKind::kRefused) return next;
+  // Replacing or salvaging a member gives up its intact data, which its peers may need.
+  if (member && member->outcome == Outcome::kNeedsPeers &&
+      wal::read_sync_record(session.files, where.wal)) {
+    lines.push_back(
+        "start the Truss member with its usual flags, while the other members are running or "
+        "starting; only if it exits, run `" +
+        tool::command_line(next) + "`");
+    return {};
+  }
+  if (next[1] == "restore" && !judgement.mismatches.empty() && holds_whole_history(evidence)) {
+    const std::string replay =
+        tool::command_line(
+            {"mv", where.db, waltool::free_name(session.files, where.db + ".broken")}) +
+        " && " + tool::command_line(session.command("repair", dir));
+    lines.push_back("the WAL holds the whole history of this member; to recover its keys, run `" +
+                    replay + "`");
+    if (evidence.entries.last().value() > evidence.db->meta.consistent_index)
+      return {"sh", "-c", replay};
+  }
+  if (next[1] != "salvage") return next;
+  // Salvage does not replay the entries between the database and a gap in the WAL.
+  if (may_discard_lost(member) && evidence.db && !evidence.db_lost() && !judgement.lost.empty() &&
+      judgement.lost.front().first.value() > evidence.db->meta.consistent_index + 1) {
+    lines.push_back(
+        "to keep every entry before entry " + std::to_string(judgement.lost.front().first.value()) +
+        ", run the next command, or copy the directory and start a Truss member once "
+        "with --force-new-cluster " +
+        cluster::kRevisionBumpFlags + ". That can keep more writes than boltctl salvage");
+    next = session.command("repair", dir);
+    next.insert(next.end() - 1, "--discard-lost");
+  } else if (!session.wal_dir.empty()) {
+    lines.push_back(
+        "boltctl salvage replays only a WAL that is inside the data directory; to keep the entries "
+        "in " +
+        where.wal + ", first copy that directory to " + join_path(where.member, "wal"));
+  }
+  return next;
+}
+
+std::vector<std::string> remember_command(const Session& session,
+                                          const waltool::Survivor& survivor) {
+  const waltool::MemberAddress& address = survivor.address;
+  if (address.peer_url.empty()) return session.command("fsck", survivor.dir);
+  const std::string name = address.name.empty() ? "default" : address.name;
+  std::vector<std::string> remember = session.command("remember", survivor.dir);
+  remember.insert(remember.end() - 1, {"--members", name + "=" + address.peer_url});
+  return cluster::with_revision_bump(std::move(remember));
 }
 
 std::string member_start_text(const server::StartForecast& member) {

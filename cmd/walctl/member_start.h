@@ -6,6 +6,7 @@
 
 #include "session.h"
 #include "truss/server/recovery.h"
+#include "truss/waltool/survey.h"
 
 /// Runs the member's own recovery code on a directory, so that walctl and the member agree.
 namespace truss::walctl {
@@ -19,16 +20,27 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
                             waltool::Evidence& evidence);
 
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
-/// Invariant: forecast_member() has set `evidence.member_recovers`.
+/// Invariant: forecast_member() has set `evidence.member_recovers`, or `discard_lost` is set and
+/// may_discard_lost() holds.
 /// Errors: those of server::repair_data_dir().
 Result<> repair_as_member(Session& session, const waltool::DataDir& where,
-                          const waltool::Evidence& evidence);
+                          const waltool::Evidence& evidence, bool discard_lost);
 
-/// Replacing or salvaging a member gives up its intact data, which its peers may need. If the
-/// member ran Truss and can recover from its peers, this function adds that advice to `lines`, and
-/// moves the command `next` into it as the last resort.
-void prefer_peers(Session& session, const waltool::DataDir& where, const MemberStart& member,
-                  std::vector<std::string>& lines, std::vector<std::string>& next);
+/// Whether the only obstacle to a start is that a member without peers has lost entries.
+bool may_discard_lost(const MemberStart& member);
+
+/// Returns the command that keeps the most data, or nothing if the operator should start the
+/// member. Adds explanations and alternatives to `lines`. Invariant: Session::locate() has returned
+/// `where`.
+std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
+                                const MemberStart& member, const waltool::Evidence& evidence,
+                                const waltool::Judgement& judgement,
+                                std::vector<std::string>& lines);
+
+/// Returns the command that makes a new single-member cluster of `survivor`, with a raised
+/// revision.
+std::vector<std::string> remember_command(const Session& session,
+                                          const waltool::Survivor& survivor);
 
 std::string member_start_text(const server::StartForecast& member);
 /// Writes the JSON field `member`, unless there is no forecast.

@@ -15,6 +15,7 @@ namespace {
 struct RepairOptions {
   std::string dir;
   bool dry_run = false;
+  bool discard_lost = false;
 };
 
 void print(Session& session, tool::Console& console, waltool::Verdict verdict, bool done,
@@ -37,14 +38,14 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
 /// The member's repair can leave a directory that only Truss opens, so the usual repair follows it.
 Result<std::vector<std::string>> recover(Session& session, const std::string& dir,
                                          tool::Console& console, const waltool::Evidence& evidence,
-                                         const waltool::Judgement& judgement) {
+                                         const waltool::Judgement& judgement, bool discard_lost) {
   const auto& env = session.environment;
   TRUSS_ASSIGN(auto where, session.locate(dir));
   auto steps = waltool::repair_steps(where, evidence, judgement);
   const tool::InterruptGuard guard;
   TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
   for (const std::string& path : kept) steps.push_back("kept: " + path);
-  TRUSS_TRY(repair_as_member(session, where, evidence));
+  TRUSS_TRY(repair_as_member(session, where, evidence, discard_lost));
   TRUSS_ASSIGN(where, session.locate(dir));
   TRUSS_ASSIGN(const auto repaired, session.examine(dir, console));
   const auto rest = waltool::judge(repaired);
@@ -59,22 +60,28 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(auto evidence, session.examine(options.dir, console));
   const auto member = forecast_member(session, where, evidence);
-  const auto judgement = waltool::judge(evidence);
+  auto judgement = waltool::judge(evidence);
+  const bool discards = options.discard_lost && may_discard_lost(member) &&
+                        judgement.mismatches.empty() &&
+                        judgement.repair.kind == waltool::RepairKind::kRefused;
+  if (discards) judgement.repair.kind = waltool::RepairKind::kRecover;
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   if (options.dry_run || refused) {
     auto steps = waltool::repair_steps(where, evidence, judgement);
-    auto next = next_after(session, options.dir, evidence, judgement);
-    if (refused) prefer_peers(session, where, member, steps, next);
+    auto next = advise(session, where, member, evidence, judgement, steps);
+    if (discards) next.insert(next.end() - 1, "--discard-lost");
     print(session, console, judgement.verdict, false, steps, next);
     return refused ? tool::kRefused : tool::kFine;
   }
   const auto& env = session.environment;
   const auto steps =
       judgement.repair.kind == waltool::RepairKind::kRecover
-          ? recover(session, options.dir, console, evidence, judgement)
+          ? recover(session, options.dir, console, evidence, judgement, discards)
           : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
-  print(session, console, judgement.verdict, true, *steps, {});
+  print(session, console, judgement.verdict, true, *steps,
+        discards ? remember_command(session, waltool::survivor_of(options.dir, evidence))
+                 : std::vector<std::string>());
   return tool::kFine;
 }
 
@@ -92,9 +99,13 @@ void add_repair(tool::Command& root, Session& session) {
           "parts as a Truss member does. The command also corrects a wrong member list in the "
           "database. "
           "Every replaced file is kept, with .broken added to its name. If the fsck verdict is "
-          "LOST or UNKNOWN, repair changes nothing.")
+          "LOST or UNKNOWN, repair changes nothing unless --discard-lost applies.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
       .flag("-n,--dry-run", "print the repair steps without changing any file", &options->dry_run)
+      .flag("--discard-lost",
+            "on a member without peers, give up the first lost WAL entry and all later ones; this "
+            "loses acknowledged writes",
+            &options->discard_lost)
       .example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return repair(session, *options, console); });

@@ -1,5 +1,6 @@
 #include "session.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <ostream>
 
@@ -145,19 +146,20 @@ std::vector<std::string> next_after(Session& session, const std::string& dir,
     return {"sh", "-c", evidence.db_other->next};
   if (!evidence.has_db || evidence.db_empty || evidence.db_other)
     return session.command("log", dir);
-  const auto addresses = evidence.db ? evidence.db->addresses : decltype(evidence.db->addresses)();
+  auto members = evidence.db.value_or(schema::Summary()).membership.members;
+  std::ranges::sort(members, {}, &cluster::Member::id);
   const std::uint64_t self = evidence.identity ? evidence.identity->node_id.value() : 0;
   // The other members still have the data that this member lost, so replace this member.
-  for (const auto& [id, address] : addresses) {
-    if (id == self || address.client_url.empty() || addresses.size() == 1) continue;
-    std::vector<std::string> out = {"etcdctl", "--endpoints", address.client_url, "member"};
+  for (const cluster::Member& peer : members) {
+    if (peer.id.value() == self || peer.client_urls.empty() || members.size() == 1) continue;
+    std::vector<std::string> out = {"etcdctl", "--endpoints", peer.client_urls.front(), "member"};
     if (self == 0) return out.emplace_back("list"), out;  // the list shows this member's ID
     out.insert(out.end(), {"remove", hex_id(self)});
     return out;
   }
   // Salvage helps only if the database is corrupt or the WAL has entries that are not applied.
   auto restore = restore_of(session, dir, evidence);
-  if (!restore.empty() && evidence.entries.last().value() <= evidence.db->consistent_index)
+  if (!restore.empty() && evidence.entries.last().value() <= evidence.db->meta.consistent_index)
     return restore;
   return {"boltctl", "salvage", dir, "--to", tool::beside(dir, ".salvaged")};
 }

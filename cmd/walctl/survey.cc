@@ -6,7 +6,6 @@
 
 #include "member_start.h"
 #include "session.h"
-#include "truss/cluster/revision_bump.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/report.h"
@@ -71,11 +70,7 @@ std::string json_of(const std::vector<waltool::Survivor>& survivors) {
 /// Go on with the first choice, as a cluster of one.
 std::vector<std::string> next_of(const Session& session, const waltool::Survivor& first) {
   if (!first.other_db.empty()) return {"snapctl", "diff", first.dir, first.other_db};
-  if (first.unusable || first.address.peer_url.empty()) return session.command("fsck", first.dir);
-  const std::string name = first.address.name.empty() ? "default" : first.address.name;
-  std::vector<std::string> remember = session.command("remember", first.dir);
-  remember.insert(remember.end() - 1, {"--members", name + "=" + first.address.peer_url});
-  return cluster::with_revision_bump(std::move(remember));
+  return first.unusable ? session.command("fsck", first.dir) : remember_command(session, first);
 }
 
 Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool::Console& console) {

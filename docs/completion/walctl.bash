@@ -56,7 +56,7 @@ _walctl() {
   'walctl fsck') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl repair') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --dry-run --discard-lost --help' -- "$word")) ;;
   'walctl survey') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl remember') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }

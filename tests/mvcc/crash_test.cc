@@ -23,7 +23,7 @@ struct State {
 class Workload {
  public:
   explicit Workload(std::uint64_t seed, bool forget_index = false)
-      : fixture_({.compaction_batch_limit = 3}, seed, forget_index), random_(seed) {
+      : fixture_({.compaction_batch_limit = 3}, seed), random_(seed), forget_index_(forget_index) {
     fixture_.backend->set_commit_listener([this](std::uint64_t index) { committed_ = index; });
     states_[0] = {1, fixture_.store->hash_kv(0).value().hash};
   }
@@ -56,13 +56,15 @@ class Workload {
       txn.put(key + "'", value, kNoLease);
     }
     txn.end();
-    fixture_.backend->set_consistent_index(++index_, 1);
+    ++index_;
+    if (!forget_index_) fixture_.backend->set_consistent_index(index_, 1);
     states_[index_] = {fixture_.store->current_revision(), 0};
     live_[index_] = fixture_.pairs({.key = kAll, .range_end = kAll});
   }
 
   Fixture fixture_;
   SeededRandom random_;
+  const bool forget_index_;
   std::uint64_t index_ = 0;
   std::uint64_t committed_ = 0;
   std::map<std::uint64_t, State> states_;

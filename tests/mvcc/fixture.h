@@ -17,11 +17,9 @@ namespace truss::mvcc {
 /// A store on a simulated disk under simulated time, all in the calling thread.
 class Fixture {
  public:
-  explicit Fixture(StoreOptions store_options = {}, std::uint64_t seed = 1,
-                   bool forget_consistent_index = false)
+  explicit Fixture(StoreOptions store_options = {}, std::uint64_t seed = 1)
       : world(seed), options(store_options) {
     backend_options.path = "/data/db";
-    backend_options.forget_consistent_index = forget_consistent_index;
     backend_options.bolt.defragment_pages = 32;
     backend_options.bolt.defragment_free_bytes = 64 << 10;
     REQUIRE(disk.make_dir("/data"));

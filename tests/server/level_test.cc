@@ -1,4 +1,4 @@
-#include "start/level.h"
+#include "members/level.h"
 
 #include <doctest/doctest.h>
 
@@ -9,7 +9,7 @@ namespace {
 
 Result<CompatLevel> level_of_db(const std::string& cluster_version, bool since_35,
                                 std::optional<CompatLevel> wanted = {}) {
-  DbSummary db;
+  schema::Summary db;
   db.membership.cluster_version = cluster_version;
   if (since_35) db.meta.conf_state.emplace();
   return decide_level(wanted, db, "", "db");
@@ -33,7 +33,7 @@ TEST_CASE("a directory's cluster version decides its level") {
 
 TEST_CASE("a level below the storage version or the cluster version is refused") {
   const auto opens = [](CompatLevel wanted, const char* storage, const char* cluster_version) {
-    DbSummary db;
+    schema::Summary db;
     db.meta.storage_version = storage;
     db.membership.cluster_version = cluster_version;
     return decide_level(wanted, db, "", "db") == wanted;
@@ -51,7 +51,7 @@ TEST_CASE("a version agreed on while a member was silent says nothing about the 
 }
 
 TEST_CASE("a cluster version that only the log has raises the level") {
-  Verdict verdict;
+  DirectoryLevel verdict;
   verdict.db.meta.consistent_index = 5;
   verdict.level = CompatLevel::k34;
   verdict.level_known = true;

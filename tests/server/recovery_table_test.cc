@@ -60,9 +60,9 @@ struct Directory : WalCluster {
   }
 
   /// Puts back the database and the WAL after a run, but not the sync record.
+  /// The WAL then goes beyond the takeover, as it does when etcd has run on the backup.
   void undo_a_run() {
     std::map<std::string, std::string> backup;
-    make_foreign(disk());
     for (const std::string& path : {std::string(kDb), tail_segment(disk())}) {
       backup[path] = read_file(disk(), path).value();
     }
@@ -71,6 +71,26 @@ struct Directory : WalCluster {
     put("a", "trial");
     for (const auto& name : names) cluster.stop(name);
     for (const auto& [path, bytes] : backup) write_file(disk(), path, bytes);
+    make_foreign(disk());
+  }
+
+  /// Puts `restored` back to a backup that was taken just before the takeover from etcd.
+  void restore_backups(const std::vector<std::string>& restored) {
+    std::map<std::pair<std::string, std::string>, std::string> backup;
+    for (const std::string& name : restored) {
+      FileSystem& files = cluster.disk(name);
+      make_foreign(files);
+      for (const std::string& path : {std::string(kDb), tail_segment(files)}) {
+        backup[{name, path}] = read_file(files, path).value();
+      }
+    }
+    start(names);
+    for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
+    put("a", "trial");
+    cluster.settle();
+    for (const auto& name : names) cluster.stop(name);
+    for (const auto& [file, bytes] : backup)
+      write_file(cluster.disk(file.first), file.second, bytes);
   }
 
   void corrupt_last_transaction() {
@@ -106,6 +126,7 @@ struct Example {
   StartForecast::Outcome outcome;
   void (*damage)(Directory& d);
   std::size_t members = 1;
+  const char* after = nullptr;  ///< the row that applies until the peers have responded
 };
 
 const std::map<std::string, Example>& examples() {
@@ -141,6 +162,14 @@ const std::map<std::string, Example>& examples() {
           other.stop("a");
           write_file(d.disk(), kDb, read_file(other.disk("a"), kDb).value());
         }}},
+      {"rolled-back",
+       {kNeedsPeers,
+        [](Directory& d) {
+          d.restore_backups(d.names);
+          REQUIRE(d.cluster.disk("c").remove(join_path(kWalDir, wal::kSyncRecordName)));
+          d.start({"b", "c"});
+        },
+        3, "lost-entries"}},
       {"repair-limit",
        {kRefuses,
         [](Directory& d) {
@@ -205,7 +234,7 @@ TEST_CASE("recovery table: the forecast and the member take each row on its exam
     const auto before = fingerprint(d.disk(), "/data");
     const StartForecast forecast = d.forecast();
     CAPTURE(forecast.detail);
-    CHECK(forecast.cases.front() == name);
+    CHECK(forecast.cases.front() == (example.after != nullptr ? example.after : name));
     CHECK(forecast.outcome == example.outcome);
     CHECK(fingerprint(d.disk(), "/data") == before);
     if (example.members == 1) {
@@ -217,6 +246,49 @@ TEST_CASE("recovery table: the forecast and the member take each row on its exam
     }
     CHECK(d.cluster["a"].logger().contains(name));
     d.check_serves("a", {"applied", "k23"});
+  }
+}
+
+TEST_CASE("recovery table: a member on a backup from before the takeover elects no stale peer") {
+  Directory d(3);
+  d.restore_backups({"a", "b"});
+  REQUIRE(d.cluster.disk("b").remove(join_path(kWalDir, wal::kSyncRecordName)));
+  d.start({"b", "a"});
+  CHECK(d.has_marker("a"));
+  d.check_no_leader("b");
+  d.start({"c"});
+  d.check_serves("a", {"applied", "trial"});
+}
+
+TEST_CASE("recovery table: a clean start reads the WAL once") {
+  Directory d(1);
+  const std::string path = tail_segment(d.disk());
+  int passes = 0;
+  d.disk().inject([&](const truss::testing::SimOp& op) {
+    if (op.kind == truss::testing::OpKind::kRead && op.path == path && op.offset == 0) ++passes;
+    return std::optional<truss::testing::SimFault>();
+  });
+  d.start({"a"});
+  d.disk().inject(nullptr);
+  CHECK(passes == 1);
+}
+
+TEST_CASE("recovery table: interrupted repairs do not use up the repair limit") {
+  Directory d(1);
+  d.config().max_repairs = 1;
+  corrupt_stored_value(d.disk(), "applied");
+  std::vector<std::unique_ptr<SimFileSystem>> crashed;
+  SeededRandom random(5);
+  d.disk().observe(
+      [&](const truss::testing::SimOp&) { crashed.push_back(d.disk().crashed(random)); });
+  d.start({"a"});
+  d.disk().observe(nullptr);
+  d.cluster.kill("a");
+  for (auto& disk : crashed) {
+    d.cluster.replace_disk("a", std::move(disk));
+    d.start({"a"});
+    d.check_serves("a", {"applied", "k23"});
+    d.cluster.kill("a");
   }
 }
 

@@ -179,3 +179,15 @@ TEST_CASE("changed and cut bytes are decoded or refused, never misread out of bo
   }
   CHECK(decoded > 1000);
 }
+
+TEST_CASE("typed operations have etcd's encoding") {
+  using namespace truss::server;
+  CHECK(encode_body(LeaseGrantRequest{5, 7}) == "\x08\x05\x10\x07");
+  CHECK(encode_body(DowngradeInfoSet{}).empty());
+  CHECK(encode_body(LeaseCheckpointRequest{{{truss::lease::LeaseId{3}, 0}}}) == "\x0a\x02\x08\x03");
+  const AlarmRequest alarm{
+      AlarmAction::kActivate, {truss::raft::NodeId(9), AlarmType::kNoSpace}, true};
+  CHECK(encode_body(alarm) == "\x08\x01\x10\x09\x18\x01\xc0\x3e\x01");
+  CHECK(encode_body(MemberAttributesSet{truss::raft::NodeId(1), "n", {"u", "v"}}) ==
+        "\x08\x01\x12\x09\x0a\x01n\x12\x01u\x12\x01v");
+}

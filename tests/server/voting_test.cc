@@ -95,14 +95,14 @@ TEST_CASE("whoever stands for election asks for votes only when term and log are
 TEST_CASE("whoever asks for votes before its new term is on disk is noticed") {
   int early = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    SimCluster cluster(seed, [](Config& config) {
-      config.pre_vote = false;
-      config.sabotage.answer_before_sync = true;
-    });
+    SimCluster cluster(seed, pre_vote(false));
     const std::string leader = cluster.leader();
     REQUIRE(!leader.empty());
     const std::string target = SimCluster::other({leader});
     const Asking asking(cluster, target);
+    cluster.disk(target).inject(truss::testing::skip_matching([](const truss::testing::SimOp& op) {
+      return op.kind == truss::testing::OpKind::kSyncData && op.path.ends_with(".wal");
+    }));
     cluster.wire.isolate(SimCluster::url_of(SimCluster::other({leader, target})));
     cluster.kill(leader);
     REQUIRE(cluster.world.run_until([&] { return asking.times() > 0; }));

@@ -31,12 +31,6 @@ TEST_CASE("the sweep fails without the fdatasync of the log") {
   }));
 }
 
-TEST_CASE("the sweep fails if answers don't wait for the fdatasync of the log") {
-  ServerWorkload workload;
-  workload.sabotage.answer_before_sync = true;
-  CHECK(noticed(workload));
-}
-
 TEST_CASE("a disk that keeps the meta page of a bolt commit and loses its data costs nothing") {
   std::uint64_t crashes = 0;
   const std::uint64_t seeds = test_support::usual_share(4);
@@ -50,12 +44,6 @@ TEST_CASE("a disk that keeps the meta page of a bolt commit and loses its data c
     crashes += result.crashes;
   }
   CHECK(crashes > 250 * seeds / stride);
-}
-
-TEST_CASE("the sweep fails if the consistent index is left out of the transaction") {
-  ServerWorkload workload;
-  workload.sabotage.forget_consistent_index = true;
-  CHECK(noticed(workload));
 }
 
 TEST_CASE("the sweep fails without any one of the directory syncs") {

@@ -249,7 +249,6 @@ std::unique_ptr<SimFileSystem> fresh_disk() {
 /// For the member under test, as opposed to those that start on what a crash left of it.
 server::Config config_of_life(const ServerWorkload& spec, int life) {
   server::Config config = config_of(spec);
-  config.sabotage = spec.sabotage;
   config.auto_repair = false;  // A crash alone must never make a repair necessary.
   if (spec.raise_level) {
     const int level = static_cast<int>(spec.level) + life;

@@ -43,12 +43,6 @@ TEST_CASE("the sweep fails without the sync of the .snap file") {
   }));
 }
 
-TEST_CASE("the sweep fails if the database is taken over before the log is synced") {
-  SnapshotWorkload workload{.seed = 14};  // the first that notices
-  workload.sabotage.answer_before_sync = true;
-  CHECK(noticed(workload));
-}
-
 TEST_CASE("the sweep fails without the fdatasync of the log") {
   CHECK(noticed({}, [] {
     return skip_matching([](const SimOp& op) {

@@ -32,7 +32,7 @@ using Known = std::map<std::string, std::optional<std::string>>;
 class World {
  public:
   World(const SnapshotWorkload& spec, Disks disks)
-      : spec_(spec), cluster_(spec.seed, tune(), std::move(disks)), random_(spec.seed) {}
+      : spec_(spec), cluster_(spec.seed, tune_of(spec), std::move(disks)), random_(spec.seed) {}
 
   SimCluster& cluster() { return cluster_; }
   const Known& known() const { return known_; }
@@ -69,14 +69,6 @@ class World {
   void settle() { (void)cluster_.run_until_same(std::chrono::seconds(20)); }
 
  private:
-  SimCluster::Tune tune() {
-    auto common = tune_of(spec_);
-    return [this, common](server::Config& config) {
-      common(config);
-      if (config.name == follower_) config.sabotage = spec_.sabotage;
-    };
-  }
-
   void write(int count, int round) {
     for (int i = 0; i < count; ++i) {
       const std::string key = "k" + std::to_string(random_.below(40));

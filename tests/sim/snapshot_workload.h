@@ -16,8 +16,7 @@ struct SnapshotWorkload {
   std::uint64_t stride = 1;
   std::uint64_t stop_after_failures = 1;
   server::CompatLevel level = server::CompatLevel::k36;
-  server::Sabotage sabotage{};  ///< of the follower: what the sweep must notice
-  SimInjector injector{};       ///< lies of its disk, likewise
+  SimInjector injector{};  ///< faults of the follower's disk that the sweep must notice
 };
 
 /// Three members; one follower is cut off until only a snapshot can help it, and crashed at every

@@ -329,7 +329,7 @@ TEST_CASE("stale members in the database are reported for each release and remov
           site.said);
     }
     CHECK_MESSAGE(site.type(mend, true) == 0, site.said);
-    CHECK(waltool::read_db(site.disk, "/m/snap/db")->members ==
+    CHECK(waltool::member_ids(waltool::read_db(site.disk, "/m/snap/db")->membership.members) ==
           waltool::MemberIds{{1, false}, {2, false}});
     CHECK(site.type({"fsck", "/m"}) == 0);
     CHECK_FALSE(site.says("next:"));

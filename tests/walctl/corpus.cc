@@ -20,8 +20,8 @@ waltool::Evidence evidence_of(const Files& files, const Beside& beside) {
   evidence.has_db = beside.db;
   if (beside.db) {
     evidence.db.emplace();
-    evidence.db->consistent_index = beside.applied;
-    if (beside.applied >= 1) evidence.db->members = {{7, false}};
+    evidence.db->meta.consistent_index = beside.applied;
+    if (beside.applied >= 1) evidence.db->membership.members = {{.id = raft::NodeId(7)}};
   }
   if (beside.snapshot > 0) {
     waltool::SnapFacts snap;

@@ -35,7 +35,7 @@ struct MigratedMember {
   }
   std::string after(unsigned minor) {
     REQUIRE(waltool::migrate(disk, process, dir, plan(minor).value()).has_value());
-    return waltool::read_db(disk, dir.db).value().storage_version;
+    return waltool::read_db(disk, dir.db).value().meta.storage_version.value_or("");
   }
 
   SimFileSystem disk;

@@ -99,7 +99,7 @@ std::string state_of(const Member& member, SimFileSystem& disk) {
   const Ids ids = db_members(disk, member.dir);
   if (now->identity->cluster_id == kOldCluster) {
     if (ids != Ids{kOldMember}) return "old log, other members in the db";
-    if (now->db->consistent_index != member.applied) return "old log, newer db";
+    if (now->db->meta.consistent_index != member.applied) return "old log, newer db";
     return entries_of(disk, member.dir) == member.entries ? "old" : "old log, other entries";
   }
   if (ids != Ids{11, 12, 13}) return "new log, other members in the db";
@@ -126,7 +126,7 @@ TEST_CASE("remember: the directory becomes the new cluster's, with all entries b
   CHECK(now.identity->node_id == raft::NodeId(12));
   CHECK(now.state.vote == raft::kNoNode);
   CHECK(now.state.commit.value() == member.log.commit);
-  CHECK(now.db->removed == Ids{kOldMember});
+  CHECK(now.db->membership.removed == std::vector{raft::NodeId(kOldMember)});
   CHECK(waltool::judge(now).verdict == waltool::Verdict::kClean);
 }
 

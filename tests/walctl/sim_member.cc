@@ -56,7 +56,7 @@ Entries entries_of(FileSystem& fs, const waltool::DataDir& dir) {
 std::vector<std::uint64_t> db_members(FileSystem& fs, const waltool::DataDir& dir) {
   std::vector<std::uint64_t> out;
   const auto facts = waltool::read_db(fs, dir.db).value();
-  for (const auto& [id, learner] : facts.members) out.push_back(id);
+  for (const auto& [id, learner] : waltool::member_ids(facts.membership.members)) out.push_back(id);
   return out;
 }
 

@@ -42,8 +42,8 @@ Evidence member(std::uint64_t first = 1) {
   out.snaps = {snap_at(90), snap_at(60), snap_at(30)};
   out.has_snap_dir = out.has_db = true;
   out.db.emplace();
-  out.db->consistent_index = 95;
-  out.db->members = {{kSelf, false}};
+  out.db->meta.consistent_index = 95;
+  out.db->membership.members = {{.id = raft::NodeId(kSelf)}};
   return out;
 }
 
@@ -58,7 +58,7 @@ void damaged_db(Evidence& e) { e.db_error = "page 7 is zero"; }
 void torn_db(Evidence& e, std::uint64_t applied) {
   damaged_db(e);
   e.db_before = e.db;
-  e.db_before->consistent_index = applied;
+  e.db_before->meta.consistent_index = applied;
 }
 
 bool says(const Judgement& judgement, const std::string& what) {
@@ -77,14 +77,14 @@ TEST_CASE("start: a cleanly stopped member is CLEAN") {
 TEST_CASE(
     "start: a database older than the newest snapshot is repairable if the WAL covers the gap") {
   Evidence e = member();
-  e.db->consistent_index = 40;
+  e.db->meta.consistent_index = 40;
   const Judgement whole = judge(e);
   CHECK(whole.verdict == Verdict::kSafeTrim);
   CHECK(says(whole, "failed to find database snapshot file"));
   CHECK(whole.repair.kind == RepairKind::kRebuild);
   CHECK(whole.repair.base.index == raft::Index(30));
   e = member(61);
-  e.db->consistent_index = 40;
+  e.db->meta.consistent_index = 40;
   const Judgement purged = judge(e);
   CHECK(purged.verdict == Verdict::kLost);
   CHECK(purged.lost == std::vector<IndexRange>{{raft::Index(41), raft::Index(60)}});
@@ -149,7 +149,7 @@ TEST_CASE("start: an unreadable .snap is reported, and matters only if startup n
 
 TEST_CASE("start: a received database is used only if startup would switch to it") {
   Evidence e = member();
-  e.db->consistent_index = 40;
+  e.db->meta.consistent_index = 40;
   e.received_dbs = {raft::Index(90)};
   CHECK(start_of(e, Bootstrap::kSnapFiles).received_db);
   CHECK(judge(e).verdict == Verdict::kClean);
@@ -190,10 +190,10 @@ TEST_CASE("start: a .snap or database with another term or other members is a mi
   Evidence e = member();
   SUBCASE("the term of a .snap") { e.snaps[0].mark.term = raft::Term(3); }
   SUBCASE("the term of the db") {
-    e.db->cluster_version = "3.6.0";
-    e.db->term = 3;
+    e.db->membership.cluster_version = "3.6.0";
+    e.db->meta.term = 3;
   }
-  SUBCASE("the members of the db") { e.db->members = {{kSelf + 1, false}}; }
+  SUBCASE("the members of the db") { e.db->membership.members = {{.id = raft::NodeId(kSelf + 1)}}; }
   CHECK(judge(e).verdict == Verdict::kUnknown);
   CHECK(judge(e).repair.kind == RepairKind::kRefused);
   CHECK(says(judge(e), "does not belong to this WAL"));
@@ -210,24 +210,24 @@ TEST_CASE("start: a 3.4 health check after the snapshot also prevents 3.6 from s
 
 TEST_CASE("start: a directory of 3.7 needs no .snap file") {
   Evidence e = member(61);
-  e.db->storage_version = "3.7.0";
-  e.db->has_conf_state = true;
+  e.db->meta.storage_version = "3.7.0";
+  e.db->meta.conf_state.emplace();
   SUBCASE("there is none") { e.snaps.clear(); }
   SUBCASE("there is only an older one") { e.snaps = {snap_at(30)}; }
   SUBCASE("the newest has no v2 data") { e.snaps.front().bare = true; }
   CHECK(judge(e).verdict == Verdict::kClean);
   CHECK(starts_by_release(e).back().does == "starts");
   Evidence older = e;
-  older.db->storage_version = "3.6.0";
+  older.db->meta.storage_version = "3.6.0";
   CHECK(judge(older).verdict != Verdict::kClean);
-  e.db->consistent_index = 50;
+  e.db->meta.consistent_index = 50;
   CHECK(judge(e).verdict == Verdict::kLost);
 }
 
 TEST_CASE("start: a database that was received from 3.8 needs no .snap file") {
   Evidence e = member(61);  // A member keeps the WAL segment in which its snapshot ends.
   e.snaps.clear();
-  e.db->consistent_index = 0;
+  e.db->meta.consistent_index = 0;
   e.received_dbs = {raft::Index(90)};
   CHECK(judge(e).verdict == Verdict::kClean);
   e.received_dbs.clear();

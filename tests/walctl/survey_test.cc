@@ -109,7 +109,7 @@ Evidence evidence_of(const Node& node, std::uint64_t id, std::uint64_t applied) 
   }
   out.has_snap_dir = out.has_db = true;
   out.db.emplace();
-  out.db->consistent_index = std::max(applied, node.snapshot);
+  out.db->meta.consistent_index = std::max(applied, node.snapshot);
   return out;
 }
 

@@ -5,12 +5,12 @@ truss_library(server
     src/proposal.cc
     src/serving.cc
     src/start/bootstrap.cc
-    src/start/cluster_inquiry.cc
+    src/members/cluster_inquiry.cc
     src/start/data_dir.cc
     src/start/force_new_cluster.cc
     src/start/initial_check.cc
     src/start/joining.cc
-    src/start/level.cc
+    src/members/level.cc
     src/start/wal_location.cc
     src/start/wal_repair.cc
     src/serve/downgrade_requests.cc
@@ -108,5 +108,6 @@ truss_library(server
     src/start/inspection.cc
     src/start/recovery.cc
     src/start/recovery_table.cc
+    src/apply/membership_applier.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -1,8 +1,10 @@
 #include "truss/peer/bodies.h"
 
+#include <algorithm>
+
 #include "json.h"
 #include "truss/cluster/member_json.h"
-#include "truss/common/coding.h"
+#include "truss/common/message.h"
 
 namespace truss::peer {
 namespace {
@@ -15,18 +17,83 @@ Unexpected malformed(const char* what) {
   return fail(Code::kInvalidArgument, std::string(what) + ": malformed message");
 }
 
-std::int64_t as_signed(std::uint64_t value) { return static_cast<std::int64_t>(value); }
-std::uint64_t as_unsigned(std::int64_t value) { return static_cast<std::uint64_t>(value); }
+struct Renewal {
+  std::int64_t id = 0;
+  std::int64_t ttl_seconds = 0;
+};
+constexpr auto kRenewalLayout = [](auto& renewal, auto& field) {
+  field(2, renewal.id);
+  field(3, renewal.ttl_seconds);
+};
 
-/// The bytes of field 1, the only one that matters.
-Result<std::optional<ByteView>> inner_message(std::string_view bytes, const char* what) {
-  std::optional<ByteView> inner;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) inner = in.bytes();
-  }
-  if (!in.ok()) return malformed(what);
-  return inner;
+constexpr auto kTimeToLiveLayout = [](auto& request, auto& field) {
+  field(1, request.id);
+  field(2, request.keys);
+};
+constexpr auto kLeaseLayout = [](auto& lease, auto& field) {
+  std::optional<ByteView> header = ByteView();  // etcd sends an empty header.
+  field(1, header);
+  field(2, lease.id);
+  field(3, lease.ttl_seconds);
+  field(4, lease.granted_ttl_seconds);
+  field(5, lease.keys);
+};
+// etcd wraps both lease messages in another message.
+constexpr auto kWrappedTimeToLiveLayout = [](auto& request, auto& field) {
+  field(1, request, kTimeToLiveLayout);
+};
+constexpr auto kWrappedLeaseLayout = [](auto& lease, auto& field) {
+  field(1, lease, kLeaseLayout);
+};
+
+struct PackedSlotHashes {
+  std::int64_t revision = 0;
+  std::string hashes{};  ///< four bytes for each slot
+  std::uint64_t started = 0;
+};
+constexpr auto kSlotHashesLayout = [](auto& packed, auto& field) {
+  field(1, packed.revision);
+  field(2, packed.hashes);
+  field(3, packed.started);
+};
+
+constexpr auto kSlotKeysRequestLayout = [](auto& request, auto& field) {
+  field(1, request.revision);
+  field(2, request.slots, Scalar(), cluster::kSlots);
+};
+constexpr auto kStoredKeyLayout = [](auto& key, auto& field) {
+  field(1, key.key);
+  field(2, key.key_hash);
+  field(3, key.revision);
+  field(4, key.record_hash);
+  field(5, key.sub);
+};
+constexpr auto kSlotKeysLayout = [](auto& keys, auto& field) {
+  field(1, keys.keys, kStoredKeyLayout, SlotKeys::kMost);
+  field(2, keys.more);
+};
+constexpr auto kStoredRecordLayout = [](auto& record, auto& field) {
+  field(1, record.key);
+  field(2, record.value);
+};
+constexpr auto kStoredRecordsLayout = [](auto& records, auto& field) {
+  field(1, records.records, kStoredRecordLayout, StoredRecords::kMost);
+};
+
+template <class T, class Layout>
+Result<T> parse_body(std::string_view bytes, const Layout& layout, const char* what) {
+  auto message = decode_proto<T>(bytes, layout);
+  if (!message) return malformed(what);
+  return *std::move(message);
+}
+
+template <class T, class Layout>
+Result<T> parse_wrapped(std::string_view bytes, const Layout& layout) {
+  std::optional<T> message;
+  FieldReader root(ByteView{});
+  merge_proto(message, layout, bytes, root);
+  if (!root.ok() || !message) return malformed("lease time-to-live");
+  return *std::move(message);
 }
 
 void add_number(const char* name, std::int64_t value, std::string& out) {
@@ -114,101 +181,44 @@ Result<PeerHashKv> parse_hash_kv(std::string_view json) {
   return answer;
 }
 
-std::string renew_request(std::int64_t id) {
-  std::string out;
-  PbWriter(out).field_varint(1, as_unsigned(id));
-  return out;
-}
+std::string renew_request(std::int64_t id) { return encode_proto(id, kSingleField); }
 
 Result<std::int64_t> parse_renew_request(std::string_view bytes) {
-  std::int64_t id = 0;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) id = as_signed(in.varint());
-  }
-  if (!in.ok()) return malformed("lease renewal");
-  return id;
+  return parse_body<std::int64_t>(bytes, kSingleField, "lease renewal");
 }
 
 std::string renew_response(std::int64_t id, std::int64_t ttl_seconds) {
-  std::string out;
-  PbWriter w(out);
-  w.field_varint(2, as_unsigned(id));
-  w.field_varint(3, as_unsigned(ttl_seconds));
-  return out;
+  return encode_proto(Renewal{id, ttl_seconds}, kRenewalLayout);
 }
 
 Result<std::int64_t> parse_renew_response(std::string_view bytes, std::int64_t id) {
-  std::int64_t answered = 0;
-  std::int64_t ttl = 0;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 2) answered = as_signed(in.varint());
-    if (in.field() == 3) ttl = as_signed(in.varint());
-  }
-  if (!in.ok() || answered != id) return malformed("lease renewal");
-  return ttl;
+  const auto renewal = decode_proto<Renewal>(bytes, kRenewalLayout);
+  if (!renewal || renewal->id != id) return malformed("lease renewal");
+  return renewal->ttl_seconds;
 }
 
 std::string time_to_live_request(const TimeToLiveRequest& request) {
-  std::string inner;
-  PbWriter w(inner);
-  w.field_varint(1, as_unsigned(request.id));
-  w.field_varint(2, request.keys ? 1 : 0);
-  std::string out;
-  PbWriter(out).put_bytes(1, inner);
-  return out;
+  return encode_proto(std::optional(request), kWrappedTimeToLiveLayout);
 }
 
 Result<TimeToLiveRequest> parse_time_to_live_request(std::string_view bytes) {
-  TRUSS_ASSIGN(const auto inner, inner_message(bytes, "lease time-to-live"));
-  if (!inner) return malformed("lease time-to-live");
-  TimeToLiveRequest request;
-  PbReader in(*inner);
-  while (in.next()) {
-    if (in.field() == 1) request.id = as_signed(in.varint());
-    if (in.field() == 2) request.keys = in.varint() != 0;
-  }
-  if (!in.ok()) return malformed("lease time-to-live");
-  return request;
+  return parse_wrapped<TimeToLiveRequest>(bytes, kWrappedTimeToLiveLayout);
 }
 
 std::string time_to_live_response(const PeerLease& answer) {
-  std::string inner;
-  PbWriter w(inner);
-  w.put_bytes(1, {});  // an empty header, as etcd sends it
-  w.field_varint(2, as_unsigned(answer.id));
-  w.field_varint(3, as_unsigned(answer.ttl_seconds));
-  w.field_varint(4, as_unsigned(answer.granted_ttl_seconds));
-  for (const std::string& key : answer.keys) w.put_bytes(5, key);
-  std::string out;
-  PbWriter(out).put_bytes(1, inner);
-  return out;
+  return encode_proto(answer, kWrappedLeaseLayout);
 }
 
 Result<PeerLease> parse_time_to_live_response(std::string_view bytes) {
-  TRUSS_ASSIGN(const auto inner, inner_message(bytes, "lease time-to-live"));
-  if (!inner) return malformed("lease time-to-live");
-  PeerLease answer;
-  PbReader in(*inner);
-  while (in.next()) {
-    if (in.field() == 2) answer.id = as_signed(in.varint());
-    if (in.field() == 3) answer.ttl_seconds = as_signed(in.varint());
-    if (in.field() == 4) answer.granted_ttl_seconds = as_signed(in.varint());
-    if (in.field() == 5) answer.keys.emplace_back(in.bytes());
-  }
-  if (!in.ok()) return malformed("lease time-to-live");
-  return answer;
+  return parse_wrapped<PeerLease>(bytes, kWrappedLeaseLayout);
 }
 
 std::string slot_hashes_request(std::int64_t revision) {
-  std::string out;
-  PbWriter(out).field_varint(1, as_unsigned(revision));
-  return out;
+  return encode_proto(revision, kSingleField);
 }
 
 Result<std::int64_t> parse_slot_hashes_request(std::string_view bytes) {
-  return parse_renew_request(bytes);  // one number as well
+  return parse_body<std::int64_t>(bytes, kSingleField, "slot hashes");
 }
 
 std::string slot_hashes_response(const SlotHashes& answer) {
@@ -216,25 +226,17 @@ std::string slot_hashes_response(const SlotHashes& answer) {
   for (std::size_t i = 0; i < answer.slots.size(); ++i) {
     store_le(hashes.data() + i * sizeof(std::uint32_t), answer.slots[i]);
   }
-  std::string out;
-  PbWriter w(out);
-  w.field_varint(1, as_unsigned(answer.revision));
-  w.field_bytes(2, hashes);
-  w.field_varint(3, answer.started);
-  return out;
+  return encode_proto(PackedSlotHashes{answer.revision, std::move(hashes), answer.started},
+                      kSlotHashesLayout);
 }
 
 Result<SlotHashes> parse_slot_hashes_response(std::string_view bytes) {
-  SlotHashes answer{0, {}, 0};
-  ByteView hashes;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) answer.revision = as_signed(in.varint());
-    if (in.field() == 2) hashes = in.bytes();
-    if (in.field() == 3) answer.started = in.varint();
-  }
+  TRUSS_ASSIGN(const auto packed,
+               parse_body<PackedSlotHashes>(bytes, kSlotHashesLayout, "slot hashes"));
+  ByteView hashes = packed.hashes;
   const std::size_t whole = cluster::kSlots * sizeof(std::uint32_t);
-  if (!in.ok() || (!hashes.empty() && hashes.size() != whole)) return malformed("slot hashes");
+  if (!hashes.empty() && hashes.size() != whole) return malformed("slot hashes");
+  SlotHashes answer{packed.revision, {}, packed.started};
   for (; !hashes.empty(); hashes.remove_prefix(sizeof(std::uint32_t))) {
     answer.slots.push_back(load_le<std::uint32_t>(hashes.data()));
   }
@@ -242,110 +244,35 @@ Result<SlotHashes> parse_slot_hashes_response(std::string_view bytes) {
 }
 
 std::string slot_keys_request(const SlotKeysRequest& request) {
-  std::string out;
-  PbWriter w(out);
-  w.field_varint(1, as_unsigned(request.revision));
-  for (const std::uint32_t slot : request.slots) w.put_varint(2, slot);
-  return out;
+  return encode_proto(request, kSlotKeysRequestLayout);
 }
 
 Result<SlotKeysRequest> parse_slot_keys_request(std::string_view bytes) {
-  SlotKeysRequest request;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) request.revision = as_signed(in.varint());
-    if (in.field() != 2) continue;
-    const std::uint64_t slot = in.varint();
-    const bool fits = slot < cluster::kSlots && request.slots.size() < cluster::kSlots;
-    if (!fits) return malformed("slots");
-    request.slots.push_back(static_cast<std::uint32_t>(slot));
-  }
-  if (!in.ok()) return malformed("slots");
+  auto request = parse_body<SlotKeysRequest>(bytes, kSlotKeysRequestLayout, "slots");
+  const auto is_invalid = [](std::uint32_t slot) { return slot >= cluster::kSlots; };
+  if (request && std::ranges::any_of(request->slots, is_invalid)) return malformed("slots");
   return request;
 }
 
 std::string slot_keys_response(const SlotKeys& answer) {
-  std::string out;
-  std::string item;
-  PbWriter w(out);
-  for (const cluster::StoredKey& key : answer.keys) {
-    item.clear();
-    PbWriter inner(item);
-    inner.field_bytes(1, key.key);
-    inner.field_varint(2, key.key_hash);
-    inner.field_varint(3, as_unsigned(key.revision));
-    inner.field_varint(4, key.record_hash);
-    inner.field_varint(5, as_unsigned(key.sub));
-    w.put_bytes(1, item);
-  }
-  w.field_varint(2, answer.more ? 1 : 0);
-  return out;
+  return encode_proto(answer, kSlotKeysLayout);
 }
-
-namespace {
-
-Result<cluster::StoredKey> parse_stored_key(ByteView bytes) {
-  cluster::StoredKey key;
-  ByteView name;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) name = in.bytes();
-    if (in.field() == 2) key.key_hash = static_cast<std::uint32_t>(in.varint());
-    if (in.field() == 3) key.revision = as_signed(in.varint());
-    if (in.field() == 4) key.record_hash = static_cast<std::uint32_t>(in.varint());
-    if (in.field() == 5) key.sub = as_signed(in.varint());
-  }
-  if (!in.ok() || name.size() > cluster::StoredKey::kShownBytes) return malformed("slot keys");
-  key.key = name;
-  return key;
-}
-
-}  // namespace
 
 Result<SlotKeys> parse_slot_keys_response(std::string_view bytes) {
-  SlotKeys answer;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 2) answer.more = in.varint() != 0;
-    if (in.field() != 1) continue;
-    if (answer.keys.size() == SlotKeys::kMost) return malformed("slot keys");
-    TRUSS_ASSIGN(cluster::StoredKey key, parse_stored_key(in.bytes()));
-    answer.keys.push_back(std::move(key));
-  }
-  if (!in.ok()) return malformed("slot keys");
+  auto answer = parse_body<SlotKeys>(bytes, kSlotKeysLayout, "slot keys");
+  const auto is_too_long = [](const cluster::StoredKey& key) {
+    return key.key.size() > cluster::StoredKey::kShownBytes;
+  };
+  if (answer && std::ranges::any_of(answer->keys, is_too_long)) return malformed("slot keys");
   return answer;
 }
 
 std::string stored_records(const StoredRecords& records) {
-  std::string out;
-  std::string item;
-  PbWriter w(out);
-  for (const cluster::StoredRecord& record : records.records) {
-    item.clear();
-    PbWriter inner(item);
-    inner.field_bytes(1, record.key);
-    inner.field_bytes(2, record.value);
-    w.put_bytes(1, item);
-  }
-  return out;
+  return encode_proto(records, kStoredRecordsLayout);
 }
 
 Result<StoredRecords> parse_stored_records(std::string_view bytes) {
-  StoredRecords out;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() != 1) continue;
-    if (out.records.size() == StoredRecords::kMost) return malformed("records");
-    cluster::StoredRecord& record = out.records.emplace_back();
-    PbReader inner(in.bytes());
-    while (inner.next()) {
-      if (inner.field() == 1) record.key = inner.bytes();
-      if (inner.field() == 2) record.value = inner.bytes();
-    }
-    if (!inner.ok()) return malformed("records");
-  }
-  if (!in.ok()) return malformed("records");
-  return out;
+  return parse_body<StoredRecords>(bytes, kStoredRecordsLayout, "records");
 }
 
 }  // namespace truss::peer

@@ -10,5 +10,6 @@ truss_library(schema
     src/readable.cc
     src/records.cc
     src/revision.cc
+    src/summary.cc
   PUBLIC common cluster
   PRIVATE bolt)

@@ -33,5 +33,5 @@ truss_library(waltool
     src/newer_entries.cc
     src/bumped_db.cc
     src/output_path.cc
-  PUBLIC common raft cluster snap tool wal
-  PRIVATE bolt schema mvcc lease proto server)
+  PUBLIC common raft cluster schema snap tool wal
+  PRIVATE bolt mvcc lease proto server)

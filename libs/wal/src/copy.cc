@@ -7,29 +7,30 @@
 namespace truss::wal {
 namespace {
 
-std::string encode_file_identity(std::uint64_t inode, std::uint64_t created_ns) {
+/// The identity of the file and the takeover mark have the same format: two words and their CRC.
+std::string encode_word_pair(std::uint64_t first, std::uint64_t second) {
   std::string bytes(kSyncFileIdentityBytes, '\0');
-  store_le<std::uint64_t>(bytes.data(), inode);
-  store_le<std::uint64_t>(bytes.data() + kWordBytes, created_ns);
+  store_le<std::uint64_t>(bytes.data(), first);
+  store_le<std::uint64_t>(bytes.data() + kWordBytes, second);
   store_le<std::uint64_t>(bytes.data() + 2 * kWordBytes,
                           crc32c(ByteView(bytes).substr(0, 2 * kWordBytes)));
   return bytes;
 }
 
-/// Returns an empty string if the file has no intact identity.
-std::string stored_file_identity(FileSystem& fs, const std::string& path) {
+/// Returns an empty string if the file has no intact pair at `offset`.
+std::string stored_word_pair(FileSystem& fs, const std::string& path, std::size_t offset) {
   const std::string file = read_sync_sector(fs, path);
-  if (file.size() < kSyncRecordBytes + kSyncFileIdentityBytes) return {};
-  const char* const words = file.data() + kSyncRecordBytes;
-  const std::string intact = encode_file_identity(load_le<std::uint64_t>(words),
-                                                  load_le<std::uint64_t>(words + kWordBytes));
+  if (file.size() < offset + kSyncFileIdentityBytes) return {};
+  const char* const words = file.data() + offset;
+  const std::string intact =
+      encode_word_pair(load_le<std::uint64_t>(words), load_le<std::uint64_t>(words + kWordBytes));
   return ByteView(words, kSyncFileIdentityBytes) == intact ? intact : "";
 }
 
 /// Returns an empty string if the identity is unknown.
 std::string actual_file_identity(const std::string& path, const IdentifyFile& identify) {
   const auto identity = identify ? identify(path) : std::nullopt;
-  return identity ? encode_file_identity(identity->inode, identity->created_ns) : "";
+  return identity ? encode_word_pair(identity->inode, identity->created_ns) : "";
 }
 
 }  // namespace
@@ -37,7 +38,7 @@ std::string actual_file_identity(const std::string& path, const IdentifyFile& id
 Result<> mark_as_original(FileSystem& fs, const std::string& dir, const IdentifyFile& identify) {
   const std::string path = join_path(dir, kSyncRecordName);
   const std::string actual = actual_file_identity(path, identify);
-  if (actual.empty() || actual == stored_file_identity(fs, path)) return {};
+  if (actual.empty() || actual == stored_word_pair(fs, path, kSyncRecordBytes)) return {};
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
   TRUSS_TRY(file->pwrite(actual, kSyncRecordBytes));
   return file->sync_data();
@@ -47,8 +48,25 @@ bool is_copy(FileSystem& fs, const std::string& dir, const IdentifyFile& identif
   const std::string path = join_path(dir, kSyncRecordName);
   const std::string actual = actual_file_identity(path, identify);
   if (actual.empty()) return false;
-  const std::string stored = stored_file_identity(fs, path);
+  const std::string stored = stored_word_pair(fs, path, kSyncRecordBytes);
   return !stored.empty() && stored != actual;
+}
+
+Result<> mark_takeover(FileSystem& fs, const std::string& dir, bool foreign) {
+  const auto record = read_sync_record(fs, dir);
+  if (!record) return {};
+  const raft::SnapshotMark end = record->log.last();
+  if (const auto old = read_takeover(fs, dir); old && !(foreign && is_behind(*old, end))) return {};
+  TRUSS_ASSIGN(const auto file, fs.open(join_path(dir, kSyncRecordName), {.write = true}));
+  TRUSS_TRY(file->pwrite(encode_word_pair(end.index.value(), end.term.value()), kTakeoverOffset));
+  return file->sync_data();
+}
+
+std::optional<raft::SnapshotMark> read_takeover(FileSystem& fs, const std::string& dir) {
+  const std::string words = stored_word_pair(fs, join_path(dir, kSyncRecordName), kTakeoverOffset);
+  if (words.empty()) return std::nullopt;
+  return raft::SnapshotMark{raft::Index(load_le<std::uint64_t>(words.data())),
+                            raft::Term(load_le<std::uint64_t>(words.data() + kWordBytes))};
 }
 
 bool may_result_from_copying(const inspect::Fault& fault, std::size_t segments) {

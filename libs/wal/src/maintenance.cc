@@ -35,13 +35,22 @@ struct SnapshotScan {
     return {};
   }
 
-  Result<> add_all(LogReader& reader) {
+  /// Also passes each record to `visit`.
+  template <class Visit>
+  Result<> add_all(LogReader& reader, const Visit& visit) {
     Record record;
     for (;;) {
       TRUSS_ASSIGN(const bool found, reader.next(record));
       if (!found) return {};
       TRUSS_TRY(add(reader, record));
+      visit(record);
     }
+  }
+
+  std::vector<SnapshotRecord> committed() {
+    std::erase_if(records,
+                  [&](const SnapshotRecord& record) { return record.mark.index > commit; });
+    return std::move(records);
   }
 };
 
@@ -67,10 +76,35 @@ Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::s
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
   LogReader reader(sources(held), limits);
   SnapshotScan scan;
-  TRUSS_TRY(forgive_torn(scan.add_all(reader)));
-  std::erase_if(scan.records,
-                [&](const SnapshotRecord& record) { return record.mark.index > scan.commit; });
-  return std::move(scan.records);
+  TRUSS_TRY(forgive_torn(scan.add_all(reader, [](const Record&) {})));
+  return scan.committed();
+}
+
+Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
+                                Executor* helper) {
+  constexpr std::uint64_t kMaxRecordOverhead = 64;
+  TRUSS_ASSIGN(const auto names, list_segments(fs, dir));
+  TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
+  const auto needed = select_segments(dir, names, from.index);
+  const std::size_t first = needed ? names.size() - needed->size() : 0;
+  LogReader reader(sources(held));
+  SnapshotScan scan;
+  Replay replay(from, helper);
+  bool usual = needed.has_value();
+  const Result<> read = scan.add_all(reader, [&](const Record& record) {
+    if (!usual || reader.place().segment < first) return;
+    usual = record.data.size() + kMaxRecordOverhead < k34RecordLimitBytes &&
+            replay.add(reader, record).has_value();
+  });
+  TRUSS_TRY(forgive_torn(read));
+  WholeLog log{scan.committed(), std::nullopt};
+  if (!read || !usual) return log;
+  ReadResult contents = replay.finish(reader);
+  TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(*held.back().file, reader.end().offset));
+  if (used == reader.end().offset && contents.report.findings.empty()) {
+    log.contents = std::move(contents);
+  }
+  return log;
 }
 
 Result<raft::HardState> verify(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,

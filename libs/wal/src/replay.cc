@@ -161,6 +161,8 @@ ReadResult Replay::finish(const LogReader& reader) {
   }
   result_.report.tail_path = reader.path_of(end);
   result_.report.tail_offset = end.offset;
+  result_.report.tail_crc = reader.crc();
+  result_.report.last_index = last_index_;
   return std::move(result_);
 }
 

@@ -21,8 +21,6 @@ class Replay {
   Result<> add(const LogReader& reader, const Record& record);
   /// The contents; `report.tail_*` come from the reader, stray bytes are the caller's to find.
   ReadResult finish(const LogReader& reader);
-  /// Index of the last entry, or of a snapshot or the mark, whichever is highest at the end.
-  raft::Index last_index() const { return last_index_; }
 
  private:
   Result<> add_metadata(const LogReader& reader, ByteView data);
@@ -35,7 +33,7 @@ class Replay {
   void note(const LogReader& reader, const Place& place, const std::string& finding);
 
   raft::SnapshotMark from_;
-  raft::Index last_index_;
+  raft::Index last_index_;  ///< of the last entry, a snapshot or the mark, whichever is highest
   ReadResult result_;
   SharedBytesPool payloads_;
   bool has_metadata_ = false;

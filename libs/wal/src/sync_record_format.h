@@ -9,7 +9,9 @@ inline constexpr std::size_t kWordBytes = sizeof(std::uint64_t);
 inline constexpr std::size_t kSyncRecordBytes = (10 + 2 * LogTerms::kMaxTerms + 1) * kWordBytes;
 /// The identity of the file, which follows the record: its inode, its creation time and a CRC.
 inline constexpr std::size_t kSyncFileIdentityBytes = 3 * kWordBytes;
-static_assert(kSyncRecordBytes + kSyncFileIdentityBytes <= kSectorBytes);
+/// The takeover mark, which follows the identity: the index and term of an entry, and a CRC.
+inline constexpr std::size_t kTakeoverOffset = kSyncRecordBytes + kSyncFileIdentityBytes;
+static_assert(kTakeoverOffset + 3 * kWordBytes <= kSectorBytes);
 
 /// Returns the first sector of the sync record's file, or an empty string after an error. The size
 /// of the file is ignored, because the writer never truncates a file that a misdirected write has

@@ -56,6 +56,8 @@ struct Wal::Impl {
     return state_pending || !frames.empty() || durable_index != last_index ||
            durable_commit != state.commit;
   }
+  /// Makes the writer append to `log`, the contents of the held segments.
+  Result<> continue_after(const ReadResult& log);
   /// Ends the process if the step failed.
   void must(const Result<>& result, const char* step);
   /// Encodes the pending hard state: once for all appends between two syncs, and last.

@@ -2,6 +2,7 @@
 
 #include "replay.h"
 #include "truss/common/check.h"
+#include "truss/common/zeros.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 #include "wal_impl.h"
@@ -39,28 +40,44 @@ Result<ReadResult> Wal::read_all() {
   TRUSS_TRY(replay_all(reader, replay));
   ReadResult result = replay.finish(reader);
   TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(*w.tail().file, reader.end().offset));
+  result.report.stray_bytes = used - reader.end().offset;
+  TRUSS_TRY(w.continue_after(result));
+  return result;
+}
 
-  TRUSS_ASSIGN(const std::string begun, begun_block(w.tail(), reader.end().offset));
+Result<> Wal::resume_after(const ReadResult& log) {
+  Impl& w = *impl_;
+  TRUSS_CHECK(w.readable, "resume_after may be called only once, after the WAL is opened");
+  // Another writer would have continued at the old end, or in a new segment.
+  std::string next(kFrameHeaderBytes, '\0');
+  TRUSS_TRY(w.tail().file->pread(next, log.report.tail_offset));
+  if (w.tail().path == log.report.tail_path && all_zero(next)) return w.continue_after(log);
+  return fail(Code::kUnavailable,
+              "wal " + w.dir + ": another process has written the log while it was being read");
+}
+
+Result<> Wal::Impl::continue_after(const ReadResult& log) {
+  TRUSS_ASSIGN(const std::string begun, begun_block(tail(), log.report.tail_offset));
 
   // A predecessor that was killed may have left its last records and the tail's name in the
   // kernel's cache only: what we act on from here must outlive a power failure.
-  w.sync_file(*w.tail().file);
-  w.sync_directory(w.dir);
+  sync_file(*tail().file);
+  sync_directory(dir);
 
-  result.report.stray_bytes = w.stray_bytes = used - reader.end().offset;
-  w.metadata = result.metadata;
-  w.state = result.hard_state;
-  w.frames = FrameBuffer(reader.crc(), begun);
-  w.offset = reader.end().offset;
-  w.last_index = replay.last_index();
-  w.recorder.reset(w.from);
+  stray_bytes = log.report.stray_bytes;
+  metadata = log.metadata;
+  state = log.hard_state;
+  frames = FrameBuffer(log.report.tail_crc, begun);
+  offset = log.report.tail_offset;
+  last_index = log.report.last_index;
+  recorder.reset(from);
   // Entries of an earlier term than the snapshot's were replaced by it.
-  const auto replaced = [&](const raft::Entry& entry) { return entry.term < w.from.term; };
-  w.recorder.appended({}, {result.entries.begin(), std::ranges::find_if(result.entries, replaced)});
-  w.mark_durable();
-  w.claim_tail();
-  w.readable = false;
-  return result;
+  const auto replaced = [&](const raft::Entry& entry) { return entry.term < from.term; };
+  recorder.appended({}, {log.entries.begin(), std::ranges::find_if(log.entries, replaced)});
+  mark_durable();
+  claim_tail();
+  readable = false;
+  return {};
 }
 
 namespace {

@@ -2,8 +2,10 @@
 import re
 import shutil
 
+import pytest
+
 from e2e.repair.directories import DataDir, put_keys
-from e2e.repair.next_commands import follow, type_in
+from e2e.repair.next_commands import follow
 from harness import TRUSS, snapctl, walctl
 
 
@@ -44,12 +46,12 @@ def test_a_member_without_its_snap_directory_recovers_from_its_peers(lab):
 def test_the_database_of_another_cluster_can_be_moved_aside(lab):
     member = stopped_with_keys(lab, 5)
     shutil.copy(DataDir(stopped_with_keys(lab, 1).data).db, DataDir(member.data).db)
-    assert type_in(lab, re.search("run `(mv .*?)`", walctl("fsck", member.data, code=13).out)[1]).code == 0
-    walctl("repair", member.data)
+    follow(lab, walctl("fsck", member.data, code=13))
     assert member.start().count() == 5
 
 
-def test_force_new_cluster_is_named_if_it_keeps_more_than_salvage(lab):
+@pytest.mark.parametrize("offline", [True, False])
+def test_the_entries_before_a_lost_one_are_kept(lab, offline):
     member = stopped_with_keys(lab, 1)
     data = DataDir(member.data)
     early = data.db.read_bytes()
@@ -61,5 +63,9 @@ def test_force_new_cluster_is_named_if_it_keeps_more_than_salvage(lab):
     with data.wal.open("r+b") as wal:
         wal.seek(wal.read(1 << 20).index(b"needle"))
         wal.write(b"NEEDLE")
-    flags = re.search(r"once with (.*)\. That can keep more", walctl("fsck", member.data, code=12).out)[1]
-    assert member.start(*flags.split()).count() == 5
+    fsck = walctl("fsck", member.data, code=12)
+    walctl("repair", member.data, code=5)
+    if offline:
+        assert [command.split()[1] for command, _ in follow(lab, fsck)] == ["repair", "remember"]
+    flags = [] if offline else re.search(r"once with (.*)\. That can keep more", fsck.out)[1].split()
+    assert member.start(*flags).count() == 5 and member.revision() > 1_000_000_000

@@ -40,8 +40,11 @@ def test_a_cluster_migrates_again_after_a_backup_was_copied_over_the_first_attem
         shutil.copytree(backup, member.data, dirs_exist_ok=True)
     if etcd_runs_again:
         start_as(cluster, ETCD)
+        cluster.assert_same_hashes()
         cluster.kill()
-    assert json.loads(walctl("fsck", "-o", "json", cluster[0].data).out)["member"]["cases"] == ["stale-sync-record"]
+    # Unless etcd has run, only the peers can show that the whole cluster was rolled back.
+    row = "stale-sync-record" if etcd_runs_again else "lost-entries"
+    assert json.loads(walctl("fsck", "-o", "json", cluster[0].data).out)["member"]["cases"] == [row]
     assert "lacks" not in boltctl("info", cluster[0].db).err
     start_as(cluster, TRUSS)
     for member in cluster:

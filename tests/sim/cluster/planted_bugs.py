@@ -21,6 +21,7 @@ MVCC = "libs/store/mvcc/src/"
 PROXY = "libs/node/proxy/src/"
 SERVICES = "libs/node/api/src/services/"
 PROXY_MODEL = ("tests-proxy_model", "*")
+CRASH_SWEEP = ("tests-sim_server", "*")
 ONE_HOLDER = ("tests-api_locks", "*")
 
 
@@ -59,6 +60,10 @@ BUGS = [
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
     Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "if (options.sync) must(fs.sync_dir", "if (!BUG && options.sync) must(fs.sync_dir"),
     Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
+    Bug("wal-responds-before-sync", SERVER + "consensus/wal_thread.cc", "if (must_sync) sync();",
+        "if (must_sync && BUG) executor_.post([this] { sync(); });\n  if (must_sync && !BUG) sync();", test=CRASH_SWEEP),
+    Bug("database-omits-consistent-index", MVCC + "backend/backend_commit.cc",
+        "if (batch.consistent_index == 0) return {};", "if (BUG || batch.consistent_index == 0) return {};", test=CRASH_SWEEP),
     unless_bug("database-does-not-wait-for-wal", SERVER + "node.cc", "backend_->set_wal_gate(wal_.get());"),
     Bug("leader-with-fault-stays", SERVER + "consensus/handover.cc", "if (member_.status.is_leader &&",
         "if (!BUG && member_.status.is_leader &&", liveness=True),

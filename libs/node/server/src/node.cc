@@ -49,7 +49,6 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   options.bolt.defragment_free_bytes = config.auto_defrag_bytes;
   options.scrub_bytes_per_second = config.scrub_bytes_per_second;
   options.write_term = member.level >= CompatLevel::k35;
-  options.forget_consistent_index = config.sabotage.forget_consistent_index;
   return options;
 }
 

@@ -27,10 +27,9 @@ IdSet ids_in_log(const Evidence& e) {
   return out;
 }
 
-bool db_knows_any(const DbFacts& db, const IdSet& ids) {
-  return std::ranges::any_of(ids, [&](std::uint64_t id) {
-    return db.members.contains(id) || std::ranges::count(db.removed, id) > 0;
-  });
+bool db_knows_any(const schema::Summary& db, const IdSet& ids) {
+  return std::ranges::any_of(
+      ids, [&](std::uint64_t id) { return db.find_member(id) != nullptr || db.has_removed(id); });
 }
 
 /// Returns the term of the committed entry at `index`, if the WAL proves it.
@@ -46,7 +45,8 @@ std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index) {
 /// Returns true if a member has applied entries since the database was created or restored. Until
 /// then, a database restored by etcd 3.4 still holds the old cluster's members and term.
 bool db_has_run(const Evidence& e) {
-  return e.db && !e.db->members.empty() && e.db->consistent_index > founded_through(e).value();
+  return e.db && !e.db->membership.members.empty() &&
+         e.db->meta.consistent_index > founded_through(e).value();
 }
 
 std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
@@ -63,8 +63,8 @@ std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
   if (from_start && at <= e.state.commit && superseded_through(e) == raft::Index(0) &&
       !std::ranges::includes(ids_in_log(e), ids))
     return "the snapshot lists a member that the WAL never added";
-  const bool agreed =
-      db_has_run(e) && at.value() <= e.db->consistent_index && db_knows_any(*e.db, ids_in_log(e));
+  const bool agreed = db_has_run(e) && at.value() <= e.db->meta.consistent_index &&
+                      db_knows_any(*e.db, ids_in_log(e));
   const bool newest = !e.marks.empty() && e.marks.back() == snap.mark;
   return agreed && newest && !ids.empty() && !db_knows_any(*e.db, ids)
              ? "none of the snapshot's members appear in the database"
@@ -73,17 +73,19 @@ std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
 
 std::string db_term_mismatch(const Evidence& e) {
   // etcd 3.4 does not update the term in the database.
-  if (!db_has_run(e) || e.db->term == 0 || e.db->cluster_version < "3.5") return {};
-  const raft::Index applied(e.db->consistent_index);
+  if (!db_has_run(e) || e.db->meta.term == 0 || e.db->membership.cluster_version < "3.5") return {};
+  const raft::Index applied(e.db->meta.consistent_index);
   const auto term = committed_term(e, applied);
-  if (!term || term->value() == e.db->term) return {};
-  return "entry " + number(applied) + " has term " + std::to_string(e.db->term) +
+  if (!term || term->value() == e.db->meta.term) return {};
+  return "entry " + number(applied) + " has term " + std::to_string(e.db->meta.term) +
          " in the database but term " + number(*term) + " in the WAL";
 }
 
 std::string db_members_mismatch(const Evidence& e) {
   // A corrupt WAL may have lost the membership changes that this check relies on.
-  if (e.db->members.empty() || !e.faults.empty() || (!db_has_run(e) && e.db->term != 1)) return {};
+  if (e.db->membership.members.empty() || !e.faults.empty() ||
+      (!db_has_run(e) && e.db->meta.term != 1))
+    return {};
   const std::uint64_t self = e.identity->node_id.value();
   const std::string whose = "the WAL belongs to member " + schema::member_key(self);
   if (!db_knows_any(*e.db, ids_in_log(e)))
@@ -91,9 +93,9 @@ std::string db_members_mismatch(const Evidence& e) {
   const bool logged = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
     return at.change.type == raft::ConfChangeType::kRemoveNode && at.change.node_id.value() == self;
   });
-  const bool removed = !e.db->members.contains(self) && std::ranges::count(e.db->removed, self) > 0;
-  const bool would_tell = e.entries.last().value() >= e.db->consistent_index &&
-                          superseded_through(e).value() < e.db->consistent_index;
+  const bool removed = e.db->find_member(self) == nullptr && e.db->has_removed(self);
+  const bool would_tell = e.entries.last().value() >= e.db->meta.consistent_index &&
+                          superseded_through(e).value() < e.db->meta.consistent_index;
   return removed && !logged && would_tell
              ? whose + ", which the database lists as removed although no WAL entry removes it"
              : "";

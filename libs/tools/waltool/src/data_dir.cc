@@ -37,7 +37,7 @@ std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std
                                    tool::beside(dir, ".restored")});
   const std::string elsewhere = "; if the WAL is in another directory, pass --wal-dir";
   const auto facts = read_db(fs, db);
-  if (!facts || facts->members.size() <= 1) {
+  if (!facts || facts->membership.members.size() <= 1) {
     return elsewhere + "; if it is lost, restore the database as a new cluster" +
            tool::next_line(restore);
   }
@@ -59,6 +59,11 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
               : wal::has_wal(fs, dir) ? dir
                                       : std::move(member.wal),
               std::move(member.snap), std::move(member.db)};
+  out.member = parent_path(out.snap.empty() ? out.wal : out.snap);
+  if (out.snap.empty() && !wal_dir.empty() && !wal::has_wal(fs, dir)) {
+    const std::string inner = join_path(dir, "member");
+    out.member = exists(fs, inner) || !exists(fs, join_path(dir, "wal-location")) ? inner : dir;
+  }
   TRUSS_TRY(refuse_folders(fs, out));
   if (!out.wal.empty() && wal::has_wal(fs, out.wal)) return out;
   if (const auto names = fs.list(out.wal.empty() ? dir : out.wal);

@@ -126,9 +126,8 @@ struct LogComparison {
   /// Returns true if a member has started on this database. A member stores its client URLs at
   /// startup, whereas a restore stores none.
   bool has_served() const {
-    return std::ranges::any_of(evidence.db->addresses, [](const auto& member) {
-      return !member.second.client_url.empty();
-    });
+    return std::ranges::any_of(evidence.db->membership.members,
+                               [](const auto& member) { return !member.client_urls.empty(); });
   }
 
   /// Checks a database that has applied no entry since it was restored. Such a database must not

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "truss/bolt/meta_pages.h"
 #include "truss/common/field_reader.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snap_file.h"
@@ -138,11 +137,11 @@ class Folder {
   /// A member without peers starts on a copy, even if the sync record is newer than the WAL.
   bool starts_as_copy() const {
     if (!out_.db || !out_.identity) return false;
-    const Index applied(out_.db->consistent_index);
+    const Index applied(out_.db->meta.consistent_index);
     return (out_.faults.empty() ||
             wal::may_result_from_copying(out_.faults.front(), out_.segments.size())) &&
-           out_.db->members.size() == 1 &&
-           out_.db->members.contains(out_.identity->node_id.value()) &&
+           out_.db->membership.members.size() == 1 &&
+           out_.db->find_member(out_.identity->node_id.value()) != nullptr &&
            (out_.conf_changes.empty() || out_.conf_changes.back().index <= applied);
   }
 
@@ -316,7 +315,7 @@ Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::Seg
   TRUSS_ASSIGN(out.segments, scan(fs, dir.wal, names, sink));
   folder.finish();
   if (record)
-    folder.add(*record, wal::is_copy(fs, dir.wal, identify_file), is_foreign_db(fs, dir.db));
+    folder.add(*record, wal::is_copy(fs, dir.wal, identify_file), out.db && out.db->foreign);
   return {};
 }
 
@@ -385,21 +384,13 @@ bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
 
 /// A snapshot that was taken after the db was read looks as if the db were too old for it.
 bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
-  if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->consistent_index)
+  if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->meta.consistent_index)
     return false;
   const auto now = read_db(fs, dir.db);
-  return now && now->consistent_index != e.db->consistent_index;
+  return now && now->meta.consistent_index != e.db->meta.consistent_index;
 }
 
 }  // namespace
-
-bool is_foreign_db(FileSystem& fs, const std::string& path) {
-  const auto db = fs.open(path, {});
-  if (!db) return false;
-  const auto choice = bolt::read_head(**db).and_then(
-      [&](const std::string& head) { return bolt::choose_meta(head, path); });
-  return choice && !choice->meta.root_checksum;
-}
 
 std::uint64_t Evidence::bytes() const {
   std::uint64_t sum = 0;

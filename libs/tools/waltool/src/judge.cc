@@ -23,7 +23,7 @@ class Judge {
   explicit Judge(const Evidence& evidence) : e_(evidence) {}
 
   Judgement run() {
-    if (has_state()) applied_ = Index(e_.db->consistent_index);
+    if (has_state()) applied_ = Index(e_.db->meta.consistent_index);
     const Start start = start_of(e_, bootstrap_of(e_));
     if (start.received_db) received_ = start.snapshot;
     applied_ = std::max(applied_, received_.index);
@@ -79,7 +79,7 @@ class Judge {
     for (const SnapshotMark& mark : e_.marks) prove(mark.index, "snapshot record");
     for (const SnapFacts& snap : e_.snaps)
       if (snap.readable) prove(snap.mark.index, ".snap");
-    if (e_.db) prove(Index(e_.db->consistent_index), "db");
+    if (e_.db) prove(Index(e_.db->meta.consistent_index), "db");
   }
 
   /// Members by the snapshot and the readable changes behind it, as of the db.
@@ -108,11 +108,10 @@ class Judge {
   /// The db has the members as of what it has applied: from 3.5 on always; before, it may lack some
   /// after a restore.
   bool knows_members() const {
-    if (!has_state() || e_.db->members.empty()) return false;
-    if (e_.db->has_conf_state) return true;
+    if (!has_state() || e_.db->membership.members.empty()) return false;
+    if (e_.db->meta.conf_state) return true;
     return std::ranges::all_of(expected_members(), [&](const auto& member) {
-      return e_.db->members.contains(member.first) ||
-             std::ranges::find(e_.db->removed, member.first) != e_.db->removed.end();
+      return e_.db->find_member(member.first) != nullptr || e_.db->has_removed(member.first);
     });
   }
 
@@ -203,7 +202,7 @@ class Judge {
       out_.why.push_back(
           "the WAL is older than its sync record, as in a copy or a restored backup; "
           "the member starts without any entries after " +
-          number(e_.entries.last()) + ", and logs a warning");
+          number(e_.entries.last()) + ", unless other members still have them");
     for (const SnapFacts& snap : e_.snaps)
       if (!snap.readable) out_.why.push_back(snap.name + " is unusable: " + snap.error);
     if (out_.committed > Index(0))
@@ -315,7 +314,7 @@ class Judge {
       return run->term;
     for (const SnapshotMark& mark : e_.marks)
       if (mark.index == index) return mark.term;
-    if (e_.db && e_.db->term != 0 && applied_ == index) return Term(e_.db->term);
+    if (e_.db && e_.db->meta.term != 0 && applied_ == index) return Term(e_.db->meta.term);
     // Terms never go back: between two entries of one term lies no other.
     const EntryRuns::Run* before = nullptr;
     const EntryRuns::Run* after = nullptr;
@@ -395,7 +394,7 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
       out.why.begin(),
       {"the last database transaction is corrupt: " + evidence.db_error,
        "the previous transaction is intact and includes entries up to " +
-           std::to_string(evidence.db_before->consistent_index) +
+           std::to_string(evidence.db_before->meta.consistent_index) +
            ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
            "but etcd needs walctl repair"});
   return out;

@@ -49,8 +49,8 @@ struct StoredKey {
 /// `first` is 0.
 /// \param then  the state of the database before the WAL was read
 Result<StoredKey> read_stored_key(FileSystem& fs, const DataDir& dir, ByteView key,
-                                  const DbFacts& then, raft::Index first) {
-  StoredKey out{raft::Index(then.consistent_index), then.revision, {}, {}};
+                                  const schema::Summary& then, raft::Index first) {
+  StoredKey out{raft::Index(then.meta.consistent_index), then.revision, {}, {}};
   tool::UnlockedFiles files(fs);
   TRUSS_ASSIGN(const auto db,
                bolt::DB::open(files, dir.db, {.read_only = true, .low_memory = true}));
@@ -253,7 +253,8 @@ Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, By
   TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
   TRUSS_TRY(scan(fs, dir.wal, names, {take, [](const Fault&) {}, progress}));
   StoredKey stored;
-  if (then && then->consistent_index <= last.value() && (!out.empty() || !revocations.empty())) {
+  if (then && then->meta.consistent_index <= last.value() &&
+      (!out.empty() || !revocations.empty())) {
     // The put that attached the key to a revoked lease may be older than the WAL.
     const raft::Index first = revocations.empty() ? out.front().index : raft::Index(0);
     stored = read_stored_key(fs, dir, key, *then, first).value_or(StoredKey());

@@ -27,7 +27,7 @@ std::set<std::uint64_t> possible_members(const Evidence& e, const SnapFacts& sna
     if (index <= snap.mark.index || change.type == raft::ConfChangeType::kUpdateNode) continue;
     if (change.type != raft::ConfChangeType::kRemoveNode) {
       out.insert(change.node_id.value());
-    } else if (index.value() <= e.db->consistent_index) {
+    } else if (index.value() <= e.db->meta.consistent_index) {
       out.erase(change.node_id.value());
     }
   }
@@ -43,10 +43,10 @@ void find_unlisted(const Evidence& e, const SnapFacts& snap,
       return at.index > snap.mark.index && at.change.node_id == member.id;
     });
     if (changed || !possible.contains(member.id.value())) continue;
-    const auto listed = e.db->members.find(member.id.value());
-    if (listed == e.db->members.end()) {
+    const cluster::Member* listed = e.db->find_member(member.id.value());
+    if (listed == nullptr) {
       out.missing.push_back(member);
-    } else if (listed->second && std::ranges::count(snap.conf_state.voters, member.id) > 0) {
+    } else if (listed->is_learner && std::ranges::count(snap.conf_state.voters, member.id) > 0) {
       out.promoted.push_back(member.id.value());
     }
   }
@@ -90,7 +90,7 @@ MemberDrift member_drift(const Evidence& e) {
   if (!e.db || e.db_lost() || e.segments.empty() || !mismatches_of(e).empty()) return out;
   const Start start = start_of(e, Bootstrap::kSnapFiles);
   const raft::Index needed =
-      std::max({e.entries.last(), e.state.commit, raft::Index(e.db->consistent_index)});
+      std::max({e.entries.last(), e.state.commit, raft::Index(e.db->meta.consistent_index)});
   if (!start.refusal.empty() || start.received_db ||
       e.entries.good_through(start.snapshot.index) < needed)
     return out;
@@ -98,7 +98,7 @@ MemberDrift member_drift(const Evidence& e) {
   const SnapFacts snap = file == e.snaps.end() ? SnapFacts() : *file;
   const std::set<std::uint64_t> possible = possible_members(e, snap);
   if (possible.empty()) return out;
-  for (const auto& [id, learner] : e.db->members)
+  for (const auto& [id, learner] : member_ids(e.db->membership.members))
     if (!possible.contains(id)) out.gone.push_back(id);
   find_unlisted(e, snap, possible, out);
   return out;
@@ -108,8 +108,9 @@ std::string drift_text(const Evidence& evidence, const MemberDrift& drift) {
   std::string out;
   const auto add = [&](const char* before, std::uint64_t id, const char* behind) {
     out += (out.empty() ? "" : "; ") + std::string(before) + " member " + schema::member_key(id);
-    if (evidence.db && evidence.db->addresses.contains(id))
-      out += " (" + tool::printable(evidence.db->addresses.at(id).peer_url) + ")";
+    const cluster::Member* listed = evidence.db ? evidence.db->find_member(id) : nullptr;
+    if (listed != nullptr && !listed->peer_urls.empty())
+      out += " (" + tool::printable(listed->peer_urls.front()) + ")";
     out += behind;
   };
   for (const std::uint64_t id : drift.gone)

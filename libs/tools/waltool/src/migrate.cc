@@ -15,9 +15,9 @@ namespace {
 // The first release that keeps its storage version in the db.
 constexpr unsigned kFirstStored = 6;
 
-Result<unsigned> stored_minor(const DbFacts& db) {
-  if (db.storage_version.empty()) return db.term != 0 && db.has_conf_state ? 5U : 4U;
-  const std::string& text = db.storage_version;  // 3.6.0
+Result<unsigned> stored_minor(const schema::Summary& db) {
+  const std::string text = db.meta.storage_version.value_or("");  // 3.6.0
+  if (text.empty()) return db.meta.term != 0 && db.meta.conf_state ? 5U : 4U;
   unsigned minor = 0;
   const auto [end, bad] = std::from_chars(text.data() + std::min<std::size_t>(2, text.size()),
                                           text.data() + text.size(), minor);

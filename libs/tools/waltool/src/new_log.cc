@@ -1,13 +1,10 @@
 #include <algorithm>
 
-#include "truss/bolt/bolt.h"
 #include "truss/common/own_files.h"
-#include "truss/schema/membership.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/tool/unfinished.h"
-#include "truss/tool/unlocked_files.h"
 #include "truss/wal/wal.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/repair.h"
@@ -52,6 +49,26 @@ wal::Options with_segments(std::uint64_t bytes) {
   return out;
 }
 
+/// Visits the entries of `range` in order, and skips those that later records have replaced.
+Result<> each_good_entry(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                         IndexRange range, const std::function<void(const LogEntry&)>& visit) {
+  std::vector<wal::SegmentName> names;
+  for (const SegmentFacts& segment : evidence.segments) names.push_back(segment.name);
+  Index next = range.first;
+  TRUSS_TRY(each_entry_of(fs, dir, names, [&](const LogEntry& entry) {
+    const auto* run = evidence.entries.find(entry.index);
+    if (entry.index == next && next <= range.last && run != nullptr &&
+        run->kind == EntryKind::kGood && run->term == entry.term) {
+      visit(entry);
+      ++next;
+    }
+    return next <= range.last;
+  }));
+  if (next > range.last) return {};
+  return fail(Code::kCorruption, "the WAL changed while it was being read: entry " +
+                                     std::to_string(next.value()) + " is now missing");
+}
+
 }  // namespace
 
 Result<NewLog> NewLog::create(FileSystem& fs, tool::Names& names, Process& process,
@@ -76,16 +93,9 @@ Result<NewLog> NewLog::create(FileSystem& fs, tool::Names& names, Process& proce
 
 Result<> NewLog::copy(const Evidence& evidence, Index last, bool drop_conf_changes) {
   constexpr std::uint64_t kBatchBytes = 1 << 20;
-  std::vector<wal::SegmentName> names;
-  for (const SegmentFacts& segment : evidence.segments) names.push_back(segment.name);
-  Index next = impl_->base.index + 1;
   std::vector<raft::Entry> batch;
   std::uint64_t bytes = 0;
   const auto take = [&](const LogEntry& entry) {
-    const auto* run = evidence.entries.find(entry.index);
-    if (entry.index < next || !run || run->kind != EntryKind::kGood || run->term != entry.term)
-      return true;
-    if (entry.index != next || entry.index > last) return false;
     raft::Entry& copy = batch.emplace_back();
     copy.term = entry.term;
     copy.index = entry.index;
@@ -93,20 +103,16 @@ Result<> NewLog::copy(const Evidence& evidence, Index last, bool drop_conf_chang
       copy.type = entry.type;
       copy.data = SharedBytes::copy(entry.data);
     }
-    ++next;
     bytes += entry.data.size();
     if (bytes >= kBatchBytes) {
       impl_->wal->save({}, batch);
       batch.clear();
       bytes = 0;
     }
-    return true;
   };
-  TRUSS_TRY(each_entry_of(impl_->fs, impl_->dir, names, take));
+  TRUSS_TRY(each_good_entry(impl_->fs, impl_->dir, evidence, {impl_->base.index + 1, last}, take));
   if (!batch.empty()) impl_->wal->save({}, batch);
-  if (next == last + 1 || last <= impl_->base.index) return {};
-  return fail(Code::kCorruption, "the WAL changed while it was being read: entry " +
-                                     std::to_string(next.value()) + " is now missing");
+  return {};
 }
 
 Result<> NewLog::finish(const raft::HardState& state) {
@@ -152,21 +158,13 @@ Result<> NewLog::put_in_place(const std::string& kept) {
   return fs.sync_dir(parent_path(wal));
 }
 
-Result<snap::V2Membership> membership_from_db(FileSystem& fs, const DataDir& dir) {
-  tool::UnlockedFiles files(fs);
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(files, dir.db, {.read_only = true}));
-  TRUSS_ASSIGN(auto tx, db->begin_read());
-  TRUSS_ASSIGN(const auto membership, schema::read_membership(tx));
-  if (membership.members.empty())
-    return fail(Code::kFailedPrecondition,
-                dir.db + ": cannot create a .snap file because the database lists no members");
-  snap::V2Membership out;
-  out.members = membership.members;
-  std::ranges::sort(out.members, {}, &cluster::Member::id);
-  out.removed = membership.removed;
-  std::ranges::sort(out.removed);
-  out.version = membership.cluster_version;
-  return out;
+Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir,
+                                              const Evidence& evidence, IndexRange range) {
+  std::vector<raft::Entry> entries;
+  TRUSS_TRY(each_good_entry(fs, dir, evidence, range, [&](const LogEntry& entry) {
+    entries.push_back({entry.term, entry.index, entry.type, SharedBytes::copy(entry.data)});
+  }));
+  return entries;
 }
 
 Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,

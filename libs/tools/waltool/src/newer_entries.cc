@@ -8,7 +8,8 @@ namespace truss::waltool {
 
 std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied) {
   const tool::MemberFiles member = tool::member_files(fs, db);
-  if (member.db != db || is_foreign_db(fs, db)) return {};
+  // The sync record is older than a foreign database, and may describe another history.
+  if (member.db != db || read_db(fs, db).value_or(schema::Summary()).foreign) return {};
   const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
   if (synced && applied < synced->log.last_index.value()) {
     return "the database lacks the last " +

@@ -344,11 +344,16 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory because `walctl fsck` rates it as " +
                     verdict_name(judgement.verdict) + ": run walctl fsck for details");
-  if (!evidence.db || evidence.db_lost() || evidence.db->consistent_index == 0)
+  if (!evidence.has_db && evidence.has_snap_dir && judgement.verdict == Verdict::kClean)
+    return fail(Code::kFailedPrecondition,
+                "cannot use this directory yet because its database is missing: start the member "
+                "once, which rebuilds the database from the WAL even without a quorum, then stop "
+                "the member and try again");
+  if (!evidence.db || evidence.db_lost() || evidence.db->meta.consistent_index == 0)
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory because its database is missing, corrupt or has applied "
                 "no entries");
-  const Index applied(evidence.db->consistent_index);
+  const Index applied(evidence.db->meta.consistent_index);
   for (const Index received : evidence.received_dbs) {
     if (received > applied)
       return fail(Code::kFailedPrecondition,

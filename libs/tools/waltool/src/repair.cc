@@ -7,7 +7,7 @@
 #include "truss/common/zeros.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/unfinished.h"
-#include "truss/wal/sync_record.h"
+#include "truss/wal/salvage.h"
 
 namespace truss::waltool {
 namespace {
@@ -75,16 +75,41 @@ std::uint64_t rebuilt_segment_bytes(FileSystem& fs, const Evidence& evidence) {
   return std::min(largest, wal::Options().segment_bytes);
 }
 
+Result<snap::V2Membership> stored_membership(const DataDir& dir, const Evidence& evidence) {
+  const schema::Membership stored = evidence.db.value_or(schema::Summary()).membership;
+  if (stored.members.empty())
+    return fail(Code::kFailedPrecondition,
+                dir.db + ": cannot create a .snap file because the database lists no members");
+  snap::V2Membership out{stored.members, stored.removed, stored.cluster_version};
+  std::ranges::sort(out.members, {}, &cluster::Member::id);
+  std::ranges::sort(out.removed);
+  return out;
+}
+
 Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process,
                             const DataDir& dir, const Evidence& evidence,
-                            const Judgement& judgement) {
+                            const Judgement& judgement, LogLock& lock) {
   const RepairPlan& plan = judgement.repair;
   std::optional<raft::ConfState> conf;
   for (const SnapFacts& snap : evidence.snaps)
     if (snap.readable && snap.mark == plan.base) conf = snap.conf_state;
   if (plan.new_snapshot) {
-    TRUSS_ASSIGN(const auto membership, membership_from_db(fs, dir));
+    TRUSS_ASSIGN(const auto membership, stored_membership(dir, evidence));
     TRUSS_ASSIGN(conf, save_snapshot(fs, names, dir, plan.base, membership));
+  }
+  if (!names.check_exchangeable(dir.wal)) {
+    // A mount point or a link cannot be exchanged, so its segments are replaced as a member does.
+    TRUSS_ASSIGN(const auto entries,
+                 read_entries(fs, dir, evidence, {plan.base.index + 1, plan.last}));
+    TRUSS_ASSIGN(const auto old, segments_of(fs, dir.wal));
+    lock = {};  // rewrite() takes the locks itself.
+    const wal::Rewrite contents{
+        *evidence.identity, {plan.base, conf}, entries, state_of(evidence, judgement)};
+    TRUSS_TRY(wal::rewrite(fs, dir.wal, contents, old));
+    TRUSS_ASSIGN(const auto written, segments_of(fs, dir.wal));
+    TRUSS_TRY(names.keep_owner(join_path(dir.wal, old.back().file_name() + ".corrupt"),
+                               join_path(dir.wal, written.back().file_name())));
+    return join_path(dir.wal, "*.wal.corrupt");
   }
   TRUSS_ASSIGN(auto log,
                NewLog::create(fs, names, process, dir, *evidence.identity, plan.base,
@@ -203,7 +228,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
   if (plan.kind == RepairKind::kNone) return steps;
   if (plan.kind == RepairKind::kRefused || plan.kind == RepairKind::kRecover)
     return fail(Code::kFailedPrecondition, dir.wal + ": " + steps.front());
-  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
+  TRUSS_ASSIGN(LogLock lock, LogLock::take(fs, dir));
   const tool::InterruptGuard steps_of_it;
   std::string kept;
   if (plan.kind == RepairKind::kTrim) {
@@ -213,7 +238,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
   } else if (plan.kind == RepairKind::kAdopt) {
     TRUSS_TRY(adopt(fs, dir, plan.base.index));
   } else if (plan.kind == RepairKind::kRebuild) {
-    TRUSS_ASSIGN(kept, rebuild(fs, names, process, dir, evidence, judgement));
+    TRUSS_ASSIGN(kept, rebuild(fs, names, process, dir, evidence, judgement, lock));
     TRUSS_TRY(put_aside(fs, dir, plan.aside));
   }
   if (!kept.empty()) steps.push_back("kept: " + kept);

@@ -60,7 +60,7 @@ Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::i
   if (dir.db.empty())
     return fail(Code::kNotFound,
                 "--from requires the member's database, but none was found: use --from-index");
-  TRUSS_ASSIGN(const DbFacts facts, read_db(fs, dir.db));
+  TRUSS_ASSIGN(const schema::Summary facts, read_db(fs, dir.db));
   if (revision > facts.revision) {
     return fail(Code::kOutOfRange, "revision " + std::to_string(revision) +
                                        " is newer than the database's latest revision, " +
@@ -68,7 +68,7 @@ Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::i
   }
   std::deque<Change> changes;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index.value() > facts.consistent_index) return false;
+    if (entry.index.value() > facts.meta.consistent_index) return false;
     if (auto change = change_of(entry)) changes.push_back(*std::move(change));
     return true;
   }));

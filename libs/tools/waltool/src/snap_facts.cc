@@ -19,8 +19,7 @@ Result<> read_into(FileSystem& fs, const std::string& path, SnapFacts& facts) {
   facts.bare = snapshot.data.empty();
   if (facts.bare) return {};
   TRUSS_ASSIGN(const auto membership, snap::parse_v2_store(snapshot.data.view()));
-  for (const auto& member : membership.members)
-    facts.members[member.id.value()] = member.is_learner;
+  facts.members = member_ids(membership.members);
   facts.described = membership.members;
   return {};
 }

@@ -33,13 +33,13 @@ std::string db_state(const Evidence& e) {
   if (!e.has_db) return "there is no database";
   if (e.db_empty) return "the database is empty";
   return "the database has applied only up to entry " +
-         std::to_string(e.db ? e.db->consistent_index : 0);
+         std::to_string(e.db ? e.db->meta.consistent_index : 0);
 }
 
 std::string db_refusal(const Evidence& e, const Start& start) {
   if (e.db_other) return "the database file " + e.db_other->what;
   if (e.db_lost()) return "the database is corrupt: " + e.db_error;
-  const Index applied(e.db ? e.db->consistent_index : 0);
+  const Index applied(e.db ? e.db->meta.consistent_index : 0);
   if (start.snapshot.index <= applied) return {};
   if (!start.received_db)
     return "failed to find database snapshot file: " + snap::snap_file_name(start.snapshot) +
@@ -67,11 +67,11 @@ std::string version_refusal(const Evidence& e, const std::string& release) {
   if (!e.db) return {};
   const auto newer = [&](const std::string& version) { return version.substr(0, 3) > release; };
   // etcd 3.4 reads the cluster version from the .snap file, and a restore writes no version there.
-  const bool unseen = release == "3.4" && e.db->consistent_index <= founded_through(e).value();
-  if (newer(e.db->cluster_version) && !unseen)
-    return "the cluster version is " + e.db->cluster_version;
-  if (newer(e.db->storage_version) && release >= "3.6")
-    return "the storage version is " + e.db->storage_version;
+  const bool unseen = release == "3.4" && e.db->meta.consistent_index <= founded_through(e).value();
+  if (newer(e.db->membership.cluster_version) && !unseen)
+    return "the cluster version is " + e.db->membership.cluster_version;
+  const std::string storage = e.db->meta.storage_version.value_or("");
+  if (newer(storage) && release >= "3.6") return "the storage version is " + storage;
   return {};
 }
 
@@ -98,7 +98,7 @@ std::string outcome(const Evidence& e, const std::string& release, const MemberD
 Start start_of(const Evidence& e, Bootstrap bootstrap) {
   Start out;
   out.snapshot = choose(e, bootstrap);
-  const Index applied(e.db ? e.db->consistent_index : 0);
+  const Index applied(e.db ? e.db->meta.consistent_index : 0);
   out.received_db = out.snapshot.index > applied &&
                     std::ranges::find(e.received_dbs, out.snapshot.index) != e.received_dbs.end();
   out.refusal = db_refusal(e, out);
@@ -113,7 +113,7 @@ Start start_of(const Evidence& e, Bootstrap bootstrap) {
 
 Bootstrap bootstrap_of(const Evidence& e) {
   if (!e.has_snap_dir || e.segments.empty()) return Bootstrap::kSnapFiles;
-  if (e.db && e.db->storage_version >= "3.7") return Bootstrap::kRecords;
+  if (e.db && e.db->meta.storage_version >= "3.7") return Bootstrap::kRecords;
   // The database of a new member has no version until the received one replaces it.
   const Start start = start_of(e, Bootstrap::kRecords);
   const auto file = std::ranges::find(e.snaps, start.snapshot, &SnapFacts::mark);

@@ -86,7 +86,7 @@ std::string further_entries(const Survivor& s, const Reach& reach) {
 /// The database of a removed member has forgotten its address. etcd's default serves if the WAL has
 /// too, because a single member needs no peer URL.
 MemberAddress address_before_removal(const Evidence& e, raft::NodeId id) {
-  MemberAddress address{"default", "http://localhost:2380", ""};
+  MemberAddress address{"default", "http://localhost:2380"};
   for (const ConfChangeAt& at : e.conf_changes) {
     const auto context = cluster::parse_member_json(at.change.context.view());
     if (at.change.node_id != id || !context || context->member.peer_urls.empty()) continue;
@@ -140,12 +140,12 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   out.term = e.state.term;
   out.commit = judgement.committed;
   if (e.db) {
-    out.consistent_index = e.db->consistent_index;
+    out.consistent_index = e.db->meta.consistent_index;
     out.revision = e.db->revision;
-    out.members = e.db->members;
-    if (const auto own = e.db->addresses.find(out.node_id.value()); own != e.db->addresses.end())
-      out.address = own->second;
-    else if (std::ranges::count(e.db->removed, out.node_id.value()) > 0)
+    out.members = member_ids(e.db->membership.members);
+    if (const cluster::Member* own = e.db->find_member(out.node_id.value()))
+      out.address = {own->name, own->peer_urls.empty() ? "" : own->peer_urls.front()};
+    else if (e.db->has_removed(out.node_id.value()))
       out.address = address_before_removal(e, out.node_id);
   } else if (!e.snaps.empty()) {
     out.members = e.snaps.front().members;

@@ -42,6 +42,7 @@ class FieldReader {
   std::int32_t int32() { return static_cast<std::int32_t>(uint64()); }
   bool flag() { return uint64() != 0; }
   ByteView bytes() { return in_.bytes(); }
+  void mark_bad() { in_.mark_bad(); }
 
  private:
   PbReader in_;

@@ -6,14 +6,12 @@
 
 #include "apply/applier.h"
 #include "apply/auth_records.h"
+#include "apply/membership_applier.h"
 #include "apply/unread_response.h"
-#include "members/membership.h"
+#include "members/level.h"
 #include "snapshots/database_membership.h"
-#include "start/level.h"
-#include "truss/auth/token_provider.h"
-#include "truss/raft/codec.h"
+#include "truss/auth/nop_tokens.h"
 #include "truss/schema/history.h"
-#include "truss/schema/records.h"
 
 namespace truss::server {
 namespace {
@@ -53,6 +51,7 @@ class OfflineApplier {
     applier_ = std::make_unique<Applier>(Applier::Parts{level_, *store_, *lessor_, *auth_, alarms_,
                                                         *quota_, db_.logger,
                                                         [this] { return membership_.version(); }});
+    cluster_.emplace(membership_, *backend_, level_);
     return membership_.recover(*backend_);
   }
 
@@ -60,12 +59,12 @@ class OfflineApplier {
     backend_->wait_for_room();
     const mvcc::Backend::Hold hold(*backend_);
     const bool fresh = entry.index.value() > backend_->consistent_index();
-    if (fresh && !std::exchange(attached_, true)) TRUSS_TRY(membership_.attach(*backend_));
+    if (fresh && !cluster_->attached()) TRUSS_TRY(cluster_->attach());
     TRUSS_TRY(entry.type == raft::EntryType::kNormal ? apply_normal(entry, fresh)
                                                      : apply_conf_change(entry));
     if (!fresh) return {};
     backend_->set_consistent_index(entry.index.value(), entry.term.value());
-    store_membership();
+    membership_.touch();  // The batch must carry the index even if the entry has changed nothing.
     return {};
   }
 
@@ -93,10 +92,8 @@ class OfflineApplier {
     if (entry.data.empty()) return {};
     TRUSS_ASSIGN(const LogRequest request, decode_log_request(entry.data.view()));
     if (const std::string version = version_set_by(request); !version.empty()) {
-      set_version(version);
-    } else if (const auto* member = std::get_if<MemberAttributesSet>(&request.op)) {
-      membership_.set_attributes(member->member, {member->name, member->client_urls});
-    } else if (fresh) {
+      cluster_->set_version(version);
+    } else if (!cluster_->set_attributes(request) && fresh) {
       return apply_to_data(request, entry.index);
     }
     return {};
@@ -119,38 +116,11 @@ class OfflineApplier {
     return only_corruption(applier_->apply(lean ? *lean : request, index));
   }
 
+  /// A change that is rejected here was rejected by every member.
   Result<> apply_conf_change(const raft::Entry& entry) {
-    TRUSS_ASSIGN(const raft::ConfChange change, raft::decode_conf_change(entry.data.view()));
-    cluster::MemberContext context;
-    if (change.type != raft::ConfChangeType::kRemoveNode) {
-      TRUSS_ASSIGN(context, cluster::parse_member_json(change.context.view()));
-      context.member.is_learner = change.type == raft::ConfChangeType::kAddLearnerNode;
-    }
-    if (membership_.check(change, context)) membership_.apply(change, context);
+    TRUSS_ASSIGN(const MemberChange change, decode_member_change(entry));
+    (void)cluster_->apply(change);
     return {};
-  }
-
-  void set_version(const std::string& text) {
-    membership_.set_version(text);
-    const auto version = parse_version(text);
-    if (!attached_ || !version) return;
-    if (*version < Version{3, 6, 0}) {
-      backend_->remove(schema::BucketId::kMeta, schema::kStorageVersionKey);
-    } else {
-      backend_->put(schema::BucketId::kMeta, schema::kStorageVersionKey,
-                    version->minor_only().text());
-    }
-  }
-
-  /// This write also makes the batch carry the consistent index of an entry that changed nothing.
-  void store_membership() {
-    if (level_ < CompatLevel::k35) return membership_.touch();
-    const raft::ConfState state = membership_.conf_state();
-    schema::ConfState stored;
-    for (const raft::NodeId id : state.voters) stored.voters.push_back(id.value());
-    for (const raft::NodeId id : state.learners) stored.learners.push_back(id.value());
-    backend_->put(schema::BucketId::kMeta, schema::kConfStateKey,
-                  schema::encode_conf_state(stored));
   }
 
   const OfflineDatabase& db_;
@@ -166,7 +136,7 @@ class OfflineApplier {
   std::unique_ptr<Quota> quota_;
   Membership membership_;
   std::unique_ptr<Applier> applier_;
-  bool attached_ = false;  // whether membership changes are written to the database
+  std::optional<MembershipApplier> cluster_;
 };
 
 }  // namespace
@@ -184,7 +154,7 @@ Result<snap::V2Membership> replay_offline(const OfflineDatabase& db, const Repla
 }
 
 Result<> apply_offline(const OfflineDatabase& db, const std::vector<raft::Entry>& entries) {
-  Verdict verdict;
+  DirectoryLevel verdict;
   TRUSS_ASSIGN(verdict.db, read_db_summary(db.files, db.path));
   TRUSS_ASSIGN(verdict.level, decide_level({}, verdict.db, "", db.path));
   verdict.level_known = !verdict.db.membership.cluster_version.empty();

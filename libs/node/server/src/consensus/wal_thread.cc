@@ -31,8 +31,7 @@ WalThread::WalThread(Parts parts)
       wal_(std::move(parts.wal)),
       last_state_(parts.last_state),
       snapshotter_(parts.member.env.files, logger_, parts.member.dir.snap),
-      conf_state_in_log_(parts.member.level >= CompatLevel::k35),
-      answer_before_sync_(parts.member.config.sabotage.answer_before_sync) {
+      conf_state_in_log_(parts.member.level >= CompatLevel::k35) {
   snapshotter_.measure(clock_, status_.snap_metrics);
 }
 
@@ -107,11 +106,7 @@ void WalThread::turn() {
     must_sync |= needs_sync(job);
     write(job);
   }
-  if (must_sync && answer_before_sync_) {
-    executor_.post([this] { sync(); });
-  } else if (must_sync) {
-    sync();
-  }
+  if (must_sync) sync();
   if (!jobs.empty()) listener_->appended(std::move(jobs));
   note_counts();
   // In a separate task, so that finished jobs don't wait for a sync that only a gate needs.
@@ -138,7 +133,7 @@ void WalThread::write(Job& job) {
     // entries but not their hard state, those entries would follow a gap.
     if (!job.state.empty()) {
       wal_->append({job.state.term, job.state.vote, job.snapshot.metadata.index}, {});
-      if (!answer_before_sync_) wal_->sync();
+      wal_->sync();
     }
   }
   const ScopedTime timed(clock_, status_.wal_write_durations);

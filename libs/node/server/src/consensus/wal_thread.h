@@ -98,8 +98,7 @@ class WalThread final : public mvcc::WalGate {
   std::unique_ptr<wal::Wal> wal_;
   raft::HardState last_state_;
   snap::Snapshotter snapshotter_;
-  const bool conf_state_in_log_;   // SNAPSHOT records with ConfState, as 3.5 and later
-  const bool answer_before_sync_;  // see Sabotage
+  const bool conf_state_in_log_;  // SNAPSHOT records with ConfState, as 3.5 and later
   Listener* listener_ = nullptr;
   std::vector<Gate> gates_;
   LogRateLimit slow_syncs_;

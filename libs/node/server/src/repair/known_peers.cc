@@ -4,8 +4,8 @@
 #include <map>
 #include <set>
 
+#include "members/cluster_inquiry.h"
 #include "snapshots/db_summary.h"
-#include "start/cluster_inquiry.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snap_file.h"

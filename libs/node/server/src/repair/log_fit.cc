@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <set>
 
+#include "members/level.h"
 #include "repair/database_view.h"
-#include "start/level.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
+#include "truss/wal/wal.h"
 
 namespace truss::server {
 namespace {

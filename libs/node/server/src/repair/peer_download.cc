@@ -1,7 +1,7 @@
 #include "repair/peer_download.h"
 
+#include "members/cluster_inquiry.h"
 #include "snapshots/received_snapshot.h"
-#include "start/cluster_inquiry.h"
 #include "truss/snap/image.h"
 
 namespace truss::server {

@@ -250,10 +250,11 @@ class StartupRepair {
       TRUSS_TRY(env_.files.sync_dir(dir_.snap));
       TRUSS_TRY(record_snapshot(*snapshot, path, wal_, config_, env_));
     }
-    TRUSS_ASSIGN(const std::string kept,
-                 keep_corrupt_pages(quarantine_, open_corrupt({}).get(), damage_));
+    // The record counts toward the limit of repairs, so an interrupted attempt must not leave one.
+    const auto corrupt = open_corrupt({});
     TRUSS_TRY(env_.files.rename(path, dir_.db));
     TRUSS_TRY(env_.files.sync_dir(dir_.snap));
+    const std::string kept = keep_corrupt_pages(quarantine_, corrupt.get(), damage_).value_or("");
     ++desk_.counts().database_repairs;
     env_.logger.warn("repaired the database",
                      {{"error", damage_.summary}, {"records", suppliers}, {"set-aside", kept}});

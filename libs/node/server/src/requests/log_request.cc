@@ -1,5 +1,6 @@
 #include "requests/log_request.h"
 
+#include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
 #include "truss/server/proposal.h"
 
@@ -9,83 +10,41 @@ namespace {
 /// Written by etcd's own tests.
 constexpr std::uint32_t kDowngradeVersionTestField = 9900;
 
-void read(CompactionRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.revision = in.int64();
-    if (in.field() == 2) out.physical = in.flag();
-  }
-}
-
-void read(LeaseGrantRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.ttl_seconds = in.int64();
-    if (in.field() == 2) out.id = in.int64();
-  }
-}
-
-void read(LeaseRevokeRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.id = in.int64();
-  }
-}
-
-void read(LeaseCheckpointRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() != 1) continue;
-    lease::Checkpoint one;
-    FieldReader item(in.bytes(), in);
-    while (item.next()) {
-      if (item.field() == 1) one.id = lease::LeaseId{item.int64()};
-      if (item.field() == 2) one.remaining_ttl = item.int64();
-    }
-    out.checkpoints.push_back(one);
-  }
-}
-
-void read(AlarmRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.action = AlarmAction{static_cast<std::int32_t>(in.uint64())};
-    if (in.field() == 2) out.alarm.member = raft::NodeId(in.uint64());
-    if (in.field() == 3) out.alarm.alarm = AlarmType{static_cast<std::int32_t>(in.uint64())};
-    if (in.field() == AlarmRequest::kDiskFullField) out.disk_full = in.uint64() != 0;
-  }
-}
-
-void read(ClusterVersionSet& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.version = in.bytes();
-  }
-}
-
-void read_attributes(MemberAttributesSet& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.name = in.bytes();
-    if (in.field() == 2) out.client_urls.emplace_back(in.bytes());
-  }
-}
-
-void read(MemberAttributesSet& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.member = raft::NodeId(in.uint64());
-    if (in.field() == 2) read_attributes(out, in.bytes(), in);
-  }
-}
-
-void read(DowngradeInfoSet& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.info.enabled = in.flag();
-    if (in.field() == 2) out.info.target_version = in.bytes();
-  }
-}
+constexpr auto kCompactionLayout = [](auto& request, auto& field) {
+  field(1, request.revision);
+  field(2, request.physical);
+};
+constexpr auto kLeaseGrantLayout = [](auto& request, auto& field) {
+  field(1, request.ttl_seconds);
+  field(2, request.id);
+};
+constexpr auto kLeaseRevokeLayout = [](auto& request, auto& field) { field(1, request.id); };
+constexpr auto kCheckpointLayout = [](auto& checkpoint, auto& field) {
+  field(1, checkpoint.id);
+  field(2, checkpoint.remaining_ttl);
+};
+constexpr auto kLeaseCheckpointLayout = [](auto& request, auto& field) {
+  field(1, request.checkpoints, kCheckpointLayout);
+};
+constexpr auto kAlarmLayout = [](auto& request, auto& field) {
+  field(1, request.action);
+  field(2, request.alarm.member);
+  field(3, request.alarm.alarm);
+  field(AlarmRequest::kDiskFullField, request.disk_full);
+};
+constexpr auto kVersionLayout = [](auto& request, auto& field) { field(1, request.version); };
+constexpr auto kAttributesLayout = [](auto& request, auto& field) {
+  field(1, request.name);
+  field(2, request.client_urls);
+};
+constexpr auto kMemberAttributesLayout = [](auto& request, auto& field) {
+  field(1, request.member);
+  field(2, request, kAttributesLayout);
+};
+constexpr auto kDowngradeLayout = [](auto& request, auto& field) {
+  field(1, request.info.enabled);
+  field(2, request.info.target_version);
+};
 
 /// All fields of the v2 Request, each with the wire type that etcd's decoder insists on.
 void read(LegacyRequest& out, ByteView bytes, FieldReader& outer) {
@@ -143,6 +102,12 @@ void read_op(LogRequest& out, FieldReader& in) {
   read(std::get<T>(out.op), in.bytes(), in);
 }
 
+template <class T, class Layout>
+void read_op(LogRequest& out, const Layout& layout, FieldReader& in) {
+  if (!std::holds_alternative<T>(out.op)) out.op = T{};
+  merge_proto(std::get<T>(out.op), layout, in.bytes(), in);
+}
+
 void read_other(LogRequest& out, FieldReader& in) {
   const std::uint32_t field = in.field();
   if (field == kDowngradeVersionTestField) {
@@ -181,31 +146,31 @@ void read_field(LogRequest& out, std::uint64_t& bare_id, FieldReader& in) {
       read_op<mvcc::TxnRequest>(out, in);
       break;
     case 7:
-      read_op<CompactionRequest>(out, in);
+      read_op<CompactionRequest>(out, kCompactionLayout, in);
       break;
     case 8:
-      read_op<LeaseGrantRequest>(out, in);
+      read_op<LeaseGrantRequest>(out, kLeaseGrantLayout, in);
       break;
     case 9:
-      read_op<LeaseRevokeRequest>(out, in);
+      read_op<LeaseRevokeRequest>(out, kLeaseRevokeLayout, in);
       break;
     case 10:
-      read_op<AlarmRequest>(out, in);
+      read_op<AlarmRequest>(out, kAlarmLayout, in);
       break;
     case 11:
-      read_op<LeaseCheckpointRequest>(out, in);
+      read_op<LeaseCheckpointRequest>(out, kLeaseCheckpointLayout, in);
       break;
     case 100:
       read_header(out, in.bytes(), in);
       break;
     case 1300:
-      read_op<ClusterVersionSet>(out, in);
+      read_op<ClusterVersionSet>(out, kVersionLayout, in);
       break;
     case 1301:
-      read_op<MemberAttributesSet>(out, in);
+      read_op<MemberAttributesSet>(out, kMemberAttributesLayout, in);
       break;
     case 1302:
-      read_op<DowngradeInfoSet>(out, in);
+      read_op<DowngradeInfoSet>(out, kDowngradeLayout, in);
       break;
     default:
       read_other(out, in);
@@ -256,6 +221,28 @@ Result<LogRequest> decode_log_request(ByteView data) {
   }
   const std::uint64_t id = legacy.id;
   return LogRequest{.id = id, .by = {}, .op = std::move(legacy)};
+}
+
+std::string encode_body(const CompactionRequest& op) { return encode_proto(op, kCompactionLayout); }
+std::string encode_body(const LeaseGrantRequest& op) { return encode_proto(op, kLeaseGrantLayout); }
+std::string encode_body(const LeaseRevokeRequest& op) {
+  return encode_proto(op, kLeaseRevokeLayout);
+}
+std::string encode_body(const LeaseCheckpointRequest& op) {
+  return encode_proto(op, kLeaseCheckpointLayout);
+}
+std::string encode_body(const AlarmRequest& op) { return encode_proto(op, kAlarmLayout); }
+std::string encode_body(const ClusterVersionSet& op) { return encode_proto(op, kVersionLayout); }
+std::string encode_body(const MemberAttributesSet& op) {
+  return encode_proto(op, kMemberAttributesLayout);
+}
+std::string encode_body(const DowngradeInfoSet& op) { return encode_proto(op, kDowngradeLayout); }
+
+std::string version_set_by(const LogRequest& request) {
+  if (const auto* set = std::get_if<ClusterVersionSet>(&request.op)) return set->version;
+  const auto* legacy = std::get_if<LegacyRequest>(&request.op);
+  const bool sets = legacy != nullptr && legacy->method == "PUT" && legacy->path == "/0/version";
+  return sets ? legacy->value : std::string();
 }
 
 Result<mvcc::TxnRequest> decode_txn_request(ByteView body) {

@@ -1,6 +1,6 @@
 #include "serve/downgrade_requests.h"
 
-#include "truss/common/coding.h"
+#include "requests/log_request.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -62,12 +62,8 @@ Result<> DowngradeRequests::check(DowngradeAction action, const Version& target)
 
 void DowngradeRequests::set(const std::string& target, ApplyCallback done,
                             const Requester& requester) {
-  std::string body;
-  if (!target.empty()) {
-    PbWriter out(body);
-    out.field_varint(1, 1);
-    out.put_bytes(2, target);
-  }
+  const std::string body =
+      encode_body(DowngradeInfoSet{{.target_version = target, .enabled = !target.empty()}});
   proposer_.propose(Op::kDowngradeInfoSet, body, {}, std::move(done), requester);
 }
 

@@ -3,25 +3,13 @@
 #include <algorithm>
 
 #include "members/leader_request.h"
+#include "requests/log_request.h"
 #include "requests/once_callback.h"
-#include "truss/common/coding.h"
 #include "truss/mvcc/errors.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
 namespace {
-
-std::string encode_two(std::uint64_t first, std::uint64_t second) {
-  std::string body;
-  PbWriter out(body);
-  out.field_varint(1, first);
-  out.field_varint(2, second);
-  return body;
-}
-
-std::string encode_two(std::int64_t first, std::int64_t second) {
-  return encode_two(static_cast<std::uint64_t>(first), static_cast<std::uint64_t>(second));
-}
 
 bool is_not_found(const Error& error) {
   return mvcc::errors::is(error, mvcc::errors::lease_not_found());
@@ -65,12 +53,14 @@ Result<T> for_peer(Result<T> answer) {
 void LeaseRequests::grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
                           ApplyCallback done, const Requester& requester) {
   while (id == 0) id = static_cast<std::int64_t>(member_.request_ids.next() & INT64_MAX);
-  p_.proposer.propose(Op::kLeaseGrant, encode_two(ttl_seconds, id), by, std::move(done), requester);
+  p_.proposer.propose(Op::kLeaseGrant, encode_body(LeaseGrantRequest{ttl_seconds, id}), by,
+                      std::move(done), requester);
 }
 
 void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done,
                            const Requester& requester) {
-  p_.proposer.propose(Op::kLeaseRevoke, encode_two(id, 0), by, std::move(done), requester);
+  p_.proposer.propose(Op::kLeaseRevoke, encode_body(LeaseRevokeRequest{id}), by, std::move(done),
+                      requester);
 }
 
 void LeaseRequests::revoke_expired(lease::LeaseId id, raft::Term term, ApplyCallback done) {
@@ -163,8 +153,7 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
   // clears.
   p_.executor.post([this, id, ttl = renewal->ttl,
                     respond = OnceCallback<std::int64_t>(std::move(done))]() mutable {
-    std::string body;
-    PbWriter(body).put_bytes(1, encode_two(id, 0));
+    const std::string body = encode_body(LeaseCheckpointRequest{{{lease::LeaseId{id}, 0}}});
     p_.proposer.propose(
         Op::kLeaseCheckpoint, body,
         [ttl, once = std::move(respond)](const Result<ApplyResponse>& cleared) mutable {

@@ -17,10 +17,7 @@ Result<DbSummary> read_db_summary(FileSystem& files, const std::string& path, st
   auto db = bolt::DB::open(files, path, options);
   if (!db) return Unexpected(explain_lock(path, std::move(db).error()));
   TRUSS_ASSIGN(bolt::Tx tx, (*db)->begin_read());
-  DbSummary facts;
-  TRUSS_ASSIGN(facts.meta, schema::read_meta(tx));
-  TRUSS_ASSIGN(facts.membership, schema::read_membership(tx));
-  return facts;
+  return schema::read_summary(tx);
 }
 
 }  // namespace truss::server

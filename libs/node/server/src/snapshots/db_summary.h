@@ -3,16 +3,12 @@
 #include <string>
 
 #include "truss/common/file_system.h"
-#include "truss/schema/membership.h"
-#include "truss/schema/meta.h"
+#include "truss/schema/summary.h"
 
 namespace truss::server {
 
-/// The metadata and membership stored in a database file.
-struct DbSummary {
-  schema::Meta meta;
-  schema::Membership membership;
-};
+using DbSummary = schema::Summary;
+
 /// Reads the summary without changing the file.
 /// \param txid  the transaction whose root to read, or 0 for the newest
 /// Errors: kUnavailable if another process holds the file; kCorruption; I/O.

@@ -4,19 +4,13 @@
 #include <utility>
 
 #include "requests/log_request.h"
-#include "truss/common/coding.h"
 
 namespace truss::server {
 namespace {
 
 std::string no_space_request(AlarmAction action, raft::NodeId member) {
-  std::string body;
-  PbWriter out(body);
-  out.put_varint(1, static_cast<std::uint64_t>(action));
-  out.put_varint(2, member.value());
-  out.put_varint(3, static_cast<std::uint64_t>(AlarmType::kNoSpace));
-  if (action == AlarmAction::kActivate) out.put_varint(AlarmRequest::kDiskFullField, 1);
-  return body;
+  const bool disk_full = action == AlarmAction::kActivate;
+  return encode_body(AlarmRequest{action, {member, AlarmType::kNoSpace}, disk_full});
 }
 
 /// Returns the members whose alarms `--auto-disarm` lets this member clear. A member that was

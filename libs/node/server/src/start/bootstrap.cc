@@ -71,6 +71,12 @@ Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
     }
   }
   if (wal::has_wal(files, dir.wal)) return false;
+  // A WAL that cannot be listed is not a lost WAL.
+  if (const auto names = files.list(dir.wal);
+      !names && names.error().code == Code::kPermissionDenied) {
+    return fail(Code::kPermissionDenied,
+                names.error().message + "; check the owner and the mode of the directory");
+  }
   const std::string tmp = dir.wal + ".tmp";
   if (is_directory(files, tmp)) {
     TRUSS_ASSIGN(const bool has_data, has_entries(files, tmp));
@@ -310,11 +316,22 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
 void record_wal_origin(const Opened& opened, const Environment& env) {
   for (const Result<>& recorded :
        {wal::mark_as_original(env.files, opened.dir.wal, env.identify_file),
+        wal::mark_takeover(env.files, opened.dir.wal, opened.taken_over),
         record_wal_location(opened.dir, {opened.self, opened.cluster.value()}, env)}) {
     if (recorded) continue;
     env.logger.warn("failed to record the location of the WAL",
                     {{"error", recorded.error().message}});
   }
+}
+
+/// Locks the WAL, and reads it unless the inspection has kept its contents.
+Result<wal::OpenedWal> open_wal(const DataDir& dir, const Environment& env,
+                                const wal::Options& options, Verdict& verdict) {
+  const raft::SnapshotMark from = verdict.start();
+  if (!verdict.log) return wal::open_and_read(env.files, env.process, dir.wal, from, options);
+  TRUSS_ASSIGN(auto writer, wal::Wal::open(env.files, env.process, dir.wal, from, options));
+  TRUSS_TRY(writer->resume_after(*verdict.log));
+  return wal::OpenedWal{std::move(writer), *std::move(verdict.log)};
 }
 
 Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
@@ -332,14 +349,11 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   if (loss && loss->is_exact()) opened.stranded = load_stranded_entries(files, config, loss->floor);
   opened.self = verdict.identity.node_id;
   opened.cluster = ClusterId(verdict.identity.cluster_id);
-  raft::SnapshotMark from;
-  if (verdict.snapshot) {
-    from = {verdict.snapshot->metadata.index, verdict.snapshot->metadata.term};
-    opened.snapshot = std::move(verdict.snapshot);
-  }
+  const raft::SnapshotMark from = verdict.start();
   TRUSS_ASSIGN(wal::OpenedWal log,
-               wal::open_and_read(files, env.process, dir.wal, from,
-                                  wal_options(config, opened.level, allocator)));
+               open_wal(dir, env, wal_options(config, opened.level, allocator), verdict));
+  opened.snapshot = std::move(verdict.snapshot);
+  opened.taken_over = verdict.db.foreign;
   for (const std::string& finding : log.contents.report.findings) {
     logger.warn("found an anomaly in the WAL; check the directory with `walctl fsck`",
                 {{"finding", std::string_view(finding)}});

@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "start/cluster_inquiry.h"
+#include "members/cluster_inquiry.h"
 #include "start/data_dir.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/v2_store.h"
@@ -30,6 +30,7 @@ struct Opened {
   std::vector<raft::Entry> stranded{};       ///< intact entries after the lost ones
   std::optional<bolt::SoundRoot> db_root{};  ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
+  bool taken_over = false;        ///< another program, such as etcd, has written the database last
 };
 
 /// Opens an existing data directory, or makes one for a new member. A new cluster is founded in it

@@ -7,7 +7,6 @@
 #include "requests/v2_keys.h"
 #include "snapshots/database_membership.h"
 #include "snapshots/received_snapshot.h"
-#include "start/level.h"
 #include "truss/bolt/bolt.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
@@ -61,10 +60,20 @@ Result<std::optional<raft::Snapshot>> recorded_snapshot(const DataDir& dir, File
       raft::Snapshot{.metadata = {*record.conf_state, record.mark.index, record.mark.term}});
 }
 
+/// Returns the snapshot that choose_snapshot() will probably choose, without reading the WAL.
+raft::SnapshotMark likely_snapshot(const DataDir& dir, FileSystem& files, const DbSummary& db) {
+  raft::SnapshotMark newest;
+  for (const std::string& name : files.list(dir.snap).value_or(std::vector<std::string>())) {
+    const auto mark = snap::parse_snap_file_name(name);
+    if (mark && mark->index.value() <= db.meta.consistent_index) newest = std::max(newest, *mark);
+  }
+  return newest;
+}
+
 /// Chooses the newest usable snapshot that the WAL records and that the database, or one received
 /// with the snapshot, covers.
-Result<> choose_snapshot(const DataDir& dir, FileSystem& files, Verdict& verdict) {
-  TRUSS_ASSIGN(auto records, wal::valid_snapshots(files, dir.wal));
+Result<> choose_snapshot(const DataDir& dir, FileSystem& files,
+                         std::vector<wal::SnapshotRecord> records, Verdict& verdict) {
   if (!exists(files, dir.snap)) return {};
   std::ranges::sort(records, [](const auto& a, const auto& b) { return a.mark > b.mark; });
   for (const wal::SnapshotRecord& record : records) {
@@ -168,10 +177,7 @@ Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResu
 }
 
 Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
-                   const wal::ReadLimits& limits, Verdict& verdict) {
-  raft::SnapshotMark from;
-  if (verdict.snapshot) from = {verdict.snapshot->metadata.index, verdict.snapshot->metadata.term};
-  TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, from, limits));
+                   wal::ReadResult& log, Verdict& verdict) {
   if (log.metadata.empty()) {
     return refuse(dir.wal,
                   "the log has no metadata record because its first file is empty or truncated; "
@@ -182,7 +188,7 @@ Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
   const auto record = wal::read_sync_record(files, dir.wal);
   verdict.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
   TRUSS_TRY(check_unreached(dir, log, verdict));
-  TRUSS_TRY(check_end(dir, log, from, verdict));
+  TRUSS_TRY(check_end(dir, log, verdict.start(), verdict));
   TRUSS_TRY(check_origin(dir, files, log, verdict));
   for (const raft::Entry& entry : log.entries) {
     if (entry.index.value() > verdict.db.meta.consistent_index) {
@@ -213,9 +219,9 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
 /// A missing database is rebuilt by replaying the whole WAL, as in etcd. That is not possible if
 /// the WAL refers to a snapshot: a restored or received database held keys that no entry has.
 /// `walctl repair` writes a WAL without such references if it can prove that the WAL is complete.
-Result<> check_rebuildable(const DataDir& dir, FileSystem& files, const Verdict& verdict) {
+Result<> check_rebuildable(const DataDir& dir, const std::vector<wal::SnapshotRecord>& snapshots,
+                           const Verdict& verdict) {
   if (verdict.db_exists) return {};
-  TRUSS_ASSIGN(const auto snapshots, wal::valid_snapshots(files, dir.wal));
   const auto is_real = [](const auto& record) { return record.mark.index > raft::Index{}; };
   if (std::none_of(snapshots.begin(), snapshots.end(), is_real)) return {};
   return refuse(dir.db, "the database is missing, but the log in " + dir.wal +
@@ -251,8 +257,11 @@ void forget_restored_versions(Verdict& verdict) {
 /// Looks at all but the db, whose facts `verdict` has.
 Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& files, Executor& helper,
                       Verdict& verdict) {
-  TRUSS_TRY(choose_snapshot(dir, files, verdict));
-  TRUSS_TRY(check_rebuildable(dir, files, verdict));
+  const raft::SnapshotMark likely = likely_snapshot(dir, files, verdict.db);
+  TRUSS_ASSIGN(wal::WholeLog whole, wal::read_whole_log(files, dir.wal, likely,
+                                                        config.processors > 1 ? &helper : nullptr));
+  TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, verdict));
+  TRUSS_TRY(check_rebuildable(dir, whole.snapshots, verdict));
   TRUSS_TRY(check_reach(dir, files, verdict));
   std::string version;
   if (verdict.snapshot && !verdict.snapshot->data.empty()) {
@@ -264,9 +273,16 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
                                            verdict.db_exists ? dir.db : dir.wal));
   verdict.level_known = config.compat || verdict.db.meta.storage_version || !version.empty() ||
                         !verdict.db.membership.cluster_version.empty();
+  if (whole.contents && verdict.start() == likely) {
+    TRUSS_TRY(check_log(dir, config, files, *whole.contents, verdict));
+    if (!verdict.wal_in_doubt) verdict.log = std::move(whole.contents);
+    return {};
+  }
+  whole.contents.reset();
   const wal::ReadLimits limits = read_limits(config, verdict.level, helper);
   TRUSS_TRY(check_holes(dir, config, files, limits));
-  return check_log(dir, config, files, limits, verdict);
+  TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, verdict.start(), limits));
+  return check_log(dir, config, files, log, verdict);
 }
 
 Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir& dir,

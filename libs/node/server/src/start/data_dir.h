@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "members/level.h"
 #include "members/paths.h"
 #include "snapshots/db_summary.h"
 #include "truss/bolt/sound_root.h"
@@ -14,14 +15,17 @@
 namespace truss::server {
 
 /// A data directory found fit to start on, and not changed yet.
-struct Verdict {
-  DbSummary db;  ///< as `root` has it
+struct Verdict : DirectoryLevel {
+  /// The mark after which the WAL is replayed.
+  raft::SnapshotMark start() const {
+    if (!snapshot) return {};
+    return {snapshot->metadata.index, snapshot->metadata.term};
+  }
+
   /// The state of the db file to start from, and its pages. nullopt: there is none, or it is the
   /// newest for want of a better one.
   std::optional<bolt::SoundRoot> root;
   bool db_exists = false;
-  CompatLevel level = kDefaultLevel;
-  bool level_known = false;  ///< the directory or `--compat` says so: not just the default
   wal::Identity identity;
   /// The snapshot to start from, or nullopt for the first entry. If it has no data, it has no
   /// usable
@@ -34,6 +38,8 @@ struct Verdict {
   raft::SnapshotMark unreached;
   /// The WAL is readable, but has anomalies or may end before its last sync (see inspection.h).
   bool wal_in_doubt = false;
+  /// The WAL after start(), if it has no anomaly. The member then need not read it again.
+  std::optional<wal::ReadResult> log;
 };
 
 /// Looks an existing directory over, changing nothing: is it whole, readable, not in use, of a

@@ -25,7 +25,8 @@ struct StartingDb {
   DbSummary summary{};
   std::optional<std::uint64_t> txid{};  ///< nullopt if there is nothing to verify
   bool older = false;                   ///< the newest transaction is corrupt
-  bool foreign = false;                 ///< etcd or an earlier release has written it last
+
+  bool is_foreign() const { return summary.foreign && !older; }
 };
 
 Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, FileSystem& files) {
@@ -33,8 +34,7 @@ Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, Fi
   TRUSS_ASSIGN(const auto root,
                bolt::find_sound_root(files, dir.db, config.processors, config.map_populate));
   TRUSS_ASSIGN(DbSummary summary, read_db_summary(files, dir.db, root.meta.txid));
-  const bool foreign = !root.meta.root_checksum && !root.older && summary.meta.consistent_index > 0;
-  return StartingDb{std::move(summary), root.meta.txid, root.older, foreign};
+  return StartingDb{std::move(summary), root.meta.txid, root.older};
 }
 
 /// Whether another process has the database or the WAL open.
@@ -59,6 +59,22 @@ bool ends_like_a_copy(FileSystem& files, const std::string& dir) {
   };
   const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {}, on_fault, {}};
   return wal::inspect::scan(files, dir, *names, sink) && first_fits.value_or(true);
+}
+
+/// Whether `log` can be a backup of the history that `record` describes, on which no program has
+/// run since. Such a backup ends at or before the takeover, and agrees with the record's terms.
+/// etcd begins a new term when it runs again, which breaks one of these conditions unless the
+/// backup is several terms older than the record.
+bool is_unused_backup(const wal::Salvage& log, const wal::SyncRecord& record,
+                      std::optional<raft::SnapshotMark> takeover) {
+  if (!takeover || wal::is_behind(*takeover, log.last) || log.identity != record.identity)
+    return false;
+  if (log.last.term <= raft::Term(1)) return false;  // A restore has begun another history.
+  const raft::Index committed = std::min({log.state.commit, log.last.index, record.state.commit});
+  const auto own = log.term_at(committed);
+  if (!own || record.log.starts.empty()) return true;
+  const auto recorded = record.log.term_at(committed);
+  return recorded ? *own == *recorded : *own <= record.log.starts.front().term;
 }
 
 /// Returns the newest readable snapshot at or below `applied`, or an empty one.
@@ -118,7 +134,7 @@ class Inspector {
     const raft::Index applied(db.summary.meta.consistent_index);
     WalRepair::Remains remains{{}, db.summary, covered_snapshot(dir_, env_.files, applied)};
     // Another program may have moved the WAL, or given it a new identity, without recording that.
-    const auto recorded = db.foreign ? std::nullopt : recorded_identity(dir_, env_);
+    const auto recorded = db.is_foreign() ? std::nullopt : recorded_identity(dir_, env_);
     const std::vector<Member>& members = db.summary.membership.members;
     if (recorded &&
         (members.empty() || std::ranges::count(members, recorded->node_id, &Member::id) > 0)) {
@@ -128,29 +144,38 @@ class Inspector {
       remains.log.identity = recorded;
       remains.log.end_known = false;
       remains.log.corruption = dir_.wal + ": the WAL is missing";
-    } else if (auto log = salvage(remains.snapshot.metadata.index, db.foreign)) {
+    } else if (auto log = salvage(remains.snapshot.metadata.index, db)) {
       remains.log = *std::move(log);
     } else {
       if (facts_.opening) facts_.opening = Unexpected(log.error());
       return;
     }
-    remains.looks_copied = (remains.log.record || facts_.stale_record) &&
-                           (db.foreign || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
-                           ends_like_a_copy(env_.files, dir_.wal);
+    remains.looks_copied =
+        (remains.log.record || facts_.stale_record) &&
+        (db.is_foreign() || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
+        ends_like_a_copy(env_.files, dir_.wal);
     facts_.wal_repair = WalRepair::plan(std::move(remains), config_);
   }
 
  private:
   /// A member adds checksums to a foreign database before it acknowledges anything. The sync record
-  /// is therefore older than such a database, and may describe a history that a backup has
-  /// replaced. It is then used only if the WAL alone does not show its owner or its end.
-  Result<wal::Salvage> salvage(raft::Index from, bool foreign) {
-    if (record_ && (foreign || facts_.stale_record)) {
+  /// is therefore older than such a database, and may describe a history that the cluster has
+  /// abandoned. It is then used only if the WAL alone does not show its owner or its end, or if
+  /// this may be the only member that was put back to a backup.
+  Result<wal::Salvage> salvage(raft::Index from, const StartingDb& db) {
+    if (record_ && (db.is_foreign() || facts_.stale_record)) {
       auto log = wal::salvage(env_.files, dir_.wal, from, std::nullopt);
-      facts_.stale_record = log && log->identity && log->end_known;
-      if (facts_.stale_record) {
-        facts_.record_is_ahead = wal::is_behind(log->last, record_->log.last());
-        return log;
+      if (log && log->identity && log->end_known) {
+        const bool ahead = wal::is_behind(log->last, record_->log.last());
+        facts_.restored_backup =
+            ahead && !facts_.stale_record && !progress_.cluster_rolled_back &&
+            !config_.force_new_cluster && db.summary.membership.members.size() > 1 &&
+            is_unused_backup(*log, *record_, wal::read_takeover(env_.files, dir_.wal));
+        facts_.stale_record = !facts_.restored_backup;
+        facts_.record_is_ahead = facts_.stale_record && ahead;
+        if (facts_.stale_record) return log;
+      } else {
+        facts_.stale_record = false;
       }
     }
     return wal::salvage(env_.files, dir_.wal, from, record_);

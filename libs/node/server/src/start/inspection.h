@@ -14,7 +14,8 @@ struct RecoveryProgress {
   /// once. A tool does not load them, and sets this flag instead.
   bool verify_all = false;
   std::optional<Error> start_error{};  ///< why the directory, which seemed usable, failed to load
-  bool undecodable = false;  ///< the records cannot be loaded, whatever their checksums say
+  bool undecodable = false;          ///< the records cannot be loaded, whatever their checksums say
+  bool cluster_rolled_back = false;  ///< no peer has the entries that a restored backup lacks
   // These two bound the number of repairs on a disk that corrupts every new file.
   bool wal_rewritten = false;  ///< since the last repair of the database
   int database_repairs = 0;
@@ -36,8 +37,11 @@ struct DirectoryFacts {
   /// disregard that record.
   bool stale_record = false;
   bool record_is_ahead = false;  ///< the stale record describes entries that the WAL lacks
-  Result<> belongs{};            ///< an error if the database has not resulted from this WAL
-  Result<> admitted{};           ///< an error if the member has used up its repairs
+  /// The files can be an unused backup from before the takeover from etcd, on a member with peers.
+  /// The sync record then counts.
+  bool restored_backup = false;
+  Result<> belongs{};   ///< an error if the database has not resulted from this WAL
+  Result<> admitted{};  ///< an error if the member has used up its repairs
   std::optional<WalRepair> wal_repair{};          ///< set if the WAL or a `.snap` file is corrupt
   std::optional<DatabaseFault> database_fault{};  ///< set if the database is unusable
 };

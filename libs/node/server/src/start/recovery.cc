@@ -17,6 +17,8 @@ Result<Verdict> Recovery::run() {
     if (row.action == kStart) return start(std::move(facts));
     if (row.action == kFinishRewrite) {
       TRUSS_TRY(wal::finish_rewrite(env_.files, DataDir(config_).wal));
+    } else if (row.action == kAcceptRollback) {
+      progress_.cluster_rolled_back = true;
     } else if (row.action == kRepairDatabase) {
       TRUSS_TRY(rebuild_database(facts));
     } else {
@@ -54,6 +56,7 @@ Result<> Recovery::rebuild_database(const DirectoryFacts& facts) {
   TRUSS_TRY(remove_stale_record(facts));
   TRUSS_TRY(repair_database(*facts.database_fault, config_, env_, desk_));
   progress_ = {.verify_all = progress_.verify_all,
+               .cluster_rolled_back = progress_.cluster_rolled_back,
                .database_repairs = progress_.database_repairs + 1};
   return {};
 }
@@ -108,6 +111,8 @@ StartForecast forecast_start(const Config& config, const Environment& env, bool 
     row = &decide_recovery(facts, config);
     if (row->action != kStart) forecast.cases.emplace_back(row->name);
   }
+  if (row->action == kAcceptRollback)
+    return conclude(kStartsIncomplete, facts.wal_repair->lost_text());
   if (row->action == kRefuse) return conclude(kRefuses, row->refusal(facts, config).message);
   if (const auto& repair = facts.wal_repair) {
     if (repair->has_lost()) {

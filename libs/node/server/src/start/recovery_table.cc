@@ -77,8 +77,9 @@ constexpr auto kTable = std::to_array<RecoveryCase>({
      "Starts without them, and warns.", kStart,
      [](Facts f, Flags) { return f.is_usable() && f.wal_repair.has_value(); }},
     {"stale-sync-record",
-     "Usable, but `wal/last-sync` is ahead of the WAL, and another program, such as etcd, wrote "
-     "the database last.",
+     "Usable, but `wal/last-sync` is ahead of the WAL, and etcd has run since, or the member has "
+     "no "
+     "peers and etcd wrote the database last.",
      "Removes `wal/last-sync`, warns and starts.", kStart,
      [](Facts f, Flags) { return f.is_usable() && f.record_is_ahead; }},
     {"received-database", "Usable with a leader's snapshot that was not installed yet.",
@@ -98,6 +99,14 @@ constexpr auto kTable = std::to_array<RecoveryCase>({
      "The WAL is intact, but the database comes from another cluster or from a restore.",
      "Exits. Put the original back, or move the database aside.", kRefuse,
      [](Facts f, Flags) { return !f.belongs; }, [](Facts f, Flags) { return f.belongs.error(); }},
+    {"rolled-back",
+     "The files are a backup that etcd wrote, `wal/last-sync` is ahead of them, and all other "
+     "voters "
+     "lack the later entries too.",
+     "Continues as for `stale-sync-record`.", kAcceptRollback,
+     [](Facts f, Flags) {
+       return f.restored_backup && f.wal_repair && f.wal_repair->obstacle() == Obstacle::kNoCopy;
+     }},
     {"repair-limit", "A repair is needed, and there were 10 in the last 24 hours.",
      "Exits. Replace the disk, or remove `member/quarantine`.", kRefuse,
      [](Facts f, Flags flags) {

@@ -16,6 +16,7 @@ struct RecoveryCase {
     kFinishRewrite,
     kRewriteWal,
     kRepairDatabase,
+    kAcceptRollback,
   };
 
   const char* name;

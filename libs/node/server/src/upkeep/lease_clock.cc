@@ -1,6 +1,6 @@
 #include "upkeep/lease_clock.h"
 
-#include "truss/common/coding.h"
+#include "requests/log_request.h"
 
 namespace truss::server {
 
@@ -69,13 +69,7 @@ void LeaseClock::checkpoint_batch() {
   if (!p_.member.status.is_leader || !p_.member.awake()) return;
   const auto due = p_.lessor.due_checkpoints();
   if (due.empty()) return;
-  std::string body;
-  for (const lease::Checkpoint& checkpoint : due) {
-    std::string item;
-    PbWriter(item).field_varint(1, static_cast<std::uint64_t>(checkpoint.id));
-    PbWriter(item).field_varint(2, static_cast<std::uint64_t>(checkpoint.remaining_ttl));
-    PbWriter(body).put_bytes(1, item);
-  }
+  const std::string body = encode_body(LeaseCheckpointRequest{due});
   const bool full = due.size() == lease::kCheckpointBatch;
   p_.proposer.propose(Op::kLeaseCheckpoint, body, {},
                       full ? then(&LeaseClock::checkpoint_batch)

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "members/cluster_inquiry.h"
 #include "members/peer_poll.h"
-#include "start/cluster_inquiry.h"
 #include "truss/common/url.h"
 
 namespace truss::server {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "truss/common/coding.h"
+#include "requests/log_request.h"
 
 namespace truss::server {
 namespace {
@@ -173,8 +173,7 @@ void Upkeep::compact_by_count() {
 void Upkeep::compact_to(std::int64_t revision) {
   if (!member_.status.is_leader || revision <= 0 || revision == compacted_to_) return;
   compacted_to_ = revision;
-  std::string body;
-  PbWriter(body).put_varint(1, static_cast<std::uint64_t>(revision));
+  const std::string body = encode_body(CompactionRequest{revision});
   p_.proposer.propose(Op::kCompaction, body, [this, revision](const Result<ApplyResponse>& done) {
     if (done) {
       member_.logger().info("completed auto compaction", {{"revision", revision}});

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "truss/common/coding.h"
+#include "requests/log_request.h"
 
 namespace truss::server {
 namespace {
@@ -72,8 +72,7 @@ void VersionMonitor::propose(const std::string& version, VersionForm form) {
   auto done = [this](const Result<ApplyResponse>&) { executor_.post([this] { busy_ = false; }); };
   const std::uint64_t id = member_.request_ids.next();
   if (form == VersionForm::kInternal) {
-    std::string body;
-    PbWriter(body).put_bytes(1, version);
+    const std::string body = encode_body(ClusterVersionSet{version});
     return proposer_.submit(id, encode_internal_request(Op::kClusterVersionSet, body, id),
                             std::move(done));
   }

@@ -21,24 +21,25 @@ std::string shape_of_put(const schema::KeyValueView& kv) {
                   kv.version, kv.lease});
 }
 
-void write_window(std::string& out, std::uint32_t field, const DigestWindow& window) {
-  std::string bytes;
-  PbWriter writer(bytes);
-  writer.field_varint(1, static_cast<std::uint64_t>(window.from));
-  writer.field_varint(2, static_cast<std::uint64_t>(window.to));
-  writer.field_bytes(3, window.digests);
-  PbWriter(out).field_bytes(field, bytes);
-}
+constexpr auto kWindowLayout = [](auto& window, auto& field) {
+  field(1, window.from);
+  field(2, window.to);
+  field(3, window.digests);
+};
+constexpr auto kFingerprintLayout = [](auto& fingerprint, auto& field) {
+  field(1, fingerprint.oldest_keys, kWindowLayout);
+  field(2, fingerprint.oldest_puts, kWindowLayout);
+  field(3, fingerprint.newest_puts, kWindowLayout);
+};
+constexpr auto kRestoreMarkerLayout = [](auto& marker, auto& field) {
+  field(1, marker.timeline_uid);
+  field(2, marker.steady_time);
+  field(3, marker.revision);
+};
 
-bool read_window(ByteView bytes, DigestWindow& window) {
-  FieldReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) window.from = in.int64();
-    if (in.field() == 2) window.to = in.int64();
-    if (in.field() == 3) window.digests = in.bytes();
-  }
-  return in.ok() && window.from >= 0 && window.to >= 0 &&
-         window.digests.size() <= kMaxWindowBytes && window.digests.size() % kShortDigestBytes == 0;
+bool is_valid_window(const DigestWindow& window) {
+  return window.from >= 0 && window.to >= 0 && window.digests.size() <= kMaxWindowBytes &&
+         window.digests.size() % kShortDigestBytes == 0;
 }
 
 }  // namespace
@@ -87,47 +88,28 @@ void DigestWindow::add(std::int64_t revision, ByteView digest, std::size_t capac
 }
 
 std::string encode_fingerprint(const Fingerprint& fingerprint) {
-  std::string bytes;
-  write_window(bytes, 1, fingerprint.oldest_keys);
-  write_window(bytes, 2, fingerprint.oldest_puts);
-  write_window(bytes, 3, fingerprint.newest_puts);
-  return bytes;
+  return encode_proto(fingerprint, kFingerprintLayout);
 }
 
 Result<Fingerprint> decode_fingerprint(ByteView bytes) {
-  Fingerprint out;
-  bool valid = true;
-  FieldReader in(bytes);
-  while (valid && in.next()) {
-    if (in.field() == 1) valid = read_window(in.bytes(), out.oldest_keys);
-    if (in.field() == 2) valid = read_window(in.bytes(), out.oldest_puts);
-    if (in.field() == 3) valid = read_window(in.bytes(), out.newest_puts);
+  auto out = decode_proto<Fingerprint>(bytes, kFingerprintLayout);
+  if (out && is_valid_window(out->oldest_keys) && is_valid_window(out->oldest_puts) &&
+      is_valid_window(out->newest_puts)) {
+    return *std::move(out);
   }
-  if (valid && in.ok()) return out;
   return fail(Code::kCorruption,
               "the record that identifies the archived cluster cannot be decoded");
 }
 
 std::string encode_restore_marker(const RestoreMarker& marker) {
-  std::string bytes;
-  PbWriter out(bytes);
-  out.put_bytes(1, marker.timeline_uid);
-  out.put_varint(2, static_cast<std::uint64_t>(marker.steady_time.time_since_epoch().count()));
-  out.put_varint(3, static_cast<std::uint64_t>(marker.revision));
-  return bytes;
+  return encode_proto(marker, kRestoreMarkerLayout);
 }
 
 std::optional<RestoreMarker> decode_restore_marker(ByteView bytes) {
-  RestoreMarker out{};
-  FieldReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) out.timeline_uid = in.bytes();
-    if (in.field() == 2) out.steady_time = Time(Time::duration(in.int64()));
-    if (in.field() == 3) out.revision = in.int64();
-  }
-  const bool valid = in.ok() && !out.timeline_uid.empty() &&
-                     out.timeline_uid.size() <= kMaxUidBytes && out.steady_time >= Time();
-  return valid ? std::optional(out) : std::nullopt;
+  const auto out = decode_proto<RestoreMarker>(bytes, kRestoreMarkerLayout);
+  const bool valid = out && !out->timeline_uid.empty() &&
+                     out->timeline_uid.size() <= kMaxUidBytes && out->steady_time >= Time();
+  return valid ? out : std::nullopt;
 }
 
 }  // namespace truss::archive

@@ -2,10 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <type_traits>
 
 #include "format/crypto.h"
-#include "truss/common/field_reader.h"
+#include "truss/common/message.h"
 
 namespace truss::archive {
 namespace {
@@ -25,8 +24,7 @@ std::uint64_t leading_number(ByteView text) {
 }
 
 /// Format: these field numbers are stored, so their meaning must never change.
-template <class SomeHead, class Visit>
-void for_each_head_field(SomeHead& head, Visit visit) {
+constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(1, head.id.kind);
   visit(2, head.id.timeline);
   visit(3, head.id.number);
@@ -69,7 +67,7 @@ void for_each_head_field(SomeHead& head, Visit visit) {
   visit(40, head.keep_bases);
   visit(41, head.earlier_bases);
   visit(42, head.adjoins);
-}
+};
 
 constexpr std::int64_t kMaxMs = std::int64_t{1} << 43;  // The year 2248, which fits in nanoseconds.
 
@@ -119,20 +117,7 @@ std::string withdrawal_text(const Head& end) {
          ", because they may mix the histories from before and after a restore of the cluster";
 }
 
-std::string encode_head(const Head& head) {
-  std::string bytes;
-  PbWriter out(bytes);
-  for_each_head_field(head, [&]<class T>(std::uint32_t field, const T& value) {
-    if constexpr (std::is_same_v<T, std::string>) {
-      out.field_bytes(field, value);
-    } else if constexpr (std::is_same_v<T, Time>) {
-      out.field_varint(field, static_cast<std::uint64_t>(value.time_since_epoch().count()));
-    } else {
-      out.field_varint(field, static_cast<std::uint64_t>(value));
-    }
-  });
-  return bytes;
-}
+std::string encode_head(const Head& head) { return encode_proto(head, kHeadLayout); }
 
 std::string encode_base_times(const BaseTimes& times) {
   std::string bytes;
@@ -167,21 +152,10 @@ BaseTimes decode_base_times(ByteView bytes) {
 }
 
 Result<Head> decode_head(ByteView bytes) {
-  Head head;
-  FieldReader in(bytes);
-  const auto take = [&]<class T>(std::uint32_t field, T& value) {
-    if (field != in.field()) return;
-    if constexpr (std::is_same_v<T, std::string>) {
-      value = in.bytes();
-    } else if constexpr (std::is_same_v<T, Time>) {
-      value = Time(Time::duration(in.int64()));
-    } else {
-      value = static_cast<T>(in.uint64());
-    }
-  };
-  while (in.next()) for_each_head_field(head, take);
-  if (head.steady_time == Time()) head.steady_time = head.time;  // Release 0.3 had only one clock.
-  if (in.ok() && is_plausible(head)) return head;
+  auto head = decode_proto<Head>(bytes, kHeadLayout);
+  // Release 0.3 had only one clock.
+  if (head && head->steady_time == Time()) head->steady_time = head->time;
+  if (head && is_plausible(*head)) return *std::move(head);
   return fail(Code::kCorruption, "the file header cannot be decoded");
 }
 

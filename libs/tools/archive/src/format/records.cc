@@ -3,23 +3,11 @@
 namespace truss::archive {
 
 std::string encode_cluster_hash(const ClusterHash& hash) {
-  std::string bytes;
-  PbWriter out(bytes);
-  out.field_varint(1, static_cast<std::uint64_t>(hash.revision));
-  out.field_varint(2, static_cast<std::uint64_t>(hash.compact_revision));
-  out.field_varint(3, hash.hash);
-  return bytes;
+  return encode_proto(hash, kClusterHashLayout);
 }
 
 Result<ClusterHash> decode_cluster_hash(ByteView bytes) {
-  ClusterHash hash;
-  FieldReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) hash.revision = in.int64();
-    if (in.field() == 2) hash.compact_revision = in.int64();
-    if (in.field() == 3) hash.hash = static_cast<std::uint32_t>(in.uint64());
-  }
-  if (in.ok()) return hash;
+  if (const auto hash = decode_proto<ClusterHash>(bytes, kClusterHashLayout)) return *hash;
   return fail(Code::kCorruption, "a recorded HashKV value cannot be decoded");
 }
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "truss/common/error.h"
-#include "truss/common/field_reader.h"
+#include "truss/common/message.h"
 #include "truss/schema/key_value.h"
 
 namespace truss::archive {
@@ -44,6 +44,11 @@ struct ClusterHash {
   std::int64_t revision = 0;
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
   std::uint32_t hash = 0;
+};
+inline constexpr auto kClusterHashLayout = [](auto& hash, auto& field) {
+  field(1, hash.revision);
+  field(2, hash.compact_revision);
+  field(3, hash.hash);
 };
 std::string encode_cluster_hash(const ClusterHash& hash);
 /// *Errors:* kCorruption.

@@ -20,6 +20,15 @@ Result<> mark_as_original(FileSystem& fs, const std::string& dir, const Identify
 /// Whether the sync record in `dir` was written to another file. Returns false if that is unknown.
 bool is_copy(FileSystem& fs, const std::string& dir, const IdentifyFile& identify);
 
+/// Records the present end of the log as the takeover mark: no entry that another program, such as
+/// etcd, has written to this WAL lies beyond it. Call it after Wal::record_syncs(). The mark moves
+/// only if there is none, or if `foreign` says that another program has run since the last call.
+/// Errors: I/O. Durability: the mark is on disk if it has changed.
+Result<> mark_takeover(FileSystem& fs, const std::string& dir, bool foreign);
+
+/// Returns nullopt if the sync record in `dir` has no takeover mark, as in release 0.4.0.
+std::optional<raft::SnapshotMark> read_takeover(FileSystem& fs, const std::string& dir);
+
 /// Whether reading a WAL while it is written can cause `fault`, in a WAL of so many `segments`.
 bool may_result_from_copying(const inspect::Fault& fault, std::size_t segments);
 

@@ -29,6 +29,18 @@ Result<ReadResult> read_log(FileSystem& fs, const std::string& dir, raft::Snapsh
 Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::string& dir,
                                                     ReadLimits limits = {});
 
+struct WholeLog {
+  std::vector<SnapshotRecord> snapshots;  ///< as valid_snapshots() returns them
+  /// As read_log() returns it. It is nullopt if the log has anything unusual, such as a torn tail,
+  /// a finding or a record that etcd 3.4 would reject.
+  std::optional<ReadResult> contents;
+};
+
+/// Does the work of valid_snapshots() and read_log() in one pass. `helper` is as in ReadLimits.
+/// *Errors:* as valid_snapshots().
+Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
+                                Executor* helper);
+
 /// Checks CRC chain, types, metadata and that the snapshot is there, from `from` on. Returns the
 /// last hard state. A torn tail is fine.
 /// *Errors:* kNotFound if no record equals `from`; else as read_log. *Source:* etcd wal.Verify.

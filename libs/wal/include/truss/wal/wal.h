@@ -44,6 +44,8 @@ struct ReadReport {
   /// Suspicions, one line each: term or commit going back, commit past the last entry, an older
   /// segment that ends early, a segment's name that disagrees with its entries.
   std::vector<std::string> findings;
+  std::uint32_t tail_crc = 0;  ///< the rolling CRC at `tail_offset`
+  raft::Index last_index{};    ///< of the last entry, or of a snapshot if that is higher
 };
 
 /// The contents of a log from a snapshot mark on.
@@ -90,6 +92,12 @@ class Wal {
   /// contradicts the mark. Nothing is changed.
   /// *Durability:* what it returns is on disk (a killed predecessor may have left it in the cache).
   Result<ReadResult> read_all();
+
+  /// Replaces read_all() for a caller that has read the log from the same mark before it took the
+  /// locks, and has found no torn tail.
+  /// *Errors:* kUnavailable if the log has been written since; I/O. Nothing is changed.
+  /// *Durability:* as for read_all().
+  Result<> resume_after(const ReadResult& log);
 
   /// Takes the entries behind what is buffered, and the hard state unless it is empty. Payloads
   /// above some hundred bytes are shared, not copied. Nothing for empty arguments.

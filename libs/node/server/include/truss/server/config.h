@@ -12,13 +12,6 @@ namespace truss::server {
 
 enum class AutoCompaction : std::uint8_t { kOff, kPeriodic, kRevision };
 
-/// Promises broken on purpose, so that the crash sweeps can be shown to notice each of them. Set by
-/// tests only: no flag, variable or file leads here.
-struct Sabotage {
-  bool answer_before_sync = false;       ///< deliver log appends before their fdatasync
-  bool forget_consistent_index = false;  ///< leave it out of the backend's transactions
-};
-
 /// What one member needs to know. Defaults are etcd's.
 struct Config {
   std::string name = "default";
@@ -96,7 +89,6 @@ struct Config {
   std::uint32_t max_repairs = 10;  ///< in 24 hours; after that, the disk is considered failing
   /// How long a start waits for unreachable peers that may have a good copy of its corrupt data.
   Duration repair_patience = std::chrono::minutes(5);
-  Sabotage sabotage;
 
   /// Disk space to set aside in Environment::reserve; negative: by sizes of db and disk; 0: none.
   std::int64_t disk_reserve_bytes = -1;

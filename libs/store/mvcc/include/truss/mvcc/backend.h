@@ -28,8 +28,6 @@ struct BackendOptions {
   std::uint64_t batch_limit = 10'000;  ///< operations of one batch
   bolt::Options bolt{};                ///< freelist type, map_populate, initial_mmap_size, ...
   bool write_term = false;             ///< keep `term` in bucket meta (levels 3.5 and later)
-  /// Caution: breaks recovery. Set by tests only, to show that the crash sweep notices.
-  bool forget_consistent_index = false;
   /// The maximum rate at which the file is verified in the background. 0 disables that.
   std::uint64_t scrub_bytes_per_second = 0;
   /// A batch with fewer bytes stays open beyond `batch_interval` while writes keep coming, for at

@@ -12,6 +12,7 @@ struct DataDir {
   std::string wal;
   std::string snap;
   std::string db;
+  std::string member{};  ///< the directory in which `snap` is or would be
 };
 
 /// Finds the pieces from whatever tool::member_files() takes, or from a bare folder of segments.

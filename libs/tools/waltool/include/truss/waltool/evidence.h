@@ -12,6 +12,7 @@
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
+#include "truss/schema/summary.h"
 #include "truss/tool/file_kind.h"
 #include "truss/wal/record.h"
 #include "truss/waltool/data_dir.h"
@@ -37,33 +38,12 @@ struct SnapFacts {
   bool bare = false;
 };
 
-/// How others reach a member.
-struct MemberAddress {
-  std::string name;
-  std::string peer_url;
-  std::string client_url;
-};
+MemberIds member_ids(const std::vector<cluster::Member>& members);
 
-/// What the db says.
-struct DbFacts {
-  std::uint64_t consistent_index = 0;
-  std::uint64_t term = 0;  ///< 0 below 3.5
-  std::int64_t revision = 0;
-  std::int64_t compacted = 0;
-  MemberIds members;
-  std::map<std::uint64_t, MemberAddress> addresses;  ///< of these, by id
-  std::vector<std::uint64_t> removed;
-  std::string cluster_version;
-  std::string storage_version;
-  bool has_conf_state = false;  ///< from 3.5 on
-};
-
-/// Reads the db without a lock. \param txid  of the root to read; 0: the newest
+/// Reads the summary of a database, including its revision, without a lock.
+/// \param txid  the transaction to read, or 0 for the newest
 /// *Errors:* kCorruption, I/O.
-Result<DbFacts> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid = 0);
-/// Whether etcd, another program or an earlier release has written the database last. The sync
-/// record is then older than the database, and may describe a history that a backup has replaced.
-bool is_foreign_db(FileSystem& fs, const std::string& path);
+Result<schema::Summary> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid = 0);
 /// All `.snap` files of the folder, newest first. *Errors:* I/O of the listing.
 Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir);
 
@@ -96,11 +76,11 @@ struct Evidence {
   std::vector<raft::Index> received_dbs;  ///< `.snap.db` files
   bool has_db = false;
   bool db_empty = false;  ///< of no byte: etcd makes a new one of it
-  std::optional<DbFacts> db;
+  std::optional<schema::Summary> db;
   std::string db_error;  ///< why `db` is empty though there is one, or what examine_db() met
   /// What the root before says, if the newest is damaged and that one isn't. A start of `member`
   /// goes back to it.
-  std::optional<DbFacts> db_before;
+  std::optional<schema::Summary> db_before;
   bool db_unsettled = false;  ///< written to during each try of examine_db()
   /// What the file in the db's place is, if no bolt file.
   std::optional<tool::OtherFile> db_other{};

@@ -58,8 +58,10 @@ class NewLog {
   std::unique_ptr<Impl> impl_;
 };
 
-/// The membership that the db holds. *Errors:* kFailedPrecondition if it lists none; I/O.
-Result<snap::V2Membership> membership_from_db(FileSystem& fs, const DataDir& dir);
+/// Reads the entries of `range`, all of which `evidence` shows to be intact.
+/// *Errors:* kCorruption if the WAL has changed since; I/O.
+Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir,
+                                              const Evidence& evidence, IndexRange range);
 /// Writes a `.snap` file at `mark`, with the owner of the db. Returns its conf state.
 /// *Errors:* I/O. *Durability:* file and name are on disk.
 Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,

@@ -10,6 +10,11 @@
 /// After a lost quorum: which of the remaining directories to go on with.
 namespace truss::waltool {
 
+struct MemberAddress {
+  std::string name;
+  std::string peer_url;
+};
+
 /// One member's directory in short.
 struct Survivor {
   std::string dir;

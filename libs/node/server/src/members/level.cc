@@ -1,4 +1,4 @@
-#include "start/level.h"
+#include "members/level.h"
 
 #include <algorithm>
 
@@ -42,14 +42,7 @@ std::string version_set(const raft::Entry& entry) {
 
 }  // namespace
 
-std::string version_set_by(const LogRequest& request) {
-  if (const auto* set = std::get_if<ClusterVersionSet>(&request.op)) return set->version;
-  const auto* legacy = std::get_if<LegacyRequest>(&request.op);
-  const bool sets = legacy != nullptr && legacy->method == "PUT" && legacy->path == "/0/version";
-  return sets ? legacy->value : std::string();
-}
-
-Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSummary& db,
+Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const schema::Summary& db,
                                  std::string_view snapshot_version, const std::string& where) {
   // `etcdutl migrate` lowers only the storage version, and etcd still refuses such a directory.
   if (wanted && !db.membership.cluster_version.empty()) {
@@ -65,7 +58,7 @@ Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const DbSumm
 }
 
 Result<> raise_level(std::optional<CompatLevel> wanted, const std::vector<raft::Entry>& entries,
-                     const std::string& where, Verdict& verdict) {
+                     const std::string& where, DirectoryLevel& verdict) {
   for (const raft::Entry& entry : entries) {
     if (entry.index.value() <= verdict.db.meta.consistent_index) continue;
     const std::string text = version_set(entry);

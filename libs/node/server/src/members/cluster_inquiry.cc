@@ -1,4 +1,4 @@
-#include "start/cluster_inquiry.h"
+#include "members/cluster_inquiry.h"
 
 #include <arpa/inet.h>
 

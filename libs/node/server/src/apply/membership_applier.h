@@ -1,0 +1,50 @@
+#pragma once
+
+#include "members/membership.h"
+#include "requests/log_request.h"
+
+namespace truss::server {
+
+/// A decoded entry that adds, promotes, updates or removes a member.
+struct MemberChange {
+  raft::ConfChange change;
+  cluster::MemberContext context;
+};
+
+/// Errors: kCorruption, or that of the member's JSON.
+Result<MemberChange> decode_member_change(const raft::Entry& entry);
+
+/// Applies the entries about members and versions, for a running member and for the offline tools.
+/// Replayed entries, which the database already has, change only the membership in memory.
+/// Thread: the one that applies entries.
+class MembershipApplier {
+ public:
+  MembershipApplier(Membership& membership, mvcc::Backend& backend, CompatLevel level)
+      : membership_(membership), backend_(backend), level_(level) {}
+
+  /// Whether changes are written to the database.
+  bool attached() const { return attached_; }
+  /// Call it before the first entry that the database lacks. It corrects the stored membership and
+  /// versions. Returns and fails as Membership::attach() does.
+  Result<std::vector<raft::NodeId>> attach();
+  /// Call it when the database has been replaced.
+  void detach() { attached_ = false; }
+
+  /// Errors: those of Membership::check(). Every member then rejects the change.
+  Result<> apply(const MemberChange& entry);
+  /// Returns whether the stored cluster version was lowered.
+  bool set_version(const std::string& version);
+  /// Applies a request that publishes a member's name and client URLs, in its v3 or v2 form.
+  /// Returns false for any other request.
+  bool set_attributes(const LogRequest& request);
+
+ private:
+  void store_versions();
+
+  Membership& membership_;
+  mvcc::Backend& backend_;
+  const CompatLevel level_;
+  bool attached_ = false;
+};
+
+}  // namespace truss::server

@@ -1,0 +1,16 @@
+#include "truss/schema/summary.h"
+
+#include "truss/bolt/bolt.h"
+#include "truss/bolt/meta.h"
+
+namespace truss::schema {
+
+Result<Summary> read_summary(bolt::Tx& tx) {
+  Summary summary;
+  TRUSS_ASSIGN(summary.meta, read_meta(tx));
+  TRUSS_ASSIGN(summary.membership, read_membership(tx));
+  summary.foreign = !tx.meta().root_checksum && summary.meta.consistent_index > 0;
+  return summary;
+}
+
+}  // namespace truss::schema
