@@ -1,5 +1,6 @@
 #include "member_start.h"
 
+#include <algorithm>
 #include <array>
 #include <set>
 
@@ -161,7 +162,10 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
         " && " + tool::command_line(session.command("repair", dir));
     lines.push_back("the WAL holds the whole history of this member; to recover its keys, run `" +
                     replay + "`");
-    if (evidence.entries.last().value() > evidence.db->meta.consistent_index)
+    // A restore resets the consistent index, so only the revision shows how much the database
+    // holds.
+    const auto revision = static_cast<std::uint64_t>(evidence.db->revision);
+    if (evidence.entries.last().value() > std::max(evidence.db->meta.consistent_index, revision))
       return {"sh", "-c", replay};
   }
   if (next[1] != "salvage") return next;

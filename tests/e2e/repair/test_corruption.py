@@ -90,7 +90,7 @@ COPYING_CASES = {
     "compressed-db": Case("full", lambda d, _: edit(d.db, gzip.compress), "SAFE-TRIM", "compressed with gzip"),
     "old-pages-over-db": Case("full", lambda d, half: overwrite(d.db, 0, half.db.read_bytes()[:20000]), "SAFE-TRIM"),
     "hash-after-db": Case("full", lambda d, _: edit(d.db, lambda data: data + bytes(range(32))), "CLEAN"),
-    "restored-db-with-old-wal": Case("full", use_restored_db, "UNKNOWN", "does not belong to this WAL", keys=75),
+    "restored-db-with-old-wal": Case("full", use_restored_db, "UNKNOWN", "does not belong to this WAL"),
     "unused-bits-of-a-frame": Case("full", lambda d, _: flip_bit(d.wal, d.offset_of(60) + 7, 0x78), "CLEAN"),
 }
 
