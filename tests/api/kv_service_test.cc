@@ -1,6 +1,5 @@
 #include "api_fixture.h"
 #include "calls/api_errors.h"
-#include "socket_support.h"
 
 using namespace truss;
 using namespace truss::api;
@@ -22,22 +21,16 @@ pb::TxnRequest txn_of(std::vector<pb::RequestOp> ops) {
 
 /// What a service knows of a call whose client has left.
 CallInfo abandoned_call() {
-  net::testing::Service service;
-  auto caller = std::make_unique<net::testing::Caller>(service.address);
-  caller->channel.unary(net::testing::kHang, SharedBytes(), [](const Result<SharedBytes>&) {});
-  REQUIRE(service.hanging.reaches(1));
-  caller.reset();
   CallInfo info;
-  info.call = service.hung[0].call;
-  while (!info.call->cancelled()) std::this_thread::yield();
+  info.requester.gone = std::make_shared<std::atomic<bool>>(true);
   return info;
 }
 
-/// 1100 keys k…
+/// Stores 3,000 keys that start with k.
 void put_many(SimApi& api) {
   pb::TxnRequest txn;
   for (int i = 0; i < 100; ++i) txn.add_success()->mutable_request_put();
-  for (int n = 0; n < 1'100; ++n) {
+  for (int n = 0; n < 3'000; ++n) {
     txn.mutable_success(n % 100)->mutable_request_put()->set_key("k" + std::to_string(n));
     if (n % 100 == 99) REQUIRE(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn));
   }
@@ -297,7 +290,7 @@ TEST_CASE("kv: nobody waits behind a range of many keys") {
     api.settle();
     return answered;
   };
-  auto& bulk = api.threads.thread("api-bulk");
+  auto& bulk = api.threads.thread("api-range");
   for (const bool serializable : {false, true}) {
     all.set_serializable(serializable);
     some.set_serializable(serializable);

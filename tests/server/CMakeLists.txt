@@ -52,6 +52,8 @@ truss_test(server
     batch_pace_test.cc
     throttle_test.cc
     health_policy_test.cc
+    admission_test.cc
+    write_admission_test.cc
   LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

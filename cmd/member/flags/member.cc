@@ -90,6 +90,9 @@ constexpr Flag kMemberFlags[] = {
     {"max-txn-ops", kUint, "128", kHonoured, "Maximum number of operations in one transaction."},
     {"max-request-bytes", kUintSize, "1572864", kHonoured,
      "Maximum size of a client request, in bytes."},
+    {"client-fairness", kBool, "true", kHonoured,
+     "Serve clients' requests fairly by cost, so that a heavy client waits instead of the others. "
+     "If false, requests start in order of arrival."},
     {"max-concurrent-streams", kUint32, "4294967295", kHonoured,
      "Maximum number of concurrent HTTP/2 streams (requests and watch streams) on one client "
      "connection."},

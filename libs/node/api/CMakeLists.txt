@@ -65,5 +65,6 @@ truss_library(api
     src/usage/top_usage.cc
     src/usage/usage_meter.cc
     src/usage/usage_names.cc
+    src/admission/read_admission.cc
   PUBLIC server net absl::flat_hash_map absl::hash
   PRIVATE proto mvcc OpenSSL::Crypto)

@@ -109,5 +109,7 @@ truss_library(server
     src/start/recovery.cc
     src/start/recovery_table.cc
     src/apply/membership_applier.cc
+    src/admission/admission_queue.cc
+    src/admission/write_admission.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

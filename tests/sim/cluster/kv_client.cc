@@ -144,6 +144,7 @@ Result<Response> KvClient::send(Host& host, const Request& request, Duration tim
 Result<Response> KvClient::read(const Connection& connection, const Request& request,
                                 Duration timeout) {
   TRUSS_TRY(cluster_.call<void>(connection, timeout, [&](server::Server& server, auto done) {
+    if (!request.serializable) server.kv().note_reader(requester_);
     request.serializable ? done({}) : server.kv().linearizable_read_notify(std::move(done));
   }));
   const Step& step = request.success.front();
@@ -162,14 +163,22 @@ Result<Response> KvClient::write(const Connection& connection, const Request& re
   const bool put = !txn && request.success.front().kind == Step::Kind::kPut;
   const server::Op op = txn ? server::Op::kTxn : put ? server::Op::kPut : server::Op::kDeleteRange;
   const std::string body = txn ? encode_txn(request) : encode_step(request.success.front());
+  // Simulated requests are few and small, so their cost is exaggerated to make admission queue
+  // them.
+  server::Requester requester = requester_;
+  requester.work = std::chrono::microseconds(10 * body.size());
   return cluster_.call<Response>(connection, timeout, [&](server::Server& server, auto done) {
-    server.kv().propose(op, body,
-                        [done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
-                          if (!applied) return done(Unexpected(applied.error()));
-                          Response response{.revision = applied->revision};
-                          std::visit(ResultCollector{response}, applied->result);
-                          done(std::move(response));
-                        });
+    if (server.kv().write_admission_stats().queued > 0)
+      cluster_.trace.reach("write that waits for admission");
+    server.kv().propose(
+        op, body, {},
+        [done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
+          if (!applied) return done(Unexpected(applied.error()));
+          Response response{.revision = applied->revision};
+          std::visit(ResultCollector{response}, applied->result);
+          done(std::move(response));
+        },
+        requester);
   });
 }
 

@@ -31,6 +31,7 @@ class KvClient {
 
   Cluster& cluster_;
   const std::string name_;
+  const server::Requester requester_{.client = std::hash<std::string>()(name_) | 1};
   int values_ = 0;
 };
 

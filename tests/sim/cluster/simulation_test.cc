@@ -49,8 +49,9 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
   CHECK(total.total_faults() > 3 * seeds);
   if (seeds < 100) return;
   // Any change can give a seed another timeline, so this keeps the seeds from becoming trivial.
-  for (const std::string state : {"snapshot installed", "database repaired", "corrupt WAL repaired",
-                                  "rejoin completed", "learner promoted"}) {
+  for (const std::string state :
+       {"snapshot installed", "database repaired", "corrupt WAL repaired", "rejoin completed",
+        "learner promoted", "write that waits for admission"}) {
     CHECK_MESSAGE(times_reached(total, state) > 0, state);
   }
 }

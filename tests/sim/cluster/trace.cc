@@ -42,6 +42,7 @@ constexpr RareState kRareStates[] = {
     {"watch cancelled by compaction"},
     {"watch queue full"},
     {"read of a compacted revision"},
+    {"write that waits for admission"},
 };
 static_assert(std::size(kRareStates) <= Statistics().states.size());
 

@@ -26,7 +26,7 @@ struct Statistics {
   std::uint64_t simulated_ms = 0;
   std::uint64_t responses = 0;  ///< the key-value responses that were checked
   std::array<std::uint64_t, kFaultCount> faults{};
-  std::array<std::uint64_t, 32> states{};  ///< indexed like rare_states()
+  std::array<std::uint64_t, 40> states{};  ///< indexed like rare_states()
 
   std::uint64_t total_faults() const;
   void add(const Statistics& other);

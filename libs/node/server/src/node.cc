@@ -290,7 +290,10 @@ Result<> Node::make_loops(Opened opened) {
 }
 
 void Node::make_requests() {
-  proposer_.reset(new Proposer({*member_, waiters_, *raft_, alarms_, *quota_}));
+  proposer_.reset(new Proposer({*member_, waiters_, *raft_, alarms_, *quota_, *upkeep_executor_}));
+  repair_desk_.handle(kLightClientsTopic, [this](const std::string&, RepairDesk::Reply reply) {
+    reply(proposer_->admission().report_lightest());
+  });
   leases_.reset(new LeaseRequests({*member_, *upkeep_executor_, *proposer_, *lessor_, *auth_}));
   members_.reset(new MemberRequests({*member_, *upkeep_executor_, *proposer_, *raft_, *store_}));
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);

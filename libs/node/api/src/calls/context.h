@@ -4,6 +4,7 @@
 #include <atomic>
 #include <memory>
 
+#include "admission/read_admission.h"
 #include "calls/memory_gate.h"
 #include "calls/observed.h"
 #include "codec/kv_codec.h"
@@ -34,6 +35,7 @@ struct Context {
   Tracer* tracer;  ///< null: off
   MemoryCeiling& memory;
   MemoryGate& memory_gate;
+  ReadAdmission& read_admission;
   std::atomic<bool> stopping{false};          ///< long work that nobody began is refused
   std::atomic<std::size_t> watch_streams{0};  ///< that are open
 

@@ -2,6 +2,7 @@
 
 #include <google/protobuf/message.h>
 
+#include "admission/request_cost.h"
 #include "calls/api_errors.h"
 #include "calls/call_record.h"
 #include "calls/stream_record.h"
@@ -265,6 +266,7 @@ void Dispatcher::call(const Method& method, CallInfo info, SharedBytes request, 
     return finish(*record, refuse(std::move(admitted).error()));
   }
   CallRecord::attach(record, info);
+  charge_to_client(context_, info);
   // The closure is small enough to need no allocation.
   method.unary(info, *std::move(canonical),
                [record = std::move(record)](Result<SharedBytes> answer) {
@@ -319,6 +321,7 @@ std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, CallI
     return nullptr;
   }
   if (info.require_leader) keep_for_leader(counting);
+  charge_to_client(context_, info);
   auto inner = method.stream(info, counting);
   if (inner == nullptr) return nullptr;
   return std::make_shared<CheckedStream>(method, counting, std::move(inner));

@@ -72,6 +72,23 @@ void add_divergence(MetricsText& out, const server::Counters& c) {
   }
 }
 
+void add_admission(MetricsText& out, const Context& context) {
+  server::AdmissionStats stats = context.server.kv().write_admission_stats();
+  stats += context.read_admission.stats();
+  out.gauge("truss_admission_queued_requests",
+            "Number of client requests that are waiting for their fair share.",
+            static_cast<double>(stats.queued));
+  out.counter("truss_admission_throttled_requests_total",
+              "Number of client requests that have waited for their fair share.",
+              static_cast<double>(stats.throttled));
+  out.counter("truss_admission_throttled_seconds_total",
+              "Total time that client requests have waited for their fair share.",
+              std::chrono::duration<double>(stats.throttled_time).count());
+  out.counter("truss_admission_rejected_requests_total",
+              "Number of client requests that were rejected because their client's queue was full.",
+              static_cast<double>(stats.rejected));
+}
+
 void add_certificate(MetricsText& out, const net::LoadedCertificate& certificate) {
   const std::string file = utf8_label(certificate.file);
   const std::string subject = utf8_label(certificate.subject);
@@ -98,6 +115,7 @@ void add_truss_metrics(MetricsText& out, const Context& context, const server::S
   add_corruption(out, counters);
   add_repairs(out, counters);
   add_divergence(out, counters);
+  add_admission(out, context);
   out.gauge("truss_raft_queued_bytes",
             "Bytes of raft entries in memory. They grow up to a limit while the WAL or the apply "
             "loop is behind.",

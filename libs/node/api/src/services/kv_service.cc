@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "admission/request_cost.h"
 #include "calls/api_errors.h"
 #include "calls/permit.h"
 #include "codec/kv_rewrite.h"
@@ -20,28 +21,20 @@ bool failed(Result<T>& result, Done& done) {
   return true;
 }
 
-/// Whether a range may take so long that other reads should not queue behind it.
-bool takes_long(const mvcc::Store& store, const mvcc::RangeRequest& range) {
-  constexpr std::int64_t kFewKeys = 1'000;
-  const bool stops_early = range.sort_order == mvcc::SortOrder::kNone &&
-                           range.min_mod_revision == 0 && range.max_mod_revision == 0 &&
-                           range.min_create_revision == 0 && range.max_create_revision == 0;
-  if (range.range_end.empty()) return false;
-  if (stops_early && range.limit > 0 && range.limit <= kFewKeys) return false;
-  if (range.revision > 0) return true;
-  return !range.count_only && store.live_keys(range.key, range.range_end) > kFewKeys;
+/// Whether a response of `bytes` costs so much more than estimated that its read must be admitted
+/// again.
+bool exceeds_estimate(std::size_t bytes, Duration cost) {
+  return bytes > ReadAdmission::kSmallResponseBytes &&
+         (cost <= ReadAdmission::kSmallRead || response_cost(bytes) > 8 * cost);
 }
 
-bool takes_long(const mvcc::Store& store, const mvcc::TxnRequest& txn) {
-  const auto long_one = [&](const mvcc::RequestOp& op) {
-    if (const auto* range = std::get_if<mvcc::RangeRequest>(&op.op)) {
-      return takes_long(store, *range);
-    }
-    const auto* inner = std::get_if<mvcc::TxnRequest>(&op.op);
-    return inner != nullptr && takes_long(store, *inner);
-  };
-  return std::any_of(txn.success.begin(), txn.success.end(), long_one) ||
-         std::any_of(txn.failure.begin(), txn.failure.end(), long_one);
+server::Requester with_work(server::Requester requester, const mvcc::Cost& cost) {
+  requester.work = apply_cost(cost);
+  return requester;
+}
+
+void count_scanned(CallCost* account, std::int64_t keys) {
+  if (account != nullptr) account->keys_scanned += keys;
 }
 
 /// Returns the read whose result is in the response to `op`, if there is one.
@@ -55,34 +48,10 @@ std::optional<mvcc::RangeRequest> returned_range(const mvcc::RequestOp& op) {
   return mvcc::RangeRequest{.key = erase->key, .range_end = erase->range_end};
 }
 
-/// Beyond this number of keys, the exact count of a response does not matter.
-constexpr std::int64_t kManyReturnedKeys = 1'000;
-
-std::int64_t most_keys(const mvcc::Store& store, const mvcc::RangeRequest& range) {
-  if (range.count_only) return 0;
-  if (range.range_end.empty()) return 1;
-  const std::int64_t keys =
-      range.revision > 0 ? kManyReturnedKeys : store.live_keys(range.key, range.range_end);
-  return range.limit > 0 ? std::min(keys, range.limit) : keys;
-}
-
-/// Returns how many keys the response may hold, from the index alone.
-std::int64_t most_keys(const mvcc::Store& store, const mvcc::TxnRequest& txn) {
-  std::int64_t keys = 0;
-  for (const auto* branch : {&txn.success, &txn.failure}) {
-    for (const mvcc::RequestOp& op : *branch) {
-      if (const auto range = returned_range(op)) keys += most_keys(store, *range);
-      if (const auto* inner = std::get_if<mvcc::TxnRequest>(&op.op))
-        keys += most_keys(store, *inner);
-    }
-  }
-  return keys;
-}
-
 /// Whether the response may take so much of the limit that its size is worth an additional read.
-bool may_return_much(const Context& context, const mvcc::TxnRequest& txn) {
+bool may_return_much(const Context& context, const mvcc::Cost& cost) {
   if (!context.memory_gate.is_set()) return false;
-  const std::int64_t keys = most_keys(context.server.store(), txn);
+  const std::int64_t keys = cost.keys_returned;
   const std::uint64_t most_bytes =
       static_cast<std::uint64_t>(keys) * context.server.config().max_request_bytes;
   return keys > 2 && most_bytes > context.memory_gate.limit() / 16;
@@ -137,52 +106,72 @@ void KvService::register_methods(MethodTable& table) {
 
 template <class Read>
 struct KvService::PendingRead {
-  PendingRead(const CallInfo& info, Done respond, Read run)
-      : done(std::move(respond)), read(std::move(run)) {
+  PendingRead(const CallInfo& info, Duration estimate, Done respond, Read run)
+      : done(std::move(respond)), read(std::move(run)), cost(estimate) {
     who.token = info.token;
     who.common_name = info.common_name;
     who.requester = info.requester;
+    who.cost = info.cost;
   }
   Done done;
   Read read;
+  Duration cost;
   CallInfo who;
 };
 
 template <class Read>
 void KvService::when_readable(ReadOptions options, const CallInfo& info, Done done, Read read) {
   Shortage shortage;
-  if (options.serializable && !options.takes_long) {
-    shortage = read(Attempt{info.by, info.requester, false}, done);
+  if (options.serializable && options.cost <= ReadAdmission::kSmallRead) {
+    shortage = read(Attempt{info.by, info.requester, info.cost, options.cost, false}, done);
     if (!shortage) return;
   }
-  auto pending = std::make_unique<PendingRead<Read>>(info, std::move(done), std::move(read));
-  if (shortage) return wait_for_memory(*shortage, std::move(pending));
-  if (options.takes_long) pending->who.call = info.call;
-  auto resume = [this, options, pending = std::move(pending)](Result<> ready) mutable {
-    if (failed(ready, pending->done)) return;
-    Task task = [this, pending = std::move(pending)]() mutable {
+  auto pending =
+      std::make_unique<PendingRead<Read>>(info, options.cost, std::move(done), std::move(read));
+  if (shortage) return retry_read(*shortage, std::move(pending));
+  if (options.serializable) return admit_read(std::move(pending));
+  server::Kv& kv = context_.server.kv();
+  if (info.requester.client != 0) kv.note_reader(info.requester);
+  kv.linearizable_read_notify([this, pending = std::move(pending)](Result<> ready) mutable {
+    if (!failed(ready, pending->done)) admit_read(std::move(pending));
+  });
+}
+
+template <class Read>
+void KvService::admit_read(std::unique_ptr<PendingRead<Read>> pending) {
+  const Duration cost = pending->cost;
+  if (cost <= ReadAdmission::kSmallRead) {
+    return context_.read_admission.post(cost, [this, pending = std::move(pending)]() mutable {
       resume_read(std::move(pending), false);
-    };
-    options.takes_long ? context_.bulk.post(std::move(task)) : short_reads_.add(std::move(task));
-  };
-  if (options.serializable) return resume({});
-  context_.server.kv().linearizable_read_notify(std::move(resume));
+    });
+  }
+  const server::Requester client = pending->who.requester;
+  context_.read_admission.run(client, cost,
+                              [this, pending = std::move(pending)](Result<> turn) mutable {
+                                if (!failed(turn, pending->done))
+                                  resume_read(std::move(pending), false);
+                              });
 }
 
 template <class Read>
 void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has_waited) {
   const CallInfo& who = pending->who;
   if (context_.stopping) return pending->done(Unexpected(server::errors::stopped()));
-  if (who.call && who.call->cancelled()) return pending->done(Unexpected(errors::client_left()));
+  if (who.requester.has_left({})) return pending->done(Unexpected(errors::client_left()));
   const auto by = identify(context_, who);
   if (!by) return pending->done(Unexpected(by.error()));
-  const Shortage shortage = pending->read(Attempt{*by, who.requester, has_waited}, pending->done);
-  if (shortage) wait_for_memory(*shortage, std::move(pending));
+  const Shortage shortage = pending->read(
+      Attempt{*by, who.requester, who.cost, pending->cost, has_waited}, pending->done);
+  if (shortage) retry_read(*shortage, std::move(pending));
 }
 
 /// The read index stays valid, because a later attempt can only see a newer state.
 template <class Read>
-void KvService::wait_for_memory(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending) {
+void KvService::retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending) {
+  if (exceeds_estimate(bytes, pending->cost)) {
+    pending->cost += response_cost(bytes);
+    return admit_read(std::move(pending));
+  }
   server::Requester client = pending->who.requester;
   context_.memory_gate.wait(bytes, std::move(client),
                             [this, pending = std::move(pending)](Result<> turn) mutable {
@@ -193,9 +182,11 @@ void KvService::wait_for_memory(std::size_t bytes, std::unique_ptr<PendingRead<R
 
 bool KvService::respond(const Attempt& attempt, std::size_t bytes,
                         absl::FunctionRef<SharedBytes()> encode, Done& done) {
+  if (!attempt.has_waited && exceeds_estimate(bytes, attempt.cost)) return false;
   auto response =
       context_.memory_gate.try_encode(bytes, attempt.client, attempt.has_waited, encode);
   if (!response) return false;
+  if (*response) context_.read_admission.note_response(attempt.client, bytes);
   done(*std::move(response));
   return true;
 }
@@ -205,7 +196,8 @@ void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_range(*decoded, strict_sort()); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  const ReadOptions options{decoded->serializable, takes_long(context_.server.store(), *decoded)};
+  const ReadOptions options{decoded->serializable,
+                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded))};
   if (!options.serializable && context_.is_learner()) {
     return done(Unexpected(learner_refusal(context_)));
   }
@@ -225,30 +217,44 @@ KvService::Shortage KvService::read_range(const Attempt& attempt, const mvcc::Ra
   (result ? times.good : times.failed).add(context_.clock.now() - start);
   if (auto status = still_permitted(context_, attempt.by); failed(status, done)) return {};
   if (failed(result, done)) return {};
+  count_scanned(attempt.account, result->keys_scanned);
   const Header header = context_.header();
-  const std::size_t bytes = context_.memory_gate.is_set() ? range_size(header, *result) : 0;
+  const std::size_t bytes = range_size(header, *result);
   const auto encode = [&] { return encode_range(header, *result); };
   if (respond(attempt, bytes, encode, done)) return {};
   return bytes + result->kvs.size() * sizeof(mvcc::KeyValue);
 }
 
-void KvService::propose(server::Op op, SharedBytes body, const CallInfo& info, Done done) {
+void KvService::propose(server::Op op, SharedBytes body, const CallInfo& info,
+                        const mvcc::Cost& cost, Done done) {
   context_.server.kv().propose(
       op, body.view(), info.by,
-      [this, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
+      [this, encoding = encoding_cost(cost), account = info.cost,
+       done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
-        done(encode_applied(context_, *applied));
+        respond_applied(*std::move(applied), encoding, account, std::move(done));
       },
-      info.requester);
+      with_work(info.requester, cost));
+}
+
+void KvService::respond_applied(server::ApplyResponse applied, Duration encoding, CallCost* account,
+                                Done done) {
+  if (const auto* removed = std::get_if<mvcc::DeleteRangeResult>(&applied.result)) {
+    count_scanned(account, removed->keys_scanned);
+  } else if (const auto* txn = std::get_if<mvcc::TxnResult>(&applied.result)) {
+    count_scanned(account, txn->keys_scanned);
+  }
+  if (server::cost_class(encoding) == 0) return done(encode_applied(context_, applied));
+  context_.read_admission.post(
+      encoding, [this, result = std::move(applied), respond = std::move(done)]() mutable {
+        respond(encode_applied(context_, result));
+      });
 }
 
 template <class Propose>
-void KvService::if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, Done done,
-                                 Propose propose) {
-  const ReadOptions options{
-      .serializable = true,
-      .takes_long = most_keys(context_.server.store(), txn) >= kManyReturnedKeys};
-  when_readable(options, info, std::move(done),
+void KvService::if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, const mvcc::Cost& cost,
+                                 Done done, Propose propose) {
+  when_readable({.serializable = true, .cost = read_cost(cost)}, info, std::move(done),
                 [this, txn = std::move(txn), propose = std::move(propose), known = info](
                     const Attempt&, Done& answer) -> Shortage {
                   const std::size_t bytes = response_memory(context_.server.store(), txn);
@@ -265,7 +271,8 @@ void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   if (auto status = mvcc::check_put(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
   if (auto status = context_.memory_gate.admit_write(request.size()); failed(status, done)) return;
-  propose(server::Op::kPut, std::move(request), info, std::move(done));
+  const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), *decoded);
+  propose(server::Op::kPut, std::move(request), info, cost, std::move(done));
 }
 
 void KvService::delete_range(const CallInfo& info, SharedBytes request, Done done) {
@@ -273,17 +280,17 @@ void KvService::delete_range(const CallInfo& info, SharedBytes request, Done don
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_delete_range(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  auto erase = [this, request = std::move(request)](const CallInfo& known, Done answer) {
-    propose(server::Op::kDeleteRange, request, known, std::move(answer));
+  const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), *decoded);
+  auto erase = [this, request = std::move(request), cost](const CallInfo& known, Done answer) {
+    propose(server::Op::kDeleteRange, request, known, cost, std::move(answer));
   };
-  if (!decoded->prev_kv) return erase(info, std::move(done));
-  mvcc::TxnRequest txn;
-  txn.success.push_back({*decoded});
   // The size of a range is not disclosed to a client that may not read it.
-  if (!may_return_much(context_, txn) || !permissions().check(info.by, *decoded)) {
+  if (!may_return_much(context_, cost) || !permissions().check(info.by, *decoded)) {
     return erase(info, std::move(done));
   }
-  if_response_fits(info, std::move(txn), std::move(done), std::move(erase));
+  mvcc::TxnRequest txn;
+  txn.success.push_back({*decoded});
+  if_response_fits(info, std::move(txn), cost, std::move(done), std::move(erase));
 }
 
 void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
@@ -303,7 +310,7 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
     return write_txn(info, std::move(request), *std::move(decoded), std::move(done));
   }
   const ReadOptions options{mvcc::is_serializable(*decoded),
-                            takes_long(context_.server.store(), *decoded)};
+                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded))};
   when_readable(
       options, info, std::move(done),
       [this, request = std::move(request), txn = *std::move(decoded)](
@@ -321,7 +328,7 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
     return admit_txn(info, std::move(request), std::move(txn), std::move(done));
   }
   // This member may not have applied the latest grant yet.
-  when_readable({.serializable = false, .takes_long = false}, info, std::move(done),
+  when_readable({.serializable = false}, info, std::move(done),
                 [this, request = std::move(request), txn = std::move(txn), known = info](
                     const Attempt& attempt, Done& answer) mutable -> Shortage {
                   known.by = attempt.by;
@@ -334,31 +341,33 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
 
 void KvService::admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
                           Done done) {
-  if (!may_return_much(context_, txn)) {
-    return propose_txn(info, std::move(request), std::move(txn), std::move(done));
+  const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), txn);
+  if (!may_return_much(context_, cost)) {
+    return propose_txn(info, std::move(request), std::move(txn), cost, std::move(done));
   }
-  if_response_fits(info, txn, std::move(done),
-                   [this, request = std::move(request), txn](const CallInfo& known, Done answer) {
-                     propose_txn(known, request, txn, std::move(answer));
-                   });
+  if_response_fits(
+      info, txn, cost, std::move(done),
+      [this, request = std::move(request), txn, cost](const CallInfo& known, Done answer) {
+        propose_txn(known, request, txn, cost, std::move(answer));
+      });
 }
 
 /// A revision that is valid now may be compacted before the entry is applied. A range that
 /// specifies a revision is therefore proposed inside a nested transaction, which members of every
 /// release check.
 void KvService::propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
-                            Done done) {
+                            const mvcc::Cost& cost, Done done) {
   if (!has_dated_range(txn))
-    return propose(server::Op::kTxn, std::move(request), info, std::move(done));
+    return propose(server::Op::kTxn, std::move(request), info, cost, std::move(done));
   context_.server.kv().propose(
       server::Op::kTxn, nest_dated_ranges(request.view()).view(), info.by,
-      [this, request, txn = std::move(txn),
+      [this, request, txn = std::move(txn), encoding = encoding_cost(cost), account = info.cost,
        done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
         unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
-        done(encode_applied(context_, *applied));
+        respond_applied(*std::move(applied), encoding, account, std::move(done));
       },
-      info.requester);
+      with_work(info.requester, cost));
 }
 
 KvService::Shortage KvService::read_txn(const Attempt& attempt, const mvcc::TxnRequest& txn,
@@ -367,15 +376,16 @@ KvService::Shortage KvService::read_txn(const Attempt& attempt, const mvcc::TxnR
   auto result = mvcc::read_txn(context_.server.store(), txn);
   if (auto status = still_permitted(context_, attempt.by); failed(status, done)) return {};
   if (failed(result, done)) return {};
+  count_scanned(attempt.account, result->keys_scanned);
   const Header header = context_.header();
-  const std::size_t bytes = context_.memory_gate.is_set() ? txn_size(header, *result) : 0;
+  const std::size_t bytes = txn_size(header, *result);
   const auto encode = [&] { return encode_txn(header, *result); };
   if (respond(attempt, bytes, encode, done)) return {};
   return bytes;
 }
 
 void KvService::compact(const CallInfo& info, SharedBytes request, Done done) {
-  propose(server::Op::kCompaction, std::move(request), info, std::move(done));
+  propose(server::Op::kCompaction, std::move(request), info, {}, std::move(done));
 }
 
 }  // namespace truss::api

@@ -2,7 +2,7 @@
 
 #include "calls/context.h"
 #include "calls/method.h"
-#include "services/task_batch.h"
+#include "truss/mvcc/cost.h"
 #include "truss/server/permissions.h"
 
 namespace truss::api {
@@ -12,8 +12,6 @@ class KvService {
  public:
   explicit KvService(Context& context) : context_(context) {}
   void register_methods(MethodTable& table);
-  /// Drops the waiting reads. Call it after their executor has stopped.
-  void stop() { short_reads_.clear(); }
 
  private:
   void range(const CallInfo& info, SharedBytes request, Done done);
@@ -25,30 +23,34 @@ class KvService {
   bool strict_sort() const { return context_.level() >= server::CompatLevel::k36; }
   struct ReadOptions {
     bool serializable;
-    bool takes_long;
+    Duration cost = {};
   };
   /// One attempt at a read.
   struct Attempt {
     const auth::AuthInfo& by;
     const server::Requester& client;
-    bool has_waited;  ///< for memory
+    CallCost* account;  ///< may be null
+    Duration cost;      ///< for which the read was admitted
+    bool has_waited;    ///< for memory
   };
-  /// The bytes that a read must wait for before its next attempt, or nullopt if it has responded.
+  /// The size of a response that the read may not build yet, or nullopt if it has responded.
   using Shortage = std::optional<std::size_t>;
   template <class Read>
   struct PendingRead;
 
-  /// Runs read(attempt, done). A short serializable read runs immediately. Any other read runs on
-  /// the read executor, or on the bulk executor if it is long, and a linearizable one first waits
-  /// for a read index. If the read returns a Shortage, it runs once more when there is memory.
+  /// Runs read(attempt, done). A small serializable read runs immediately. Any other read waits for
+  /// a read index if it is linearizable, and then for admission. If the read returns a Shortage, it
+  /// runs again when it has been admitted for that size and there is memory.
   template <class Read>
   void when_readable(ReadOptions options, const CallInfo& info, Done done, Read read);
+  template <class Read>
+  void admit_read(std::unique_ptr<PendingRead<Read>> pending);
   /// Runs a read that has waited. The caller is identified again, because users and roles may have
   /// changed.
   template <class Read>
   void resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has_waited);
   template <class Read>
-  void wait_for_memory(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending);
+  void retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending);
   Shortage read_range(const Attempt& attempt, const mvcc::RangeRequest& range, Done& done);
   Shortage read_txn(const Attempt& attempt, const mvcc::TxnRequest& txn, Done& done);
   /// Responds with `encode()`, which has `bytes`, and returns true, unless the read has to wait.
@@ -59,10 +61,16 @@ class KvService {
   /// Calls propose(info, done), unless the response to `txn` would not fit in memory. A write
   /// cannot be rejected after it is applied, so the size is estimated from the present state.
   template <class Propose>
-  void if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, Done done, Propose propose);
+  void if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, const mvcc::Cost& cost,
+                        Done done, Propose propose);
   void admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
-  void propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
-  void propose(server::Op op, SharedBytes body, const CallInfo& info, Done done);
+  void propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
+                   const mvcc::Cost& cost, Done done);
+  void propose(server::Op op, SharedBytes body, const CallInfo& info, const mvcc::Cost& cost,
+               Done done);
+  /// Responds to a write. A large response is encoded outside the apply loop.
+  void respond_applied(server::ApplyResponse applied, Duration encoding, CallCost* account,
+                       Done done);
   /// Requests to this member are authorized by the rules of the latest etcd release, even while
   /// raft entries must be authorized by the rules of an older one.
   server::Permissions permissions() const {
@@ -71,7 +79,6 @@ class KvService {
   }
 
   Context& context_;
-  TaskBatch short_reads_{context_.reads};
 };
 
 /// Encodes the result of an applied proposal as its response message, or as a header alone if it

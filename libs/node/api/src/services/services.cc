@@ -8,6 +8,7 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
     : options(std::move(given)),
       reads(runtime.make_relay("api-read", Lent::kNo)),
       watches(runtime.make_relay("api-watch", Lent::kNo)),
+      ranges(runtime.make_executor("api-range")),
       bulk(runtime.make_executor("api-bulk")),
       hashes(runtime.make_executor("api-hash")),
       passwords(runtime, {.cost = server.config().bcrypt_cost,
@@ -21,8 +22,10 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
                    [&logger](std::uint64_t bytes) {
                      logger.info("the memory limit has changed", {{"memory-limit", bytes}});
                    }}),
-      context{server,  options,   runtime.clock(), logger,       *reads, *watches,   *bulk,
-              *hashes, passwords, observed,        tracer.get(), memory, memory_gate},
+      read_admission(runtime.clock(), {*reads, *ranges, *bulk}),
+      context{server,       options, runtime.clock(), logger,        *reads,
+              *watches,     *bulk,   *hashes,         passwords,     observed,
+              tracer.get(), memory,  memory_gate,     read_admission},
       watch(context, runtime) {
   kv.register_methods(methods);
   watch.register_methods(methods);
@@ -39,13 +42,15 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
 
 void Services::stop() {
   context.stopping = true;
+  read_admission.stop();
   passwords.stop();
   hashes->stop();
   bulk->stop();
+  ranges->stop();
   watch.stop();
   watches->stop();
   reads->stop();
-  kv.stop();
+  read_admission.clear();
   memory_gate.stop();
 }
 

@@ -29,6 +29,7 @@ struct Services {
   Options options;
   std::unique_ptr<Executor> reads;
   std::unique_ptr<Executor> watches;
+  std::unique_ptr<Executor> ranges;
   std::unique_ptr<Executor> bulk;
   std::unique_ptr<Executor> hashes;
   auth::PasswordWorkers passwords;
@@ -36,6 +37,7 @@ struct Services {
   std::unique_ptr<Tracer> tracer;  ///< null: off
   MemoryCeiling memory;
   MemoryGate memory_gate;
+  ReadAdmission read_admission;
   Context context;
   KvService kv{context};
   WatchService watch;

@@ -65,8 +65,28 @@ void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, 
   if (limited && data.size() > member_.config.max_request_bytes) {
     return done(Unexpected(errors::request_too_large()));
   }
-  if (!p_.waiters.add(id, member_.clock().now(), std::move(done), requester.origin)) return;
-  if (!p_.raft.propose({id, std::move(data), requester.without_origin()})) {
+  const MonoTime now = member_.clock().now();
+  const std::size_t bytes = data.size();
+  ProposalQueue::Proposal proposal{id, std::move(data), requester};
+  if (requester.client == 0) return hand_to_raft(std::move(proposal), now, std::move(done));
+  admission_.admit(requester, bytes, now,
+                   [this, now, proposal = std::move(proposal),
+                    done = std::move(done)](Result<WriteAdmission::Permit> admitted) mutable {
+                     if (!admitted) return done(Unexpected(std::move(admitted).error()));
+                     hand_to_raft(std::move(proposal), now,
+                                  [permit = *std::move(admitted), respond = std::move(done)](
+                                      Result<ApplyResponse> applied) mutable {
+                                    permit.finish(applied.has_value());
+                                    respond(std::move(applied));
+                                  });
+                   });
+}
+
+void Proposer::hand_to_raft(ProposalQueue::Proposal proposal, MonoTime since,
+                            ApplyCallback&& done) {
+  const std::uint64_t id = proposal.id;
+  if (!p_.waiters.add(id, since, std::move(done), std::move(proposal.requester.origin))) return;
+  if (!p_.raft.propose(std::move(proposal))) {
     p_.waiters.answer(id, Unexpected(errors::too_many_requests()));
   }
 }

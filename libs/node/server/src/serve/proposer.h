@@ -3,6 +3,7 @@
 #include <atomic>
 #include <string>
 
+#include "admission/write_admission.h"
 #include "apply/alarms.h"
 #include "apply/quota.h"
 #include "consensus/raft_loop.h"
@@ -20,8 +21,10 @@ class Proposer final : public Kv {
     RaftLoop& raft;
     const Alarms& alarms;
     const Quota& quota;
+    Executor& timers;
   };
-  explicit Proposer(Parts parts) : p_(parts), member_(parts.member) {}
+  explicit Proposer(Parts parts)
+      : p_(parts), member_(parts.member), admission_(parts.member, parts.timers) {}
 
   using Kv::propose;
   void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
@@ -33,6 +36,9 @@ class Proposer final : public Kv {
   void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true,
               const Requester& requester = {});
   void linearizable_read_notify(DoneCallback done) override;
+  void note_reader(const Requester& requester) override { admission_.note_read(requester); }
+  AdmissionStats write_admission_stats() const override { return admission_.stats(); }
+  const WriteAdmission& admission() const { return admission_; }
   void set_change_log(std::shared_ptr<ChangeLog> log) override {
     p_.waiters.set_change_log(std::move(log));
   }
@@ -56,10 +62,12 @@ class Proposer final : public Kv {
   bool has_space(Op op, ByteView body) const;
   void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done,
                              const Requester& requester);
+  void hand_to_raft(ProposalQueue::Proposal proposal, MonoTime since, ApplyCallback&& done);
   bool stayed_connected(raft::NodeId leader, MonoTime since) const;
 
   const Parts p_;
   ThisMember& member_;
+  WriteAdmission admission_;
   std::atomic<bool> raising_no_space_{false};
 };
 

@@ -67,6 +67,7 @@ struct Options {
   /// Returns the bytes above which large requests are rejected, or 0 if they never are. If the
   /// function is empty, that is `memory_limit`. It is called at most once per second.
   std::function<std::uint64_t()> hard_memory_limit;
+  bool client_fairness = true;    ///< serve clients fairly by cost, instead of in order of arrival
   std::size_t watch_threads = 1;  ///< that encode events; streams are dealt out to them in turn
   bool unhealthy_in_defragmentation = false;  ///< as the gRPC health service has it
   std::vector<std::string> command_line;      ///< shown by /debug/vars

@@ -2,6 +2,7 @@
 
 #include "truss/auth/auth_info.h"
 #include "truss/common/bytes.h"
+#include "truss/server/admission_queue.h"
 #include "truss/server/callbacks.h"
 #include "truss/server/proposal.h"
 
@@ -16,7 +17,8 @@ class Kv {
   /// operation's canonical encoding and is copied. A compaction with `physical` set completes when
   /// its deletions are committed.
   /// `by` identifies the caller; every member checks its permissions when applying the operation.
-  /// The operation is dropped if `requester` leaves before raft has accepted it.
+  /// A client's operation first waits for its fair share of the log. The operation is dropped if
+  /// `requester` leaves before raft has accepted it.
   /// Errors: too_many_requests, request_too_large, no_space, timeouts (after
   /// Config::request_timeout), stopped, and any error from applying the operation.
   virtual void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
@@ -32,6 +34,10 @@ class Kv {
   /// share one round.
   /// Errors: timeout, stopped.
   virtual void linearizable_read_notify(DoneCallback done) = 0;
+
+  /// Records that a client reads linearizably, so that heavy writers leave room for it.
+  virtual void note_reader(const Requester&) {}
+  virtual AdmissionStats write_admission_stats() const { return {}; }
 
   /// Starts to report the revisions that this member's proposals create. Call it at most once.
   virtual void set_change_log(std::shared_ptr<ChangeLog> /*log*/) {}

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
 
 #include "truss/common/clock.h"
@@ -9,8 +10,8 @@
 
 namespace truss::server {
 
-/// Tells whether the origin of a request still wants it to be proposed. The default value always
-/// does. A copy allocates nothing. Thread: any.
+/// The origin of a request: who is charged for it, and whether they still want it. The default
+/// value stands for the member itself, which always does. A copy allocates nothing. Thread: any.
 struct Requester {
   /// Becomes true when the client cancels the call or its connection closes. May be null.
   std::shared_ptr<const std::atomic<bool>> gone = nullptr;
@@ -20,9 +21,13 @@ struct Requester {
   raft::Term leader_term{};
   /// Learns the outcome of a proposal, even after the client has left. May be null.
   std::shared_ptr<RequestOrigin> origin = nullptr;
-
-  /// Returns a copy that does not keep the origin alive.
-  Requester without_origin() const { return {gone, deadline, leader_term}; }
+  /// Hashes of the client's name and of its connection. A request of client 0 needs no admission.
+  std::uint64_t client = 0;
+  std::uint64_t connection = 0;
+  /// The time that applying the request is expected to take beyond what its size suggests.
+  Duration work{0};
+  /// If not null, receives the time that the request waits for admission, before it starts.
+  Duration* throttled = nullptr;
 
   bool has_left(MonoTime now) const {
     return now >= deadline || (gone != nullptr && gone->load(std::memory_order_relaxed));

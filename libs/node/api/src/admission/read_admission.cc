@@ -1,0 +1,109 @@
+#include "admission/read_admission.h"
+
+#include <algorithm>
+
+namespace truss::api {
+namespace {
+
+/// Small reads wait for at most about this much work on their executor.
+constexpr Duration kShortReadsBudget = std::chrono::milliseconds(1);
+/// Every medium or long read exceeds this budget, so one runs at a time.
+constexpr Duration kOneReadBudget = std::chrono::nanoseconds(1);
+/// Nothing reports that a response was sent, so paused connections are checked this often.
+constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
+
+}  // namespace
+
+ReadAdmission::ReadAdmission(Clock& clock, Executors executors)
+    : clock_(clock),
+      executors_(executors),
+      queues_{{{clock, kShortReadsBudget}, {clock, kOneReadBudget}, {clock, kOneReadBudget}}} {}
+
+server::AdmissionQueue& ReadAdmission::queue_of(int cost_class) {
+  return queues_[static_cast<std::size_t>(std::max(cost_class - 1, 0))];
+}
+
+void ReadAdmission::post(Duration cost, Task task) {
+  const int cost_class = server::cost_class(cost);
+  if (cost_class <= 1) return short_reads_.add(std::move(task));
+  (cost_class == 2 ? executors_.medium_reads : executors_.long_reads).post(std::move(task));
+}
+
+/// The queue's callback only posts, because it may run under `mutex_`.
+void ReadAdmission::run(const server::Requester& requester, Duration cost, Read read) {
+  if (requester.client == 0) {
+    return post(cost, [read = std::move(read)]() mutable { read({}); });
+  }
+  {
+    const std::lock_guard lock(mutex_);
+    forget_response(requester);
+  }
+  using Turn = Result<server::AdmissionQueue::Ticket>;
+  queue_of(server::cost_class(cost))
+      .admit(requester, cost, 0, [this, cost, read = std::move(read)](Turn turn) mutable {
+        const Duration place = turn ? cost : Duration{};
+        post(place, [this, read = std::move(read), ticket = std::move(turn)]() mutable {
+          if (!ticket) return read(Unexpected(std::move(ticket).error()));
+          const MonoTime start = clock_.now();
+          read({});
+          ticket->finish(clock_.now() - start);
+        });
+      });
+}
+
+void ReadAdmission::note_response(const server::Requester& requester, std::size_t bytes) {
+  if (bytes <= kSmallResponseBytes || requester.client == 0) return;
+  const Connection connection{requester.client, requester.connection};
+  const std::lock_guard lock(mutex_);
+  if (unsent_.size() >= sweep_at_) sweep();
+  Unsent& unsent = unsent_[connection];
+  unsent.responses.emplace_back(requester.gone, bytes);
+  update_pause(connection, unsent);
+}
+
+/// A RangeStream asks for its next chunk when the previous one has been sent.
+void ReadAdmission::forget_response(const server::Requester& requester) {
+  const auto it = unsent_.find({requester.client, requester.connection});
+  if (it == unsent_.end()) return;
+  std::erase_if(it->second.responses, [&](const auto& response) {
+    return !response.first.owner_before(requester.gone) &&
+           !requester.gone.owner_before(response.first);
+  });
+}
+
+void ReadAdmission::update_pause(const Connection& connection, Unsent& unsent) {
+  std::erase_if(unsent.responses, [](const auto& response) { return response.first.expired(); });
+  std::size_t bytes = 0;
+  for (const auto& response : unsent.responses) bytes += response.second;
+  const bool paused = bytes >= kMaxUnsentBytes;
+  if (std::exchange(unsent.paused, paused) != paused) {
+    const auto [client, id] = connection;
+    for (int cost_class = 0; cost_class < server::kCostClasses; ++cost_class) {
+      queue_of(cost_class).set_paused(client, server::flow_of(client, id, cost_class), paused);
+    }
+  }
+  if (!paused || std::exchange(sweep_scheduled_, true)) return;
+  executors_.short_reads.post_at(clock_.now() + kUnsentCheckInterval, [this] {
+    const std::lock_guard lock(mutex_);
+    sweep_scheduled_ = false;
+    sweep();
+  });
+}
+
+void ReadAdmission::sweep() {
+  for (auto& [connection, unsent] : unsent_) update_pause(connection, unsent);
+  std::erase_if(unsent_, [](const auto& entry) { return entry.second.responses.empty(); });
+  sweep_at_ = std::max<std::size_t>(64, 2 * unsent_.size());
+}
+
+void ReadAdmission::stop() {
+  for (server::AdmissionQueue& queue : queues_) queue.stop();
+}
+
+server::AdmissionStats ReadAdmission::stats() const {
+  server::AdmissionStats sum;
+  for (const server::AdmissionQueue& queue : queues_) sum += queue.stats();
+  return sum;
+}
+
+}  // namespace truss::api

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "services/task_batch.h"
+#include "truss/common/executor.h"
+#include "truss/server/admission_queue.h"
+
+namespace truss::api {
+
+/// Decides where and when a read of the store runs.
+///
+/// A read cannot be interrupted, so reads of very different costs run on different executors. Each
+/// executor has an AdmissionQueue, which gives it only a little work at a time, in fair order.
+///
+/// Thread: any.
+class ReadAdmission {
+ public:
+  /// A read of at most this cost needs no admission, because receiving its request costs as much.
+  static constexpr Duration kSmallRead = std::chrono::microseconds(50);
+  /// Responses of at most this size are not tracked.
+  static constexpr std::size_t kSmallResponseBytes = 64 << 10;
+  /// A connection whose unsent responses hold this many bytes gets no further large ones.
+  static constexpr std::size_t kMaxUnsentBytes = 64 << 20;
+
+  struct Executors {
+    Executor& short_reads;   ///< below 2 ms
+    Executor& medium_reads;  ///< below 16 ms
+    Executor& long_reads;
+  };
+  /// Performs a read, or fails it with the given error.
+  using Read = absl::AnyInvocable<void(Result<>)>;
+
+  /// The executors must stop before this object is destroyed.
+  ReadAdmission(Clock& clock, Executors executors);
+
+  /// Runs a task that needs no admission where reads of that cost run.
+  void post(Duration cost, Task task);
+  /// Calls `read` on an executor when it is its turn.
+  void run(const server::Requester& requester, Duration cost, Read read);
+  /// Counts a response as unsent until its call is destroyed or reads again.
+  void note_response(const server::Requester& requester, std::size_t bytes);
+
+  /// Fails the waiting reads and all later ones. Call it before the executors stop.
+  void stop();
+  /// Drops the tasks that have not run. Call it after the executors have stopped.
+  void clear() { short_reads_.clear(); }
+  server::AdmissionStats stats() const;
+
+ private:
+  using Connection = std::pair<std::uint64_t, std::uint64_t>;  ///< the client and its connection
+  struct Unsent {
+    std::vector<std::pair<std::weak_ptr<const void>, std::size_t>> responses;
+    bool paused = false;
+  };
+
+  server::AdmissionQueue& queue_of(int cost_class);
+  // These need `mutex_`.
+  void forget_response(const server::Requester& requester);
+  void update_pause(const Connection& connection, Unsent& unsent);
+  void sweep();
+
+  Clock& clock_;
+  const Executors executors_;
+  std::array<server::AdmissionQueue, 3> queues_;
+  TaskBatch short_reads_{executors_.short_reads};
+
+  std::mutex mutex_;  // guards all below
+  std::map<Connection, Unsent> unsent_;
+  std::size_t sweep_at_ = 64;  ///< a size of `unsent_`
+  bool sweep_scheduled_ = false;
+};
+
+}  // namespace truss::api
