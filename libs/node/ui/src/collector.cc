@@ -74,15 +74,30 @@ Collector::Collector(server::Server& server, const Clock& clock, const Options& 
 
 Duration Collector::tick() {
   observe();
-  if (clock_.now() >= next_sample_) {
+  const bool sample_due = clock_.now() >= next_sample_;
+  if (sample_due) {
     history_.add(sample());
     if (!history_.now().starting) next_sample_ = clock_.now() + History::kInterval;
   }
+  if (sample_due || !is_raft_idle()) refresh_raft_status();
+  return history_.now().starting ? kWhileStarting : kBetweenTicks;
+}
+
+/// Whether there is a leader, nothing was committed since the last refresh, and no peer lagged.
+bool Collector::is_raft_idle() const {
+  const server::Status status = server_.maintenance().status();
+  if (status.leader == raft::kNoNode || status.committed != committed_at_refresh_) return false;
+  const std::lock_guard lock(raft_->mutex);
+  return std::ranges::none_of(raft_->status.peers,
+                              [](const raft::PeerStatus& peer) { return peer.behind > 0; });
+}
+
+void Collector::refresh_raft_status() {
+  committed_at_refresh_ = server_.maintenance().status().committed;
   server_.maintenance().raft_status([shared = raft_](const raft::Status& status) {
     const std::lock_guard lock(shared->mutex);
     shared->status = status;
   });
-  return history_.now().starting ? kWhileStarting : kBetweenTicks;
 }
 
 void Collector::observe() {

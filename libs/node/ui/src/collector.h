@@ -45,6 +45,8 @@ class Collector {
   };
 
   std::vector<cluster::PeerMetrics> peers() const;
+  bool is_raft_idle() const;
+  void refresh_raft_status();
   raft::Status raft_status() const;
   Sample sample() const;
   std::vector<top::PeerView> peer_views() const;
@@ -57,6 +59,7 @@ class Collector {
   const WallTime started_ = clock_.wall();
   const std::shared_ptr<Raft> raft_ = std::make_shared<Raft>();
   MonoTime next_sample_{};
+  raft::Index committed_at_refresh_{};
   History history_;
   EventLog events_;
 };
