@@ -384,7 +384,10 @@ TEST_CASE("load: a flood does not hide a hung WAL") {
   LoadRig rig;
   int ticks = 15;
   SUBCASE("the flood piles up behind the sync") { rig.append(1); }
-  SUBCASE("the sync has the largest size that counts") {
+  SUBCASE("the flood was queued before the sync") {
+    for (int i = 0; i < 64; ++i) rig.append(1);
+  }
+  SUBCASE("a single append has the largest size that counts") {
     rig.append(200);
     ticks = 41;
   }

@@ -154,6 +154,23 @@ TEST_CASE("slow member: a leader whose syncs are long because of large puts keep
   CHECK(!c.logged(c.first, "this member has a local fault"));
 }
 
+TEST_CASE("slow member: a long queue of appends is synced in parts") {
+  SlowCluster c;
+  const auto counters = [&c] { return c[c.first]->maintenance().counters(); };
+  const auto before = counters();
+  const std::string value(1 << 20, 'v');
+  c[c.first].hang_disk(true);
+  for (int i = 0; i < 20; ++i) {
+    c.put(c.first, value);
+    c.world.run_for(20ms);
+  }
+  c[c.first].hang_disk(false);
+  c.world.run_for(1s);
+  CHECK(c.all_succeed());
+  CHECK(counters().wal_syncs >= before.wal_syncs + 2);
+  CHECK(counters().wal_bytes_written >= before.wal_bytes_written + 20 * value.size());
+}
+
 TEST_CASE("slow member: the backend's batch limit does not make clients wait for a slow WAL") {
   SlowCluster c(3, [](Config& config) { config.backend_batch_limit = 5; });
   c.load_with_slow_syncs({c.others[0]}, 1s);

@@ -86,7 +86,7 @@ void FaultDetector::check_cpu(Duration lateness, Duration elapsed) {
 void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
   wal_.sample(!unsynced.empty(),
               unsynced.finished() + member_.status.wal_syncs.load(std::memory_order_relaxed),
-              time_to_store(unsynced.bytes()) / tick_);
+              time_to_store(unsynced.bytes_in_sync()) / tick_);
   member_.status.disk_dead = wal_.is_hung();
   const bool failing = wal_.is_hung() || (wal_.is_slow() && unsynced.over_limit());
   Evidence evidence{.delay = wal_.delay() * tick_};

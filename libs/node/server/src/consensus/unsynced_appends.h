@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <span>
@@ -18,10 +19,18 @@ class UnsyncedAppends {
   static constexpr std::uint64_t kMaxBytes = 64 << 20;
   /// The same for the number of appends, because one without entries still holds its responses.
   static constexpr std::size_t kMaxAppends = 1 << 16;
+  /// Appends share a sync only up to this size. A working disk then shows progress every second,
+  /// so a long queue does not delay the detection of a hung one.
+  static constexpr std::uint64_t kMaxBytesPerSync = 16 << 20;
+
+  static std::uint64_t size_of(std::span<const raft::Entry> entries) {
+    std::uint64_t total = entries.size() * sizeof(raft::Entry);
+    for (const raft::Entry& entry : entries) total += entry.data.size();
+    return total;
+  }
 
   void add(std::span<const raft::Entry> entries) {
-    std::uint64_t bytes = entries.size() * sizeof(raft::Entry);
-    for (const raft::Entry& entry : entries) bytes += entry.data.size();
+    const std::uint64_t bytes = size_of(entries);
     sizes_.push_back(bytes);
     bytes_ += bytes;
   }
@@ -35,6 +44,10 @@ class UnsyncedAppends {
   bool empty() const { return sizes_.empty(); }
   bool over_limit() const { return bytes_ > kMaxBytes || sizes_.size() > kMaxAppends; }
   std::uint64_t bytes() const { return bytes_; }
+  /// The most that the sync of the oldest append can store. A single append is never split.
+  std::uint64_t bytes_in_sync() const {
+    return empty() ? 0 : std::max(sizes_.front(), std::min(bytes_, kMaxBytesPerSync));
+  }
   std::uint64_t finished() const { return finished_; }
 
  private:

@@ -1,8 +1,10 @@
 #include "consensus/wal_thread.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "consensus/unsynced_appends.h"
 #include "truss/common/space_claims.h"
 #include "truss/server/disk_reserve.h"
 #include "truss/snap/snap_file.h"
@@ -17,6 +19,20 @@ constexpr Duration kSlowSync = std::chrono::seconds(1);
 /// well as their number. The result is a quarter of the memory limit, between 8 MiB and 128 MiB.
 std::uint64_t wal_bytes_per_snapshot(const Config& config) {
   return std::max<std::uint64_t>(2 * config.snapshot_catchup_bytes, 8 << 20);
+}
+
+/// Removes and returns the oldest jobs that may share one sync.
+std::vector<WalThread::Job> take_jobs_of_one_sync(std::vector<WalThread::Job>& queue) {
+  std::uint64_t bytes = 0;
+  for (auto job = queue.begin(); job != queue.end(); ++job) {
+    bytes += UnsyncedAppends::size_of(job->entries);
+    if (job == queue.begin() || bytes <= UnsyncedAppends::kMaxBytesPerSync) continue;
+    std::vector<WalThread::Job> taken(std::make_move_iterator(queue.begin()),
+                                      std::make_move_iterator(job));
+    queue.erase(queue.begin(), job);
+    return taken;
+  }
+  return std::exchange(queue, {});
 }
 
 }  // namespace
@@ -92,11 +108,13 @@ void WalThread::schedule() {
 void WalThread::turn() {
   raft::HardState noted;
   std::vector<Job> jobs;
+  bool has_more = false;
   {
     std::lock_guard lock(mutex_);
-    scheduled_ = false;
     std::swap(noted, noted_);
-    jobs.swap(jobs_);
+    jobs = take_jobs_of_one_sync(jobs_);
+    has_more = !jobs_.empty();
+    scheduled_ = has_more;
     for (Gate& gate : new_gates_) gates_.push_back(std::move(gate));
     new_gates_.clear();
   }
@@ -111,6 +129,7 @@ void WalThread::turn() {
   note_counts();
   // In a separate task, so that finished jobs don't wait for a sync that only a gate needs.
   if (!gates_.empty()) executor_.post([this] { open_gates(); });
+  if (has_more) schedule();
 }
 
 void WalThread::sync() {

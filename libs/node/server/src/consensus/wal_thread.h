@@ -18,9 +18,8 @@
 
 namespace truss::server {
 
-/// Makes the raft thread's work durable: takes all that has queued up, appends it, one fdatasync
-/// for all, hands it back. Also saves snapshots and holds bolt commits back until the log covers
-/// them.
+/// Makes the raft thread's work durable: appends the queued jobs in batches, syncs once per batch,
+/// and hands them back. Also saves snapshots and holds bolt commits back until the log covers them.
 ///
 /// Full-behaviour of its mailbox: none of its own; the raft thread bounds what is un-synced.
 /// Failures end the process (in the WAL, or here for `.snap` files).
