@@ -6,6 +6,19 @@
 #include <set>
 
 namespace truss::server::testing {
+namespace {
+
+PeerMembers initial_members(const Config& config) {
+  std::vector<raft::NodeId> ids;
+  std::vector<Member> members;
+  for (const auto& [name, urls] : config.initial_cluster) {
+    ids.push_back(compute_member_id(urls, config.initial_cluster_token));
+    members.push_back({.id = ids.back(), .peer_urls = urls, .name = name});
+  }
+  return {cluster::compute_cluster_id(ids), members};
+}
+
+}  // namespace
 
 const SimCluster::Names& SimCluster::names() {
   static const Names all = {"a", "b", "c"};
@@ -49,11 +62,13 @@ Config SimCluster::config_of(const std::string& name) const {
 std::string SimCluster::try_start(const std::string& name) {
   Slot& slot = members_.at(name);
   slot.transport = std::make_unique<WireTransport>(wire, url_of(name));
+  slot.queries = std::make_unique<WireQueries>(wire, url_of(name));
   const Config config = config_of(name);
+  wire.fake(url_of(name), {initial_members(config), {}});
   slot.server = std::make_unique<SimServer>(
-      world, *slot.disk, config, *slot.transport, name, [&](FileSystem& files) {
-        slot.transport->set_disk(files, config.data_dir + "/member/snap");
-      });
+      world, *slot.disk, config, *slot.transport, name,
+      [&](FileSystem& files) { slot.transport->set_disk(files, config.data_dir + "/member/snap"); },
+      *slot.queries);
   if (slot.server->started()) return {};
   std::string why = slot.server->member().alive() ? slot.server->error()
                                                   : "died: " + slot.server->member().death();

@@ -8,10 +8,12 @@
 
 #include "sim_member.h"
 #include "sim_wire.h"
+#include "wire_queries.h"
 
 namespace truss::server::testing {
 
-/// Members on disks of their own, over a simulated wire.
+/// Members on disks of their own, over a simulated wire. Outside raft, their peers respond only
+/// with the initial member list. PeerCluster routes such queries to the members.
 class SimCluster {
  public:
   using Names = std::vector<std::string>;
@@ -60,6 +62,7 @@ class SimCluster {
   struct Slot {
     std::unique_ptr<SimFileSystem> disk;
     std::unique_ptr<WireTransport> transport;
+    std::unique_ptr<WireQueries> queries;
     std::unique_ptr<SimServer> server;
   };
   Config config_of(const std::string& name) const;

@@ -72,10 +72,9 @@ truss_library(server
     src/consensus/handover.cc
     src/consensus/lease_handover.cc
     src/consensus/link_watch.cc
-    src/consensus/catch_up.cc
+    src/consensus/lost_data_machine.cc
     src/consensus/lost_data_guard.cc
-    src/consensus/lost_entries.cc
-    src/consensus/sole_voter_guard.cc
+    src/consensus/log_gap.cc
     src/consensus/outdated_acks.cc
     src/consensus/proposal_queue.cc
     src/consensus/raft_failover.cc

@@ -5,32 +5,78 @@
 
 #include "consensus/raft_loop.h"
 #include "consensus/restored_data.h"
+#include "members/mark_file.h"
 #include "members/peer_poll.h"
-#include "truss/raft/codec.h"
+#include "requests/log_request.h"
+#include "truss/cluster/revision_bump.h"
+#include "truss/common/coding.h"
 
 namespace truss::server {
 namespace {
 
 constexpr std::size_t kMaxHeldMessages = 64;
-/// After this many queries without a response, the member follows the leader without voting.
-constexpr int kMaxFailedQueries = 3;
-/// After this many polls without a quorum of responses, a raft connection counts as a response.
-constexpr int kMaxFailedPolls = 20;
-
-std::optional<LostData> loss_of_kind(const std::optional<LostData>& loss, LostData::Kind kind) {
-  return loss && loss->kind == kind ? loss : std::nullopt;
-}
+/// The number of election timeouts between two requests for a leadership transfer.
+constexpr int kTimeoutsBetweenTransfers = 10;
 
 bool starts_at_restore(const raft::MemoryStorage& log) {
   return log.first_index() > raft::Index{1} && log.term(log.first_index() - 1) == kBootstrapTerm;
 }
 
-/// A peer that knows of a member's run has applied all bootstrap entries, so its list lacks an
-/// initial member only after that member's removal.
-bool shows_removal(const Result<PeerMembers>& response, const ThisMember& member) {
-  return response && response->cluster == member.cluster &&
-         std::ranges::any_of(response->members, has_run) &&
-         std::ranges::count(response->members, member.id, &Member::id) == 0;
+bool holds_only_bootstrap_entries(const raft::MemoryStorage& log) {
+  return log.first_index() == raft::Index{1} && log.term(log.last_index()) == kBootstrapTerm;
+}
+
+/// Whether an entry after `index` matches `predicate`, or can no longer be checked.
+bool any_entry_after(const raft::MemoryStorage& log, raft::Index index,
+                     const std::function<bool(const raft::Entry&)>& predicate) {
+  std::vector<raft::Entry> entries;
+  return index < log.last_index() &&
+         (!log.entries(index + 1, log.last_index() + 1, UINT64_MAX, entries) ||
+          std::ranges::any_of(entries, predicate));
+}
+
+/// Returns whether a restore or --force-new-cluster has ever chosen this member's data. The log
+/// shows a restore only until the next raft snapshot, and it does not show --force-new-cluster at
+/// all, so a marker file keeps that knowledge.
+bool update_authoritative_marker(const ThisMember& member, bool fresh, bool restored) {
+  FileSystem& files = member.env.files;
+  const std::string path = join_path(member.dir.member, "authoritative");
+  const bool recorded = exists(files, path);
+  const bool chosen = !fresh && (recorded || restored || member.config.force_new_cluster);
+  if (chosen == recorded) return chosen;
+  if (const Result<> updated = chosen ? make_mark(files, path) : files.remove(path); !updated) {
+    member.logger().warn("failed to update the marker file of a restored or forced cluster",
+                         {{"path", path}, {"error", updated.error().message}});
+  }
+  return chosen;
+}
+
+/// Returns the other members. If the log has lost its first entries, they come from the flags.
+std::vector<Member> peers_after_loss(const ThisMember& member) {
+  std::vector<Member> peers = member.other_members();
+  if (std::ranges::any_of(*member.members(), has_run)) return peers;
+  for (const auto& [name, urls] : member.config.initial_cluster) {
+    const raft::NodeId id = compute_member_id(urls, member.config.initial_cluster_token);
+    if (name == member.config.name || std::ranges::count(peers, id, &Member::id) > 0) continue;
+    peers.push_back({.id = id, .peer_urls = urls});
+  }
+  return peers;
+}
+
+/// A leader has every committed entry, so its response is enough. A candidate may lack the entry
+/// that published this member, and a leader that joined later has no known URL. In those cases,
+/// all other initial members are asked.
+std::vector<Member> members_to_ask(const ThisMember& member, const raft::Message& message) {
+  std::vector<Member> others = member.other_members();
+  for (const Member& other : others) {
+    if (other.id == message.from && !asks_vote(message)) return {other};
+  }
+  for (const auto& [name, urls] : member.config.initial_cluster) {
+    const auto same = [&own = urls](const Member& other) { return other.peer_urls == own; };
+    if (name == member.config.name || std::any_of(others.begin(), others.end(), same)) continue;
+    others.push_back({.id = raft::kNoNode, .peer_urls = urls});
+  }
+  return others;
 }
 
 /// Asks a peer for its member list, and then for its origin. Calls `on_restored` before `answer` if
@@ -53,213 +99,448 @@ void ask_list_and_origin(const ThisMember& member, const std::string& url, Task 
   member.env.queries.members(url, member.poll_timeout(), std::move(on_list));
 }
 
-void exit_without_restored_keys(const ThisMember& member, const std::string& url) {
-  // If the marker cannot be written, the next start finds the same evidence again.
-  (void)save_lost_data(member.env.files, member.config, {});
-  member.env.process.fatal("the member at " + url + " was restored from a backup, but " +
-                           member.config.data_dir +
-                           " lacks the restored keys; start this member again with --rejoin, or "
-                           "move the directory aside and restore the same backup there");
+/// Asks the peers for the voters that this member does not know as voters, because it has lost the
+/// entries that added or promoted them. `done` must only post.
+void find_forgotten_voters(const ThisMember& member,
+                           std::function<void(std::vector<Member>)> done) {
+  using Poll = PeerPoll<PeerMembers>;
+  std::set<raft::NodeId> known{member.id};
+  for (const Member& other : member.other_members()) {
+    if (!other.is_learner) known.insert(other.id);
+  }
+  Poll::begin(
+      peers_after_loss(member),
+      [&member](const std::string& url, Poll::Answer answer) {
+        member.env.queries.members(url, member.poll_timeout(), std::move(answer));
+      },
+      [cluster = member.cluster, known = std::move(known),
+       done = std::move(done)](const std::vector<Result<PeerMembers>>& lists) mutable {
+        std::vector<Member> voters;
+        for (const Result<PeerMembers>& list : lists) {
+          if (!list || list->cluster != cluster) continue;
+          for (const Member& other : list->members) {
+            if (!other.is_learner && known.insert(other.id).second) voters.push_back(other);
+          }
+        }
+        done(std::move(voters));
+      });
+}
+
+/// Raft takes entries only from a leader. They are therefore sent in the name of a member that does
+/// not exist, so that no leader mistakes the response for an acknowledgment of its own entries.
+bool append_to_log(raft::RawNode& node, raft::SnapshotMark end, std::vector<raft::Entry> entries) {
+  constexpr raft::NodeId kNobody{UINT64_MAX - 2};
+  const raft::BasicStatus own = node.basic_status();
+  if (own.last_index != end.index) return false;
+  raft::Message append;
+  append.type = raft::MessageType::kApp;
+  append.from = kNobody;
+  append.to = own.id;
+  append.term = own.hard_state.term;
+  append.index = end.index;
+  append.log_term = end.term;
+  append.entries = std::move(entries);
+  if (!node.step(std::move(append))) return false;
+  node.forget_leader();
+  return node.basic_status().last_index > end.index;
 }
 
 }  // namespace
 
-LostDataGuard::LostDataGuard(const ThisMember& member, RaftLoop& loop,
-                             const raft::MemoryStorage& log, History history, Step step)
+bool is_startup_entry(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return false;
+  if (entry.data.empty()) return true;
+  const auto request = decode_log_request(entry.data.view());
+  return request && (std::holds_alternative<MemberAttributesSet>(request->op) ||
+                     std::holds_alternative<ClusterVersionSet>(request->op) ||
+                     std::holds_alternative<LegacyRequest>(request->op));
+}
+
+LostDataGuard::LostDataGuard(ThisMember& member, RaftLoop& loop, const raft::MemoryStorage& log,
+                             History history, Deliver deliver)
     : member_(member),
       loop_(loop),
       log_(log),
-      step_(std::move(step)),
-      fresh_(history.fresh),
+      deliver_(std::move(deliver)),
       removed_(std::move(history.removed)),
-      initial_state_(log.hard_state()),
-      restored_(starts_at_restore(log)),
-      catch_up_(member, loop, log, loss_of_kind(history.loss, LostData::Kind::kBehind),
-                std::move(history.stranded)),
-      sole_voter_(member, loop, log,
-                  {fresh_, history.blank, restored_,
-                   loss_of_kind(history.loss, LostData::Kind::kContested)}),
-      unconfirmed_(!history.loss && holds_only_bootstrap_entries() &&
-                   &member.env.queries != &NullPeerQueries::instance()),
-      awaits_first_entry_(unconfirmed_ && log.last_index() > raft::Index{1}),
-      quorum_knows_no_run_(!awaits_first_entry_) {}
-
-bool LostDataGuard::intercepts(raft::Message& message, const Position& position) {
-  if (message.type == raft::MessageType::kReadIndexResp) return catch_up_.takes_read_index(message);
-  // The transport rejects removed members too, but only after their removal has been replayed.
-  if (removed_.contains(message.from)) return true;
-  if (message.term == raft::Term()) {  // The transport reports a dial by an unknown member.
-    if (!catch_up_.active()) sole_voter_.on_dial(message.from, position);
-    return true;
+      started_(member.clock().now()) {
+  const Config& config = member.config;
+  lost_data::State state{.initial = log.hard_state(), .initial_end = log.last_index()};
+  state.forced = config.force_new_cluster && !history.fresh;
+  state.restored = starts_at_restore(log);
+  state.authoritative = update_authoritative_marker(member, history.fresh, state.restored);
+  state.bootstraps_alone = config.new_cluster && config.initial_cluster.size() <= 1;
+  state.marker = history.loss;
+  state.blank = history.blank;
+  // A member with the default peer URL has never had peers.
+  state.listening = state.blank && !state.authoritative && config.advertise_peer_urls_given;
+  adopt(lost_data::start(state, holds_only_bootstrap_entries(log)));
+  if (restores_log(state_)) {
+    gap_.emplace(member.id, last_entry_of(log), state_.marker->floor, std::move(history.stranded));
   }
-  if (!catch_up_.active() && sole_voter_.applies(position)) {
-    return sole_voter_.intercepts(message, position);
+  if (!is_catching_up(state_)) return;
+  member.logger().warn(
+      "this member has lost data and has not caught up yet; it does not lead or serve clients "
+      "until it has (see docs/reference/failure-behavior.md)",
+      {{"marker", lost_data_mark(config)}});
+}
+
+// --- Events ----------------------------------------------------------------------------------
+
+bool LostDataGuard::intercepts(const raft::Message& message) {
+  using enum raft::MessageType;
+  if (message.type == kReadIndexResp) {
+    const bool is_probe = !probe_context_.empty() && message.entries.size() == 1 &&
+                          message.entries.front().data == probe_context_;
+    if (is_probe) handle(lost_data::Event::kProbeResponse, observe(message));
+    return is_probe;
   }
-  if (message.to != member_.id) return false;  // Raft rejects the message.
-  if (unconfirmed_ && hold_until_confirmed(message)) return true;
-  if (!catch_up_.active() && message.type == raft::MessageType::kHeartbeat &&
-      message.commit > log_.last_index() && on_missing_entries(message, position)) {
-    return true;
+  const bool from_leader =
+      message.type == kApp || message.type == kHeartbeat || message.type == kSnap;
+  if (from_leader) return !handle(lost_data::Event::kMessage, observe(message)).follow;
+  return asks_vote(message) && !handle(lost_data::Event::kMessage, observe(message)).vote;
+}
+
+lost_data::Facts LostDataGuard::observe(const raft::Message& message) const {
+  const raft::BasicStatus own = loop_.node().basic_status();
+  const RaftPosition position = loop_.position();
+  lost_data::Facts facts{.message = message,
+                         .conf = position.conf,
+                         .self = member_.id,
+                         .uptime = member_.clock().now() - started_,
+                         .election_timeout = member_.config.election_timeout,
+                         .term = own.hard_state.term,
+                         .leader = own.soft_state.leader,
+                         .applied = position.applied,
+                         .last_index = own.last_index,
+                         .durable_end = last_entry_of(log_),
+                         .only_bootstrap = holds_only_bootstrap_entries(log_),
+                         .sole_voter = position.sole_voter,
+                         .leads = member_.status.is_leader,
+                         .is_removed = removed_.contains(member_.id),
+                         .sender_is_removed = removed_.contains(message.from)};
+  // The remaining facts are expensive, and only matter in rare cases.
+  if (facts.sole_voter && message.term != raft::Term()) {
+    facts.sender_is_removed |= member_.membership.is_removed(message.from);
+    facts.has_own_requests =
+        facts.leads && !state_.authoritative &&
+        any_entry_after(log_, state_.initial_end, std::not_fn(is_startup_entry));
   }
-  return catch_up_.active() && catch_up_.intercepts(message, position);
+  if (gap_) {
+    const bool is_asked = next_fetch_.contains(message.from) ||
+                          std::ranges::count(*member_.members(), message.from, &Member::id) > 0;
+    facts.awaits_sender = is_asked && !gap_->is_exhausted(message.from);
+    facts.restored_end = gap_->end().index;
+  }
+  return facts;
 }
 
-void LostDataGuard::tick(const Position& position) {
-  if (awaits_first_entry_) awaits_first_entry_ = holds_only_bootstrap_entries();
-  sole_voter_.tick(position);
-  catch_up_.tick(position);
-  if (may_elect() || catch_up_.active() || position.applied < initial_state_.commit) return;
-  if (std::exchange(polling_, true)) return;
-  ask_members(member_.other_members(), &LostDataGuard::check_before_electing);
+/// An action may cause a further event, so the new state is adopted first.
+lost_data::Permissions LostDataGuard::handle(lost_data::Event event,
+                                             const lost_data::Facts& facts) {
+  const lost_data::Step next = step(state_, event, facts);
+  adopt(next);
+  for (const lost_data::Action action : next.actions) perform(action, facts);
+  return next.may;
 }
 
-Result<std::string> LostDataGuard::respond(ByteView request) const {
-  TRUSS_ASSIGN(const raft::Message decoded, raft::decode_message(request));
-  return raft::encoded(catch_up_.respond(decoded), raft::MessageForm::k36);
+void LostDataGuard::adopt(const lost_data::Step& next) {
+  if (next.may.serve != may_.serve) member_.status.may_serve = next.may.serve;
+  state_ = next.state;
+  may_ = next.may;
+  if (!restores_log(state_)) gap_.reset();
 }
 
-bool LostDataGuard::holds_only_bootstrap_entries() const {
-  return log_.first_index() == raft::Index{1} && log_.term(log_.last_index()) == kBootstrapTerm;
+// --- Actions ---------------------------------------------------------------------------------
+
+void LostDataGuard::perform(lost_data::Action action, const lost_data::Facts& facts) {
+  using enum lost_data::Action;
+  const Config& config = member_.config;
+  const raft::Message& message = facts.message;
+  Logger& logger = member_.logger();
+  Process& process = member_.env.process;
+  switch (action) {
+    case kSaveMarker:
+      // A restart finds the evidence for the other kinds of marker again, but not that of a loss.
+      if (const auto saved = save_lost_data(member_.env.files, config, *state_.marker);
+          !saved && is_catching_up(state_)) {
+        process.fatal("this member has lost data, and failed to record the loss on disk: " +
+                      saved.error().message);
+      }
+      return;
+    case kRemoveMarker:
+      if (clear_lost_data(member_.env.files, config))
+        handle(lost_data::Event::kMarkerRemoved, observe());
+      return;
+    case kStepDown:
+      loop_.node().allow_campaigns(false);
+      return loop_.node().step_down();
+    case kPollPeers:
+      return ask_members(member_.other_members(), lost_data::Event::kPollResponse);
+    case kHold:
+      if (held_.empty())
+        ask_members(members_to_ask(member_, message), lost_data::Event::kQueryResponse);
+      if (held_.size() < kMaxHeldMessages) held_.push_back(message);
+      return;
+    case kProbe:
+      return probe(message.from);
+    case kRequestTransfer:
+      return request_transfer(message.from, message.term);
+    case kFetchEntries:
+      return fetch_entries();
+    case kRead:
+      return loop_.read([this](const Result<>& read) {
+        loop_.run([this, event = read ? lost_data::Event::kReadSucceeded
+                                      : lost_data::Event::kReadFailed] {
+          if (!member_.stopping) handle(event, observe());
+        });
+      });
+    case kLeave:
+      return loop_.removed();
+    case kReportLoss:
+      probe_context_ = {};  // The response to an earlier probe proves nothing about this loss.
+      return logger.error(
+          "this member has lost data, or cannot rule that out; it does not vote or serve clients "
+          "until it has caught up with a leader (see docs/reference/failure-behavior.md)",
+          {{"data-dir", config.data_dir}, {"last-index", log_.last_index().value()}});
+    case kReportUncommitted:
+      return logger.info("the lost entries were never committed, because no other voter had them");
+    case kReportCaughtUp:
+      return logger.info("this member has caught up after losing data, and votes again",
+                         {{"last-index", log_.last_index().value()}});
+    case kReportContest:
+      if (std::exchange(reported_stranger_, true)) return;
+      return logger.error(
+          std::string("an unknown member has this cluster's ID, so this member stops accepting "
+                      "writes; if its directory is an outdated copy, replace this member (see "
+                      "docs/guides/membership.md); otherwise stop the other member, or restart "
+                      "this one once with --force-new-cluster ") +
+              cluster::kRevisionBumpFlags,
+          {{"from", id_text(message.from)}});
+    case kReportStranger:
+      if (std::exchange(reported_stranger_, true)) return;
+      return logger.error(
+          "ignoring raft messages from an unknown member that has this cluster's ID; if it belongs "
+          "to an earlier cluster, stop it; otherwise this member has lost data and must be "
+          "replaced (see docs/guides/membership.md)",
+          {{"from", id_text(message.from)}});
+    case kReportDial:
+      return logger.error(
+          "a running cluster has a member at this peer URL, so this member does not start a new "
+          "cluster; `etcdctl member list` on that cluster shows this member's former ID",
+          {{"from", id_text(message.from)}});
+    case kAdvise:
+      return logger.error(
+          std::string("this member has lost data, and has found no leader to catch up with; start "
+                      "all other members. If half or more of the voters have lost data, they "
+                      "cannot elect a leader: stop all members, start the one with the newest data "
+                      "once with --force-new-cluster ") +
+              cluster::kRevisionBumpFlags +
+              ", and add the others again (see docs/guides/disaster-recovery.md)",
+          {{"applied-index", member_.status.applied.load()}});
+    case kExitWiped:
+      return process.fatal(lost_data_advice(config, member_.id));
+    case kExitNotRestored:
+      return process.fatal("the member at " + restored_peer_ + " was restored from a backup, but " +
+                           config.data_dir +
+                           " lacks the restored keys; start this member again with --rejoin, or "
+                           "move the directory aside and restore the same backup there");
+    case kExitRestoredTooShort:
+      return process.fatal(
+          "leader " + id_text(message.from) + " expects entries that the restored directory " +
+          config.data_dir +
+          " lacks; to restore the cluster, stop all of its old members first; to replace only this "
+          "member, restart it on an empty directory with --rejoin");
+    case kExitWasServing:
+      return process.fatal(
+          "this member has lost data that it had acknowledged; restart the member, which will then "
+          "catch up before it serves clients again");
+    case kExitUnknownLeader:
+      return process.fatal(
+          "unknown leader " + id_text(message.from) + " expects entries that " + config.data_dir +
+          " lacks; if the directory is an outdated copy, replace this member (see "
+          "docs/guides/membership.md); to keep this member's data instead, restart it once with "
+          "--force-new-cluster " +
+          cluster::kRevisionBumpFlags);
+    case kExitNoCopy:
+      return process.fatal(member_.dir.wal + ": " + gap_->describe() +
+                           ", and no other member has a copy; stop all members; " +
+                           give_up_advice(config) +
+                           "; then add the other members again (see "
+                           "docs/guides/disaster-recovery.md)");
+  }
 }
 
-// --- A log with only the bootstrap entries ---------------------------------------------------
+// --- Member lists ----------------------------------------------------------------------------
 
-void LostDataGuard::ask_members(std::vector<Member> members,
-                                void (LostDataGuard::*check)(const Responses&)) {
+void LostDataGuard::ask_members(std::vector<Member> members, lost_data::Event event) {
   using Poll = PeerPoll<PeerMembers>;
   Poll::begin(
       std::move(members),
       [this](const std::string& url, Poll::Answer answer) {
-        const auto leave = [this, url] {
-          if (member_.stopping || !holds_only_bootstrap_entries()) return;
-          exit_without_restored_keys(member_, url);
+        const auto report = [this, url] {
+          restored_peer_ = url;
+          if (!member_.stopping) handle(lost_data::Event::kRestoredPeer, observe());
         };
         ask_list_and_origin(
-            member_, url, [this, leave] { loop_.run(leave); }, std::move(answer));
+            member_, url, [this, report] { loop_.run(report); }, std::move(answer));
       },
-      [this, check](Responses responses) {
-        loop_.run([this, check, all = std::move(responses)] { (this->*check)(all); });
+      [this, event](std::vector<Result<PeerMembers>> lists) {
+        loop_.run([this, event, all = std::move(lists)] { on_member_lists(event, all); });
       });
 }
 
-/// Counts the peers that list this member.
-std::size_t LostDataGuard::count_listings(const Responses& responses) const {
-  return std::ranges::count_if(responses, [this](const Result<PeerMembers>& response) {
-    return response && response->cluster == member_.cluster &&
-           std::ranges::count(response->members, member_.id, &Member::id) > 0;
-  });
-}
-
-bool LostDataGuard::has_run_before(const Responses& responses) const {
-  const auto ran = [this](const Member& known) { return known.id == member_.id && has_run(known); };
-  return std::ranges::any_of(responses, [&](const Result<PeerMembers>& response) {
-    return response && response->cluster == member_.cluster &&
-           std::ranges::any_of(response->members, ran);
-  });
-}
-
-/// A wiped member may have voted in any term, so it must not vote again, even for itself.
-void LostDataGuard::check_before_electing(const Responses& responses) {
-  polling_ = false;
-  if (member_.stopping || may_elect() || catch_up_.active()) return;
-  if (has_run_before(responses)) {
-    // etcd and earlier releases publish a member as soon as it knows a leader. A directory that had
-    // seen a later term before this start may therefore be intact, although the member has run.
-    if (initial_state_.term <= kBootstrapTerm) exit_as_wiped(member_);
-    unconfirmed_ = false;
-    held_.clear();
-    return catch_up_.begin(raft::kNoNode, raft::Index());
+void LostDataGuard::on_member_lists(lost_data::Event event,
+                                    const std::vector<Result<PeerMembers>>& lists) {
+  if (member_.stopping) return;
+  std::vector<raft::Message> held;
+  if (event == lost_data::Event::kQueryResponse) held.swap(held_);
+  const auto from_leader = std::ranges::find_if_not(held, asks_vote);
+  lost_data::Facts facts = observe(from_leader != held.end() ? *from_leader : no_message_);
+  for (const Result<PeerMembers>& list : lists) {
+    if (!list || list->cluster != member_.cluster) continue;
+    const auto own = std::ranges::find(list->members, member_.id, &Member::id);
+    if (own != list->members.end()) {
+      ++facts.listing_peers;
+      facts.peer_knows_run |= has_run(*own);
+    } else {
+      // A peer that knows of any member's run has applied all bootstrap entries, so its list lacks
+      // an initial member only after that member's removal.
+      facts.peer_knows_removal |= std::ranges::any_of(list->members, has_run);
+    }
   }
-  const std::vector<Member> others = member_.other_members();
-  const auto removed = [this](const auto& response) { return shows_removal(response, member_); };
-  if (std::ranges::any_of(responses, removed)) return loop_.removed();
-  const auto is_quorum = [&](std::size_t peers) { return 2 * (peers + 1) > others.size() + 1; };
-  const auto connected = std::ranges::count_if(others, [this](const Member& other) {
-    return member_.env.transport.active_since(other.id) != MonoTime{};
-  });
-  failed_polls_ = is_quorum(connected) ? failed_polls_ + 1 : 0;
-  quorum_knows_no_run_ = is_quorum(count_listings(responses)) || failed_polls_ > kMaxFailedPolls;
+  for (const Member& other : member_.other_members()) {
+    ++facts.peers;
+    if (member_.env.transport.active_since(other.id) != MonoTime{}) ++facts.connected_peers;
+  }
+  handle(event, facts);
+  if (state_.phase == lost_data::Phase::kUnproven) return;
+  for (raft::Message& message : held) deliver_(std::move(message));
 }
 
-bool LostDataGuard::hold_until_confirmed(raft::Message& message) {
-  if (member_.status.is_leader || !holds_only_bootstrap_entries()) unconfirmed_ = false;
-  if (!unconfirmed_) return false;
-  if (asks_vote(message) && message.log_term <= kBootstrapTerm) return !may_elect();
-  if (held_.empty()) ask_members(members_to_ask(message), &LostDataGuard::check_responses);
-  if (held_.size() < kMaxHeldMessages) held_.push_back(std::move(message));
+// --- Requests to the leader ------------------------------------------------------------------
+
+void LostDataGuard::probe(raft::NodeId leader) {
+  const MonoTime now = member_.clock().now();
+  if (now < next_probe_) return;
+  next_probe_ = now + 2 * member_.config.heartbeat_interval;
+  if (probe_context_.empty()) {
+    probe_context_ =
+        SharedBytes::build(8, [&](char* bytes) { store_be64(bytes, member_.env.random.next()); });
+  }
+  std::vector<raft::Message> request(1);
+  request[0].type = raft::MessageType::kReadIndex;
+  request[0].from = member_.id;
+  request[0].to = leader;
+  request[0].entries.emplace_back().data = probe_context_;
+  member_.env.transport.send(std::move(request));
+}
+
+/// Without another voter, the leader loses its quorum and is elected again.
+void LostDataGuard::request_transfer(raft::NodeId leader, raft::Term term) {
+  const MonoTime now = member_.clock().now();
+  if (now < next_transfer_) return;
+  std::vector<Member> successors = peers_after_loss(member_);
+  const bool knows_peers = successors.size() == member_.other_members().size();
+  std::erase_if(successors, [&](const Member& other) {
+    return other.id == leader || other.is_learner ||
+           (knows_peers && member_.env.transport.active_since(other.id) == MonoTime{});
+  });
+  if (!successors.empty()) return send_transfer_request(leader, term, std::move(successors));
+  if (now < next_probe_) return;
+  next_probe_ = now + member_.config.election_timeout;
+  find_forgotten_voters(member_, [this, leader, term](std::vector<Member> voters) {
+    loop_.run([this, leader, term, found = std::move(voters)] {
+      if (is_catching_up(state_) && !member_.stopping) send_transfer_request(leader, term, found);
+    });
+  });
+}
+
+/// This is the message with which a follower forwards `etcdctl move-leader`, so etcd accepts it
+/// too.
+void LostDataGuard::send_transfer_request(raft::NodeId leader, raft::Term term,
+                                          std::vector<Member> successors) {
+  std::erase_if(successors, [&](const Member& other) { return other.id == leader; });
+  const MonoTime now = member_.clock().now();
+  if (successors.empty() || now < next_transfer_) return;
+  next_transfer_ = now + kTimeoutsBetweenTransfers * member_.config.election_timeout;
+  std::vector<raft::Message> request(1);
+  request[0].type = raft::MessageType::kTransferLeader;
+  request[0].from = successors[transfers_++ % successors.size()].id;
+  request[0].to = leader;
+  request[0].term = term;
+  member_.logger().warn(
+      "requesting a leadership transfer, because only a new leader resends the lost entries",
+      {{"leader", id_text(leader)}, {"to", id_text(request[0].from)}});
+  member_.env.transport.send(std::move(request));
+}
+
+// --- Lost entries ----------------------------------------------------------------------------
+
+void LostDataGuard::fetch_entries() {
+  restore({});
+  for (const Member& peer : peers_after_loss(member_)) {
+    if (member_.clock().now() >= next_fetch_[peer.id]) fetch_from(peer);
+  }
+  if (gap_->end().index != log_.last_index()) return;
+  lost_data::Facts facts = observe();
+  facts.gap_is_uncommitted = gap_->is_uncommitted(facts.conf);
+  facts.gap_has_no_copy = gap_->has_no_copy(facts.conf);
+  const auto is_change = [](const raft::Entry& e) { return e.type != raft::EntryType::kNormal; };
+  facts.conf_change_pending = any_entry_after(log_, facts.applied, is_change);
+  handle(lost_data::Event::kFetchProgress, facts);
+}
+
+void LostDataGuard::fetch_from(const Member& peer) {
+  if (gap_->is_closed()) return;
+  next_fetch_[peer.id] = MonoTime::max();
+  using Poll = PeerPoll<std::string>;
+  Poll::begin(
+      {peer},
+      [this, body = gap_->request().encode()](const std::string& url, Poll::Answer answer) {
+        member_.env.queries.repair(url, {member_.cluster, kLostEntriesTopic, body},
+                                   member_.poll_timeout(), std::move(answer));
+      },
+      [this, peer](std::vector<Result<std::string>> all) {
+        loop_.run([this, peer, body = std::move(all.front())] { on_entries(peer, body); });
+      });
+}
+
+void LostDataGuard::on_entries(const Member& peer, const Result<std::string>& body) {
+  if (member_.stopping || !gap_) return;
+  const auto response = body ? EntryResponse::decode(*body) : Unexpected(body.error());
+  gap_->note_response(peer.id, response);
+  const bool exhausted = gap_->is_exhausted(peer.id);
+  const Duration pause = exhausted ? member_.config.election_timeout / 2 : Duration();
+  next_fetch_[peer.id] = member_.clock().now() + pause;
+  if (!exhausted && restore(response->entries)) fetch_from(peer);
+}
+
+/// Returns whether the log has grown.
+bool LostDataGuard::restore(std::span<const raft::Entry> entries) {
+  std::vector<raft::Entry> run = gap_->continuation(entries);
+  if (run.empty()) return false;
+  const raft::Index first = run.front().index;
+  const raft::SnapshotMark last{run.back().index, run.back().term};
+  if (!append_to_log(loop_.node(), gap_->end(), std::move(run))) return false;
+  member_.logger().info("restored lost entries",
+                        {{"first-index", first.value()}, {"last-index", last.index.value()}});
+  gap_->advance(last);
   return true;
 }
 
-/// A leader has every committed entry, so its response is enough. A candidate may lack the entry
-/// that published this member, and a leader that joined later has no known URL. In those cases,
-/// all other initial members are asked.
-std::vector<Member> LostDataGuard::members_to_ask(const raft::Message& message) const {
-  std::vector<Member> others = member_.other_members();
-  for (const Member& other : others) {
-    if (other.id == message.from && !asks_vote(message)) return {other};
-  }
-  for (const auto& [name, urls] : member_.config.initial_cluster) {
-    const auto same = [&own = urls](const Member& other) { return other.peer_urls == own; };
-    if (name == member_.config.name || std::any_of(others.begin(), others.end(), same)) continue;
-    others.push_back({.id = raft::kNoNode, .peer_urls = urls});
-  }
-  return others;
-}
-
-void LostDataGuard::check_responses(const Responses& responses) {
-  std::vector<raft::Message> held = std::exchange(held_, {});
-  if (member_.stopping || !unconfirmed_ || held.empty()) return;
-  const bool listed = count_listings(responses) > 0;
-  const bool ran = has_run_before(responses);
-  // A member that has been elected in the meantime may have published itself since the query.
-  const bool elected = member_.status.is_leader || !holds_only_bootstrap_entries();
-  if (!elected && (ran || !listed)) {
-    if (ran && initial_state_.term <= kBootstrapTerm) exit_as_wiped(member_);
-    const auto from_leader = std::find_if_not(held.begin(), held.end(), asks_vote);
-    const bool has_leader = from_leader != held.end();
-    // The sender repeats its message, which starts another query.
-    if (!ran && (!has_leader || ++failed_queries_ < kMaxFailedQueries)) return;
-    catch_up_.begin(has_leader ? from_leader->from : raft::kNoNode, raft::Index{});
-  }
-  unconfirmed_ = false;
-  for (raft::Message& message : held) step_(std::move(message));
-}
-
-/// A member that was replaced earlier and then wiped bootstraps with its first, removed ID. The
-/// marker tells --rejoin that this directory holds nothing of its own. That is also true after a
-/// repair has copied a peer's database, which lists the ID as removed.
-void LostDataGuard::on_removed() {
-  const bool has_peer_copy = catch_up_.active() && removed_.contains(member_.id);
-  if (!holds_only_bootstrap_entries() && !has_peer_copy) return;
-  (void)save_lost_data(member_.env.files, member_.config, {});
-}
-
-// --- A log that lacks acknowledged entries ---------------------------------------------------
-
-/// Returns true if the heartbeat must be dropped.
-bool LostDataGuard::on_missing_entries(const raft::Message& heartbeat, const Position& position) {
+Result<std::string> LostDataGuard::respond(ByteView body) const {
+  TRUSS_ASSIGN(const EntryRequest request, EntryRequest::decode(body));
   const raft::BasicStatus own = loop_.node().basic_status();
-  if (heartbeat.commit <= own.last_index) return false;
-  const bool current = heartbeat.term >= own.hard_state.term;
-  if (member_.config.force_new_cluster && !fresh_) return current;
-  if (restored_) {
-    // A restore can reuse the IDs of a cluster that still runs. A marker would keep the restored
-    // members from electing a leader after the old members have been stopped.
-    const raft::NodeId leader = own.soft_state.leader;
-    if (!current || (leader != raft::kNoNode && leader != heartbeat.from)) return current;
-    member_.env.process.fatal(
-        "leader " + id_text(heartbeat.from) + " expects entries that the restored directory " +
-        member_.config.data_dir +
-        " lacks; to restore the cluster, stop all of its old members first; to replace only this "
-        "member, restart it on an empty directory with --rejoin");
+  raft::SnapshotMark end = last_entry_of(log_);
+  // Entries that are not durable yet, and those that a leader may still append, are of this term.
+  if (own.last_index != end.index || own.soft_state.role == raft::Role::kLeader) {
+    end = {own.last_index, own.hard_state.term};
   }
-  catch_up_.begin(heartbeat.from, heartbeat.commit);
-  if (position.applied > initial_state_.commit) {
-    member_.env.process.fatal(
-        "this member has lost data that it had acknowledged; restart the member, which will then "
-        "catch up before it serves clients again");
-  }
-  return false;
+  return EntryResponse{gap_ ? entries_for(request, log_, gap_->stranded(), state_.marker->floor)
+                            : entries_for(request, log_, {}, {}),
+                       latest_entry_ever(state_, end), /*has_lost=*/!may_.serve}
+      .encode();
 }
 
 }  // namespace truss::server

@@ -1,33 +1,24 @@
 #pragma once
 
-#include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
 
-#include "consensus/catch_up.h"
-#include "consensus/sole_voter_guard.h"
+#include "consensus/log_gap.h"
+#include "consensus/lost_data_machine.h"
+#include "members/this_member.h"
 
 namespace truss::server {
 
 class RaftLoop;
 
-/// Keeps a member that may have lost acknowledged state from voting, leading and serving.
-///
-/// The guard sees every message from a leader or a candidate before raft does. It collects the
-/// evidence of a loss, and CatchUp then decides what the member may do. The evidence is one of
-/// these:
-///
-/// 1. The repair of the WAL has saved the marker file (see start/wal_repair.h).
-/// 2. The log holds only the bootstrap entries, but a peer reports that this member has run. The
-///    guard holds messages and campaigns back until it has asked, so the log cannot grow and a
-///    restart asks again. A member that merely starts late does not look like this, because it
-///    publishes itself only after its log has grown.
-/// 3. A heartbeat's commit index is beyond the end of the log. A leader never sends a commit index
-///    that the follower has not acknowledged.
-/// 4. The member considers itself the only voter, but has peers (see SoleVoterGuard).
-///
+/// Whether a member writes such an entry by itself when it starts.
+bool is_startup_entry(const raft::Entry& entry);
+
+/// Drives the state machine in lost_data_machine.h, which makes all decisions. This class observes
+/// the member, keeps the marker file, and talks to the peers. Any event may end the process.
 /// Lives on: raft executor.
 class LostDataGuard {
  public:
@@ -41,69 +32,61 @@ class LostDataGuard {
     bool blank = false;
     std::vector<raft::Entry> stranded{};  ///< intact entries after a gap in a corrupt WAL
   };
-  using Position = RaftPosition;
-  using Step = std::function<void(raft::Message)>;
+  using Deliver = std::function<void(raft::Message)>;
 
-  /// `log` is the durable part of the log. `step` receives the messages that were held back.
-  LostDataGuard(const ThisMember& member, RaftLoop& loop, const raft::MemoryStorage& log,
-                History history, Step step);
+  /// `log` is the durable part of the log. `deliver` receives the messages that were held back.
+  LostDataGuard(ThisMember& member, RaftLoop& loop, const raft::MemoryStorage& log, History history,
+                Deliver deliver);
 
-  /// Whether `message` comes from a leader or a candidate, and must pass through intercepts().
-  static bool examines(const raft::Message& message) {
-    using enum raft::MessageType;
-    const raft::MessageType type = message.type;
-    return type == kApp || type == kHeartbeat || type == kSnap || type == kVote ||
-           type == kPreVote || type == kReadIndexResp;
+  const lost_data::Permissions& may() const { return may_; }
+  /// Returns true if raft must not process `message` now. Call it for every message.
+  bool intercepts(const raft::Message& message);
+  void tick() { handle(lost_data::Event::kTick, observe()); }
+  /// Call this when the durable log has changed.
+  void on_append() {
+    if (state_.awaits_first_entry) handle(lost_data::Event::kAppend, observe());
   }
-  /// Returns true if the guard holds back or drops `message`. May end the process.
-  bool intercepts(raft::Message& message, const Position& position);
-  /// Checks whether the member has caught up. Call it on every tick.
-  void tick(const Position& position);
   /// Call this when a peer reports that this member's ID has been removed.
-  void on_removed();
-
+  void on_removed() { handle(lost_data::Event::kRemoved, observe()); }
   /// Responds to a peer's request of the topic kLostEntriesTopic. Errors: the body is malformed.
-  Result<std::string> respond(ByteView request) const;
-
-  bool may_campaign() const {
-    return !catch_up_.active() && sole_voter_.may_campaign() && may_elect();
-  }
-  /// False while a proposal could publish this member before its log has grown.
-  bool may_propose() const { return !awaits_first_entry_ || !holds_only_bootstrap_entries(); }
+  Result<std::string> respond(ByteView body) const;
 
  private:
-  using Responses = std::vector<Result<PeerMembers>>;
+  lost_data::Facts observe(const raft::Message& message) const;
+  lost_data::Facts observe() const { return observe(no_message_); }
+  lost_data::Permissions handle(lost_data::Event event, const lost_data::Facts& facts);
+  void adopt(const lost_data::Step& next);
+  void perform(lost_data::Action action, const lost_data::Facts& facts);
 
-  bool holds_only_bootstrap_entries() const;
-  bool may_elect() const { return quorum_knows_no_run_ || !holds_only_bootstrap_entries(); }
+  void ask_members(std::vector<Member> members, lost_data::Event event);
+  void on_member_lists(lost_data::Event event, const std::vector<Result<PeerMembers>>& lists);
+  void probe(raft::NodeId leader);
+  void request_transfer(raft::NodeId leader, raft::Term term);
+  void send_transfer_request(raft::NodeId leader, raft::Term term, std::vector<Member> successors);
+  void fetch_entries();
+  void fetch_from(const Member& peer);
+  void on_entries(const Member& peer, const Result<std::string>& body);
+  bool restore(std::span<const raft::Entry> entries);
 
-  void ask_members(std::vector<Member> members, void (LostDataGuard::*check)(const Responses&));
-  std::size_t count_listings(const Responses& responses) const;
-  bool has_run_before(const Responses& responses) const;
-  void check_before_electing(const Responses& responses);
-  bool hold_until_confirmed(raft::Message& message);
-  std::vector<Member> members_to_ask(const raft::Message& message) const;
-  void check_responses(const Responses& responses);
-  bool on_missing_entries(const raft::Message& heartbeat, const Position& position);
-
-  const ThisMember& member_;
+  ThisMember& member_;
   RaftLoop& loop_;
   const raft::MemoryStorage& log_;
-  const Step step_;
-  const bool fresh_;
+  const Deliver deliver_;
   const std::set<raft::NodeId> removed_;
-  const raft::HardState initial_state_;
-  const bool restored_;  ///< the log starts at the snapshot that a restore wrote
-  CatchUp catch_up_;
-  SoleVoterGuard sole_voter_;
+  const MonoTime started_;
+  const raft::Message no_message_{};
+  lost_data::State state_;
+  lost_data::Permissions may_;
 
-  bool unconfirmed_;  ///< no leader has confirmed yet that this member has never run
-  bool awaits_first_entry_;
-  bool quorum_knows_no_run_;  ///< the member may take part in the cluster's first election
-  bool polling_ = false;
-  int failed_polls_ = 0;
   std::vector<raft::Message> held_;  ///< non-empty while a query is in flight
-  int failed_queries_ = 0;
+  std::string restored_peer_;        ///< the URL of the peer that caused Event::kRestoredPeer
+  bool reported_stranger_ = false;
+  SharedBytes probe_context_;
+  MonoTime next_probe_;
+  MonoTime next_transfer_;
+  std::size_t transfers_ = 0;
+  std::optional<LogGap> gap_;                    ///< set while lost_data::restores_log()
+  std::map<raft::NodeId, MonoTime> next_fetch_;  ///< never, while a request is in flight
 };
 
 }  // namespace truss::server

@@ -18,7 +18,7 @@ void RaftLoop::check_health(MonoTime now) {
 /// A candidate must sync its own vote, so a member whose WAL hangs could never win.
 void RaftLoop::restrict_campaigns() {
   const bool unfit = (faults_.wal_is_hung() && !sole_voter()) || handover_.holds_back();
-  node_->allow_campaigns(lost_data_.may_campaign() && !unfit);
+  node_->allow_campaigns(lost_data_.may().campaign && !unfit);
 }
 
 /// A heartbeat's commit index never exceeds what this member has acknowledged. Only appends and
@@ -37,10 +37,8 @@ void RaftLoop::observe(const raft::Message& message) {
   if (message.type == kReadIndexResp) cluster_commit_ = message.index;
 }
 
-/// A member that lost data concludes from applied entries that it has stored them again, so it must
-/// not apply early.
 void RaftLoop::restrict_early_apply() {
-  node_->allow_early_apply(lost_data_.may_campaign() && !unsynced_.over_limit());
+  node_->allow_early_apply(lost_data_.may().apply_early && !unsynced_.over_limit());
 }
 
 /// Whether the entries that wait for the WAL or for the apply loop have reached their memory limit.

@@ -24,6 +24,7 @@ void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
   for (WalThread::Job& job : jobs) {
     unsynced_.finish_oldest();
     settle(job);
+    lost_data_.on_append();
     step_own(job.responses);
     std::move(job.responses.begin(), job.responses.end(), std::back_inserter(responses));
   }
@@ -97,7 +98,7 @@ void RaftLoop::tick() {
   if (has_waiting_work()) turn();
   check_health(now);
   note_tick(now);
-  lost_data_.tick(position());
+  lost_data_.tick();
   node_->tick();
   stand_if_alone();
   reads_.tick(*node_, now);
@@ -142,7 +143,7 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 }
 
 void RaftLoop::step(raft::Message message) {
-  if (LostDataGuard::examines(message) && lost_data_.intercepts(message, position())) return;
+  if (lost_data_.intercepts(message)) return;
   observe(message);
   if (message.type == raft::MessageType::kProp &&
       (withholds_proposal(message) || !admit_forwarded(message)))
@@ -174,7 +175,7 @@ void RaftLoop::propose_entries() {
     if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;
   }
   if (proposals_.empty()) return;
-  reaches_leader() && lost_data_.may_propose() ? proposals_.propose(*node_) : proposals_.park();
+  reaches_leader() && lost_data_.may().propose ? proposals_.propose(*node_) : proposals_.park();
 }
 
 /// Until a leader has applied the first entry of its term, it would replace a membership change by
@@ -265,9 +266,9 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
 }
 
 /// Puts this member's term into its own read request, in a field that etcd ignores. The leader then
-/// counts this member toward the quorum. A member that lost data may have forgotten a later term.
+/// counts this member toward the quorum.
 void RaftLoop::state_term(raft::Message& request) const {
-  if (request.from != self_ || !lost_data_.may_campaign()) return;
+  if (request.from != self_ || !lost_data_.may().state_term) return;
   request.log_term = raft::Term(status_.term.load());
 }
 
@@ -381,7 +382,7 @@ bool RaftLoop::sole_voter() const {
 /// But not before every membership change committed before the restart is known.
 void RaftLoop::stand_if_alone() {
   const bool idle = soft_.leader == raft::kNoNode && soft_.role == raft::Role::kFollower;
-  if (idle && sole_voter() && applied_ >= replayed_ && lost_data_.may_campaign()) node_->campaign();
+  if (idle && sole_voter() && applied_ >= replayed_ && lost_data_.may().campaign) node_->campaign();
 }
 
 /// A read may skip the read index only if no other member can have acknowledged a write that this

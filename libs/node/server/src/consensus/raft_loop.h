@@ -111,6 +111,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void enable_space_gate(raft::Index stored, std::function<void()> remeasure);
   /// Thread: raft.
   const LostDataGuard& lost_data() const { return lost_data_; }
+  /// Thread: raft.
+  RaftPosition position() const { return {conf_, sole_voter(), applied_}; }
   /// Looks at the core. Thread: raft.
   raft::RawNode& node() { return *node_; }
   /// Runs `task` on the raft thread in order with the functions above. Thread: any.
@@ -193,7 +195,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void stand_if_alone();
   void note_alone();
   bool sole_voter() const;
-  LostDataGuard::Position position() const { return {conf_, sole_voter(), applied_}; }
   void divert_snapshot(raft::Message message);
   void check_transfers(bool give_up_all = false);
 

@@ -41,7 +41,7 @@ Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Parts parts) {
   std::unique_ptr<RaftLoop> loop(new RaftLoop(std::move(parts)));
   TRUSS_ASSIGN(loop->node_,
                raft::RawNode::create(config, *loop->storage_, member.env.random, member.logger()));
-  loop->node_->allow_campaigns(loop->lost_data_.may_campaign());
+  loop->node_->allow_campaigns(loop->lost_data_.may().campaign);
   // A sole member need not wait for a leader, so it skips most of the first election timeout.
   const bool advance = member.members()->size() == 1;
   for (std::uint64_t i = 1; advance && i < config.election_tick; ++i) loop->node_->tick();

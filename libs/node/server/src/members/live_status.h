@@ -20,6 +20,7 @@ struct LiveStatus {
   std::atomic<std::uint64_t> committed{0};  ///< index
   std::atomic<std::uint64_t> applied{0};    ///< index
   std::atomic<bool> is_leader{false};
+  std::atomic<bool> may_serve{false};  ///< see lost_data::Permissions
   /// An append has waited for the disk of the log for two election time-outs or more.
   std::atomic<bool> disk_dead{false};
   std::atomic<bool> disk_low{false};   ///< see DiskSpace

@@ -20,7 +20,7 @@ struct IncompleteLog {
 };
 
 /// Finds out whether a member could catch up, before it replaces its WAL. Meanwhile, the member
-/// serves its own entries to peers that do the same. The rules are those of LostEntries.
+/// serves its own entries to peers that do the same. The rules are those of LogGap.
 ///
 /// Returns a text that names the lost entries if, for ten election timeouts, all voters lack them
 /// and cannot elect a leader. Returns nullopt as soon as the member can catch up, or if a voter has

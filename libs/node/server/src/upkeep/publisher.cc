@@ -6,7 +6,6 @@
 #include "truss/cluster/member_json.h"
 #include "truss/common/coding.h"
 #include "truss/server/errors.h"
-#include "truss/server/lost_data.h"
 
 namespace truss::server {
 namespace {
@@ -120,8 +119,7 @@ void Publisher::succeed() {
 /// ready before that, because an operator would then stop the next member.
 void Publisher::announce() {
   if (member_.stopping) return;
-  const auto loss = load_lost_data(member_.env.files, member_.config).value_or(std::nullopt);
-  if (loss && loss->kind == LostData::Kind::kBehind) {
+  if (!member_.status.may_serve) {
     executor_.post_at(member_.clock().now() + kLook, [this] { announce(); });
     return;
   }

@@ -1,0 +1,178 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "consensus/raft_position.h"
+#include "truss/server/lost_data.h"
+
+/// Decides what a member may do if it may have lost state that it had acknowledged. Raft's safety
+/// assumes that this never happens: a member that forgets a vote can elect two leaders in one term,
+/// and one that forgets an entry can elect a leader that lacks a committed write.
+///
+/// step() is a pure function. LostDataGuard supplies the events and carries out the actions.
+namespace truss::server::lost_data {
+
+/// | Phase        | Votes for                                         | Campaigns  | Serves |
+/// |--------------|---------------------------------------------------|------------|--------|
+/// | kTrusted     | any candidate                                     | yes (1, 2) | yes    |
+/// | kUnproven    | a log that has only the bootstrap entries (1)     | yes (1, 2) | yes    |
+/// | kUnknownLoss | the only other voter                              | no         | no     |
+/// | kBoundedLoss | a log at the floor, or the leader that has set it | no         | no     |
+/// | kExactLoss   | a log at the floor                                | no         | no     |
+/// | kContested   | no stranger                                       | no         | yes    |
+/// | kWiped       | no candidate                                      | no         | no     |
+///
+/// (1) Not while State::awaits_quorum. (2) Not while State::listening.
+enum class Phase : std::uint8_t {
+  /// There is no evidence of a loss.
+  kTrusted,
+  /// The log holds only the bootstrap entries, so the member is either new or wiped. It accepts no
+  /// entry before it has asked its peers, so a restart returns to this phase.
+  kUnproven,
+  /// The member has lost entries, terms or votes, and does not know which. It follows no leader.
+  kUnknownLoss,
+  /// A leader has proved to have a quorum without this member. The floor is the term after that
+  /// leader's. A linearizable read ends the phase.
+  kBoundedLoss,
+  /// The member knows its term, its vote and the last entry that it had, which is the floor. The
+  /// phase ends when the log has reached the floor.
+  kExactLoss,
+  /// The member considers itself the only voter, but a stranger (an unknown member that has the
+  /// cluster's ID) suggests otherwise. The phase ends when the strangers are silent.
+  kContested,
+  /// The directory is not part of the cluster's history. The process is about to end.
+  kWiped,
+};
+
+struct State {
+  // These fields describe the start of the process, and never change.
+  raft::HardState initial{};      ///< the term and the commit index in the WAL
+  raft::Index initial_end{};      ///< the last index of the log
+  bool forced = false;            ///< --force-new-cluster was set for an existing directory
+  bool restored = false;          ///< the log starts at the snapshot that a restore wrote
+  bool authoritative = false;     ///< a restore or --force-new-cluster has ever chosen this data
+  bool bootstraps_alone = false;  ///< the flags describe a new cluster of one
+
+  Phase phase = Phase::kTrusted;
+  std::optional<LostData> marker{};  ///< the marker file; absent in kTrusted and kUnproven
+  bool awaits_first_entry = false;   ///< the log holds only the bootstrap of several members
+  bool awaits_quorum = false;        ///< and no quorum has said yet that this member has never run
+  bool blank = false;                ///< see LostDataGuard::History; ends with a second voter
+  bool listening = false;            ///< a blank member listens for strangers before it leads
+  bool polling = false;              ///< a kPollPeers is in flight
+  bool reading = false;              ///< a kRead is in flight
+  bool read_is_outdated = false;     ///< and there is new evidence of a loss since it began
+  int failed_polls = 0;
+  int failed_queries = 0;
+  raft::Term ignored_term{};           ///< its leader counts on entries that the log lacks
+  Duration last_stranger{};            ///< an uptime
+  std::optional<Duration> deadline{};  ///< the uptime of the next kAdvise, or of kExitNoCopy
+};
+
+enum class Event : std::uint8_t {
+  kTick,
+  kAppend,         ///< the durable log has changed
+  kMessage,        ///< a message from a leader or a candidate; term 0 reports a stranger's dial
+  kPollResponse,   ///< completes kPollPeers
+  kQueryResponse,  ///< completes kHold; the message is a held one from a leader, or empty
+  kProbeResponse,  ///< completes kProbe; the message holds the leader's read index
+  kFetchProgress,  ///< follows kFetchEntries, if all entries that were fetched are durable
+  kReadSucceeded,  ///< completes kRead
+  kReadFailed,
+  kMarkerRemoved,  ///< completes kRemoveMarker
+  kRestoredPeer,   ///< a peer has keys from a restore (see restored_data.h)
+  kRemoved,        ///< a peer reports that this member's ID has been removed
+};
+
+/// What the member observes at the time of an event.
+struct Facts {
+  const raft::Message& message;  ///< empty unless the event has a message
+  const raft::ConfState& conf;   ///< as of the applied entries
+  raft::NodeId self{};
+  Duration uptime{};
+  Duration election_timeout{};
+  raft::Term term{};
+  raft::NodeId leader{};
+  raft::Index applied{};
+  raft::Index last_index{};          ///< includes the entries that are not durable yet
+  raft::SnapshotMark durable_end{};  ///< the last durable entry
+  raft::Index restored_end{};        ///< see LogGap::end()
+  bool only_bootstrap = false;       ///< the durable log holds only the bootstrap entries
+  bool sole_voter = false;
+  bool leads = false;
+  bool has_own_requests = false;  ///< it leads alone, and has stored requests since its start
+  bool is_removed = false;        ///< the directory listed this member as removed at its start
+  bool sender_is_removed = false;
+  bool awaits_sender = false;  ///< the sender may still supply lost entries
+
+  // These fields are set for kPollResponse and kQueryResponse.
+  bool peer_knows_run = false;      ///< a peer has stored that this member has run
+  bool peer_knows_removal = false;  ///< a peer has applied this member's removal
+  std::size_t peers = 0;
+  std::size_t listing_peers = 0;    ///< those that have responded and list this member
+  std::size_t connected_peers = 0;  ///< those that have a raft connection to this member
+
+  // These fields are set for kFetchProgress.
+  bool gap_is_uncommitted = false;   ///< see LogGap::is_uncommitted()
+  bool gap_has_no_copy = false;      ///< see LogGap::has_no_copy()
+  bool conf_change_pending = false;  ///< the log holds a membership change that is not applied
+};
+
+struct Permissions {
+  bool vote = false;    ///< raft may process this event's vote request
+  bool follow = false;  ///< raft may process this event's message from a leader
+  bool campaign = false;
+  bool propose = false;
+  bool apply_early = false;  ///< apply committed entries before they are durable on this member
+  bool state_term = false;   ///< count toward the quorum of its own linearizable reads
+  bool serve = false;        ///< become ready for clients
+};
+
+enum class Action : std::uint8_t {
+  kSaveMarker,
+  kRemoveMarker,
+  kStepDown,
+  kPollPeers,        ///< ask all peers for their member lists
+  kHold,             ///< hold the message, and ask its sender or all peers for their member lists
+  kProbe,            ///< ask the sender for a read index
+  kRequestTransfer,  ///< ask the sender to hand over its leadership
+  kFetchEntries,     ///< ask the peers for the lost entries
+  kRead,             ///< start a linearizable read
+  kLeave,            ///< stop, because this member was removed
+  // These actions write to the log.
+  kReportLoss,
+  kReportUncommitted,
+  kReportCaughtUp,
+  kReportContest,
+  kReportStranger,
+  kReportDial,
+  kAdvise,
+  // These actions end the process.
+  kExitWiped,
+  kExitNotRestored,
+  kExitRestoredTooShort,
+  kExitWasServing,
+  kExitUnknownLeader,
+  kExitNoCopy,
+};
+
+struct Step {
+  State state;
+  Permissions may{};
+  std::vector<Action> actions{};  ///< to be carried out in order, before `may` takes effect
+};
+
+/// Returns the first step. `state` holds the constant fields, `marker`, `blank` and `listening`.
+Step start(State state, bool only_bootstrap);
+Step step(const State& state, Event event, const Facts& facts);
+
+/// Whether the phase is kUnknownLoss, kBoundedLoss or kExactLoss.
+bool is_catching_up(const State& state);
+/// Whether the log is still a prefix of the one that the member had, and can be restored to it.
+bool restores_log(const State& state);
+/// Returns the most recent entry that the member can ever have had, if its log ends at `end` now.
+raft::SnapshotMark latest_entry_ever(const State& state, raft::SnapshotMark end);
+
+}  // namespace truss::server::lost_data
