@@ -124,5 +124,77 @@ TEST_CASE("a paused stream delivers nothing and buffers one window at most") {
   CHECK(net.probe->half_closed);
 }
 
+TEST_CASE("a stream whose responses are not read is not read either") {
+  Echo net({}, 65'535);
+  net.client.auto_consume = false;
+  Answer& answer = net.client.call(kStream, "first", {}, false);
+  net.pump();
+  net.probe->stream.send(SharedBytes::copy(std::string(2u << 20, 'r')));
+  net.pump();
+  for (int i = 0; i < 300; ++i) answer.out().push(SharedBytes::copy(std::string(10'000, 'm')));
+  net.client.session.resume(answer);
+  net.client.session.end_body(answer, false);
+  net.pump();
+  CHECK(net.probe->messages.size() == 1);
+  CHECK(answer.out().size_bytes() > 1'900'000);
+  net.client.auto_consume = true;
+  net.client.session.consume(answer, 65'535);
+  net.pump();
+  CHECK(net.probe->messages.size() == 301);
+  CHECK(net.probe->half_closed);
+}
+
+TEST_CASE("large requests wait for earlier ones to be answered, and smaller ones pass them") {
+  Echo net;
+  const std::string large(1u << 20, 'l');
+  for (int i = 0; i < 20; ++i) net.client.call(kHold, large);
+  net.pump();
+  CHECK(net.held.size() == 8);
+  CHECK(net.client.answers.back()->out().size_bytes() >= large.size() - 65'535);
+  const Answer& small = net.client.call(kEcho, std::string(60'000, 's'));
+  const Answer& medium = net.client.call(kEcho, std::string(100'000, 'm'));
+  net.pump();
+  CHECK(small.status() == "0 ");
+  CHECK_FALSE(medium.ended);
+  net.held.front().finish(SharedBytes());
+  net.pump();
+  CHECK(medium.status() == "0 ");
+  CHECK(net.held.size() == 9);
+  net.client.session.reset(*net.client.answers.at(1), Http2Code::kCancel);
+  net.pump();
+  CHECK(net.held.size() == 10);
+  for (std::size_t i = 0; i < net.held.size(); ++i) {
+    net.held[i].finish(SharedBytes());
+    net.pump();
+  }
+  CHECK(net.held.size() == 20);
+}
+
+TEST_CASE("a request that is larger than the bound on unanswered requests is received") {
+  Echo net({.max_receive_message_bytes = 20u << 20});
+  net.client.call(kHold, std::string(18u << 20, 'l'));
+  net.pump();
+  CHECK(net.held.size() == 1);
+}
+
+TEST_CASE("a small response passes a large one that is being sent") {
+  Echo net({}, 8u << 20);
+  const Answer& large = net.client.call(kHold, "x");
+  const Answer& small = net.client.call(kHold, "y");
+  net.pump();
+  const auto send_some = [&] {
+    net.mailbox->run_all();
+    std::string bytes;
+    net.session().pull(bytes, 256u << 10);
+    REQUIRE(net.client.session.receive(bytes));
+  };
+  net.held[0].finish(SharedBytes::copy(std::string(4u << 20, 'l')));
+  send_some();
+  net.held[1].finish(SharedBytes::copy("small"));
+  send_some();
+  CHECK(small.status() == "0 ");
+  CHECK(large.data.size() < 1u << 20);
+}
+
 }  // namespace
 }  // namespace truss::net

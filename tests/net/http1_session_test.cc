@@ -34,6 +34,24 @@ TEST_CASE("pipelined requests are answered in order") {
   CHECK(web.hear() == ok("", "first") + ok("", "tree /tree/a b"));
 }
 
+TEST_CASE("pipelined requests wait while earlier responses are not read") {
+  Web web;
+  int handled = 0;
+  web.table.add_route({.path = "/large", .handler = [&](HttpRequest, HttpReply reply) {
+                         ++handled;
+                         reply.send(200, {}, std::string(600'000, 'l'));
+                       }});
+  std::string requests;
+  for (int i = 0; i < 10; ++i) requests += "GET /large HTTP/1.1\r\nHost: x\r\n\r\n";
+  REQUIRE(web.server().receive(requests));
+  while (web.mailbox->run_all()) {
+  }
+  CHECK(handled == 2);
+  std::size_t received = 0;
+  for (std::string part; !(part = web.hear()).empty();) received += part.size();
+  CHECK(received == 10 * ok("", std::string(600'000, 'l')).size());
+}
+
 TEST_CASE("connections close when asked, and after HTTP/1.0") {
   Web close;
   CHECK(close.say("GET /tree/ HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n") ==

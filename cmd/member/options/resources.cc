@@ -57,6 +57,8 @@ void use_derived_limit(const ResourceSources& sources, const ResourceLimits& lim
 }
 
 void size_buffers(Options& options) {
+  // A small response can pass a large one only until that is in the kernel's buffer.
+  options.net.unsent_kernel_bytes = 512 << 10;
   const std::uint64_t limit = options.api.memory_limit;
   if (limit == 0) return;
   options.net.stream_high_water = api::kUnsentWhenShort;

@@ -72,6 +72,8 @@ truss_library(net
     src/dns/resolver.cc
     src/http/hpack_field.cc
     src/http/long_headers.cc
+    src/io/busy_connections.cc
+    src/io/handshake_pool.cc
   PUBLIC common
   PRIVATE truss_asio truss_http_parser PkgConfig::cares PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL truss_wslay
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector)

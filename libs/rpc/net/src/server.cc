@@ -14,6 +14,7 @@
 #include "http/service_table.h"
 #include "io/connection.h"
 #include "io/either_stream.h"
+#include "io/handshake_pool.h"
 #include "io/io_thread_impl.h"
 #include "io/listener.h"
 #include "io/rejection_log.h"
@@ -86,6 +87,8 @@ struct Worker {
   std::shared_ptr<const Dismissal> dismissal;  ///< net thread only
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
+  const std::shared_ptr<BusyConnections> busy =
+      std::make_shared<BusyConnections>(thread.impl().sockets());
 };
 
 struct Port {
@@ -127,6 +130,7 @@ struct Server::Impl {
   IoThread* shared_thread = nullptr;
   ServiceTable table;
   std::shared_ptr<RejectionLog> rejections;  ///< from start() on
+  HandshakePool handshakes{std::max<std::size_t>(options.io_threads, 1)};
   std::vector<Port> ports;
   std::vector<std::unique_ptr<Worker>> workers;
   std::size_t next_worker = 0;  ///< first worker's thread
@@ -185,9 +189,10 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
   hooks.refused = [log = rejections, port, peer](const Rejection& why) {
     log->add(port->rejection, peer, why);
   };
+  const std::string host(split_host_port(peer).host);
+  hooks.run_handshake = [this, host](Task step) { handshakes.run(host, std::move(step)); };
   if (!port->check) return;
-  hooks.admit = [port, host = std::string(split_host_port(peer).host)](const ByteStream& stream,
-                                                                       auto done) {
+  hooks.admit = [port, host](const ByteStream& stream, auto done) {
     if (!stream.common_name()) return done({});
     port->check(stream.rejection().names, host, std::move(done));
   };
@@ -196,6 +201,7 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
 void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
                          std::unique_ptr<ByteStream> stream) {
   ConnectionHooks hooks;
+  hooks.busy = worker.busy;
   hooks.first_byte_timeout = options.handshake_timeout;
   if (options.http_read_timeout > Duration::zero()) {
     hooks.first_byte_timeout = std::min(hooks.first_byte_timeout, options.http_read_timeout);
@@ -272,6 +278,7 @@ void Server::Impl::close_connections() {
     run_on(*worker, [&] {
       const auto all = worker->connections;
       for (const auto& connection : all) connection->close({Code::kUnavailable, "server stopping"});
+      worker->busy->stop();
     });
   }
 }
@@ -390,6 +397,7 @@ void Server::stop() {
   // Twice: a socket accepted before the listener closed may still have been on its way.
   impl.close_connections();
   impl.close_connections();
+  impl.handshakes.stop();
   impl.rejections->stop();
   for (const auto& worker : impl.workers) {
     if (worker->own) worker->own->stop();

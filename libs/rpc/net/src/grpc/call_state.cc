@@ -129,7 +129,8 @@ void ServerStream::finish(Error status, Metadata trailers) {
 }
 
 void ServerStream::pause_receiving(bool paused) {
-  state_->push(paused ? CommandKind::kPause : CommandKind::kResume, SharedBytes(), nullptr);
+  state_->paused.store(paused);
+  if (!paused) state_->push(CommandKind::kResume, SharedBytes(), nullptr);
 }
 
 bool ServerStream::cancelled() const { return state_->cancelled.load(std::memory_order_relaxed); }

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "grpc/large_requests.h"
 #include "http/http2_exchange.h"
 #include "http/service_table.h"
 #include "io/mailbox.h"
@@ -111,6 +112,7 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::atomic<bool> cancelled{false};
   std::atomic<bool> finished{false};    ///< the handler has given its answer
   std::atomic<bool> above_high{false};  ///< the sender was told to pause
+  std::atomic<bool> paused{false};      ///< the handler takes no messages for now
   std::atomic<std::size_t> queued{0};   ///< bytes sent by the handler and not yet written
 
   // Net thread only.
@@ -120,15 +122,20 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::shared_ptr<StreamHandler> handler;
   absl::AnyInvocable<void()> on_cancel;
   GrpcDeframer deframer;
-  std::string held;               ///< bytes received while paused
+  std::string held;           ///< bytes of a stream that are received but not delivered
+  std::size_t held_from = 0;  ///< so many of them have been delivered since
+  std::size_t received_bytes = 0;
+  LargeRequests::Ticket ticket;
   std::size_t charged_bytes = 0;  ///< what its waiting messages weigh on the connection's account
   std::size_t request_share = 0;  ///< of the RequestAccount
   RequestHead head;
   bool packs = false;       ///< the client packs its messages by gzip, and gets ours so
   bool dispatched = false;  ///< the handler has got a message
   bool headers_sent = false;
-  bool answered = false;  ///< status is on its way; nothing more is read or sent
-  bool paused = false;
+  bool answered = false;    ///< status is on its way; nothing more is read or sent
+  bool unread = false;      ///< the client does not read its responses, so delivery has stopped
+  bool resume_due = false;  ///< a command to go on with `held` is queued
+  bool window_is_wide = false;
   bool half_close_held = false;
   std::optional<Refusal> refusal;
   std::optional<Error> end_reason;           ///< for on_done if the stream dies; none: canceled
@@ -143,6 +150,7 @@ inline CallState& call_of(Http2Stream& stream) { return static_cast<CallState&>(
 inline void drop_messages(CallState& call) {
   if (call.deframer.mid_message()) call.deframer.clear();
   if (!call.held.empty()) std::string().swap(call.held);
+  call.held_from = 0;
 }
 
 }  // namespace truss::net

@@ -12,6 +12,9 @@ namespace truss::net {
 namespace {
 
 constexpr std::size_t kReplyOverhead = 1024;  // a call that waits to be taken weighs it
+constexpr std::size_t kEntryOverhead = 128;   // the memory of each further queued message
+/// A stream whose queued responses weigh this much gets no requests until half have been sent.
+constexpr std::size_t kMaxUnreadBytes = 1u << 20;
 constexpr Duration kRequestEndWait = std::chrono::milliseconds(100);
 
 HeaderField response_type(const CallState& call) {
@@ -45,6 +48,7 @@ void GrpcServerSession::send(CallState& call, MessageSeries messages) {
     send_headers(call);
     call.packs ? push_packed(call, messages) : call.out().push(std::move(messages));
     weigh(call);
+    if (call.charged_bytes >= kMaxUnreadBytes) call.unread = true;
     return http2_.resume(call);
   }
   // A status would wait behind what is queued, and that is what must go.
@@ -68,7 +72,9 @@ void GrpcServerSession::push_packed(CallState& call, const MessageSeries& messag
 
 /// Brings the connection's account up to date with what waits on `call`.
 void GrpcServerSession::weigh(CallState& call) {
-  const std::size_t now = call.out().empty() ? 0 : call.out().size_bytes() + kReplyOverhead;
+  const GrpcOutBody& out = call.out();
+  const std::size_t now =
+      out.empty() ? 0 : out.size_bytes() + kReplyOverhead + (out.entries() - 1) * kEntryOverhead;
   queued_reply_bytes_ += now - call.charged_bytes;
   call.charged_bytes = now;
 }
@@ -95,6 +101,7 @@ void GrpcServerSession::send_headers(CallState& call) {
 }
 
 void GrpcServerSession::finish(CallState& call, std::unique_ptr<CommandExtra> status) {
+  large_requests_.remove(call.ticket);
   const bool failed = status != nullptr && status->status.code != Code::kOk;
   if (!call.headers_sent && (failed || call.out().empty())) {
     static const CommandExtra kOk;
@@ -163,6 +170,10 @@ void GrpcServerSession::on_sent(Http2Stream& stream, std::size_t bytes) {
   }
   const std::size_t left = call.queued.fetch_sub(bytes) - bytes;
   weigh(call);
+  if (call.unread && call.charged_bytes < kMaxUnreadBytes / 2) {
+    call.unread = false;
+    if (!call.held.empty()) resume_later(call);
+  }
   if (left >= options_.stream_low_water || !call.above_high.load()) return;
   if (call.above_high.exchange(false) && call.handler != nullptr) call.handler->on_writable();
 }

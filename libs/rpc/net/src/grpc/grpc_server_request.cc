@@ -13,6 +13,12 @@ constexpr std::string_view kGrpc = "application/grpc";
 constexpr std::size_t kFieldOverhead = 32;  // RFC 9113 §6.5.2
 constexpr std::size_t kCallBytes = 1024;    // a call takes them, whatever it says
 constexpr std::size_t kUsualHeadBytes = 8u << 10;
+/// A backlog of stream messages is delivered in batches of this size, between other work.
+constexpr std::size_t kMessagesPerResume = 64;
+
+bool takes_messages(const CallState& call) {
+  return !call.answered && !call.unread && !call.paused.load();
+}
 
 /// What a call weighs beside its body. One that runs is no unfinished request any more, however
 /// long it stays open: it counts only with what makes its header unusual.
@@ -215,19 +221,56 @@ Error GrpcServerSession::unknown_method(const CallState& call) const {
 
 void GrpcServerSession::on_data(Http2Stream& stream, ByteView bytes) {
   CallState& call = call_of(stream);
-  if (call.web != nullptr) return call.web->data(bytes);
-  if (call.paused && !call.answered) {
-    call.held.append(bytes);
-    http2_.consume_connection(bytes.size());
-    return hold_messages(call);
+  if (call.web != nullptr) {
+    call.web->data(bytes);
+  } else if (call.refusal) {
+    http2_.consume_connection(bytes.size());  // room for no more of it
+  } else if (call.handler != nullptr && !call.answered) {
+    receive_stream(call, bytes);
+  } else {
+    receive_request(call, bytes);
   }
-  if (call.refusal) return http2_.consume_connection(bytes.size());  // room for no more of it
-  http2_.consume(call, bytes.size());
-  deliver(call, bytes);
+  call.received_bytes += bytes.size();
+  if (call.received_bytes > kInitialWindowBytes / 2 && !call.ticket.waiting) widen_window(call, 0);
 }
 
-void GrpcServerSession::deliver(CallState& call, ByteView bytes) {
-  while (!bytes.empty() && !call.answered) {
+void GrpcServerSession::receive_request(CallState& call, ByteView bytes) {
+  deliver(call, bytes);
+  hold_messages(call);
+  const std::size_t size = GrpcDeframer::kPrefixBytes + call.deframer.message_bytes();
+  if (size > kInitialWindowBytes && call.ticket.bytes == 0 && !call.dispatched) {
+    large_requests_.add(call, call.ticket, size);
+    admit_large_requests();
+  }
+  call.ticket.waiting ? http2_.consume_connection(bytes.size())
+                      : http2_.consume(call, bytes.size());
+}
+
+void GrpcServerSession::admit_large_requests() {
+  while (CallState* const call = large_requests_.next()) {
+    large_requests_.admit(call->ticket);
+    widen_window(*call, call->ticket.bytes);
+  }
+}
+
+void GrpcServerSession::widen_window(CallState& call, std::size_t message_bytes) {
+  if (std::exchange(call.window_is_wide, true)) return;
+  http2_.widen_window(call, std::max<std::size_t>(message_bytes, options_.stream_window_bytes));
+}
+
+/// The stream's window is returned only for what is delivered, which bounds `held`.
+void GrpcServerSession::receive_stream(CallState& call, ByteView bytes) {
+  const std::size_t delivered = call.held.empty() ? deliver(call, bytes) : 0;
+  http2_.consume_connection(bytes.size());
+  if (delivered > 0) http2_.consume_stream(call, delivered);
+  call.held.append(bytes.substr(delivered));
+  hold_messages(call);
+}
+
+/// Returns how many of the bytes were taken.
+std::size_t GrpcServerSession::deliver(CallState& call, ByteView bytes, std::size_t max_messages) {
+  const std::size_t size = bytes.size();
+  for (; !bytes.empty() && max_messages > 0 && takes_messages(call); --max_messages) {
     SharedBytes message;
     const Result<bool> complete = call.deframer.next(bytes, message);
     if (!complete) {
@@ -236,7 +279,7 @@ void GrpcServerSession::deliver(CallState& call, ByteView bytes) {
       deliver_message(call, std::move(message));
     }
   }
-  hold_messages(call);
+  return size - bytes.size();
 }
 
 void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
@@ -251,7 +294,7 @@ void GrpcServerSession::on_remote_end(Http2Stream& stream) {
   if (call.web != nullptr) return call.web->remote_end();
   if (call.refusal) return send_refusal(call);
   if (call.answered) return;
-  if (call.paused) {
+  if (call.paused.load() || !call.held.empty()) {
     call.half_close_held = true;
   } else {
     half_close(call);
@@ -276,12 +319,23 @@ Error GrpcServerSession::deadline_error() const {
 }
 
 void GrpcServerSession::resume_receiving(CallState& call) {
-  if (!std::exchange(call.paused, false)) return;
-  std::string held;
-  held.swap(call.held);
-  http2_.consume_stream(call, held.size());
-  deliver(call, held);
-  if (std::exchange(call.half_close_held, false) && !call.answered) half_close(call);
+  call.resume_due = false;
+  const std::size_t delivered =
+      deliver(call, ByteView(call.held).substr(call.held_from), kMessagesPerResume);
+  if (delivered > 0) http2_.consume_stream(call, delivered);
+  call.held_from += delivered;
+  if (call.held_from > call.held.size() / 2) {
+    call.held.substr(std::exchange(call.held_from, 0)).swap(call.held);
+  }
+  hold_messages(call);
+  if (!call.held.empty()) return resume_later(call);
+  if (call.answered || call.paused.load()) return;
+  if (std::exchange(call.half_close_held, false)) half_close(call);
+}
+
+void GrpcServerSession::resume_later(CallState& call) {
+  if (!takes_messages(call) || std::exchange(call.resume_due, true)) return;
+  call.push(CommandKind::kResume, SharedBytes(), nullptr);
 }
 
 }  // namespace truss::net

@@ -23,7 +23,7 @@ GrpcServerSession::GrpcServerSession(const ServiceTable& table, const ServerOpti
       owner_(owner),
       http2_({.server = true,
               .max_concurrent_streams = options.max_concurrent_streams,
-              .stream_window_bytes = options.stream_window_bytes,
+              .stream_window_bytes = std::min(options.stream_window_bytes, kInitialWindowBytes),
               .connection_window_bytes = options.connection_window_bytes,
               .max_header_list_bytes = static_cast<std::uint32_t>(options.max_header_list_bytes)},
              *this),
@@ -47,6 +47,7 @@ void GrpcServerSession::pull(std::string& out, std::size_t limit_bytes) {
   has_spoken_ = true;
   // The connection pulls until nothing is left, so an acknowledgment does not wait for more output.
   if (bandwidth_ping_.release(now_)) http2_.acknowledge_ping(BandwidthPing::kOpaque);
+  admit_large_requests();
   const std::size_t before = out.size();
   http2_.pull(out, limit_bytes);
   bandwidth_ping_.note_sent(out.size() - before);
@@ -73,9 +74,6 @@ void GrpcServerSession::apply(CallState& call, Command& command) {
       send(call, command.extra == nullptr ? MessageSeries(std::move(command.bytes))
                                           : *std::move(command.extra->messages));
       break;
-    case CommandKind::kPause:
-      call.paused = true;
-      break;
     case CommandKind::kResume:
       resume_receiving(call);
       break;
@@ -99,6 +97,7 @@ void GrpcServerSession::forget(CallState& call, const Error& why) {
   call.cancelled.store(true, std::memory_order_relaxed);
   drop_messages(call);
   account_.release(call.request_share);
+  large_requests_.remove(call.ticket);
   drop_deadline(call);
   call.out().clear();
   weigh(call);

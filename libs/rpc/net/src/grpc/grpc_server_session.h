@@ -82,7 +82,11 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void hold_messages(CallState& call);
   bool check_head(CallState& call);
   void route(CallState& call);
-  void deliver(CallState& call, ByteView bytes);
+  void receive_request(CallState& call, ByteView bytes);
+  void receive_stream(CallState& call, ByteView bytes);
+  void admit_large_requests();
+  void widen_window(CallState& call, std::size_t message_bytes);
+  std::size_t deliver(CallState& call, ByteView bytes, std::size_t max_messages = SIZE_MAX);
   void deliver_message(CallState& call, SharedBytes message);
   void half_close(CallState& call);
   Error unknown_method(const CallState& call) const;
@@ -90,6 +94,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Error deadline_error() const;
   bool old_dialect() const { return options_.grpc_dialect == GrpcDialect::kGo126; }
   void resume_receiving(CallState& call);
+  static void resume_later(CallState& call);
 
   void send_headers(CallState& call);
   void finish(CallState& call, std::unique_ptr<CommandExtra> status);
@@ -120,6 +125,9 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void interrupt_calls(bool grace_is_over);
   void dismiss_call(CallState& call);
 
+  /// Every stream starts with HTTP/2's default window, so that large requests can be held back.
+  static constexpr std::uint32_t kInitialWindowBytes = 65'535;
+
   using DeadlineKey = std::pair<MonoTime, std::int32_t>;
 
   const ServiceTable& table_;
@@ -132,6 +140,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   const WebRequests web_;
   PingPolicy ping_policy_;
   BandwidthPing bandwidth_ping_;
+  LargeRequests large_requests_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
   RequestAccount account_{options_, table_.lent_bytes()};
   std::size_t header_share_ = 0;        ///< of `account_`, for an incomplete header field

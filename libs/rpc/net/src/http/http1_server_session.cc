@@ -249,12 +249,17 @@ void Http1ServerSession::abort() {
 void Http1ServerSession::complete_answer() {
   answer_done_ = true;
   current_->close(false);
+  continue_after_answer();
+}
+
+/// Pipelined requests wait while the client has not read the earlier responses.
+void Http1ServerSession::continue_after_answer() {
   if (!keep_alive_ || !request_done_ || shutting_down_) {
     lost({Code::kOk, {}});
     closing_ = true;
     return;
   }
-  next_request();
+  if (waiting_.empty() || out_.size() < kMaxUnreadBytes) next_request();
 }
 
 void Http1ServerSession::next_request() {
@@ -307,6 +312,7 @@ void Http1ServerSession::wrote(std::size_t bytes) {
   const std::size_t gone = all ? counted_ : std::min(counted_, bytes);
   counted_ -= gone;
   if (current_ != nullptr) current_->wrote(gone, options_.stream_low_water);
+  if (current_ != nullptr && answer_done_) continue_after_answer();
 }
 
 /// When a client that owes us bytes has been silent for too long.

@@ -41,6 +41,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
 
  private:
   static constexpr std::size_t kMaxWaitingBytes = 64u << 10;
+  static constexpr std::size_t kMaxUnreadBytes = 1u << 20;
 
   void on_head(Http1Head head) override;
   void on_body(ByteView piece) override;
@@ -71,6 +72,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::optional<MonoTime> input_deadline() const;
   void start_line(HttpState& state, const CommandExtra& answer);
   void complete_answer();
+  void continue_after_answer();
   void next_request();
   void interrupt(bool grace_is_over);
 

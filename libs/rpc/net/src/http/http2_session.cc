@@ -489,6 +489,11 @@ void Http2Session::consume_stream(Http2Stream& stream, std::size_t bytes) {
   (void)nghttp2_session_consume_stream(native_->session, stream.stream_id_, bytes);
 }
 
+void Http2Session::widen_window(Http2Stream& stream, std::size_t bytes) {
+  const auto window = static_cast<std::int32_t>(std::min<std::size_t>(bytes, kMaxWindow));
+  (void)nghttp2_session_set_local_window_size(native_->session, 0, stream.stream_id_, window);
+}
+
 void Http2Session::ping(std::uint64_t opaque) {
   const auto bytes = opaque_bytes(opaque);
   (void)nghttp2_submit_ping(native_->session, 0, bytes.data());

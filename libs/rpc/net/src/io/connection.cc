@@ -15,9 +15,12 @@ namespace truss::net {
 namespace {
 
 constexpr std::size_t kWriteBytes = 256u << 10;
-/// One connection's share of a turn, so that a busy one does not starve the rest.
-constexpr int kReadsPerTurn = 4;
-constexpr int kWritesPerTurn = 4;
+/// A connection's share of a turn is one read and one write of kWriteBytes. While others wait for a
+/// turn, it is only this much, until the connection has waited too.
+constexpr std::size_t kContendedWriteBytes = 16u << 10;
+/// One read may hold thousands of requests. The session gets it in slices, for about this long.
+constexpr Duration kInputTime = std::chrono::microseconds(500);
+constexpr std::size_t kInputSliceBytes = 8u << 10;
 constexpr auto kLinger = std::chrono::milliseconds(500);
 constexpr auto kLastWords = std::chrono::seconds(5);
 
@@ -52,12 +55,33 @@ void Connection::start(std::unique_ptr<Session> session) {
 /// True once bytes can pass: at once, or after the handshake of TLS.
 bool Connection::open_stream() {
   if (open_) return true;
-  if (asking_) return false;
+  if (asking_ || handshaking_) return false;
   if (stream_ == nullptr) {
     update_timer();
     return false;
   }
-  const IoOutcome how = stream_->open();
+  if (!hooks_.run_handshake) return after_open(stream_->open());
+  update_timer();
+  if (std::exchange(handshake_due_, false)) start_handshake_step();
+  return false;
+}
+
+void Connection::start_handshake_step() {
+  handshaking_ = true;
+  hooks_.run_handshake([self = shared_from_this(), thread = thread_.shared_from_this()]() mutable {
+    const IoOutcome how = self->handshake_abandoned_ ? IoOutcome{} : self->stream_->open();
+    thread->post([connection = std::move(self), how] { connection->end_handshake_step(how); });
+  });
+}
+
+void Connection::end_handshake_step(const IoOutcome& how) {
+  handshaking_ = false;
+  if (closed_) return;
+  if (how.kind == IoOutcome::Kind::kDone) hooks_.run_handshake = nullptr;
+  if (after_open(how) || handshake_due_) session_changed();
+}
+
+bool Connection::after_open(const IoOutcome& how) {
   if (how.kind == IoOutcome::Kind::kDone) return opened();
   if (how.kind != IoOutcome::Kind::kWouldBlock) {
     turn_away(stream_->rejection(), broken(how));
@@ -115,7 +139,11 @@ Error Connection::broken(const IoOutcome& how) const {
 }
 
 void Connection::wait_readable() {
-  if (reading_ || closed_ || peer_ended_ || stream_ == nullptr) return;
+  if (reading_ || input_waits_ || closed_ || peer_ended_ || stream_ == nullptr) return;
+  if (!backlog_.empty()) {
+    input_waits_ = true;
+    return yield_turn();
+  }
   reading_ = true;
   if (stream_->has_more()) {
     return thread_.post([self = shared_from_this()] { self->socket_readable(); });
@@ -131,29 +159,73 @@ void Connection::wait_writable() {
 
 void Connection::socket_readable() {
   reading_ = drained_ = false;
+  handshake_due_ = true;
   if (!closed_) on_readable();
 }
 
 void Connection::socket_writable() {
   writing_ = false;
+  handshake_due_ = true;
   session_changed();
 }
 
 void Connection::on_readable() {
-  if (!open_) return session_changed();
-  const std::span<char> buffer = thread_.read_buffer();
-  for (int i = 0; i < kReadsPerTurn && !closed_ && !failed_ && (lingering_ || wants_input()); ++i) {
-    const IoOutcome got = stream_->read(buffer);
-    // TLS stops reading before the buffer is full, but not while half of it is free.
-    drained_ = !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
-    if (got.kind == IoOutcome::Kind::kWouldBlock) break;
-    if (got.kind == IoOutcome::Kind::kEnd) return take_end();
-    if (got.kind == IoOutcome::Kind::kBroken) {
-      return close(broken(got));
-    }
-    if (!lingering_) take(ByteView(buffer.data(), got.bytes));
-    if (got.bytes < buffer.size() && !stream_->has_more()) break;
+  if (open_ && !failed_ && (lingering_ || wants_input())) {
+    backlog_.empty() ? read_socket() : take_backlog();
   }
+  session_changed();
+}
+
+void Connection::read_socket() {
+  const std::span<char> buffer = thread_.read_buffer();
+  const IoOutcome got = stream_->read(buffer);
+  written_since_read_ = 0;
+  // TLS stops reading before the buffer is full, but not while half of it is free.
+  drained_ = !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
+  if (got.kind == IoOutcome::Kind::kWouldBlock) return;
+  if (got.kind == IoOutcome::Kind::kEnd) return take_end();
+  if (got.kind == IoOutcome::Kind::kBroken) return close(broken(got));
+  if (lingering_) return;
+  backlog_ = take_share(ByteView(buffer.data(), got.bytes));
+  if (drained_ || hooks_.busy == nullptr) return;
+  input_waits_ = true;
+  yield_turn();
+}
+
+/// Passes input to the session until the connection's time is up. Returns the rest.
+ByteView Connection::take_share(ByteView bytes) {
+  if (hooks_.busy == nullptr || bytes.size() <= kInputSliceBytes) return take(bytes), ByteView();
+  const MonoTime start = thread_.clock().now();
+  for (std::size_t slice = kInputSliceBytes; !bytes.empty();) {
+    take(bytes.substr(0, slice));
+    if (closed_ || failed_) return {};
+    bytes.remove_prefix(std::min(slice, bytes.size()));
+    const Duration elapsed = thread_.clock().now() - start;
+    if (elapsed >= kInputTime) break;
+    if (elapsed < kInputTime / 8) slice = std::min(4 * slice, bytes.size());
+  }
+  return bytes;
+}
+
+void Connection::take_backlog() {
+  const ByteView rest =
+      lingering_ ? ByteView() : take_share(ByteView(backlog_).substr(backlog_from_));
+  backlog_from_ = rest.empty() ? 0 : backlog_.size() - rest.size();
+  if (rest.empty()) std::string().swap(backlog_);
+}
+
+void Connection::yield_turn() {
+  if (closed_ || std::exchange(waits_for_turn_, true)) return;
+  hooks_.busy->add([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->resume_turn();
+  });
+}
+
+void Connection::resume_turn() {
+  waits_for_turn_ = false;
+  if (closed_) return;
+  has_waited_ = std::exchange(output_waits_, false);
+  if (std::exchange(input_waits_, false) && may_read()) on_readable();
   session_changed();
 }
 
@@ -214,6 +286,7 @@ bool Connection::write_some(ByteView bytes, std::size_t& taken) {
   taken = put.bytes;
   if (taken == 0) return true;
   write_deadline_.reset();
+  written_since_read_ += taken;
   session_->wrote(taken);
   return true;
 }
@@ -279,37 +352,47 @@ void Connection::flush() {
     update_timer();
     return wait_readable();
   }
-  int writes = 0;
-  while (write_pending()) {
+  if (!output_waits_) write_output();
+  if (closed_) return;
+  const bool over = failed_ || session_->finished();
+  if (over && !session_->lingers()) return close({Code::kCanceled, "connection closed"});
+  if (over && pending_.empty() && !writing_ && !output_waits_) return finish_politely();
+  // Who does not read its last words has no claim on the socket.
+  if (over && !own_deadline_) own_deadline_ = thread_.clock().now() + kLastWords;
+  update_timer();
+  if (!failed_ && may_read() && session_->wants_input()) wait_readable();
+}
+
+/// A peer that does not read gets no more answers, so it may not ask for more either. One that is
+/// reading a large response may, or its small requests would wait for the end of that response.
+bool Connection::may_read() const {
+  const bool all_sent = pending_.empty() && stream_->held_bytes() == 0;
+  return all_sent || written_since_read_ >= kWriteBytes || session_->hears_while_blocked();
+}
+
+/// Writes until the session has nothing more, the socket is full, or the share is used up.
+void Connection::write_output() {
+  const bool is_contended = hooks_.busy != nullptr && !hooks_.busy->empty();
+  const bool has_waited = std::exchange(has_waited_, false);
+  const std::size_t share = is_contended && !has_waited ? kContendedWriteBytes : kWriteBytes;
+  for (std::size_t written = 0; write_pending();) {
+    if (written >= share) {
+      if (hooks_.busy == nullptr) return await_room();
+      output_waits_ = true;
+      return yield_turn();
+    }
     std::string& out = thread_.write_buffer();
     out.clear();
-    session_->pull(out, kWriteBytes);
-    if (out.empty()) {
-      write_deadline_.reset();  // set when others went first
-      break;
-    }
+    session_->pull(out, share);
+    if (out.empty()) return write_deadline_.reset();  // set when others went first
+    written += out.size();
     std::size_t taken = 0;
     if (!write_some(out, taken)) return;
     if (taken < out.size()) {
       pending_.swap(out);
       pending_from_ = taken;
     }
-    if (++writes == kWritesPerTurn && pending_.empty()) {
-      await_room();  // others first, if the socket still takes more
-      break;
-    }
   }
-  if (closed_) return;
-  const bool over = failed_ || session_->finished();
-  if (over && !session_->lingers()) return close({Code::kCanceled, "connection closed"});
-  if (over && pending_.empty() && !writing_) return finish_politely();
-  // Who does not read its last words has no claim on the socket.
-  if (over && !own_deadline_) own_deadline_ = thread_.clock().now() + kLastWords;
-  update_timer();
-  // A peer that does not read gets no more answers, so it may not ask for more either.
-  const bool all_sent = pending_.empty() && stream_->held_bytes() == 0;
-  const bool may_speak = all_sent || session_->hears_while_blocked();
-  if (may_speak && session_->wants_input()) wait_readable();
 }
 
 /// Closing with unread input makes the kernel drop what the peer has not read yet (RST): say the
@@ -349,7 +432,9 @@ void Connection::close(const Error& why) {
   thread_.cancel(timer_);
   if (fd_ >= 0) {
     thread_.sockets().remove(fd_);
-    ::close(std::exchange(fd_, -1));
+    // The number must not be reused during a handshake step, so the destructor closes it then.
+    handshake_abandoned_ = true;
+    handshaking_ ? ::shutdown(fd_, SHUT_RDWR) : ::close(std::exchange(fd_, -1));
   }
   if (const auto closed = std::move(hooks_.closed)) closed();
 }

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "io/busy_connections.h"
 #include "io/io_thread_impl.h"
 #include "io/session.h"
 #include "tls/byte_stream.h"
@@ -24,6 +26,11 @@ struct ConnectionHooks {
   /// it is. Calls `done` once, from any thread, with nothing or why not.
   std::function<void(const ByteStream& stream, std::function<void(std::string trouble)> done)>
       admit;
+  /// Runs one step of the TLS handshake on another thread. Null: the event loop runs it.
+  std::function<void(Task step)> run_handshake;
+  /// Where the connection waits when it has used up its share of a turn. Null: it continues as soon
+  /// as its socket is ready.
+  std::shared_ptr<BusyConnections> busy;
   /// The other end is turned away, or leaves, before bytes can pass.
   std::function<void(const Rejection& why)> refused;
   /// The last call: the socket is closed.
@@ -33,7 +40,8 @@ struct ConnectionHooks {
   std::optional<Duration> handshake_timeout = std::nullopt;
 };
 
-/// One socket and the session on it: reads big, writes once a turn, closes politely.
+/// One socket and the session on it: reads and writes a bounded share in each turn, and closes
+/// politely.
 ///
 /// Lives on: one net thread. The loop keeps it alive while it waits for its socket.
 class Connection final : public Flushable,
@@ -68,6 +76,9 @@ class Connection final : public Flushable,
 
  private:
   bool open_stream();
+  void start_handshake_step();
+  void end_handshake_step(const IoOutcome& how);
+  bool after_open(const IoOutcome& how);
   bool opened();
   void ask_for_admission();
   void admitted(const std::string& trouble);
@@ -76,6 +87,13 @@ class Connection final : public Flushable,
   void wait_readable();
   void wait_writable();
   void on_readable();
+  void read_socket();
+  ByteView take_share(ByteView bytes);
+  void take_backlog();
+  void yield_turn();
+  void resume_turn();
+  bool may_read() const;
+  void write_output();
   void take(ByteView bytes);
   void take_end();
   void choose();
@@ -99,12 +117,22 @@ class Connection final : public Flushable,
   std::string start_;    ///< bytes before the protocol is known
   std::string pending_;  ///< output that the socket did not take yet, from pending_from_ on
   std::size_t pending_from_ = 0;
+  std::string backlog_;  ///< input that the session has not taken yet, from backlog_from_ on
+  std::size_t backlog_from_ = 0;
+  std::size_t written_since_read_ = 0;
   std::optional<MonoTime> armed_for_;
   std::optional<MonoTime> own_deadline_;  ///< for the first bytes, or for the polite end
   std::optional<MonoTime> write_deadline_;
   TimerId timer_ = TimerId::kNone;
-  bool open_ = false;    ///< bytes can pass
-  bool asking_ = false;  ///< whether the other end may come in
+  bool open_ = false;           ///< bytes can pass
+  bool asking_ = false;         ///< whether the other end may come in
+  bool handshake_due_ = false;  ///< the socket has had an event since the last step began
+  bool handshaking_ = false;    ///< another thread uses `stream_` and `fd_`
+  std::atomic<bool> handshake_abandoned_ = false;
+  bool waits_for_turn_ = false;  ///< it is among the busy connections
+  bool output_waits_ = false;    ///< ... because it has written its share
+  bool input_waits_ = false;     ///< ... because it has read its share
+  bool has_waited_ = false;      ///< its output has just got a turn
   bool reading_ = false;
   bool drained_ = false;  ///< a read has emptied the socket since its last event
   bool writing_ = false;

@@ -22,7 +22,7 @@ namespace truss::net {
 namespace {
 
 constexpr int kBacklog = 4096;
-constexpr int kAcceptsPerTurn = 64;
+constexpr int kAcceptsPerTurn = 16;
 constexpr auto kPauseWithoutDescriptors = std::chrono::milliseconds(100);
 
 struct SocketAddress {

@@ -23,8 +23,7 @@ class CommandTarget {
 enum class CommandKind : std::uint8_t {
   kFinish,      ///< last message (unary) if `extra` is null, and status
   kSend,        ///< one message or chunk; if there is `extra`, its messages
-  kPause,       ///< stop delivering
-  kResume,      ///< ... and go on
+  kResume,      ///< deliver the input that was held back
   kHttpSend,    ///< whole HTTP answer
   kHttpBegin,   ///< status and header of a chunked HTTP answer
   kHttpEnd,     ///< last chunk

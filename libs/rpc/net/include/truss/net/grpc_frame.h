@@ -39,6 +39,8 @@ class GrpcDeframer {
   bool mid_message() const { return prefix_size_ > 0; }
   /// Bytes held of the unfinished message.
   std::size_t buffered_bytes() const { return held_; }
+  /// The announced size of the unfinished message; 0 until its prefix is complete.
+  std::size_t message_bytes() const { return length_; }
   /// Forgets an unfinished message.
   void clear() { finish_message(); }
 
@@ -82,6 +84,8 @@ class GrpcOutBody {
   /// Bytes not yet written.
   std::size_t size_bytes() const { return size_bytes_; }
   bool empty() const { return size_bytes_ == 0; }
+  /// The number of pushes that are not yet written completely.
+  std::size_t entries() const { return queue_.size() - head_; }
   /// Appends exactly `count` <= size_bytes() bytes to `out` and forgets them.
   void write(std::size_t count, std::string& out);
   void clear();

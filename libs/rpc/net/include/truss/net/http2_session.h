@@ -139,6 +139,8 @@ class Http2Session {
   /// Only the connection's window: the stream is held back, others are not.
   void consume_connection(std::size_t bytes);
   void consume_stream(Http2Stream& stream, std::size_t bytes);
+  /// Enlarges the receive window of one stream to `bytes`.
+  void widen_window(Http2Stream& stream, std::size_t bytes);
 
   void ping(std::uint64_t opaque);
   /// Acknowledges a ping for which Http2Handler::delays_ping_ack() has returned true.

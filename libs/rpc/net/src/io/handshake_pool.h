@@ -1,0 +1,49 @@
+#pragma once
+
+#include <condition_variable>
+#include <cstddef>
+#include <mutex>
+#include <string_view>
+#include <vector>
+
+#include "truss/common/executor.h"
+#include "truss/common/round_robin_queue.h"
+
+namespace truss::net {
+
+/// Runs the steps of a server's TLS handshakes, which cost a millisecond or more each, off the
+/// event loops. Client addresses take turns. A connection queues one step at a time, so the limit
+/// on connections bounds the queue. Threads exist only while there are handshakes.
+///
+/// Thread: any.
+class HandshakePool {
+ public:
+  explicit HandshakePool(std::size_t max_threads) : slots_(max_threads) {}
+  ~HandshakePool() { stop(); }
+  HandshakePool(const HandshakePool&) = delete;
+  HandshakePool& operator=(const HandshakePool&) = delete;
+
+  /// Queues `step`, which must not block. `host` is the client's address without the port. The
+  /// caller runs the step itself if the pool has stopped or cannot start a thread.
+  void run(std::string_view host, Task step);
+  /// Runs the queued steps and joins the threads. Idempotent.
+  void stop();
+
+ private:
+  struct Slot {
+    Thread thread;
+    bool in_use = false;
+  };
+
+  bool provide_thread();
+  void work(Slot& slot);
+
+  std::mutex mutex_;  // guards all below
+  std::condition_variable changed_;
+  RoundRobinQueue<Task, 1> steps_;
+  std::vector<Slot> slots_;
+  std::size_t idle_threads_ = 0;
+  bool stopped_ = false;
+};
+
+}  // namespace truss::net
