@@ -34,12 +34,13 @@ truss_library(mvcc
     src/watch/watch_queue.cc
     src/watch/watch_replay.cc
     src/watch/watch_stream.cc
-    src/watch/watcher_set.cc
     src/index/key_tree_ranges.cc
     src/store/compare.cc
     src/store/cost.cc
     src/store/range_reader.cc
     src/store/response_reads.cc
+    src/watch/watch_group.cc
+    src/watch/watch_catch_up.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

@@ -1,38 +1,71 @@
 #include "watch/watch_broadcast.h"
 
-#include "watch/watcher.h"
+#include <tuple>
+#include <utility>
 
 namespace truss::mvcc {
+
+SizedEvents::SizedEvents(std::vector<Event> events) : list(std::move(events)) {
+  for (const Event& event : list) bytes += event.size_bytes();
+}
 
 void WatchBroadcast::add(Watcher& watcher) {
   watcher.broadcast = this;
   watcher.place = watchers_.size();
   watchers_.push_back(&watcher);
+  ids_.push_back(watcher.id);
   stale_ = true;
 }
 
 void WatchBroadcast::remove(Watcher& watcher) {
   watchers_[watcher.place] = watchers_.back();
-  watchers_[watcher.place]->place = watcher.place;
+  ids_[watcher.place] = ids_.back();
+  watchers_.back()->place = watcher.place;
   watchers_.pop_back();
-  watcher.broadcast = nullptr;
+  ids_.pop_back();
   stale_ = true;
 }
 
-WatchResponse WatchBroadcast::response(std::int64_t revision, const EventList& events) {
-  if (stale_ && watchers_.size() > 1) {
-    std::vector<std::int64_t> ids;
-    ids.reserve(watchers_.size() - 1);
-    for (std::size_t i = 1; i < watchers_.size(); ++i) ids.push_back(watchers_[i]->id);
-    others_ = std::move(ids);
-  } else if (stale_) {
+void WatchBroadcast::absorb(WatchBroadcast& other) {
+  for (Watcher* watcher : other.watchers_) add(*watcher);
+  other.watchers_.clear();
+  other.ids_.clear();
+}
+
+WatchResponse WatchBroadcast::response(std::int64_t revision) {
+  if (std::exchange(stale_, false)) {
     others_ = {};
+    if (size() > 1) others_ = std::vector<std::int64_t>(ids_.begin() + 1, ids_.end());
   }
-  stale_ = false;
-  WatchResponse out = front().response(revision);
+  WatchResponse out;
+  out.watch_id = ids_.front();
   out.others = others_;
-  out.events = events;
+  out.revision = revision;
+  out.prev_kv = filter.prev_kv;
+  out.fragment = fragment;
+  out.progress_notify = progress_notify;
   return out;
+}
+
+bool JoinableBroadcasts::ByKind::operator()(const WatchBroadcast* a,
+                                            const WatchBroadcast* b) const {
+  return std::tie(a->filter, a->fragment, a->progress_notify) <
+         std::tie(b->filter, b->fragment, b->progress_notify);
+}
+
+WatchBroadcast* JoinableBroadcasts::find(WatchBroadcast& like) const {
+  const auto it = entries_.find(&like);
+  return it == entries_.end() ? nullptr : *it;
+}
+
+void JoinableBroadcasts::put(WatchBroadcast& broadcast) {
+  const auto [it, is_new] = entries_.insert(&broadcast);
+  if (!is_new && *it != &broadcast) entries_.insert(entries_.erase(it), &broadcast);
+}
+
+void JoinableBroadcasts::erase(WatchBroadcast& broadcast) {
+  const auto it = entries_.find(&broadcast);
+  if (it != entries_.end() && *it == &broadcast) entries_.erase(it);
 }
 
 }  // namespace truss::mvcc

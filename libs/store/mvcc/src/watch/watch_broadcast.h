@@ -1,44 +1,140 @@
 #pragma once
 
+#include <absl/container/btree_set.h>
+
+#include <array>
 #include <compare>
 #include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
 #include <vector>
 
 #include "truss/mvcc/watch.h"
 
+/// The watches of one stream. Thread: all of this is guarded by the hub's lock.
 namespace truss::mvcc {
 
-struct Watcher;
+class WatchBroadcast;
+struct WatchGroup;
+struct WatchStreamState;
 
-/// Watchers of one stream and one range that want the same: a change is told to them all at once,
-/// however many they are.
-/// Thread: guarded by the hub's lock.
+/// Selects the events of a watch.
+struct WatchFilter {
+  std::string key;
+  std::string end;
+  bool no_put = false;
+  bool no_delete = false;
+  bool prev_kv = false;
+
+  bool wants(const Event& event) const {
+    return event.type == Event::Type::kPut ? !no_put : !no_delete;
+  }
+  auto operator<=>(const WatchFilter&) const = default;
+};
+
+/// Events for one response, and their total Event::size_bytes().
+struct SizedEvents {
+  SizedEvents() = default;
+  explicit SizedEvents(std::vector<Event> events);
+  EventList list;
+  std::size_t bytes = 0;
+};
+
+struct Watcher {
+  std::int64_t id = 0;
+  std::int64_t start_revision = 0;
+  WatchBroadcast* broadcast = nullptr;
+  std::size_t place = 0;  ///< in the broadcast
+};
+
+enum class WatchState : std::uint8_t {
+  // These three wait for a replay, each in the lane of the same number.
+  kJustBehind,
+  kBehind,
+  kFarBehind,
+  kReplaying,
+  kLive,    ///< it gets each revision when that is published; etcd calls this synced
+  kVictim,  ///< it holds events for which its queue had no room
+  kEnded,   ///< a compaction has canceled it, and its IDs stay taken
+};
+inline constexpr std::size_t kReplayLanes = 3;
+inline constexpr std::size_t kWatchStates = 7;
+
+/// The watches of one stream that get the same responses. They change their state together, so the
+/// cost of a write, of a full queue or of a replay does not depend on how many they are.
 class WatchBroadcast {
  public:
-  struct Kind {
-    std::uint64_t stream = 0;
-    std::int64_t from = 0;     ///< the first revision that they want
-    std::uint32_t wishes = 0;  ///< Watcher::wishes
-    auto operator<=>(const Kind&) const = default;
-  };
-  WatchBroadcast(Kind its_kind, std::uint64_t its_serial) : kind(its_kind), serial(its_serial) {}
+  /// This bounds the time that it takes to merge two broadcasts or to list their IDs.
+  static constexpr std::size_t kMaxWatchers = 4096;
+
+  WatchBroadcast(WatchStreamState& owner, std::uint64_t number, WatchFilter selection)
+      : stream(owner), serial(number), filter(std::move(selection)) {}
 
   void add(Watcher& watcher);
   void remove(Watcher& watcher);
-  bool empty() const { return watchers_.empty(); }
-  Watcher& front() const { return *watchers_.front(); }
-  /// In the order in which they were added, but for removals.
-  const std::vector<Watcher*>& watchers() const { return watchers_; }
-  /// What they all get, as a response for the first, and the others.
-  WatchResponse response(std::int64_t revision, const EventList& events);
+  /// Moves all watchers of `other` here.
+  void absorb(WatchBroadcast& other);
+  std::size_t size() const { return ids_.size(); }
+  /// Returns a response without events for all watchers.
+  WatchResponse response(std::int64_t revision);
 
-  const Kind kind;
-  const std::uint64_t serial;  ///< in the order in which they came to be
+  WatchStreamState& stream;
+  const std::uint64_t serial;  ///< never used again, unlike the address
+  const WatchFilter filter;
+  bool fragment = false;
+  bool progress_notify = false;
+  /// The first revision that it has not been offered. A live one may have been offered later ones.
+  std::int64_t next_revision = 0;
+
+  WatchState state = WatchState::kEnded;
+  std::list<WatchBroadcast>::iterator position;  ///< in the stream's list for `state`
+  std::shared_ptr<WatchGroup> group;             ///< of a live one
+  std::size_t place = 0;                         ///< in `group`
+  SizedEvents held;                              ///< of a victim
+  std::int64_t held_revision = 0;
 
  private:
   std::vector<Watcher*> watchers_;
-  SharedList<std::int64_t> others_;  ///< ids of all but the first
-  bool stale_ = false;               ///< others_ is to be made anew
+  std::vector<std::int64_t> ids_;    ///< of `watchers_`
+  SharedList<std::int64_t> others_;  ///< all of `ids_` but the first, unless `stale_`
+  bool stale_ = false;
+};
+
+/// For each kind of watch, the broadcast that a new watch or another broadcast may join.
+class JoinableBroadcasts {
+ public:
+  /// Returns the entry that has the filter and the options of `like`, or null.
+  WatchBroadcast* find(WatchBroadcast& like) const;
+  /// Replaces the entry of the same kind.
+  void put(WatchBroadcast& broadcast);
+  /// Does nothing unless `broadcast` itself is the entry.
+  void erase(WatchBroadcast& broadcast);
+
+ private:
+  struct ByKind {
+    bool operator()(const WatchBroadcast* a, const WatchBroadcast* b) const;
+  };
+  absl::btree_set<WatchBroadcast*, ByKind> entries_;
+};
+
+struct WatchStreamState {
+  std::list<WatchBroadcast>& in(WatchState state) {
+    return broadcasts.at(static_cast<std::size_t>(state));
+  }
+
+  std::uint64_t id = 0;
+  std::shared_ptr<WatchQueue> queue;  ///< null once the stream is closed
+  std::map<std::int64_t, Watcher> watchers;
+  std::array<std::list<WatchBroadcast>, kWatchStates> broadcasts;
+  /// An entry may have changed its state since it was put here.
+  JoinableBroadcasts joinable_live;
+  JoinableBroadcasts joinable_behind;
+  absl::btree_multiset<std::int64_t> start_revisions;  ///< of the watchers that have one
+  std::int64_t next_id = 0;
+  std::array<bool, kReplayLanes> waits_in_lane{};
+  bool waits_for_retry = false;
 };
 
 }  // namespace truss::mvcc

@@ -1,9 +1,9 @@
 #include "watch/watch_hub.h"
 
 #include <algorithm>
-
-#include "truss/common/check.h"
-#include "watch/watch_batch.h"
+#include <numeric>
+#include <thread>
+#include <utility>
 
 namespace truss::mvcc {
 namespace {
@@ -13,6 +13,8 @@ constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchS
 
 constexpr ByteView kZero{"\0", 1};
 constexpr std::size_t kLookedUpTogether = 64;  // old values; writers wait meanwhile
+/// Background work releases the lock after so many watchers, broadcasts or groups.
+constexpr std::size_t kStepsPerLock = 256;
 
 bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
 
@@ -20,23 +22,39 @@ ByteView watched_key(const WatchRequest& request) {
   return request.key.empty() ? kZero : request.key;
 }
 
+std::int64_t watchers_of(const WatchBroadcast& broadcast) {
+  return static_cast<std::int64_t>(broadcast.size());
+}
+
+/// Whether `broadcast` would get the same responses as `other` from now on.
+bool may_join(const WatchBroadcast& broadcast, const WatchBroadcast& other, std::int64_t current) {
+  if (&other == &broadcast || other.size() + broadcast.size() > WatchBroadcast::kMaxWatchers)
+    return false;
+  if (broadcast.next_revision <= current)
+    return other.state <= WatchState::kReplaying && other.next_revision == broadcast.next_revision;
+  return other.state == WatchState::kLive &&
+         std::max(other.next_revision, current + 1) == broadcast.next_revision;
+}
+
 }  // namespace
 
-Result<Event> make_event(const ReadView::Record& record) {
-  Event event;
-  if (!record.tombstone) {
-    TRUSS_ASSIGN(event.kv, KeyValue::wrap(record.owner.empty() ? SharedBytes::copy(record.value)
-                                                               : record.owner));
-    return event;
-  }
-  TRUSS_ASSIGN(const auto kv, schema::decode_key_value(record.value));
-  event.type = Event::Type::kDelete;
-  event.kv = KeyValue::encode({.key = kv.key, .mod_revision = record.revision.main});
-  return event;
+WatchHub::Lock WatchHub::lock_for_writer() {
+  Lock lock(mutex_, std::try_to_lock);
+  if (lock.owns_lock()) return lock;
+  ++waiting_writers_;
+  lock.lock();
+  --waiting_writers_;
+  return lock;
+}
+
+/// A mutex is not fair: a thread that locks it in a loop would keep a sleeping writer out.
+WatchHub::Lock WatchHub::lock_after_writers() const {
+  while (waiting_writers_ > 0) std::this_thread::yield();
+  return Lock(mutex_);
 }
 
 std::unique_ptr<WatchStream> WatchHub::open_stream(std::shared_ptr<WatchQueue> queue) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
   const std::uint64_t id = next_stream_++;
   auto state = std::make_unique<WatchStreamState>();
   state->id = id;
@@ -45,12 +63,38 @@ std::unique_ptr<WatchStream> WatchHub::open_stream(std::shared_ptr<WatchQueue> q
   return std::make_unique<WatchStream>(shared_from_this(), id);
 }
 
-void WatchHub::close_stream(std::uint64_t stream) {
-  std::lock_guard lock(mutex_);
+void WatchHub::close_stream(std::uint64_t stream_id) {
+  std::shared_ptr<WatchQueue> queue;  // Its events are freed without the lock.
+  const Lock lock = lock_after_writers();
   offer_gathered();
-  const auto it = streams_.find(stream);
-  for (auto& [id, watcher] : it->second->watchers) forget(*watcher);
-  streams_.erase(it);
+  std::unique_ptr<WatchStreamState> stream = std::move(streams_.extract(stream_id).mapped());
+  queue.swap(stream->queue);
+  std::size_t budget = kStepsPerLock;
+  clear_closed(*stream, budget);
+  if (stream->watchers.empty()) return;
+  closed_.push_back(std::move(stream));
+  schedule_cleanup();
+}
+
+void WatchHub::clear_closed(WatchStreamState& stream, std::size_t& budget) {
+  for (; budget > 0 && !stream.watchers.empty(); --budget)
+    remove_watcher(stream, stream.watchers.begin()->first);
+}
+
+void WatchHub::schedule_cleanup() {
+  if (down_ || std::exchange(cleanup_scheduled_, true)) return;
+  executor_.post([hub = shared_from_this()] { hub->clean_up(); });
+}
+
+void WatchHub::clean_up() {
+  const Lock lock = lock_after_writers();
+  cleanup_scheduled_ = false;
+  live_.prune(kStepsPerLock);
+  for (std::size_t budget = kStepsPerLock; budget > 0 && !closed_.empty();) {
+    clear_closed(*closed_.front(), budget);
+    if (closed_.front()->watchers.empty()) closed_.pop_front();
+  }
+  if (!closed_.empty() || live_.needs_pruning()) schedule_cleanup();
 }
 
 void WatchHub::shut_down() {
@@ -66,44 +110,84 @@ const char* WatchHub::refusal(const WatchStreamState& stream, const WatchRequest
                                                                              : nullptr;
 }
 
-Watcher& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& request) {
+/// Returns a new broadcast of this watcher alone.
+WatchBroadcast& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& request) {
   std::int64_t id = request.watch_id;
   if (id == 0) {
     while (stream.watchers.contains(stream.next_id)) ++stream.next_id;
     id = stream.next_id++;
   }
-  auto watcher = std::make_unique<Watcher>();
-  Watcher& w = *watcher;
-  w.stream = &stream;
-  w.serial = next_serial_++;
-  w.id = id;
-  w.key = watched_key(request);
-  w.end = request.range_end;
-  w.start_revision = request.start_revision;
-  w.no_put = request.no_put;
-  w.no_delete = request.no_delete;
-  w.prev_kv = request.prev_kv;
-  w.fragment = request.fragment;
-  w.progress_notify = request.progress_notify;
-  stream.watchers.emplace(id, std::move(watcher));
-  watchers_.emplace(w.serial, &w);
-  return w;
+  std::list<WatchBroadcast>& list = stream.in(WatchState::kEnded);
+  WatchBroadcast& broadcast = list.emplace_back(
+      stream, next_serial_++,
+      WatchFilter{std::string(watched_key(request)), std::string(request.range_end), request.no_put,
+                  request.no_delete, request.prev_kv});
+  broadcast.position = std::prev(list.end());
+  broadcast.fragment = request.fragment;
+  broadcast.progress_notify = request.progress_notify;
+  broadcast.add(stream.watchers[id] = {.id = id, .start_revision = request.start_revision});
+  count(broadcast, 1);
+  if (request.start_revision > 0) stream.start_revisions.insert(request.start_revision);
+  return broadcast;
 }
 
-void WatchHub::place_new(Watcher& w, std::int64_t current) {
-  w.next_revision = w.start_revision;
-  if (w.start_revision != 0 && w.start_revision <= current) return add_unsynced(w);
-  w.next_revision = std::max(current + 1, w.start_revision);
-  add_synced(w, current);
+void WatchHub::remove_watcher(WatchStreamState& stream, std::int64_t id) {
+  const auto it = stream.watchers.find(id);
+  Watcher& watcher = it->second;
+  WatchBroadcast& broadcast = *watcher.broadcast;
+  if (watcher.start_revision > 0)
+    stream.start_revisions.erase(stream.start_revisions.find(watcher.start_revision));
+  count(broadcast, -1);
+  broadcast.remove(watcher);
+  stream.watchers.erase(it);
+  if (broadcast.size() == 0) destroy(broadcast);
 }
 
-/// Its next revision is the one after `current`, or a later one that it waits for.
-void WatchHub::add_synced(Watcher& w, std::int64_t current) {
-  synced_.add(w, w.next_revision > current + 1 ? w.next_revision : 0);
+void WatchHub::count(const WatchBroadcast& broadcast, std::int64_t watchers) {
+  watchers_in_.at(static_cast<std::size_t>(broadcast.state)) += watchers;
+  pending_events_ += watchers * static_cast<std::int64_t>(broadcast.held.list.size());
+}
+
+void WatchHub::set_state(WatchBroadcast& broadcast, WatchState state) {
+  count(broadcast, -watchers_of(broadcast));
+  if (broadcast.state == WatchState::kLive) live_.remove(broadcast);
+  if (broadcast.state == WatchState::kReplaying) replaying_.erase(broadcast.serial);
+  broadcast.held = {};
+  std::list<WatchBroadcast>& list = broadcast.stream.in(state);
+  list.splice(list.end(), broadcast.stream.in(broadcast.state), broadcast.position);
+  broadcast.state = state;
+  if (state == WatchState::kLive) live_.add(broadcast);
+  if (state == WatchState::kReplaying) replaying_.emplace(broadcast.serial, &broadcast);
+  count(broadcast, watchers_of(broadcast));
+}
+
+/// The broadcast has no watchers.
+void WatchHub::destroy(WatchBroadcast& broadcast) {
+  WatchStreamState& stream = broadcast.stream;
+  set_state(broadcast, WatchState::kEnded);
+  live_.prune(1);
+  stream.joinable_live.erase(broadcast);
+  stream.joinable_behind.erase(broadcast);
+  stream.in(WatchState::kEnded).erase(broadcast.position);
+}
+
+void WatchHub::resume(WatchBroadcast& broadcast, std::int64_t current) {
+  const bool is_behind = broadcast.next_revision <= current;
+  WatchStreamState& stream = broadcast.stream;
+  JoinableBroadcasts& joinable = is_behind ? stream.joinable_behind : stream.joinable_live;
+  WatchBroadcast* const other = joinable.find(broadcast);
+  if (other != nullptr && may_join(broadcast, *other, current)) {
+    count(broadcast, -watchers_of(broadcast));
+    count(*other, watchers_of(broadcast));
+    other->absorb(broadcast);
+    return destroy(broadcast);
+  }
+  joinable.put(broadcast);
+  is_behind ? fall_behind(broadcast, current) : set_state(broadcast, WatchState::kLive);
 }
 
 std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& request) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
   offer_gathered();
   if (down_) return -1;
   WatchStreamState& stream = *streams_.at(stream_id);
@@ -117,53 +201,43 @@ std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& reque
     stream.queue->offer(response, true);
     return -1;
   }
-  Watcher& watcher = add_watcher(stream, request);
-  const std::int64_t id = response.watch_id = watcher.id;
+  WatchBroadcast& broadcast = add_watcher(stream, request);
+  const std::int64_t id = response.watch_id = broadcast.response(0).watch_id;
   const std::int64_t current = response.revision;
   stream.queue->offer(response, true);
-  place_new(watcher, current);
+  broadcast.next_revision = request.start_revision == 0 ? current + 1 : request.start_revision;
+  resume(broadcast, current);
   return id;
 }
 
 bool WatchHub::cancel(std::uint64_t stream_id, std::int64_t watch_id) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
   offer_gathered();
   WatchStreamState& stream = *streams_.at(stream_id);
-  const auto it = stream.watchers.find(watch_id);
-  if (down_ || it == stream.watchers.end()) return false;
+  if (down_ || !stream.watchers.contains(watch_id)) return false;
   WatchResponse response;
   response.watch_id = watch_id;
   response.revision = source_->current_revision();
   response.canceled = true;
-  forget(*it->second);
-  stream.watchers.erase(it);
+  remove_watcher(stream, watch_id);
   stream.queue->offer(response, true);
   return true;
 }
 
-void WatchHub::forget(Watcher& watcher) {
-  synced_.remove(watcher);
-  unsynced_.erase(watcher.serial);
-  victims_.erase(watcher.serial);
-  watchers_.erase(watcher.serial);
-}
-
-void WatchHub::add_unsynced(Watcher& watcher) {
-  unsynced_.emplace(watcher.serial, &watcher);
-  schedule_sync();
-}
-
-bool WatchHub::reached(const Watcher& watcher) const {
-  return is_synced(watcher) && source_->current_revision() >= watcher.start_revision;
+bool WatchHub::has_reached(bool is_live, std::int64_t start_revision) const {
+  return is_live && source_->current_revision() >= start_revision;
 }
 
 void WatchHub::request_progress(std::uint64_t stream_id) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
   offer_gathered();
   if (down_) return;
   WatchStreamState& stream = *streams_.at(stream_id);
-  for (const auto& [id, watcher] : stream.watchers)
-    if (!reached(*watcher)) return;
+  const bool all_live = std::ranges::all_of(stream.broadcasts, [](const auto& list) {
+    return list.empty() || list.front().state == WatchState::kLive;
+  });
+  const auto& starts = stream.start_revisions;
+  if (!has_reached(all_live, starts.empty() ? 0 : *starts.rbegin())) return;
   WatchResponse response;
   response.watch_id = -1;
   response.revision = source_->current_revision();
@@ -171,12 +245,16 @@ void WatchHub::request_progress(std::uint64_t stream_id) {
 }
 
 bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
   offer_gathered();
   WatchStreamState& stream = *streams_.at(stream_id);
   const auto it = stream.watchers.find(watch_id);
-  if (down_ || it == stream.watchers.end() || !reached(*it->second)) return false;
-  WatchResponse response = it->second->response(source_->current_revision());
+  if (down_ || it == stream.watchers.end()) return false;
+  WatchBroadcast& broadcast = *it->second.broadcast;
+  if (!has_reached(broadcast.state == WatchState::kLive, it->second.start_revision)) return false;
+  WatchResponse response = broadcast.response(source_->current_revision());
+  response.watch_id = watch_id;
+  response.others = {};
   return stream.queue->offer(response, false);
 }
 
@@ -195,67 +273,101 @@ Result<> WatchHub::fill_prev_kv(WatchResponse& response) {
 }
 
 std::size_t WatchHub::stream_size(std::uint64_t stream_id) const {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
   return streams_.at(stream_id)->watchers.size();
 }
 
-void WatchHub::hold(Watcher& watcher, const EventList& events, std::int64_t revision) {
-  watcher.held = {events, revision};
-  victims_.emplace(watcher.serial, &watcher);
+bool WatchHub::offer(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision) {
+  if (events.list.empty()) return true;
+  WatchResponse response = broadcast.response(revision);
+  response.events = events.list;
+  response.event_bytes = events.bytes;
+  if (!broadcast.stream.queue->offer(response, false)) return false;
+  events_total_ += events.list.size() * broadcast.size();
+  return true;
+}
+
+void WatchHub::hold(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision) {
+  set_state(broadcast, WatchState::kVictim);
+  broadcast.held = events;
+  broadcast.held_revision = revision;
+  pending_events_ += watchers_of(broadcast) * static_cast<std::int64_t>(events.list.size());
+  if (!std::exchange(broadcast.stream.waits_for_retry, true))
+    blocked_.push_back(broadcast.stream.id);
   arm_victims();
 }
 
 void WatchHub::arm_victims() {
-  if (victims_armed_) return;
-  victims_armed_ = true;
+  if (std::exchange(victims_armed_, true)) return;
   executor_.post_at(clock_.now() + victim_retry_,
-                    [hub = shared_from_this()] { hub->retry_victims(); });
+                    [hub = shared_from_this()] { hub->retry_victims(SIZE_MAX); });
 }
 
-void WatchHub::retry_victims() {
-  std::lock_guard lock(mutex_);
-  offer_gathered();
-  victims_armed_ = false;
+WatchStreamState* WatchHub::pop_stream(std::deque<std::uint64_t>& ids) {
+  const auto it = streams_.find(ids.front());
+  ids.pop_front();
+  return it == streams_.end() ? nullptr : it->second.get();
+}
+
+void WatchHub::retry_victims(std::size_t streams) {
+  const Lock lock = lock_after_writers();
   if (down_) return;
+  offer_gathered();
+  streams = std::min(streams, blocked_.size());
+  for (std::size_t budget = kStepsPerLock; streams > 0 && budget > 0; --streams) {
+    --budget;
+    WatchStreamState* const stream = pop_stream(blocked_);
+    if (stream == nullptr) continue;
+    stream->waits_for_retry = !retry_victims_of(*stream, budget);
+    stream->waits_for_retry ? blocked_.push_back(stream->id) : request_replays(*stream);
+  }
+  if (streams > 0)
+    return executor_.post([hub = shared_from_this(), streams] { hub->retry_victims(streams); });
+  victims_armed_ = false;
+  if (!blocked_.empty()) arm_victims();
+}
+
+/// Returns whether the stream has no victims left.
+bool WatchHub::retry_victims_of(WatchStreamState& stream, std::size_t& budget) {
   const std::int64_t current = source_->current_revision();
-  WatchBatch batch;
-  for (const auto& [serial, watcher] : victims_)
-    batch.add(*watcher, watcher->held->events, watcher->held->revision);
-  batch.offer([&](Watcher& watcher, const EventList& events, bool taken) {
-    if (!taken) return;
-    events_total_ += events.size();
-    watcher.held.reset();
-    victims_.erase(watcher.serial);
-    if (watcher.next_revision > current)
-      add_synced(watcher, current);
-    else
-      add_unsynced(watcher);
-  });
-  if (!victims_.empty()) arm_victims();
+  std::list<WatchBroadcast>& victims = stream.in(WatchState::kVictim);
+  for (std::size_t left = kStepsPerLock; left > 0 && !victims.empty(); --left) {
+    WatchBroadcast& victim = victims.front();
+    if (!offer(victim, victim.held, victim.held_revision)) break;
+    resume(victim, current);
+    if (budget > 0) --budget;
+  }
+  return victims.empty();
 }
 
 void WatchHub::start_over(const std::function<void()>& replace) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_for_writer();
   offer_gathered();
   const std::int64_t told = source_->current_revision();
   replace();
-  for (auto& [serial, watcher] : watchers_) {
-    if (!is_synced(*watcher)) continue;
-    synced_.remove(*watcher);
-    watcher->next_revision = std::max(watcher->next_revision, told + 1);
-    add_unsynced(*watcher);
+  const std::int64_t current = source_->current_revision();
+  for (const auto& [id, stream] : streams_) {
+    for (auto& live = stream->in(WatchState::kLive); !live.empty();) {
+      live.front().next_revision = std::max(live.front().next_revision, told + 1);
+      fall_behind(live.front(), current);
+    }
   }
+  if (live_.needs_pruning()) schedule_cleanup();
 }
 
 WatchStats WatchHub::stats() const {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_after_writers();
+  const auto in = [this](WatchState state) {
+    return static_cast<std::uint64_t>(watchers_in_.at(static_cast<std::size_t>(state)));
+  };
   WatchStats out;
   out.streams = streams_.size();
-  out.watchers = watchers_.size();
-  out.slow_watchers = unsynced_.size() + victims_.size();
+  const std::int64_t all = std::reduce(watchers_in_.begin(), watchers_in_.end());
+  out.watchers = static_cast<std::uint64_t>(all) - in(WatchState::kEnded);
+  out.slow_watchers = out.watchers - in(WatchState::kLive);
   out.events_total = events_total_;
+  out.pending_events = static_cast<std::uint64_t>(pending_events_);
   out.records_replayed = records_replayed_;
-  for (const auto& [serial, watcher] : victims_) out.pending_events += watcher->held->events.size();
   return out;
 }
 

@@ -1,6 +1,10 @@
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
+#include <array>
 #include <atomic>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -12,8 +16,9 @@
 #include "truss/common/executor.h"
 #include "truss/mvcc/backend.h"
 #include "truss/mvcc/watch.h"
-#include "watch/watcher.h"
-#include "watch/watcher_set.h"
+#include "watch/watch_broadcast.h"
+#include "watch/watch_group.h"
+#include "watch/watch_replay.h"
 
 namespace truss::mvcc {
 
@@ -38,11 +43,9 @@ struct Change {
   std::optional<Revision> previous;  ///< of the record that it replaced
 };
 
-/// A record of bucket `key` as an event.
-Result<Event> make_event(const ReadView::Record& record);
-
 /// All watches of a store. Its lock is taken before the store's and held while a revision is
 /// published, so that a watch sees each revision either live or in its replay, never both or none.
+/// All other work under the lock is done in short slices, and lets a waiting writer go first.
 ///
 /// Thread: any. Offers run under the lock.
 class WatchHub : public std::enable_shared_from_this<WatchHub> {
@@ -72,73 +75,89 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::size_t stream_size(std::uint64_t stream) const;
 
  private:
+  using Lock = std::unique_lock<std::mutex>;
+  Lock lock_for_writer();
+  Lock lock_after_writers() const;
+
   // watch_hub.cc; all need the lock.
   const char* refusal(const WatchStreamState& stream, const WatchRequest& request) const;
-  Watcher& add_watcher(WatchStreamState& stream, const WatchRequest& request);
-  void place_new(Watcher& watcher, std::int64_t current);
-  void add_synced(Watcher& watcher, std::int64_t current);
-  void forget(Watcher& watcher);
-  bool is_synced(const Watcher& watcher) const { return watcher.set == &synced_; }
-  bool reached(const Watcher& watcher) const;
-  /// A watcher without room becomes a victim that holds what it was not given.
-  void hold(Watcher& watcher, const EventList& events, std::int64_t revision);
-  void add_unsynced(Watcher& watcher);
+  WatchBroadcast& add_watcher(WatchStreamState& stream, const WatchRequest& request);
+  void remove_watcher(WatchStreamState& stream, std::int64_t id);
+  /// Adds `watchers`, which may be negative, to the statistics for the broadcast's state.
+  void count(const WatchBroadcast& broadcast, std::int64_t watchers);
+  void set_state(WatchBroadcast& broadcast, WatchState state);
+  void destroy(WatchBroadcast& broadcast);
+  /// Makes the broadcast live, or queues it for a replay. It may join another and be destroyed.
+  void resume(WatchBroadcast& broadcast, std::int64_t current);
+  bool has_reached(bool is_live, std::int64_t start_revision) const;
+  /// Returns false if the stream's queue is full.
+  bool offer(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision);
+  /// A broadcast without room becomes a victim that holds what it was not given.
+  void hold(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision);
   void arm_victims();
-  void retry_victims();
+  /// Takes the lock. Retries the first `streams` of `blocked_`.
+  void retry_victims(std::size_t streams);
+  bool retry_victims_of(WatchStreamState& stream, std::size_t& budget);
+  void schedule_cleanup();
+  /// Takes the lock.
+  void clean_up();
+  void clear_closed(WatchStreamState& stream, std::size_t& budget);
+  /// Removes the first ID, and returns its stream, or null if that has been closed.
+  WatchStreamState* pop_stream(std::deque<std::uint64_t>& ids);
 
   // watch_publish.cc; all need the lock.
-  /// An event that a broadcast wants.
-  struct Hit {
-    WatchBroadcast* broadcast;
-    std::size_t event;
-  };
   struct Gathered {
     std::vector<Event> events;
-    std::vector<Hit> hits;
+    std::vector<std::shared_ptr<WatchGroup>> groups;  ///< that want some of them
+    std::size_t matches = 0;                          ///< pairs of a group and an event
     std::size_t bytes = 0;
   };
   void gather(const Change& change, std::int64_t revision, bool may_read);
-  /// Invariant: called before the synced set changes or a watcher is told the current revision.
+  void leave_to_replay(const Event& event);
+  /// Invariant: called before a broadcast becomes live or is told the current revision.
   void offer_gathered();
-  void offer(WatchBroadcast& broadcast, const EventList& events);
+  void offer_to_group(WatchGroup& group, const SizedEvents& events);
 
-  // watch_replay.cc
-  struct Replay;
-  void schedule_sync();
-  void sync();
-  std::vector<Watcher*> pick_unsynced(std::int64_t current, std::int64_t compacted);
-  bool cancel_compacted(Watcher& watcher, std::int64_t compacted);
-  /// The records couldn't be read: tells those watchers so and forgets them.
-  void cancel_damaged(const Replay& replay, const Error& error);
-  void cancel_damaged(Watcher& watcher, const Error& error);
-  /// Replays from a view. `lock` is let go meanwhile, unless what is missing is `near` and little.
-  void replay(const std::vector<Watcher*>& picked, std::int64_t current,
-              std::unique_lock<std::mutex>& lock, bool near);
-  Result<> run_replay(Replay& replay, std::unique_lock<std::mutex>& lock, bool near);
-  void apply_replay(Replay& replay, std::int64_t current);
-  /// Moves it to the synced ones, if nothing is left to replay.
-  void caught_up(Watcher& watcher, std::int64_t current);
+  // watch_catch_up.cc; all but run_slice() need the lock.
+  struct Lane {
+    std::deque<std::uint64_t> streams;  ///< that have broadcasts in this lane
+    std::unique_ptr<WatchReplay> replay;
+    bool is_scheduled = false;
+  };
+  std::int64_t oldest_replayable() const;
+  void fall_behind(WatchBroadcast& broadcast, std::int64_t current);
+  void request_replays(WatchStreamState& stream);
+  void schedule_slice(std::size_t lane);
+  void run_slice(std::size_t number);
+  std::vector<WatchBroadcast*> pick(std::size_t lane, std::int64_t current);
+  bool advance(WatchReplay& replay, Lock& lock, bool keeps_lock);
+  void deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target, std::int64_t current);
+  void cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacted);
+  void cancel_corrupt(WatchBroadcast& broadcast, const Error& error, std::int64_t current);
 
   WatchSource* source_;
   Executor& executor_;
   Clock& clock_;
   const Duration victim_retry_;
 
+  std::atomic<int> waiting_writers_ = 0;
   mutable std::mutex mutex_;
   std::map<std::uint64_t, std::unique_ptr<WatchStreamState>> streams_;
-  std::map<std::uint64_t, Watcher*> watchers_;  // by serial
-  WatcherSet synced_;
+  std::deque<std::unique_ptr<WatchStreamState>> closed_;  // whose watchers are still to be freed
+  WatchGroups live_;
   Gathered gathered_;  // published, and not offered yet
   bool gathering_ = false;
-  std::map<std::uint64_t, Watcher*> unsynced_;  // by serial
-  std::map<std::uint64_t, Watcher*> victims_;   // by serial
+  std::array<Lane, kReplayLanes> lanes_;
+  absl::flat_hash_map<std::uint64_t, WatchBroadcast*> replaying_;  // by serial
+  std::deque<std::uint64_t> blocked_;                              // streams with victims
   std::uint64_t next_stream_ = 1;
   std::uint64_t next_serial_ = 1;
-  std::uint64_t resume_after_ = 0;  // serial of the unsynced watcher last picked
+  std::array<std::int64_t, kWatchStates> watchers_in_{};
+  std::int64_t pending_events_ = 0;
   std::uint64_t events_total_ = 0;
   std::uint64_t records_replayed_ = 0;
-  bool sync_scheduled_ = false;
   bool victims_armed_ = false;
+  bool cleanup_scheduled_ = false;
   bool down_ = false;
 };
 

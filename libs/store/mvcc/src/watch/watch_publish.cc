@@ -4,7 +4,7 @@
 #include "truss/common/check.h"
 #include "watch/watch_hub.h"
 
-/// Delivers writes to the synced watchers. Each event is built once, including its previous value.
+/// Delivers writes to the live watchers. Each event is built once, including its previous value.
 /// The events of entries that are applied together reach a watcher in one response.
 namespace truss::mvcc {
 namespace {
@@ -16,20 +16,45 @@ constexpr std::size_t kMaxGatheredBytes = 128 << 10;
 /// writers, so once a revision's events exceed this size, the remaining values are read when the
 /// response is sent.
 constexpr std::size_t kMaxReadBytes = 4 << 20;
+/// Gathered events are also sent once groups have matched them this often. A single revision that
+/// exceeds kMaxMatches, such as a large deletion under many overlapping ranges, is left to replays.
+constexpr std::size_t kMaxGatheredMatches = 16 << 10;
+constexpr std::size_t kMaxMatches = 64 << 10;
+/// An event that so few groups want is always gathered, because that costs about as much as its
+/// write.
+constexpr std::size_t kFewGroups = 8;
+
+SizedEvents select_events(const std::vector<Event>& all, const WatchGroup& group) {
+  std::vector<Event> events;
+  events.reserve(group.gathered.size());
+  for (const std::uint32_t index : group.gathered) {
+    const Event& event = all[index];
+    events.push_back({event.type, event.kv, group.filter.prev_kv ? event.prev_kv : std::nullopt});
+  }
+  return SizedEvents(std::move(events));
+}
+
+SizedEvents events_from(const SizedEvents& events, std::int64_t revision) {
+  const auto is_earlier = [&](const Event& event) { return event.kv->mod_revision < revision; };
+  const Event* first = std::partition_point(events.list.begin(), events.list.end(), is_earlier);
+  return SizedEvents(std::vector<Event>(first, events.list.end()));
+}
 
 }  // namespace
 
 void WatchHub::publish(const std::function<void()>& make_visible, std::span<const Change> changes,
                        std::int64_t revision) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_for_writer();
   make_visible();
-  if (synced_.empty() || down_) return;
+  if (live_.empty() || down_) return;
   for (const Change& change : changes) gather(change, revision, gathered_.bytes < kMaxReadBytes);
-  if (!gathering_ || gathered_.bytes >= kMaxGatheredBytes) offer_gathered();
+  if (!gathering_ || gathered_.bytes >= kMaxGatheredBytes ||
+      gathered_.matches >= kMaxGatheredMatches)
+    offer_gathered();
 }
 
 void WatchHub::set_gathering(bool on) {
-  std::lock_guard lock(mutex_);
+  const Lock lock = lock_for_writer();
   gathering_ = on;
   offer_gathered();
 }
@@ -38,14 +63,15 @@ void WatchHub::gather(const Change& change, std::int64_t revision, bool may_read
   auto event =
       make_event({{revision, 0}, change.tombstone, {}, change.record.view(), change.record});
   TRUSS_CHECK(event.has_value());
-  const std::size_t hits_before = gathered_.hits.size();
+  std::size_t matches = 0;
   bool with_previous = false;
-  synced_.match(event->kv->key, [&](WatchBroadcast& broadcast) {
-    if (broadcast.kind.from > revision || !broadcast.front().wants(*event)) return;
-    gathered_.hits.push_back({&broadcast, gathered_.events.size()});
-    with_previous = with_previous || broadcast.front().prev_kv;
+  live_.match(*event, [&](const std::shared_ptr<WatchGroup>& group) {
+    if (group->gathered.empty()) gathered_.groups.push_back(group);
+    group->gathered.push_back(static_cast<std::uint32_t>(gathered_.events.size()));
+    with_previous = with_previous || group->filter.prev_kv;
+    ++matches;
   });
-  if (gathered_.hits.size() == hits_before) return;
+  if (matches == 0) return;
   if (with_previous && may_read && change.previous) {
     // A value written in the same revision is not a previous value. Only a nested transaction can
     // cause this case.
@@ -53,54 +79,59 @@ void WatchHub::gather(const Change& change, std::int64_t revision, bool may_read
   }
   gathered_.bytes += event->size_bytes();
   gathered_.events.push_back(*std::move(event));
+  gathered_.matches += matches;
+  if (gathered_.matches > kMaxMatches && matches > kFewGroups)
+    leave_to_replay(gathered_.events.back());
+}
+
+/// The groups that want `event` get none of the gathered events, and catch up from history instead.
+void WatchHub::leave_to_replay(const Event& event) {
+  live_.match(event, [&](const std::shared_ptr<WatchGroup>& group) {
+    const std::int64_t first = gathered_.events[group->gathered.front()].kv->mod_revision;
+    while (!group->broadcasts.empty()) {
+      WatchBroadcast& broadcast = *group->broadcasts.back();
+      broadcast.next_revision = std::max(broadcast.next_revision, first);
+      fall_behind(broadcast, event.kv->mod_revision);
+    }
+  });
+  live_.prune(SIZE_MAX);  // The revision's other events would visit each empty group.
 }
 
 void WatchHub::offer_gathered() {
-  if (gathered_.hits.empty() || down_) return;
+  if (gathered_.groups.empty() || down_) return;
   Gathered all = std::exchange(gathered_, {});
-  const auto by_broadcast = [](const Hit& a, const Hit& b) {
-    return a.broadcast->serial < b.broadcast->serial;
-  };
-  if (!std::ranges::is_sorted(all.hits, by_broadcast))
-    std::ranges::stable_sort(all.hits, by_broadcast);
-  // Consecutive broadcasts usually match the same events, in which case they share one list.
-  EventList list;
-  std::span<const Hit> listed;
-  bool with_previous = false;
-  for (auto first = all.hits.begin(); first != all.hits.end();) {
-    WatchBroadcast& broadcast = *first->broadcast;
-    const auto last = std::find_if(first, all.hits.end(),
-                                   [&](const Hit& hit) { return hit.broadcast != &broadcast; });
-    const std::span<const Hit> hits(std::exchange(first, last), last);
-    if (broadcast.front().prev_kv != with_previous ||
-        !std::ranges::equal(hits, listed, {}, &Hit::event, &Hit::event)) {
-      listed = hits;
-      with_previous = broadcast.front().prev_kv;
-      std::vector<Event> events;
-      events.reserve(hits.size());
-      for (const Hit& hit : hits) {
-        const Event& event = all.events[hit.event];
-        events.push_back({event.type, event.kv, with_previous ? event.prev_kv : std::nullopt});
-      }
-      list = std::move(events);
+  if (!std::ranges::is_sorted(all.groups, {}, &WatchGroup::serial))
+    std::ranges::sort(all.groups, {}, &WatchGroup::serial);
+  // Consecutive groups often match the same events, in which case they share one list.
+  SizedEvents events;
+  const WatchGroup* listed = nullptr;
+  for (const auto& group : all.groups) {
+    if (group->broadcasts.empty()) continue;
+    if (listed == nullptr || listed->filter.prev_kv != group->filter.prev_kv ||
+        listed->gathered != group->gathered) {
+      listed = group.get();
+      events = select_events(all.events, *group);
     }
-    offer(broadcast, list);
+    offer_to_group(*group, events);
   }
+  for (const auto& group : all.groups) group->gathered.clear();
+  if (live_.needs_pruning()) schedule_cleanup();
 }
 
-void WatchHub::offer(WatchBroadcast& broadcast, const EventList& events) {
-  const std::int64_t revision = events.back().kv->mod_revision;
-  WatchResponse response = broadcast.response(revision, events);
-  if (broadcast.front().stream->queue->offer(response, false)) {
-    events_total_ += events.size() * broadcast.watchers().size();
-    return;
+void WatchHub::offer_to_group(WatchGroup& group, const SizedEvents& events) {
+  const std::int64_t revision = events.list.back().kv->mod_revision;
+  std::vector<std::pair<WatchBroadcast*, SizedEvents>> slow;
+  for (WatchBroadcast* broadcast : group.broadcasts) {
+    if (broadcast->stream.queue == nullptr || broadcast->next_revision > revision) continue;
+    SizedEvents later;
+    const bool starts_later = broadcast->next_revision > events.list.front().kv->mod_revision;
+    if (starts_later) later = events_from(events, broadcast->next_revision);
+    const SizedEvents& own = starts_later ? later : events;
+    if (!offer(*broadcast, own, revision)) slow.emplace_back(broadcast, own);
   }
-  // copied, because removing the last watcher destroys the broadcast.
-  const std::vector<Watcher*> slow = broadcast.watchers();
-  for (Watcher* watcher : slow) {
-    synced_.remove(*watcher);
-    watcher->next_revision = source_->current_revision() + 1;
-    hold(*watcher, events, revision);
+  for (const auto& [broadcast, own] : slow) {
+    broadcast->next_revision = source_->current_revision() + 1;
+    hold(*broadcast, own, revision);
   }
 }
 

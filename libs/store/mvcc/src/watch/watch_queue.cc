@@ -13,7 +13,9 @@ std::size_t bytes_of(const EventList& events) {
 
 bool WatchQueue::offer(WatchResponse& response, bool forced) {
   bool was_empty = false;
-  const std::size_t bytes = bytes_of(response.events);
+  if (response.event_bytes == 0) response.event_bytes = bytes_of(response.events);
+  const std::size_t bytes = response.event_bytes;
+  const std::size_t watches = 1 + response.others.size();
   {
     std::lock_guard lock(mutex_);
     const bool full = queue_.size() >= limit_ || (bytes_ > 0 && bytes_ + bytes > room_());
@@ -22,7 +24,7 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
     was_empty = queue_.empty();
     queue_.push_back(std::move(response));
   }
-  if (was_empty && wake_) wake_(bytes);
+  if (was_empty && wake_) wake_(bytes * watches);
   return true;
 }
 
@@ -36,7 +38,7 @@ std::optional<WatchResponse> WatchQueue::take() {
   if (queue_.empty()) return std::nullopt;
   std::optional<WatchResponse> out(std::move(queue_.front()));
   queue_.pop_front();
-  bytes_ -= bytes_of(out->events);
+  bytes_ -= out->event_bytes;
   return out;
 }
 

@@ -66,6 +66,8 @@ struct WatchResponse {
   std::string cancel_reason;
   bool corrupt = false;  ///< the watch was canceled because this member could not read its history
   EventList events;      ///< by (main, sub); a main revision is never split
+  /// The total Event::size_bytes() when it was queued. If it is 0, WatchQueue::offer() computes it.
+  std::size_t event_bytes = 0;
 
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
@@ -85,7 +87,7 @@ class WatchQueue {
   /// What a watch missed comes in responses of no more bytes, or of one revision.
   static constexpr std::size_t kMostReplayed = 4u << 20;
   /// `wake` runs on the offering thread when the queue stops being empty, with the bytes of the
-  /// events; it must only post. `room` must not block.
+  /// events times the number of their watches; it must only post. `room` must not block.
   explicit WatchQueue(
       Wake wake, std::size_t limit = kLimit, Room room = [] { return kRoom; })
       : wake_(std::move(wake)), limit_(limit), room_(std::move(room)) {}

@@ -1,0 +1,150 @@
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "watch/watch_hub.h"
+
+/// Catches up the broadcasts that are behind. They wait in one of three lanes, by how many
+/// revisions they lack. Each lane runs one replay at a time, and the lanes take turns slice by
+/// slice, so a watch that starts at a recent revision does not wait for replays of old history.
+namespace truss::mvcc {
+namespace {
+
+constexpr std::size_t kMaxPicked = 256;  // broadcasts of one replay
+constexpr std::int64_t kJustBehindRevisions = 32;
+constexpr std::int64_t kBehindRevisions = 1000;
+
+WatchState lane_for(std::int64_t next_revision, std::int64_t current) {
+  if (next_revision > current - kJustBehindRevisions) return WatchState::kJustBehind;
+  return next_revision > current - kBehindRevisions ? WatchState::kBehind : WatchState::kFarBehind;
+}
+
+}  // namespace
+
+std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revision(); }
+
+void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
+  set_state(broadcast, lane_for(broadcast.next_revision, current));
+  request_replays(broadcast.stream);
+}
+
+/// A stream with victims has no room for more, so it waits until they are gone.
+void WatchHub::request_replays(WatchStreamState& stream) {
+  if (stream.queue == nullptr || !stream.in(WatchState::kVictim).empty()) return;
+  for (std::size_t lane = 0; lane < kReplayLanes; ++lane) {
+    if (stream.broadcasts[lane].empty() || std::exchange(stream.waits_in_lane[lane], true))
+      continue;
+    lanes_[lane].streams.push_back(stream.id);
+    schedule_slice(lane);
+  }
+}
+
+void WatchHub::schedule_slice(std::size_t lane) {
+  if (std::exchange(lanes_[lane].is_scheduled, true)) return;
+  executor_.post([hub = shared_from_this(), lane] {
+    hub->run_slice(lane);
+    std::this_thread::yield();  // A thread that was woken meanwhile gets the CPU at once.
+  });
+}
+
+/// Takes one broadcast from each waiting stream in turn.
+std::vector<WatchBroadcast*> WatchHub::pick(std::size_t lane, std::int64_t current) {
+  const std::int64_t compacted = oldest_replayable();
+  std::deque<std::uint64_t>& waiting = lanes_[lane].streams;
+  std::vector<WatchBroadcast*> picked;
+  for (std::size_t left = kMaxPicked; left > 0 && !waiting.empty(); --left) {
+    WatchStreamState* const stream = pop_stream(waiting);
+    if (stream == nullptr) continue;
+    stream->waits_in_lane[lane] = false;
+    if (stream->broadcasts[lane].empty() || !stream->in(WatchState::kVictim).empty()) continue;
+    WatchBroadcast& broadcast = stream->broadcasts[lane].front();
+    // After a snapshot a watcher may be ahead of the store; it just waits.
+    if (broadcast.next_revision < compacted && broadcast.next_revision <= current) {
+      cancel_compacted(broadcast, compacted);
+    } else {
+      set_state(broadcast, WatchState::kReplaying);
+      picked.push_back(&broadcast);
+    }
+    request_replays(*stream);
+  }
+  return picked;
+}
+
+void WatchHub::cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacted) {
+  WatchResponse response = broadcast.response(0);
+  response.canceled = true;
+  response.compact_revision = compacted;
+  if (!broadcast.stream.queue->offer(response, false)) return hold(broadcast, {}, 0);
+  set_state(broadcast, WatchState::kEnded);
+}
+
+void WatchHub::run_slice(std::size_t number) {
+  Lane& lane = lanes_[number];
+  std::unique_ptr<WatchReplay> finished;  // It is freed without the lock.
+  Lock lock = lock_after_writers();
+  if (down_) return;
+  bool keeps_lock = false;
+  if (lane.replay == nullptr) {
+    const std::int64_t current = source_->current_revision();
+    std::vector<WatchBroadcast*> picked = pick(number, current);
+    if (!picked.empty()) lane.replay = std::make_unique<WatchReplay>(std::move(picked), current);
+    // Under steady writes, a watch becomes live only if no revision is added during its last
+    // replay.
+    keeps_lock = number != static_cast<std::size_t>(WatchState::kFarBehind);
+  }
+  if (lane.replay != nullptr && advance(*lane.replay, lock, keeps_lock)) {
+    finished = std::move(lane.replay);
+    records_replayed_ += finished->records_read();
+  }
+  lane.is_scheduled = false;
+  if (lane.replay != nullptr || !lane.streams.empty()) schedule_slice(number);
+}
+
+/// Runs one slice, and returns whether the replay is over.
+bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
+  const Result<bool> is_complete = [&]() -> Result<bool> {
+    TRUSS_ASSIGN(ReadView view, source_->view(replay.position()));
+    // The view is older than this check, so it has every record that the check finds intact.
+    if (replay.is_overtaken_by(oldest_replayable())) {
+      for (WatchReplay::Target& target : replay.targets()) target.next = target.from;
+      return true;
+    }
+    if (!keeps_lock) lock.unlock();
+    return replay.run_slice(view);
+  }();
+  if (!lock.owns_lock()) lock = lock_after_writers();
+  if (down_) return true;
+  if (is_complete && !*is_complete) return false;
+  offer_gathered();
+  const std::int64_t current = source_->current_revision();
+  for (const WatchReplay::Target& target : replay.targets()) {
+    for (const std::uint64_t serial : target.serials) {
+      const auto it = replaying_.find(serial);
+      if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
+      is_complete ? deliver(*it->second, target, current)
+                  : cancel_corrupt(*it->second, is_complete.error(), current);
+    }
+  }
+  return true;
+}
+
+void WatchHub::deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target,
+                       std::int64_t current) {
+  broadcast.next_revision = std::max(broadcast.next_revision, target.next);
+  if (offer(broadcast, target.result, current)) return resume(broadcast, current);
+  hold(broadcast, target.result, current);
+}
+
+/// Tells the watchers that their history cannot be read, and forgets them.
+void WatchHub::cancel_corrupt(WatchBroadcast& broadcast, const Error& error, std::int64_t current) {
+  WatchStreamState& stream = broadcast.stream;
+  WatchResponse response = broadcast.response(current);
+  response.canceled = true;
+  response.cancel_reason = error.message;
+  response.corrupt = true;
+  for (const std::int64_t id : response.others) remove_watcher(stream, id);
+  remove_watcher(stream, response.watch_id);
+  stream.queue->offer(response, true);
+}
+
+}  // namespace truss::mvcc

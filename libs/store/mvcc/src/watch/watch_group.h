@@ -1,0 +1,58 @@
+#pragma once
+
+#include <absl/container/inlined_vector.h>
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "watch/key_range_map.h"
+#include "watch/watch_broadcast.h"
+
+namespace truss::mvcc {
+
+/// The live broadcasts of all streams that have the same filter. A change is matched once for all.
+struct WatchGroup {
+  WatchFilter filter;
+  std::uint64_t serial = 0;  ///< in the order of creation
+  std::vector<WatchBroadcast*> broadcasts;
+  absl::InlinedVector<std::uint32_t, 4>
+      gathered;  ///< its events among those that the hub has gathered
+  bool is_indexed = true;
+};
+
+/// Finds the groups that watch a key.
+///
+/// A write may suspend thousands of broadcasts, so removing a broadcast takes constant time and
+/// leaves an empty group in the index. prune() removes such groups later.
+/// Thread: guarded by the hub's lock.
+class WatchGroups {
+ public:
+  void add(WatchBroadcast& broadcast);
+  void remove(WatchBroadcast& broadcast);
+  /// Removes up to `limit` groups that have become empty.
+  void prune(std::size_t limit);
+  bool needs_pruning() const { return !emptied_.empty(); }
+  bool empty() const { return index_.empty(); }
+
+  /// Calls visit(shared_ptr<WatchGroup>) for each group with broadcasts that wants `event`.
+  template <class Visit>
+  void match(const Event& event, Visit&& visit) const {
+    index_.match(event.kv->key, [&](const Variants& variants) {
+      for (const auto& group : variants) {
+        if (!group->broadcasts.empty() && group->filter.wants(event)) visit(group);
+      }
+    });
+  }
+
+ private:
+  /// The groups of one key range, which differ in their options.
+  using Variants = absl::InlinedVector<std::shared_ptr<WatchGroup>, 1>;
+
+  KeyRangeMap<Variants> index_;
+  std::deque<std::shared_ptr<WatchGroup>> emptied_;
+  std::uint64_t next_serial_ = 0;
+};
+
+}  // namespace truss::mvcc

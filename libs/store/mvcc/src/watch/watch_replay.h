@@ -1,0 +1,74 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "truss/mvcc/backend.h"
+#include "watch/key_range_map.h"
+#include "watch/watch_broadcast.h"
+
+namespace truss::mvcc {
+
+/// Returns a record of the bucket `key` as an event. Errors: kCorruption.
+Result<Event> make_event(const ReadView::Record& record);
+
+/// One pass over the history, which collects one response for each of some broadcasts. It runs in
+/// slices, and keeps copies of what it needs, so that it can run without the hub's lock.
+///
+/// Thread: the hub's executor.
+class WatchReplay {
+ public:
+  /// Broadcasts that get the same events.
+  struct Target {
+    WatchFilter filter;
+    std::int64_t from = 0;
+    std::vector<std::uint64_t> serials;
+    std::vector<Event> events;
+    SizedEvents result;     ///< `events`, once the pass is complete
+    std::int64_t next = 0;  ///< the first revision that the result does not cover
+    std::size_t revisions = 0;
+    std::size_t bytes = 0;
+    std::size_t max_bytes = WatchQueue::kMostReplayed;
+    bool full = false;
+  };
+
+  /// The pass ends with the revision `current`.
+  WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current);
+
+  /// Continues for well under a millisecond. `view` must hold the records from position() on.
+  /// Returns whether the pass is complete. Errors: kCorruption.
+  Result<bool> run_slice(ReadView& view);
+
+  Revision position() const { return position_; }
+  /// Whether a compaction at `compacted` may have removed records that the pass still needs.
+  bool is_overtaken_by(std::int64_t compacted) const {
+    return position_.main < compacted && position_.main <= current_;
+  }
+  std::span<Target> targets() { return targets_; }
+  std::uint64_t records_read() const { return records_read_; }
+
+ private:
+  Result<bool> scan(ReadView& view);
+  Result<> see(const ReadView::Record& record);
+  void take(Target& target, const Event& event);
+  void stop_at(Target& target, std::int64_t revision);
+  void keep_only(Target& kept, std::int64_t revision);
+  bool is_sated_at(std::int64_t revision);
+
+  const std::int64_t current_;
+  std::vector<Target> targets_;
+  KeyRangeMap<std::vector<Target*>> by_key_;
+  std::vector<std::int64_t> starts_;  ///< of the targets, ascending
+  std::size_t begun_ = 0;             ///< of `starts_`
+  std::size_t full_ = 0;
+  Revision position_;
+  std::size_t events_ = 0;      ///< of all targets
+  std::size_t bytes_ = 0;       ///< of the records behind them
+  bool is_over_limit_ = false;  ///< all targets but one have been stopped
+  std::size_t work_ = 0;        ///< of the present slice
+  std::uint64_t records_read_ = 0;
+};
+
+}  // namespace truss::mvcc
