@@ -25,7 +25,7 @@ class FakePort final : public StreamPort {
   void finish(Error status) override {
     if (!finished) finished = std::move(status);
   }
-  void pause_receiving(bool) override {}
+  void pause_receiving(bool is_paused) override { paused = is_paused; }
   bool cancelled() const override { return false; }
 
   /// The oldest message not taken yet.
@@ -40,6 +40,7 @@ class FakePort final : public StreamPort {
   std::deque<SharedBytes> sent;
   std::optional<Error> finished;
   std::size_t queued = 0;
+  bool paused = false;
 };
 
 /// A member in the simulator with the API over it, called without any network.

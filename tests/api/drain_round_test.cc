@@ -2,13 +2,24 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <future>
+
+#include "truss/common/testing/sim_runtime.h"
 
 namespace {
 
 struct DrainedStream final : truss::api::DrainRound::Stream {
-  void drain() override { drained.set_value(); }
+  void drain(truss::api::DrainRound&) override { drained.set_value(); }
   std::promise<void> drained;
+};
+
+/// Notes its number for each of its slices.
+struct NumberedStream final : truss::api::DrainRound::Stream {
+  NumberedStream(std::vector<int>& log, int own) : order(log), number(own) {}
+  void drain(truss::api::DrainRound&) override { order.push_back(number); }
+  std::vector<int>& order;
+  int number;
 };
 
 }  // namespace
@@ -24,7 +35,7 @@ TEST_CASE("a stream with much output is drained while the producing task is stil
     const auto drained = stream->drained.get_future();
     std::promise<std::future_status> seen;
     apply->post([&] {
-      round.add(stream, 1 << 20);
+      round.add({stream}, 1 << 20);
       seen.set_value(drained.wait_for(std::chrono::minutes(1)));
     });
     const std::future_status within_turn = seen.get_future().get();
@@ -34,4 +45,29 @@ TEST_CASE("a stream with much output is drained while the producing task is stil
   }
   apply->stop();
   watches->stop();
+}
+
+TEST_CASE("a light stream passes a thousand others that were added before it") {
+  truss::testing::SimRuntime runtime(1);
+  const auto executor = runtime.make_executor("watches");
+  truss::api::DrainRound round(*executor);
+  std::vector<int> order;
+  const auto noisy = std::make_shared<NumberedStream>(order, 0);
+  const auto light = std::make_shared<NumberedStream>(order, 1);
+  SUBCASE("heavy ones on the same connection") {
+    for (int i = 0; i < 1000; ++i) round.add({noisy}, 1 << 20);
+  }
+  SUBCASE("heavy ones of the same client on many connections") {
+    for (std::size_t i = 0; i < 1000; ++i) round.add({noisy, 0, i}, 1 << 20);
+  }
+  SUBCASE("light ones of the same client on another connection") {
+    for (int i = 0; i < 1000; ++i) round.add({noisy, 0, 1}, 100);
+  }
+  SUBCASE("light ones of another client on many connections") {
+    for (std::size_t i = 0; i < 1000; ++i) round.add({noisy, 1, i}, 100);
+  }
+  round.add({light}, 100);
+  runtime.run_until_idle();
+  CHECK(order.size() == 1001);
+  CHECK(std::ranges::find(order, 1) - order.begin() <= 32);
 }

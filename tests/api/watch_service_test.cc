@@ -286,3 +286,42 @@ TEST_CASE("a stream that its client ends is counted as handled, once") {
   CHECK(handled(kKeepAlive, Code::kOk) == 1);
   api.handlers.clear();
 }
+
+TEST_CASE("watch: a client that does not read is not read, and gets every response later") {
+  SimApi api;
+  Watcher w(api);
+  w.port->queued = 1u << 20;
+  int requests = 0;
+  for (; !w.port->paused && requests < 5000; ++requests) {
+    w.handler->on_message(serialize(create("k")));
+    api.world.run_until_idle();
+  }
+  CHECK(w.port->paused);
+  CHECK(api.server->store().watch_stats().watchers <= 256);
+  w.port->queued = 0;
+  w.handler->on_writable();
+  api.settle();
+  CHECK_FALSE(w.port->paused);
+  for (int i = 0; i < requests; ++i) REQUIRE(w.next().watch_id() == i);
+}
+
+TEST_CASE("watch: a live event passes another stream's large response, which keeps its order") {
+  SimApi api;
+  Watcher heavy(api);
+  Watcher light(api);
+  for (int i = 0; i < 8; ++i) REQUIRE(api.put("large", std::string(100'000, 'v')));
+  light.send(create("k"));
+  CHECK(light.next().created());
+  api.threads.thread("api-events-0").hang(true);
+  heavy.send(create("large", 1));
+  CHECK(heavy.next().created());
+  REQUIRE(api.put("large", "later"));
+  REQUIRE(api.put("k", "v"));
+  api.settle();
+  CHECK(light.next().events_size() == 1);
+  CHECK(heavy.quiet());
+  api.threads.thread("api-events-0").hang(false);
+  api.settle();
+  CHECK(heavy.next().events_size() == 8);
+  CHECK(heavy.next().events(0).kv().value() == "later");
+}

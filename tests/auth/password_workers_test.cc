@@ -106,3 +106,29 @@ TEST_CASE("requests fail when the queue is full or they have waited too long") {
   CHECK(answers.back() == "etcdserver: server stopped");
   CHECK(answers.size() == 4);
 }
+
+TEST_CASE("a login passes a flood of others, even when the queue is full") {
+  truss::testing::SimRuntime runtime(1);
+  PasswordOptions options = cheap();
+  options.threads = 1;
+  options.max_waiting = 8;
+  PasswordWorkers workers(runtime, options);
+  int checked = 0;
+  int rejected = 0;
+  const auto note = [&](Result<bool> right) { ++(right ? checked : rejected); };
+  SUBCASE("of many users at another address") {
+    for (int i = 0; i < 20; ++i) workers.check(std::to_string(i), "", "x", note, "10.0.0.2");
+  }
+  SUBCASE("of another user at the same address") {
+    for (int i = 0; i < 20; ++i) workers.check("bob", "", std::to_string(i), note, "10.0.0.1");
+  }
+  std::optional<int> checked_before;
+  const auto done = [&](Result<bool> right) {
+    if (right.value()) checked_before = checked;
+  };
+  workers.check("alice", hash_password("secret", 4).value(), "secret", done, "10.0.0.1");
+  runtime.run_until_idle();
+  CHECK(checked_before == 1);
+  CHECK(checked == 7);
+  CHECK(rejected == 13);
+}

@@ -4,6 +4,7 @@
 
 #include "calls/api_errors.h"
 #include "calls/dismissal.h"
+#include "codec/txn_limit.h"
 #include "endpoints/http_endpoints.h"
 #include "gateway/gateway.h"
 #include "services/services.h"
@@ -97,6 +98,8 @@ void Api::Impl::install_grpc(net::Server& net) {
     }
     net.add_unary(path, [&dispatcher, &context, &method](net::CallContext call, SharedBytes request,
                                                          net::UnaryReply reply) {
+      if (method.profile.shape == RpcShape::kTxn)
+        request = limit_txn(std::move(request), context.server.config().max_txn_ops);
       dispatcher.call(method, grpc_caller(call, context), std::move(request),
                       [reply = std::move(reply)](Result<SharedBytes> answer) mutable {
                         net::Metadata trailers;

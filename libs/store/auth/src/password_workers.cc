@@ -3,14 +3,15 @@
 #include <openssl/crypto.h>
 
 #include <algorithm>
-#include <deque>
 #include <mutex>
+#include <optional>
 #include <system_error>
 #include <utility>
 #include <vector>
 
 #include "password_cache.h"
 #include "text_map.h"
+#include "truss/common/round_robin_queue.h"
 
 namespace truss::auth {
 namespace {
@@ -24,6 +25,11 @@ std::string dummy_hash(int cost) {
   const std::string digits = std::to_string(cost);
   return "$2a$" + std::string(digits.size() < 2 ? "0" : "") + digits + "$CCCCCCCCCCCCCCCCCCCCC." +
          std::string(31, '.');
+}
+
+/// bcrypt uses kMaxPasswordBytes at most, and one more byte shows that a password is too long.
+std::string significant_part(const std::string& password) {
+  return password.substr(0, kMaxPasswordBytes + 1);
 }
 
 int usable(int cost) {
@@ -41,6 +47,7 @@ struct PasswordWorkers::Impl {
     HashDone hashed;
     MonoTime since;
   };
+  using Jobs = RoundRobinQueue<Job, 2>;  ///< by client address and user
   struct Worker {
     std::unique_ptr<Executor> loop;
     bool busy = false;
@@ -54,18 +61,24 @@ struct PasswordWorkers::Impl {
     }
   }
 
-  /// Queues a job. Requires the mutex. Returns false if the queue is full or the pool is stopping.
-  bool enqueue(Job job) {
-    if (stopping || jobs.size() >= options.max_waiting) return false;
+  /// Queues a job. Requires the mutex. If there is no room, returns the job that must be rejected.
+  std::optional<Job> enqueue(const Jobs::Path& path, Job job) {
+    if (stopping) return job;
     job.since = clock.now();
-    jobs.push_back(std::move(job));
+    jobs.push(path, std::move(job));
+    if (jobs.size() > options.max_waiting) return jobs.evict();
     const auto idle = std::find_if(workers.begin(), workers.end(),
                                    [](const Worker& worker) { return !worker.busy; });
     if (idle != workers.end()) {
       idle->busy = true;
       idle->loop->post([this, worker = &*idle] { work(*worker); });
     }
-    return true;
+    return std::nullopt;
+  }
+
+  void reject(Job& job, const Unexpected& error) {
+    OPENSSL_cleanse(job.password.data(), job.password.size());
+    job.mac.empty() ? job.hashed(error) : answer(job.mac, error);
   }
 
   void work(Worker& worker) {
@@ -76,16 +89,15 @@ struct PasswordWorkers::Impl {
         worker.busy = false;
         return;
       }
-      job = std::move(jobs.front());
-      jobs.pop_front();
+      job = jobs.pop();
     }
     const bool late = clock.now() - job.since > options.patience;
-    if (job.mac.empty()) {
-      Result<std::string> hash = timed_out();
-      if (!late) compute(worker, [&] { hash = hash_password(job.password, options.cost); });
+    if (late) {
+      reject(job, timed_out());
+    } else if (job.mac.empty()) {
+      Result<std::string> hash;
+      compute(worker, [&] { hash = hash_password(job.password, options.cost); });
       job.hashed(std::move(hash));
-    } else if (late) {
-      answer(job.mac, timed_out());
     } else {
       compare(worker, job);
     }
@@ -134,7 +146,7 @@ struct PasswordWorkers::Impl {
   std::mutex mutex;
   bool stopping = false;
   PasswordCache cache;
-  std::deque<Job> jobs;
+  Jobs jobs;
   TextMap<CheckDones> waiters;  ///< the callbacks waiting for each check, by MAC
   std::vector<Worker> workers;  // declared last, because its threads use the members above
 };
@@ -145,50 +157,45 @@ PasswordWorkers::PasswordWorkers(Runtime& runtime, PasswordOptions options)
 PasswordWorkers::~PasswordWorkers() { stop(); }
 
 void PasswordWorkers::hash(std::string password, HashDone done) {
-  {
-    const std::lock_guard lock(impl_->mutex);
-    if (!impl_->stopping && impl_->jobs.size() < impl_->options.max_waiting) {
-      impl_->enqueue({std::move(password), {}, {}, std::move(done), {}});
-      return;
-    }
-  }
-  done(too_many());
+  std::unique_lock lock(impl_->mutex);
+  auto rejected = impl_->enqueue({}, {significant_part(password), {}, {}, std::move(done), {}});
+  lock.unlock();
+  OPENSSL_cleanse(password.data(), password.size());
+  if (rejected) impl_->reject(*rejected, too_many());
 }
 
 void PasswordWorkers::check(std::string_view user, std::string_view hash, std::string password,
-                            CheckDone done) {
+                            CheckDone done, std::string_view host) {
   const std::string stored = hash.empty() ? dummy_hash(impl_->options.cost) : std::string(hash);
   const std::string mac = impl_->cache.mac(user, stored, password);
-  Result<bool> known = true;
-  {
-    const std::lock_guard lock(impl_->mutex);
-    if (!impl_->cache.holds(mac, impl_->clock.now())) {
-      const auto it = impl_->waiters.find(mac);
-      if (it != impl_->waiters.end()) return it->second.push_back(std::move(done));
-      if (impl_->enqueue({password, stored, mac, {}, {}})) {
-        OPENSSL_cleanse(password.data(), password.size());
-        return impl_->waiters[mac].push_back(std::move(done));
-      }
-      known = too_many();
-    }
+  const std::hash<std::string_view> flow;
+  std::optional<Impl::Job> rejected;
+  std::unique_lock lock(impl_->mutex);
+  const bool is_cached = impl_->cache.holds(mac, impl_->clock.now());
+  if (!is_cached && !impl_->waiters.contains(mac)) {
+    rejected =
+        impl_->enqueue({flow(host), flow(user)}, {significant_part(password), stored, mac, {}, {}});
   }
   OPENSSL_cleanse(password.data(), password.size());
-  done(std::move(known));
+  if (is_cached) {
+    lock.unlock();
+    return done(true);
+  }
+  impl_->waiters[mac].push_back(std::move(done));
+  lock.unlock();
+  if (rejected) impl_->reject(*rejected, too_many());
 }
 
 void PasswordWorkers::stop() {
-  std::deque<Impl::Job> jobs;
+  Impl::Jobs jobs;
   {
     const std::lock_guard lock(impl_->mutex);
     impl_->stopping = true;
-    jobs.swap(impl_->jobs);
+    std::swap(jobs, impl_->jobs);
   }
-  for (Impl::Job& job : jobs) {
-    if (job.mac.empty()) {
-      job.hashed(stopped());
-    } else {
-      impl_->answer(job.mac, stopped());
-    }
+  while (!jobs.empty()) {
+    Impl::Job job = jobs.pop();
+    impl_->reject(job, stopped());
   }
   for (Impl::Worker& worker : impl_->workers) worker.loop->stop();
 }

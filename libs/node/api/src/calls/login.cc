@@ -8,10 +8,10 @@
 
 namespace truss::api {
 
-void Login::begin(Context& context, const server::Requester& requester, std::string user,
-                  std::string password, Done done) {
-  const auto login = std::make_shared<Login>(context, requester, std::move(user),
-                                             std::move(password), std::move(done));
+void Login::begin(Context& context, const CallInfo& info, std::string user, std::string password,
+                  Done done) {
+  const auto login =
+      std::make_shared<Login>(context, info, std::move(user), std::move(password), std::move(done));
   context.server.kv().linearizable_read_notify([login](Result<> ready) {
     if (!ready) return login->refuse(std::move(ready).error());
     login->check();
@@ -21,16 +21,17 @@ void Login::begin(Context& context, const server::Requester& requester, std::str
 void Login::check() {
   const auto stored = context_.server.auth_store().password_check(user_);
   if (!stored) return refuse(stored.error());
-  context_.passwords.check(user_, stored->hash, password_,
-                           [self = shared_from_this(), revision = stored->revision,
-                            refusal = stored->refusal](Result<bool> right) {
-                             if (!right) return self->refuse(std::move(right).error());
-                             if (*right) return self->assign(revision);
-                             self->context_.logger.warn(
-                                 "invalid authentication was requested",
-                                 {{"user", self->user_}, {"error", refusal.message}});
-                             self->refuse(refusal);
-                           });
+  context_.passwords.check(
+      user_, stored->hash, password_,
+      [self = shared_from_this(), revision = stored->revision,
+       refusal = stored->refusal](Result<bool> right) {
+        if (!right) return self->refuse(std::move(right).error());
+        if (*right) return self->assign(revision);
+        self->context_.logger.warn("invalid authentication was requested",
+                                   {{"user", self->user_}, {"error", refusal.message}});
+        self->refuse(refusal);
+      },
+      host_);
 }
 
 void Login::assign(std::uint64_t checked_revision) {

@@ -13,13 +13,13 @@ namespace truss::api {
 /// again.
 class Login : public std::enable_shared_from_this<Login> {
  public:
-  static void begin(Context& context, const server::Requester& requester, std::string user,
-                    std::string password, Done done);
+  static void begin(Context& context, const CallInfo& info, std::string user, std::string password,
+                    Done done);
 
-  Login(Context& context, server::Requester requester, std::string user, std::string password,
-        Done done)
+  Login(Context& context, const CallInfo& info, std::string user, std::string password, Done done)
       : context_(context),
-        requester_(std::move(requester)),
+        requester_(info.requester),
+        host_(info.caller.host()),
         user_(std::move(user)),
         password_(std::move(password)),
         done_(std::move(done)) {}
@@ -32,6 +32,7 @@ class Login : public std::enable_shared_from_this<Login> {
 
   Context& context_;
   const server::Requester requester_;
+  const std::string host_;  ///< the client's address without the port
   const std::string user_;
   const std::string password_;
   Done done_;

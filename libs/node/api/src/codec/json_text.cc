@@ -31,7 +31,8 @@ std::string quote_char(char c) {
 // Reads one value by recursive descent; the first failure sticks in `step`.
 class Reader {
  public:
-  Reader(ByteView input, bool final) : in_(input), final_(final) {}
+  Reader(ByteView input, bool final, std::uint64_t max_txn_ops)
+      : in_(input), final_(final), max_txn_ops_(max_txn_ops) {}
 
   JsonStep run() {
     skip_space();
@@ -59,7 +60,7 @@ class Reader {
     return false;
   }
 
-  bool value(JsonValue& out, int depth) {
+  bool value(JsonValue& out, int depth, std::uint64_t max_items = UINT64_MAX) {
     if (!more()) return false;
     const std::size_t start = at_;
     const char c = in_[at_];
@@ -70,7 +71,7 @@ class Reader {
         step_.error = "exceeded max depth";
         return false;
       }
-      fine = c == '{' ? object(out, depth) : array(out, depth);
+      fine = c == '{' ? object(out, depth) : array(out, depth, max_items);
     } else if (c == '"') {
       out.kind = JsonValue::Kind::kString;
       fine = string(out.text);
@@ -201,14 +202,16 @@ class Reader {
     return 0xfffd;
   }
 
-  bool array(JsonValue& out, int depth) {
+  bool array(JsonValue& out, int depth, std::uint64_t max_items) {
     out.kind = JsonValue::Kind::kArray;
     ++at_;
     skip_space();
     if (more() && in_[at_] == ']') return ++at_, true;
     while (true) {
       skip_space();
-      if (!value(out.items.emplace_back(), depth + 1)) return false;
+      JsonValue dropped;
+      JsonValue& item = out.items.size() > max_items ? dropped : out.items.emplace_back();
+      if (!value(item, depth + 1)) return false;
       skip_space();
       if (!more()) return false;
       if (in_[at_] == ']') return ++at_, true;
@@ -233,7 +236,9 @@ class Reader {
       if (in_[at_] != ':') return bad("after object key");
       ++at_;
       skip_space();
-      if (!value(member.second, depth + 1)) return false;
+      const bool lists_ops =
+          member.first == "compare" || member.first == "success" || member.first == "failure";
+      if (!value(member.second, depth + 1, lists_ops ? max_txn_ops_ : UINT64_MAX)) return false;
       skip_space();
       if (!more()) return false;
       if (in_[at_] == '}') return ++at_, true;
@@ -244,12 +249,15 @@ class Reader {
 
   ByteView in_;
   bool final_;
+  std::uint64_t max_txn_ops_;
   std::size_t at_ = 0;
   JsonStep step_;
 };
 
 }  // namespace
 
-JsonStep read_json(ByteView input, bool final) { return Reader(input, final).run(); }
+JsonStep read_json(ByteView input, bool final, std::uint64_t max_txn_ops) {
+  return Reader(input, final, max_txn_ops).run();
+}
 
 }  // namespace truss::api

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -48,7 +49,10 @@ struct JsonStep {
 /// Reads the first value of `input`; what follows is left. With `final` a number or literal may
 /// end where the input ends. Nesting beyond 1000 is refused (`exceeded max depth`).
 /// Source: Go's encoding/json Decoder and its error texts.
-JsonStep read_json(ByteView input, bool final);
+///
+/// Of an array that is named like a list of a TxnRequest, only the first `max_txn_ops` + 1 items
+/// are kept. The request then fails with etcd's error, and the other items take no memory.
+JsonStep read_json(ByteView input, bool final, std::uint64_t max_txn_ops = UINT64_MAX);
 
 /// `text` as a complete JSON string. `html_safe`: as Go's encoding/json, else as its protojson.
 inline std::string json_string(ByteView text, bool html_safe = true) {

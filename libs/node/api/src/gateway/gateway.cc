@@ -125,8 +125,9 @@ CallInfo info_of(const net::HttpRequest& request, const net::HttpReply& reply, M
 }
 
 // Decodes the first JSON value of the body as the request. A blank body is an empty request.
-Result<SharedBytes> decode_body(const Method& method, ByteView body, JsonDialect dialect) {
-  JsonStep step = read_json(body, true);
+Result<SharedBytes> decode_body(const Method& method, ByteView body, JsonDialect dialect,
+                                std::uint64_t max_txn_ops) {
+  JsonStep step = read_json(body, true, max_txn_ops);
   switch (step.state) {
     case JsonStep::State::kValue:
       return encode_request(method, step.value, dialect);
@@ -228,7 +229,8 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
                     MonoTime deadline) {
   const CompatLevel level = context_.level();
   if (request.oversized) return reply_error(reply, too_large(request.body.size()), level, true);
-  auto body = decode_body(method, request.body, dialect_of(level));
+  auto body =
+      decode_body(method, request.body, dialect_of(level), context_.server.config().max_txn_ops);
   if (!body) return reply_error(reply, body.error(), level, false);
   if (body->size() > max_message_bytes(context_)) {
     return reply_error(reply, too_large(body->size()), level, true);
@@ -348,7 +350,8 @@ std::shared_ptr<GatewayStream> Gateway::open_stream(const Method& method,
   if (handler == nullptr) return nullptr;
   auto call = std::make_shared<GatewayStream>(
       method, port, std::move(handler),
-      GatewayStream::Rules{level, json_limit(max_message_bytes(context_))});
+      GatewayStream::Rules{level, json_limit(max_message_bytes(context_)),
+                           context_.server.config().max_txn_ops});
   call->end_at(deadline, context_.reads);
   reply.on_disconnect([call] { call->gone(); });
   reply.on_writable([weak = std::weak_ptr(call)] {

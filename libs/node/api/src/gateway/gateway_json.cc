@@ -93,8 +93,7 @@ std::size_t JsonLines::send(SharedBytes message) {
     return 0;
   }
   begin({Code::kOk, {}});
-  queued_ = sink_->write(method_.streaming() ? "{\"result\":" + *json + "}\n" : *std::move(json));
-  return queued_;
+  return sink_->write(method_.streaming() ? "{\"result\":" + *json + "}\n" : *std::move(json));
 }
 
 void JsonLines::finish(Error status) {

@@ -36,6 +36,7 @@ class LineSink {
   virtual void begin(int status, net::Metadata headers) = 0;
   /// Returns the bytes not yet handed to the kernel.
   virtual std::size_t write(std::string line) = 0;
+  virtual std::size_t queued_bytes() const = 0;
   virtual void end() = 0;
   /// Rejects the call. Called instead of begin(), write() and end().
   virtual void refuse(const Error& error, server::CompatLevel level) = 0;
@@ -52,6 +53,7 @@ class HttpLines final : public LineSink {
     reply_.begin(status, std::move(headers));
   }
   std::size_t write(std::string line) override { return reply_.write(line); }
+  std::size_t queued_bytes() const override { return reply_.queued_bytes(); }
   void end() override { reply_.end(); }
   void refuse(const Error& error, server::CompatLevel level) override {
     reply_error(reply_, error, level, false);
@@ -71,12 +73,10 @@ class JsonLines final : public StreamPort {
   JsonLines(const Method& method, std::shared_ptr<LineSink> sink, server::CompatLevel level)
       : method_(method), sink_(std::move(sink)), level_(level) {}
   std::size_t send(SharedBytes message) override;
-  std::size_t queued_bytes() const override { return queued_; }
+  std::size_t queued_bytes() const override { return sink_->queued_bytes(); }
   void finish(Error status) override;
   void pause_receiving(bool paused) override { sink_->pause_receiving(paused); }
   bool cancelled() const override { return sink_->closed(); }
-  /// Records that the queued output has been sent.
-  void drained() { queued_ = 0; }
   /// Rejects the call because the request is invalid.
   void refuse(const Error& error) { sink_->refuse(error, level_); }
   /// Returns the final status code, or kOk before finish() is called.
@@ -91,7 +91,6 @@ class JsonLines final : public StreamPort {
   std::atomic<bool> begun_{false};
   std::atomic<bool> finished_{false};
   std::atomic<Code> ended_with_{Code::kOk};
-  std::atomic<std::size_t> queued_{0};
 };
 
 }  // namespace truss::api

@@ -26,6 +26,7 @@ class GatewaySocket final : public LineSink {
 
   void begin(int /*status*/, net::Metadata /*headers*/) override {}
   std::size_t write(std::string line) override;
+  std::size_t queued_bytes() const override { return reply_.queued_bytes(); }
   void end() override;
   void refuse(const Error& error, server::CompatLevel level) override;
   void pause_receiving(bool paused) override { reply_.pause_body(paused); }

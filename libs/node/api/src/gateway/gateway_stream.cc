@@ -42,14 +42,13 @@ void GatewayStream::feed(ByteView chunk, bool last) {
 }
 
 void GatewayStream::writable() {
-  port_->drained();
   if (handler_ != nullptr) handler_->on_writable();
 }
 
 /// Consumes one JSON value from `rest`. Returns false if there is no complete, valid value.
 bool GatewayStream::step(ByteView& rest, bool last) {
   if (!last && !scanner_.settled(rest)) return false;
-  JsonStep next = read_json(rest, last);
+  JsonStep next = read_json(rest, last, rules_.max_txn_ops);
   if (next.state == JsonStep::State::kBad) return bad({Code::kUnknown, next.error}), false;
   if (next.state == JsonStep::State::kNeedMore) {
     if (last && !next.blank) bad({Code::kUnknown, "unexpected EOF"});

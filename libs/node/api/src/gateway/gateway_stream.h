@@ -19,6 +19,7 @@ class GatewayStream {
   struct Rules {
     server::CompatLevel level;
     std::size_t max_value_bytes;  ///< size limit for one JSON value
+    std::uint64_t max_txn_ops = UINT64_MAX;
   };
   GatewayStream(const Method& method, std::shared_ptr<JsonLines> port,
                 std::shared_ptr<net::StreamHandler> handler, Rules rules);

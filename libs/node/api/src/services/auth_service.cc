@@ -50,7 +50,7 @@ void AuthService::register_methods(MethodTable& table) {
   table.add_unary("/etcdserverpb.Auth/Authenticate",
                   [this](const CallInfo& info, SharedBytes request, Done done) {
                     auto r = parse<pb::AuthenticateRequest>(request.view());
-                    Login::begin(context_, info.requester, std::move(*r.mutable_name()),
+                    Login::begin(context_, info, std::move(*r.mutable_name()),
                                  std::move(*r.mutable_password()), std::move(done));
                   });
   add<pb::AuthEnableResponse>(table, "/etcdserverpb.Auth/AuthEnable", Op::kAuthEnable);

@@ -1,85 +1,80 @@
 #pragma once
 
+#include <cstddef>
+#include <deque>
 #include <memory>
 #include <mutex>
-#include <utility>
 #include <vector>
 
 #include "codec/kv_codec.h"
 #include "truss/common/executor.h"
+#include "truss/common/round_robin_queue.h"
 
 namespace truss::api {
 
-/// Drains all streams with pending output in one task. Output for the same connection is then sent
-/// in one write, and the thread is woken only once.
+/// Gives the watch streams that have work their turns on one executor.
+///
+/// Streams with little and with much to send share the executor equally, and so do the clients
+/// within each class and the connections of a client. A light stream therefore passes any number of
+/// heavy ones, even on its own connection. Many streams run in one task, so that output for the
+/// same connection is sent in one write.
 class DrainRound {
  public:
   class Stream {
    public:
     virtual ~Stream() = default;
-    /// Lives on: the executor.
-    virtual void drain() = 0;
+    /// Does one short slice of work. A stream with more to do adds itself again.
+    /// Lives on: the executor of `round`.
+    virtual void drain(DrainRound& round) = 0;
   };
+  struct Handle {
+    std::weak_ptr<Stream> stream;
+    /// Hashes of the client's name and of its connection's address.
+    std::size_t client = 0;
+    std::size_t connection = 0;
+  };
+  /// A slice sends about this much at most, and pending output of this size counts as heavy.
+  static constexpr std::size_t kSliceBytes = 128 << 10;
+
   /// The DrainRound must outlive the executor's thread.
   explicit DrainRound(Executor& executor) : executor_(executor) {}
 
-  /// Drains `stream` in the next round, if it still exists. The round starts when the caller's
-  /// current task ends, or immediately if `bytes`, the size of the pending output, is large.
-  /// Otherwise that task could overflow the stream's queue, and its watches would have to catch up
-  /// from history.
-  /// Thread: any.
-  void add(std::weak_ptr<Stream> stream, std::size_t bytes) {
-    {
-      const std::lock_guard lock(mutex_);
-      streams_.push_back(std::move(stream));
-      if (streams_.size() > 1) return;
-    }
-    Task round = [this] { run(); };
-    bytes < kManyBytes ? executor_.dispatch(std::move(round)) : executor_.post(std::move(round));
-  }
+  /// Queues one slice of a stream, which runs if the stream still exists. `bytes` is the size of
+  /// its pending output. The round starts when the caller's current task ends, or immediately if
+  /// `bytes` is large. Otherwise that task could overflow the stream's queue, and its watches would
+  /// have to catch up from history. Thread: any.
+  void add(Handle handle, std::size_t bytes);
 
   Executor& executor() const { return executor_; }
 
-  /// Returns the encoding of a response with events. It is computed once for all streams that send
-  /// the same events in one round. Lives on: the executor.
-  WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response) {
-    for (const Encoded& known : encoded_) {
-      if (known.events.shares(response.events) && known.revision == response.revision)
-        return known.frame;
-    }
-    WatchFrame frame = encode_watch_frame(header, response);
-    if (others_follow_ && encoded_.size() < kMostEncoded)
-      encoded_.push_back({response.events, response.revision, frame});
-    return frame;
-  }
+  /// Returns the encoding of a response with events. It is computed once for the streams that send
+  /// the same events at about the same time. Lives on: the executor.
+  WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response);
 
  private:
-  static constexpr std::size_t kManyBytes = 64 << 10;
-  static constexpr std::size_t kMostEncoded = 32;
+  struct Turn {
+    Handle handle;
+    std::size_t bytes;
+  };
   struct Encoded {
     mvcc::EventList events;
     std::int64_t revision;
     WatchFrame frame;
   };
 
-  void run() {
-    std::vector<std::weak_ptr<Stream>> streams;
-    {
-      const std::lock_guard lock(mutex_);
-      streams.swap(streams_);
-    }
-    for (const auto& weak : streams) {
-      others_follow_ = &weak != &streams.back();
-      if (const auto stream = weak.lock()) stream->drain();
-    }
-    encoded_.clear();
-  }
+  void run();
+  void run_fairly();
+  void run_turn(const Turn& turn);
 
   Executor& executor_;
-  std::vector<Encoded> encoded_;
-  bool others_follow_ = false;
-  std::mutex mutex_;  // guards streams_
-  std::vector<std::weak_ptr<Stream>> streams_;
+  std::vector<Turn> arrived_;
+  /// By class, client and connection. The quanta are in bytes.
+  RoundRobinQueue<Turn, 3> turns_{{kSliceBytes, 32 << 10, 16 << 10}};
+  std::deque<Encoded> encoded_;
+  std::size_t encoded_bytes_ = 0;
+  std::mutex mutex_;  // guards the next two
+  std::vector<Turn> added_;
+  bool is_scheduled_ = false;
 };
 
 }  // namespace truss::api

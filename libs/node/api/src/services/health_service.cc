@@ -30,6 +30,7 @@ class HealthService::Watch final : public net::StreamHandler,
   Watch(HealthService& owner, std::shared_ptr<StreamPort> port)
       : owner_(owner), port_(std::move(port)) {}
   void on_message(SharedBytes message) override {
+    if (std::exchange(has_request_, true)) return;
     const auto r = parse<health_pb::HealthCheckRequest>(message.view());
     if (!r.service().empty()) {
       port_->send(encode_status(Status::SERVICE_UNKNOWN));
@@ -42,11 +43,15 @@ class HealthService::Watch final : public net::StreamHandler,
  private:
   HealthService& owner_;
   std::shared_ptr<StreamPort> port_;
+  bool has_request_ = false;
 };
 
 void HealthService::add(const std::shared_ptr<Watch>& watch) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(watches_, [](const auto& weak) { return weak.expired(); });
+  if (watches_.size() == watches_.capacity()) {
+    std::erase_if(watches_, [](const auto& weak) { return weak.expired(); });
+    watches_.reserve(2 * watches_.size());  // This keeps the time of a call constant on average.
+  }
   watches_.push_back(watch);
   watch->tell(serving_ && !dismissing_);
 }

@@ -17,15 +17,19 @@ class KeyWatch final : public std::enable_shared_from_this<KeyWatch> {
   /// Receives every response except the `created` acknowledgement. It may call stop().
   using OnResponse = std::function<void(const mvcc::WatchResponse&)>;
 
+  /// While this returns false, responses stay queued until drain() is called.
+  using HasRoom = std::function<bool()>;
+
   static std::shared_ptr<KeyWatch> start(const Context& context, const mvcc::WatchRequest& request,
-                                         OnResponse on_response);
+                                         OnResponse on_response, HasRoom has_room = nullptr);
+  void drain();
   void stop();
 
  private:
   explicit KeyWatch(OnResponse on_response) : on_response_(std::move(on_response)) {}
-  void drain();
 
   OnResponse on_response_;  ///< null after stop()
+  HasRoom has_room_;
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
 };

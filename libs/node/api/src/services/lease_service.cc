@@ -68,10 +68,20 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     advance();
   }
 
+  void on_writable() override {
+    {
+      const std::lock_guard lock(mutex_);
+      if (std::exchange(busy_, true)) return;
+    }
+    advance();
+  }
+
  private:
   using Response = std::optional<Result<SharedBytes>>;
 
-  static constexpr std::size_t kMaxWaiting = 64;
+  static constexpr std::size_t kMaxWaiting = 1024;
+  // No renewal starts while the client has left this many bytes of responses unread.
+  static constexpr std::size_t kMaxUnsentBytes = 1 << 20;
   static constexpr std::size_t kMaxRunningOnLeader = 256;
   // A renewal that is forwarded to the leader occupies a connection.
   static constexpr std::size_t kMaxRunningOnFollower = 8;
@@ -90,7 +100,8 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
       } else if (!waiting_.empty() && may_start_another()) {
         const std::int64_t id = waiting_.front();
         waiting_.pop_front();
-        if (waiting_.empty() && std::exchange(held_back_, false)) port_->pause_receiving(false);
+        if (waiting_.size() < kMaxWaiting / 2 && std::exchange(held_back_, false))
+          port_->pause_receiving(false);
         Response& slot = running_.emplace_back();
         lock.unlock();
         identify(id, slot);
@@ -104,6 +115,7 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   }
 
   bool may_start_another() const {
+    if (port_->queued_bytes() >= context_.unsent_limit(kMaxUnsentBytes)) return false;
     return running_.size() < kMaxRunningOnFollower ||
            (running_.size() < kMaxRunningOnLeader && context_.server.lessor().is_primary());
   }

@@ -8,6 +8,8 @@
 namespace truss::api {
 namespace {
 
+constexpr std::size_t kMaxUnsentLeaderBytes = 1 << 20;
+
 mvccpb::KeyValue to_proto(const mvcc::Event& event) {
   mvccpb::KeyValue out;
   out.set_key(event.kv->key.data(), event.kv->key.size());
@@ -22,9 +24,16 @@ mvccpb::KeyValue to_proto(const mvcc::Event& event) {
 }  // namespace
 
 void ObserveCall::on_message(SharedBytes message) {
+  if (std::exchange(has_request_, true)) return;
   context_.watches.post([self = shared_from_this(), message = std::move(message)] {
     self->name_ = parse<v3electionpb::LeaderRequest>(message.view()).name();
     self->find_leader();
+  });
+}
+
+void ObserveCall::on_writable() {
+  context_.watches.post([self = shared_from_this()] {
+    if (self->watch_ != nullptr) self->watch_->drain();
   });
 }
 
@@ -74,7 +83,9 @@ void ObserveCall::watch(const mvcc::WatchRequest& request,
       if (self->watch_ != watched || self->over_) return;
     }
   };
-  watch_ = KeyWatch::start(context_, request, hear);
+  watch_ = KeyWatch::start(context_, request, hear, [port = port_, &context = context_] {
+    return port->queued_bytes() < context.unsent_limit(kMaxUnsentLeaderBytes);
+  });
 }
 
 void ObserveCall::elected(const mvcc::Event& event) {

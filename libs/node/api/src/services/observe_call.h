@@ -22,6 +22,7 @@ class ObserveCall final : public net::StreamHandler,
 
   void on_message(SharedBytes message) override;
   void on_half_close() override {}
+  void on_writable() override;
   void on_done(const Error& why) override;
 
  private:
@@ -38,6 +39,7 @@ class ObserveCall final : public net::StreamHandler,
   const std::shared_ptr<StreamPort> port_;
   std::string name_;
   std::shared_ptr<KeyWatch> watch_;
+  bool has_request_ = false;  ///< of the connection's thread
   bool over_ = false;
 };
 

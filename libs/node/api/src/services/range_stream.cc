@@ -55,6 +55,7 @@ class RangeStreamCall final : public net::StreamHandler,
       : context_(context), range_(range), info_(std::move(info)), port_(std::move(port)) {}
 
   void on_message(SharedBytes message) override {
+    if (std::exchange(has_request_, true)) return;
     post([this, message = std::move(message)] { begin(message.view()); });
   }
   void on_writable() override {
@@ -170,6 +171,7 @@ class RangeStreamCall final : public net::StreamHandler,
   std::int64_t count_ = 0;
   bool paused_ = false;
   bool over_ = false;
+  bool has_request_ = false;  // of the connection's thread
 };
 
 }  // namespace

@@ -50,7 +50,9 @@ class SnapshotStream final : public net::StreamHandler,
   SnapshotStream(Context& context, std::shared_ptr<StreamPort> port)
       : context_(context), port_(std::move(port)) {}
 
-  void on_message(SharedBytes) override { post(&SnapshotStream::start); }
+  void on_message(SharedBytes) override {
+    if (!std::exchange(has_request_, true)) post(&SnapshotStream::start);
+  }
   void on_writable() override { post(&SnapshotStream::pump); }
   void on_done(const Error&) override { post(&SnapshotStream::close); }
 
@@ -166,6 +168,7 @@ class SnapshotStream final : public net::StreamHandler,
   std::size_t unhashed_ = 0;
   std::string version_;
   bool asked_ = false;
+  bool has_request_ = false;  // of the connection's thread
 };
 
 }  // namespace

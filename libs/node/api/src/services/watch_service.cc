@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -23,7 +25,19 @@ constexpr std::int64_t kNoWatch = -1;
 constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
 constexpr std::size_t kSendHighWater = 1u << 20;
 constexpr std::size_t kMinWatchShare = 256 << 10;
-constexpr std::size_t kLongResponse = 200;  // events
+/// A response with events of this size, or with so many previous values to look up, takes too long
+/// for a slice. It is sent from a separate executor.
+constexpr std::size_t kLargeWatchResponseBytes = 512 << 10;
+constexpr std::size_t kManyPreviousValues = 64;
+/// The gateway converts each message to JSON, so a byte costs about this many times as much.
+constexpr std::size_t kJsonCostFactor = 32;
+constexpr std::size_t kWatchRequestsPerSlice = 32;
+constexpr std::size_t kWatchResponsesPerSlice = 128;
+/// A stream with so many unhandled requests or bytes is not read.
+constexpr std::size_t kMaxWaitingWatchRequests = 1024;
+constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
+/// Requests are not handled while so many responses wait, because most requests add one.
+constexpr std::size_t kMaxQueuedWatchResponses = 2 * mvcc::WatchQueue::kLimit;
 constexpr std::string_view kCompacted = "etcdserver: mvcc: required revision has been compacted";
 
 // An error as Go's gRPC spells it.
@@ -42,72 +56,164 @@ std::size_t watch_queue_room(const Context& context) {
 }
 
 // One client stream and its watches.
-// Lives on: the executor of its round; the StreamHandler callbacks only post.
+//
+// The callbacks note what has happened in `inbox_` and queue a slice in one of the two rounds. Only
+// one slice is queued or running at a time, and it owns the rest of the state.
 class WatchSession final : public net::StreamHandler,
                            public DrainRound::Stream,
                            public std::enable_shared_from_this<WatchSession> {
  public:
-  WatchSession(Context& context, DrainRound& round, const CallInfo& info,
+  WatchSession(Context& context, DrainRound& round, DrainRound& large_round, const CallInfo& info,
                std::shared_ptr<StreamPort> port)
-      : context_(context), round_(round), info_(info), port_(std::move(port)) {}
+      : context_(context),
+        round_(round),
+        large_round_(large_round),
+        info_(info),
+        port_(std::move(port)),
+        client_(std::hash<std::string_view>()(client_key(info))),
+        connection_(std::hash<std::string_view>()(info.caller.address)) {}
+  // The hub may wake this object until the watches are gone.
+  ~WatchSession() override { watches_.reset(); }
 
   void start() {
     ++context_.watch_streams;
     queue_ = std::make_shared<mvcc::WatchQueue>(
-        [weak = weak_from_this(), &round = round_](std::size_t bytes) { round.add(weak, bytes); },
-        mvcc::WatchQueue::kLimit, [&context = context_] { return watch_queue_room(context); });
+        [this](std::size_t bytes) { notify(bytes, [](Inbox&) {}); }, mvcc::WatchQueue::kLimit,
+        [&context = context_] { return watch_queue_room(context); });
     watches_ = context_.server.store().watch_stream(queue_);
     schedule_progress();
   }
 
   void on_message(SharedBytes message) override {
-    post([message = std::move(message)](WatchSession& self) mutable {
-      self.receive(std::move(message));
+    notify(0, [&](Inbox& inbox) {
+      inbox.request_bytes += message.size();
+      inbox.requests.push_back(std::move(message));
+      const bool is_full = inbox.requests.size() >= kMaxWaitingWatchRequests ||
+                           inbox.request_bytes >= kMaxWaitingWatchBytes;
+      if (is_full && !std::exchange(inbox.is_paused, true)) port_->pause_receiving(true);
     });
   }
   void on_writable() override {
-    post([](WatchSession& self) { self.drain(); });
+    notify(DrainRound::kSliceBytes, [](Inbox&) {});
   }
   void on_done(const Error&) override {
-    post([](WatchSession& self) { self.close(); });
+    notify(0, [](Inbox& inbox) { inbox.is_done = true; });
+    // The destructor waits for the hub's lock, so the connection's thread must not run it.
+    round_.executor().post([self = shared_from_this()] { self->release(); });
   }
 
-  // Sends what waits, until the connection is full; then on_writable comes.
-  void drain() override {
-    while (!closed_ && port_->queued_bytes() < send_limit()) {
-      if (!sending_ && !next_response()) return;
-      const bool worth_sharing = !sending_->others.empty() || sending_->events.size() > 1;
-      worth_sharing && !splits(*sending_) ? send_alike() : send_one();
-      if (sent_ <= sending_->others.size()) continue;
-      note_sent(*sending_);
-      const bool was_long = sending_->events.size() > kLongResponse;
-      sending_.reset();
-      frame_.reset();
-      if (was_long) std::this_thread::yield();  // writers first
-    }
+  void drain(DrainRound& round) override {
+    read_inbox();
+    const bool is_large_round = &round == &large_round_;
+    const bool more_requests = !closed_ && handle_requests();
+    const bool more_progress = !closed_ && report_progress();
+    const bool more_output = !closed_ && send_responses(round, is_large_round);
+    if (is_large_round) std::this_thread::yield();  // writers first
+    if (more_output && sending_ && is_large(*sending_))
+      return large_round_.add(handle(), sending_->event_bytes);
+    const bool has_room = !closed_ && has_room_for_responses();
+    end_slice(more_output || (has_room && (more_requests || more_progress)));
   }
 
  private:
-  template <class Work>
-  void post(Work work) {
-    round_.executor().post([self = shared_from_this(), work = std::move(work)]() mutable {
-      if (!self->closed_) work(*self);
-    });
-  }
+  struct Inbox {
+    std::deque<SharedBytes> requests;
+    std::size_t request_bytes = 0;
+    std::optional<Result<auth::AuthInfo>> identity;  // for `identifying_`
+    std::optional<std::size_t> woken;  // since the last slice began, with so much output
+    bool is_paused = false;
+    bool is_progress_due = false;
+    bool is_done = false;
+    bool has_slice = false;  // queued or running
+  };
 
-  // What comes while a user is being found out waits its turn.
-  void receive(SharedBytes message) {
-    waiting_.push_back(std::move(message));
-    if (!identifying_) receive_waiting();
-  }
-
-  void receive_waiting() {
-    while (!waiting_.empty() && !identifying_) {
-      const SharedBytes message = std::move(waiting_.front());
-      waiting_.pop_front();
-      take(parse<WatchRequest>(message.view()));
+  template <class Change>
+  void notify(std::size_t bytes, Change change) {
+    {
+      const std::lock_guard lock(mutex_);
+      change(inbox_);
+      inbox_.woken = std::max(bytes, inbox_.woken.value_or(0));
+      if (std::exchange(inbox_.has_slice, true)) return;
     }
-    drain();
+    round_.add(handle(), cost_of(bytes));
+  }
+
+  void read_inbox() {
+    std::unique_lock lock(mutex_);
+    inbox_.woken.reset();
+    const bool is_done = inbox_.is_done;
+    const auto identity = std::exchange(inbox_.identity, std::nullopt);
+    if (std::exchange(inbox_.is_progress_due, false)) progress_from_ = INT64_MIN;
+    lock.unlock();
+    if (is_done) close();
+    if (identity && !closed_) create(*std::exchange(identifying_, std::nullopt), *identity);
+  }
+
+  void end_slice(bool has_more) {
+    std::unique_lock lock(mutex_);
+    inbox_.has_slice = has_more || inbox_.woken;
+    if (!inbox_.has_slice) return;
+    const std::size_t cost = has_more ? DrainRound::kSliceBytes : cost_of(*inbox_.woken);
+    lock.unlock();
+    round_.add(handle(), cost);
+  }
+
+  DrainRound::Handle handle() { return {weak_from_this(), client_, connection_}; }
+  std::size_t cost_of(std::size_t bytes) const {
+    return info_.from_gateway ? bytes * kJsonCostFactor : bytes;
+  }
+  bool has_room_for_responses() const { return queue_->size() < kMaxQueuedWatchResponses; }
+
+  // Returns whether requests may be left. They wait while a user is being found out.
+  bool handle_requests() {
+    for (std::size_t left = kWatchRequestsPerSlice; !identifying_; --left) {
+      if (left == 0 || !has_room_for_responses()) return true;
+      const std::optional<SharedBytes> message = next_request();
+      if (!message) break;
+      take(parse<WatchRequest>(message->view()));
+    }
+    return false;
+  }
+
+  std::optional<SharedBytes> next_request() {
+    const std::lock_guard lock(mutex_);
+    if (inbox_.requests.empty()) return std::nullopt;
+    SharedBytes message = std::move(inbox_.requests.front());
+    inbox_.requests.pop_front();
+    inbox_.request_bytes -= message.size();
+    const bool has_room = inbox_.requests.size() < kMaxWaitingWatchRequests / 2 &&
+                          inbox_.request_bytes < kMaxWaitingWatchBytes / 2;
+    if (has_room && std::exchange(inbox_.is_paused, false)) port_->pause_receiving(false);
+    return message;
+  }
+
+  // Returns whether more may be sent right away. If the connection is full, on_writable comes.
+  bool send_responses(DrainRound& round, bool is_large_round) {
+    std::size_t cost = 0;
+    for (std::size_t left = kWatchResponsesPerSlice; port_->queued_bytes() < send_limit(); --left) {
+      if (!sending_ && !next_response()) return false;
+      if (left == 0 || cost >= DrainRound::kSliceBytes) return true;
+      if (is_large(*sending_) && !is_large_round) return true;
+      if (sent_ == 0 && !fill_previous_values()) return false;
+      const std::size_t sent_before = sent_;
+      const bool worth_sharing = !sending_->others.empty() || sending_->events.size() > 1;
+      worth_sharing && !splits(*sending_) ? send_alike(round) : send_one();
+      cost += cost_of(sending_->event_bytes) * (sent_ - sent_before);
+      if (sent_ <= sending_->others.size()) continue;
+      note_sent(*sending_);
+      sending_.reset();
+      frame_.reset();
+    }
+    return false;
+  }
+
+  // Whether sending the response to its next watch is too much work for a slice.
+  bool is_large(const mvcc::WatchResponse& response) const {
+    if (frame_ && !info_.from_gateway) return false;
+    if (cost_of(response.event_bytes) >= kLargeWatchResponseBytes) return true;
+    const auto lacks_previous = [](const mvcc::Event& e) { return !e.prev_kv && !e.is_create(); };
+    return sent_ == 0 && response.prev_kv && response.events.size() > kManyPreviousValues &&
+           std::any_of(response.events.begin(), response.events.end(), lacks_previous);
   }
 
   void take(const WatchRequest& request) {
@@ -131,15 +237,10 @@ class WatchSession final : public net::StreamHandler,
     if (request.start_revision() < 0) return refuse(std::string(kCompacted));
     auto by = identify(context_, info_);
     if (by || !is_token_ahead(context_, info_)) return create(request, by);
-    identifying_ = true;
-    when_identified(context_, info_,
-                    [self = shared_from_this(), request](Result<auth::AuthInfo> found) {
-                      self->post([request, found = std::move(found)](WatchSession& session) {
-                        session.identifying_ = false;
-                        session.create(request, found);
-                        session.receive_waiting();
-                      });
-                    });
+    identifying_ = request;
+    when_identified(context_, info_, [self = shared_from_this()](Result<auth::AuthInfo> found) {
+      self->notify(0, [&](Inbox& inbox) { inbox.identity = std::move(found); });
+    });
   }
 
   void create(const WatchCreateRequest& r, const Result<auth::AuthInfo>& by) {
@@ -199,7 +300,10 @@ class WatchSession final : public net::StreamHandler,
     if (!sending_) return false;
     if (context_.level() >= server::CompatLevel::k37) taken_at_ = context_.clock.now();
     sent_ = 0;
-    if (sending_->corrupt) return fail_over(sending_->cancel_reason);
+    return !sending_->corrupt || fail_over(sending_->cancel_reason);
+  }
+
+  bool fill_previous_values() {
     if (sending_->events.empty() || !sending_->prev_kv) return true;
     const Result<> filled = watches_->fill_prev_kv(*sending_);
     return filled || fail_over(filled.error().message);
@@ -234,12 +338,13 @@ class WatchSession final : public net::StreamHandler,
   }
 
   // ... to as many of them as there is room for, one at least.
-  void send_alike() {
-    if (!frame_) frame_ = round_.frame_of(context_.header(), *sending_);
+  void send_alike(DrainRound& round) {
+    if (!frame_) frame_ = round.frame_of(context_.header(), *sending_);
     const std::size_t each = frame_->head.size() + frame_->tail.size();
     const std::size_t limit = send_limit();
     const std::size_t queued = std::min(port_->queued_bytes(), limit);
-    const std::size_t end = sent_ + std::max<std::size_t>(1, (limit - queued) / each);
+    const std::size_t room = info_.from_gateway ? 0 : limit - queued;
+    const std::size_t end = sent_ + std::max<std::size_t>(1, room / each);
     net::MessageSeries::Marks ids;
     while (sent_ <= sending_->others.size() && sent_ < end) add_watch_id(ids, next_watch());
     port_->send_series({frame_->head, ids, frame_->tail});
@@ -278,33 +383,52 @@ class WatchSession final : public net::StreamHandler,
 
   // Every interval: watches that were quiet since the last one get an empty response.
   void schedule_progress() {
+    const std::lock_guard lock(mutex_);
+    if (is_released_) return;
     const Duration interval = context_.options.watch_progress_notify_interval;
     timer_ = round_.executor().post_at(context_.clock.now() + interval, [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->report_progress();
+      if (auto self = weak.lock())
+        self->notify(0, [](Inbox& inbox) { inbox.is_progress_due = true; });
     });
   }
-  void report_progress() {
-    if (closed_) return;
-    for (auto& [id, quiet] : progress_) {
-      if (quiet) watches_->request_progress(id);
-      quiet = true;
+  // Returns whether watches are left for the next slice.
+  bool report_progress() {
+    if (!progress_from_) return false;
+    auto it = progress_.lower_bound(*progress_from_);
+    for (std::size_t left = kWatchRequestsPerSlice; it != progress_.end(); ++it, --left) {
+      progress_from_ = it->first;
+      if (left == 0) return true;
+      if (std::exchange(it->second, true)) watches_->request_progress(it->first);
     }
-    drain();
+    progress_from_.reset();
     schedule_progress();
+    return false;
   }
 
   void close() {
-    if (!std::exchange(closed_, true)) --context_.watch_streams;
-    round_.executor().cancel(timer_);
+    closed_ = true;
+    release();
     watches_.reset();
+  }
+  void release() {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(is_released_, true)) return;
+    --context_.watch_streams;
+    round_.executor().cancel(timer_);
   }
 
   Context& context_;
   DrainRound& round_;
+  DrainRound& large_round_;
   const CallInfo info_;
   std::shared_ptr<StreamPort> port_;
-  std::deque<SharedBytes> waiting_;  // requests not looked at yet
-  bool identifying_ = false;         // the first of them was, and its user isn't known yet
+  const std::size_t client_;
+  const std::size_t connection_;
+  std::mutex mutex_;  // guards the next three
+  Inbox inbox_;
+  TimerId timer_ = TimerId::kNone;
+  bool is_released_ = false;
+  std::optional<WatchCreateRequest> identifying_;  // its user is not known yet
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
   std::optional<mvcc::WatchResponse> sending_;  // taken, and not yet sent to all its watches
@@ -312,7 +436,7 @@ class WatchSession final : public net::StreamHandler,
   std::size_t sent_ = 0;                        // how many of its watches have it
   MonoTime taken_at_{};
   std::map<std::int64_t, bool> progress_;  // watches with progress_notify: quiet since last time
-  TimerId timer_ = TimerId::kNone;
+  std::optional<std::int64_t> progress_from_;  // the ID at which the periodic report continues
   bool closed_ = false;
 };
 
@@ -324,6 +448,10 @@ WatchService::WatchService(Context& context, Runtime& runtime) : context_(contex
     threads_.push_back(runtime.make_relay("api-watch-" + std::to_string(i), Lent::kNo));
     rounds_.emplace_back(*threads_.back());
   }
+  for (std::size_t i = 0; i < rounds_.size(); ++i) {
+    threads_.push_back(runtime.make_executor("api-events-" + std::to_string(i)));
+    large_rounds_.emplace_back(*threads_.back());
+  }
 }
 
 void WatchService::stop() {
@@ -331,13 +459,14 @@ void WatchService::stop() {
 }
 
 void WatchService::register_methods(MethodTable& table) {
-  table.add_stream(
-      "/etcdserverpb.Watch/Watch", [this](const CallInfo& info, std::shared_ptr<StreamPort> port) {
-        DrainRound& round = rounds_[streams_opened_++ % rounds_.size()];
-        auto session = std::make_shared<WatchSession>(context_, round, info, std::move(port));
-        session->start();
-        return session;
-      });
+  table.add_stream("/etcdserverpb.Watch/Watch",
+                   [this](const CallInfo& info, std::shared_ptr<StreamPort> port) {
+                     const std::size_t i = streams_opened_++ % rounds_.size();
+                     auto session = std::make_shared<WatchSession>(
+                         context_, rounds_[i], large_rounds_[i], info, std::move(port));
+                     session->start();
+                     return session;
+                   });
 }
 
 }  // namespace truss::api

@@ -19,7 +19,8 @@ class WatchService {
  private:
   Context& context_;
   std::vector<std::unique_ptr<Executor>> threads_;  // in addition to Context::watches
-  std::deque<DrainRound> rounds_;                   // one for each thread
+  std::deque<DrainRound> rounds_;
+  std::deque<DrainRound> large_rounds_;  // for large responses; one for each of `rounds_`
   std::atomic<std::size_t> streams_opened_{0};
 };
 

@@ -16,7 +16,7 @@ namespace truss::auth {
 struct PasswordOptions {
   int cost = kDefaultBcryptCost;  ///< bcrypt cost for new hashes and for checks of unknown users
   std::size_t threads = 2;
-  std::size_t max_waiting = 4096;  ///< maximum queued passwords; further requests are rejected
+  std::size_t max_waiting = 4096;               ///< maximum queued passwords
   Duration patience = std::chrono::seconds(5);  ///< requests queued for longer than this time out
   /// How long a successful password check stays cached after its last use.
   Duration remembered = std::chrono::minutes(1);
@@ -35,6 +35,9 @@ struct PasswordOptions {
 /// outside this process. A wrong password or an unknown user always costs a full hash. Concurrent
 /// identical checks share one hash.
 ///
+/// Client addresses take turns, and so do the users at one address. When the queue is full, the
+/// newest request of the address with the most requests is rejected.
+///
 /// Thread: any. Each callback runs once, on a worker thread or inside the call, and must not block.
 /// Errors: `etcdserver: too many requests`, `etcdserver: request timed out`, `etcdserver: server
 /// stopped`.
@@ -52,7 +55,9 @@ class PasswordWorkers {
   void hash(std::string password, HashDone done);
   /// Checks `password` against the stored `hash`. Pass an empty `hash` if the user does not exist
   /// or has no password. The check then takes the usual time and returns false.
-  void check(std::string_view user, std::string_view hash, std::string password, CheckDone done);
+  /// `host` is the client's address without the port.
+  void check(std::string_view user, std::string_view hash, std::string password, CheckDone done,
+             std::string_view host = {});
   /// Stops the threads and fails all queued requests. Idempotent. Do not call it from a callback.
   void stop();
 

@@ -1,0 +1,89 @@
+#include "services/drain_round.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace truss::api {
+namespace {
+
+constexpr std::size_t kHeavyOutputBytes = 16 << 10;
+constexpr std::size_t kUrgentOutputBytes = 64 << 10;
+/// A slice takes as long as sending this many bytes, in addition to what it sends.
+constexpr std::size_t kSliceOverheadBytes = 1 << 10;
+/// A task ends after slices of this cost, so that streams that were added meanwhile are seen.
+constexpr std::size_t kRoundTaskBytes = 2 * DrainRound::kSliceBytes;
+/// So few streams run in order of arrival, which saves the allocations of the queue.
+constexpr std::size_t kFewStreams = 4;
+constexpr std::size_t kMaxEncodedFrames = 32;
+constexpr std::size_t kMaxEncodedBytes = 8 << 20;
+
+std::size_t slice_cost(std::size_t bytes) {
+  return kSliceOverheadBytes + std::min(bytes, DrainRound::kSliceBytes);
+}
+
+}  // namespace
+
+void DrainRound::add(Handle handle, std::size_t bytes) {
+  {
+    const std::lock_guard lock(mutex_);
+    added_.push_back({std::move(handle), bytes});
+    if (std::exchange(is_scheduled_, true)) return;
+  }
+  Task round = [this] { run(); };
+  bytes < kUrgentOutputBytes ? executor_.dispatch(std::move(round))
+                             : executor_.post(std::move(round));
+}
+
+void DrainRound::run() {
+  {
+    const std::lock_guard lock(mutex_);
+    arrived_.swap(added_);
+  }
+  if (turns_.empty() && arrived_.size() <= kFewStreams) {
+    for (const Turn& turn : arrived_) run_turn(turn);
+  } else {
+    run_fairly();
+  }
+  arrived_.clear();
+  std::unique_lock lock(mutex_);
+  const bool has_more = is_scheduled_ = !turns_.empty() || !added_.empty();
+  lock.unlock();
+  if (has_more) return executor_.post([this] { run(); });
+  encoded_.clear();
+  encoded_bytes_ = 0;
+}
+
+void DrainRound::run_fairly() {
+  for (Turn& turn : arrived_) {
+    const std::size_t is_heavy = turn.bytes >= kHeavyOutputBytes ? 1 : 0;
+    const decltype(turns_)::Path path = {is_heavy, turn.handle.client, turn.handle.connection};
+    const std::size_t cost = slice_cost(turn.bytes);
+    turns_.push(path, std::move(turn), cost);
+  }
+  for (std::size_t spent = 0; spent < kRoundTaskBytes && !turns_.empty();) {
+    const Turn turn = turns_.pop();
+    run_turn(turn);
+    spent += slice_cost(turn.bytes);
+  }
+}
+
+void DrainRound::run_turn(const Turn& turn) {
+  if (const auto stream = turn.handle.stream.lock()) stream->drain(*this);
+}
+
+WatchFrame DrainRound::frame_of(const Header& header, const mvcc::WatchResponse& response) {
+  for (const Encoded& known : encoded_) {
+    if (known.events.shares(response.events) && known.revision == response.revision)
+      return known.frame;
+  }
+  WatchFrame frame = encode_watch_frame(header, response);
+  while (encoded_.size() >= kMaxEncodedFrames || encoded_bytes_ > kMaxEncodedBytes) {
+    encoded_bytes_ -= encoded_.front().frame.tail.size();
+    encoded_.pop_front();
+  }
+  encoded_.push_back({response.events, response.revision, frame});
+  encoded_bytes_ += frame.tail.size();
+  return frame;
+}
+
+}  // namespace truss::api
