@@ -29,11 +29,9 @@ struct Narrow : Echo {
 
 TEST_CASE("a large response is not copied whole, although the client's window allows it") {
   Echo pair({}, 1U << 20);
+  pair.client.call(kHold, "x");
   pair.pump();
-  pair.client.call(kEcho, std::string(500'000, 'm'));
-  std::string request;
-  pair.client.session.pull(request, 1U << 20);
-  REQUIRE(pair.session().receive(request));
+  pair.held.at(0).finish(SharedBytes::copy(std::string(500'000, 'm')));
   pair.mailbox->run_all();
   std::string response;
   pair.session().pull(response, 100'000);
