@@ -288,7 +288,8 @@ Result<CompareOutcome> RangeReader::compare(const Compare& compare) {
   for (std::size_t most = kFirstCompareSlice;; most = std::min(2 * most, slice_keys())) {
     holds = visit_slice(scan, most, check);
     if (holds && !missing.empty()) {
-      TRUSS_TRY(fetch_records(std::exchange(missing, {})));
+      TRUSS_TRY(fetch_records(missing));
+      missing.clear();
       holds = std::ranges::all_of(records_,
                                   [&](const KeyValue& kv) { return holds_for(compare, kv.kv); });
     }
