@@ -118,6 +118,12 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
     return table(titles, (row(case, figure) for case in results.cases for figure in figures))
 
 
+def range_costs(results: Results) -> str:
+    return table(["Request", *SERVERS.values(), "Truss ÷ etcd"],
+                 ([case, *(number(results.median(case, server, "cpu_ms")) for server in SERVERS), ratio(results.ratio(case, "cpu_ms"))]
+                  for case in results.cases))
+
+
 def overloads(results: Results) -> str:
     """Returns a sentence for each load at which a server's requests queued up for more than a second."""
     return "".join(f' {SERVERS[server]} could not keep up with the load "{case}" on the test machine, which distorts the ratios for that load.'
@@ -133,13 +139,13 @@ def headline(results: Results) -> str:
 
 def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
-    found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "million", "large-objects", "idle")}
+    found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "ranges", "million", "large-objects", "idle")}
     production = found["production"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
               "production_values": production_values(production),
               "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
-              "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
+              "ranges": range_costs(found["ranges"]), "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)
