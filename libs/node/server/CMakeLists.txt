@@ -110,5 +110,6 @@ truss_library(server
     src/apply/membership_applier.cc
     src/admission/admission_queue.cc
     src/admission/write_admission.cc
+    src/apply/deferred_response.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -127,6 +127,7 @@ Node::Node(Config config, const Environment& environment)
       wal_executor_(env_.runtime.make_relay("wal", Lent::kNo)),
       wal_allocator_(env_.runtime.make_executor("wal-allocator")),
       apply_executor_(env_.runtime.make_relay("apply", Lent::kNo)),
+      response_executor_(env_.runtime.make_executor("response")),
       backend_executor_(env_.runtime.make_executor("backend")),
       watch_executor_(env_.runtime.make_executor("watch")),
       upkeep_executor_(env_.runtime.make_executor("upkeep")),
@@ -142,10 +143,10 @@ Node::~Node() {
   serving_executor_->stop();
   env_.queries.stop();
   repair_desk_.stop();
-  for (Executor* executor :
-       {snapshot_executor_.get(), upkeep_executor_.get(), raft_executor_.get(),
-        apply_executor_.get(), wal_executor_.get(), maintenance_executor_.get(),
-        watch_executor_.get(), backend_executor_.get(), wal_allocator_.get()}) {
+  for (Executor* executor : {snapshot_executor_.get(), upkeep_executor_.get(), raft_executor_.get(),
+                             apply_executor_.get(), response_executor_.get(), wal_executor_.get(),
+                             maintenance_executor_.get(), watch_executor_.get(),
+                             backend_executor_.get(), wal_allocator_.get()}) {
     executor->stop();
   }
   if (raft_) raft_->shut();
@@ -274,7 +275,7 @@ Result<> Node::make_loops(Opened opened) {
   make_upkeep();
   apply_.reset(new ApplyLoop({*member_, *apply_executor_, waiters_, *wal_, *backend_, *store_,
                               *lessor_, *auth_, alarms_, *quota_, *raft_, *snapshots_, *removal_,
-                              *upkeep_, snapshot}));
+                              *upkeep_, snapshot, *response_executor_}));
   raft_->apply_to(*apply_);
   repair_desk_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
@@ -357,6 +358,7 @@ void Node::stop() {
   raft_executor_->stop();
   if (raft_) raft_->shut();
   apply_executor_->stop();
+  response_executor_->stop();
   wal_executor_->stop();
   if (wal_) wal_->finish();
   waiters_.stop();

@@ -82,6 +82,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> wal_executor_;
   std::unique_ptr<Executor> wal_allocator_;
   std::unique_ptr<Executor> apply_executor_;
+  std::unique_ptr<Executor> response_executor_;
   std::unique_ptr<Executor> backend_executor_;
   std::unique_ptr<Executor> watch_executor_;
   std::unique_ptr<Executor> upkeep_executor_;

@@ -53,7 +53,9 @@ Applier::Answer Applier::guarded(std::int64_t cost, Change change) {
   return answer;
 }
 
-Applier::Answer Applier::apply(const LogRequest& request, raft::Index index) {
+Applier::Answer Applier::apply(const LogRequest& request, raft::Index index,
+                               mvcc::ResponseReads* reads) {
+  reads_ = reads;
   return std::visit(
       [&]<class Request>(const Request& op) -> Answer {
         if constexpr (std::is_same_v<Request, auth::Request>) {
@@ -72,7 +74,7 @@ Applier::Answer Applier::apply(const LogRequest& request, raft::Index index) {
 Applier::Answer Applier::execute(const auth::AuthInfo& by, const mvcc::PutRequest& request) {
   return guarded(mvcc::put_cost(request), [&]() -> Answer {
     TRUSS_TRY(permissions_.check(by, request));
-    return as_answer(mvcc::apply_put(p_.store, request));
+    return as_answer(mvcc::apply_put(p_.store, request, reads_));
   });
 }
 
@@ -80,21 +82,22 @@ Applier::Answer Applier::execute(const auth::AuthInfo& by,
                                  const mvcc::DeleteRangeRequest& request) {
   return guarded(0, [&]() -> Answer {
     TRUSS_TRY(permissions_.check(by, request));
-    return as_answer(mvcc::apply_delete_range(p_.store, request));
+    return as_answer(mvcc::apply_delete_range(p_.store, request, reads_));
   });
 }
 
 Applier::Answer Applier::execute(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
   return guarded(Quota::cost(request, p_.level), [&]() -> Answer {
-    Answer answer = run_txn(by, request);
+    Answer answer = run_txn(by, request, reads_);
     if (answer || p_.level >= CompatLevel::k37) return answer;
     return Unexpected(apply_writes_of_failed_txn(by, request, std::move(answer).error()));
   });
 }
 
-Applier::Answer Applier::run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request) {
+Applier::Answer Applier::run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                                 mvcc::ResponseReads* reads) {
   TRUSS_TRY(permissions_.check(by, request));
-  return as_answer(mvcc::apply_txn(p_.store, request));
+  return as_answer(mvcc::apply_txn(p_.store, request, reads));
 }
 
 /// Up to 3.6, an etcd member on which no client waits drops a txn's top-level ranges before it
@@ -106,7 +109,8 @@ Error Applier::apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::
   const std::int64_t before = p_.store.current_revision();
   const auto writes = mvcc::without_ranges(request);
   if (!writes || refusal.code == Code::kCorruption) return refusal;
-  const Answer written = run_txn(by, *writes);
+  mvcc::ResponseReads unread(mvcc::ResponseReads::Mode::kSkip);
+  const Answer written = run_txn(by, *writes, &unread);
   if (!written && written.error().code == Code::kCorruption) return written.error();
   if (p_.store.current_revision() == before) return refusal;
   p_.logger.warn(

@@ -7,6 +7,7 @@
 #include "apply/alarms.h"
 #include "apply/quota.h"
 #include "requests/log_request.h"
+#include "truss/mvcc/response_reads.h"
 #include "truss/server/callbacks.h"
 #include "truss/server/permissions.h"
 
@@ -37,8 +38,8 @@ class Applier {
   void expect(std::span<const Result<LogRequest>> requests);
   /// Applies the request of the entry at `index`. Errors: those to return to the client; no_space
   /// even if the request was applied but exceeded the quota; kCorruption if the database is
-  /// corrupt.
-  Answer apply(const LogRequest& request, raft::Index index);
+  /// corrupt. `reads` decides when the reads for the response run; by default they run at once.
+  Answer apply(const LogRequest& request, raft::Index index, mvcc::ResponseReads* reads = nullptr);
   /// Calls `done` inside the call or, for a `physical` compaction, on any thread once the records
   /// are deleted.
   void compact(const CompactionRequest& request, ApplyCallback done);
@@ -55,7 +56,8 @@ class Applier {
   Answer execute(const LeaseGrantRequest& request);
   Answer execute(const LeaseCheckpointRequest& request);
   Answer execute(const AlarmRequest& request);
-  Answer run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request);
+  Answer run_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
+                 mvcc::ResponseReads* reads);
   Error apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
                                    Error refusal);
   /// Runs `change`, which may add `cost` bytes to the db, unless an alarm forbids it.
@@ -64,6 +66,7 @@ class Applier {
 
   const Parts p_;
   const Permissions permissions_;
+  mvcc::ResponseReads* reads_ = nullptr;  ///< of the request that is being applied
 };
 
 }  // namespace truss::server

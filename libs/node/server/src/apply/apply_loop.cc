@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "apply/unread_response.h"
+#include "apply/deferred_response.h"
 #include "repair/known_peers.h"
 #include "requests/request_id.h"
 #include "requests/v2_keys.h"
@@ -49,6 +49,12 @@ bool needs_listing(const Config& config, const std::vector<Member>& members, raf
   const auto peer = std::ranges::find(members, id, &Member::id);
   if (peer == members.end() || in_initial_cluster(config, *peer)) return false;
   return !peer->is_learner || last_snapshot == raft::Index();
+}
+
+/// Returns false for a plain put, whose response needs no read.
+bool may_read(const LogRequest& request) {
+  const auto* put = std::get_if<mvcc::PutRequest>(&request.op);
+  return put == nullptr || put->prev_kv;
 }
 
 std::uint64_t snapshot_count(const ThisMember& member) {
@@ -347,14 +353,12 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
     return true;
   }
   // A response that exhausts the memory would otherwise end every member, and every restart.
-  std::optional<LogRequest> lean;
-  if (may_return_many_values(request) && !p_.waiters.waiting(request.id)) {
-    const Permissions permissions(p_.auth_store, p_.lessor, Permissions::rule_of(level_));
-    lean = without_values(request, p_.store, permissions);
-  }
+  using enum mvcc::ResponseReads::Mode;
+  mvcc::ResponseReads reads(may_read(request) && p_.waiters.waiting(request.id) ? kDeferLarge
+                                                                                : kSkip);
   ChangeLog* const change_log = p_.waiters.change_log();
   Change change = change_log != nullptr ? prepare_change(request) : Change();
-  Applier::Answer answer = applier_.apply(lean ? *lean : request, applied_ + 1);
+  Applier::Answer answer = applier_.apply(request, applied_ + 1, &reads);
   const bool succeeded = answer.has_value();
   if (!succeeded && answer.error().code == Code::kCorruption) {
     member_.env.process.fatal("the database is corrupt: " + answer.error().message +
@@ -364,7 +368,13 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
   Waiters::Applied waiter = p_.waiters.take_applied(request.id);
   origin_ = std::move(waiter.origin);
   if (change_log != nullptr) report_change(*change_log, request, std::move(change));
-  if (waiter.done) waiter.done(std::move(answer));
+  if (!waiter.done) return succeeded;
+  if (succeeded && reads.has_deferred()) {
+    complete_response(p_.response_executor, std::move(reads), *std::move(answer),
+                      std::move(waiter.done));
+  } else {
+    waiter.done(std::move(answer));
+  }
   return succeeded;
 }
 

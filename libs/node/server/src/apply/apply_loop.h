@@ -61,6 +61,7 @@ class ApplyLoop final : public StateMachine {
     Removal& removal;
     Listener& listener;
     raft::SnapshotMark snapshot;  ///< the newest `.snap` file; applying starts after it
+    Executor& response_executor;  ///< runs the large reads for the responses to writes
   };
   explicit ApplyLoop(Parts parts);
 
