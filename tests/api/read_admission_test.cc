@@ -59,5 +59,28 @@ TEST_CASE("admission: a connection that reads no responses gets no more large on
   CHECK(api.responses.size() == 102);
 }
 
+TEST_CASE("admission: the requests of waiting reads count toward the limit of their queue") {
+  std::size_t answered = 0;
+  std::size_t rejected = 0;
+  LargeReads api;
+  pb::TxnRequest txn;
+  pb::Compare& compare = *txn.add_compare();
+  compare.set_key("small");
+  compare.set_target(pb::Compare::VALUE);
+  compare.set_value(std::string(1 << 20, 'x'));
+  const SharedBytes request = serialize(txn);
+  CallInfo info;
+  info.caller.address = "10.0.0.1:1";
+  for (int i = 0; i < 140; ++i) {
+    api.services->dispatcher.call(
+        *api.services->methods.find("/etcdserverpb.KV/Txn"), info, request,
+        [&](const Result<SharedBytes>& response) { ++(response ? answered : rejected); });
+  }
+  api.settle();
+  CHECK(answered >= 128);
+  CHECK(rejected > 0);
+  CHECK(answered + rejected == 140);
+}
+
 }  // namespace
 }  // namespace truss::api

@@ -296,3 +296,12 @@ TEST_CASE("checkpoints carry the remaining time over a change of primary") {
   CHECK(renewal->ttl == 3600);
   CHECK(f.remaining(5) == 3600);
 }
+
+TEST_CASE("lessor: the number of keys of a lease") {
+  Leasing f;
+  REQUIRE(f.lessor->grant(LeaseId{5}, 100));
+  f.lessor->attach(LeaseId{5}, "a");
+  f.lessor->attach(LeaseId{5}, "b");
+  CHECK(f.lessor->key_count(LeaseId{5}) == 2);
+  CHECK(f.lessor->key_count(LeaseId{6}) == 0);
+}

@@ -419,6 +419,12 @@ Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
   return info;
 }
 
+std::size_t Lessor::key_count(LeaseId id) const {
+  std::lock_guard lock(impl_->mutex);
+  const Lease* lease = impl_->find(id);
+  return lease != nullptr ? lease->keys.size() : 0;
+}
+
 LeaseCounters Lessor::counters() const {
   std::lock_guard lock(impl_->mutex);
   LeaseCounters out = impl_->counters;

@@ -30,7 +30,8 @@ void ReadAdmission::post(Duration cost, Task task) {
 }
 
 /// The queue's callback only posts, because it may run under `mutex_`.
-void ReadAdmission::run(const server::Requester& requester, Duration cost, Read read) {
+void ReadAdmission::run(const server::Requester& requester, Duration cost, std::size_t bytes,
+                        Read read) {
   if (requester.client == 0) {
     return post(cost, [read = std::move(read)]() mutable { read({}); });
   }
@@ -40,7 +41,7 @@ void ReadAdmission::run(const server::Requester& requester, Duration cost, Read 
   }
   using Turn = Result<server::AdmissionQueue::Ticket>;
   queue_of(server::cost_class(cost))
-      .admit(requester, cost, 0, [this, cost, read = std::move(read)](Turn turn) mutable {
+      .admit(requester, cost, bytes, [this, cost, read = std::move(read)](Turn turn) mutable {
         const Duration place = turn ? cost : Duration{};
         post(place, [this, read = std::move(read), ticket = std::move(turn)]() mutable {
           if (!ticket) return read(Unexpected(std::move(ticket).error()));

@@ -44,8 +44,8 @@ class ReadAdmission {
 
   /// Runs a task that needs no admission where reads of that cost run.
   void post(Duration cost, Task task);
-  /// Calls `read` on an executor when it is its turn.
-  void run(const server::Requester& requester, Duration cost, Read read);
+  /// Calls `read` on an executor when it is its turn. It holds a request of `bytes` until then.
+  void run(const server::Requester& requester, Duration cost, std::size_t bytes, Read read);
   /// Counts a response as unsent until its call is destroyed or reads again.
   void note_response(const server::Requester& requester, std::size_t bytes);
 

@@ -27,6 +27,11 @@ constexpr Duration read_cost(const mvcc::Cost& cost) {
          encoding_cost(cost);
 }
 
+/// Returns the time for the operations of a transaction of `bytes`, even if they find no keys.
+constexpr Duration operations_cost(std::size_t bytes) {
+  return std::chrono::nanoseconds(25 * bytes);
+}
+
 /// Returns the time that a write spends on the apply path, for server::Requester::work.
 constexpr Duration apply_cost(const mvcc::Cost& cost) {
   return read_cost(cost) + std::chrono::microseconds(3 * cost.keys_written);

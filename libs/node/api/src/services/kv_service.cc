@@ -106,8 +106,11 @@ void KvService::register_methods(MethodTable& table) {
 
 template <class Read>
 struct KvService::PendingRead {
-  PendingRead(const CallInfo& info, Duration estimate, Done respond, Read run)
-      : done(std::move(respond)), read(std::move(run)), cost(estimate) {
+  PendingRead(const CallInfo& info, const ReadOptions& options, Done respond, Read run)
+      : done(std::move(respond)),
+        read(std::move(run)),
+        cost(options.cost),
+        request_bytes(options.request_bytes) {
     who.token = info.token;
     who.common_name = info.common_name;
     who.requester = info.requester;
@@ -116,6 +119,7 @@ struct KvService::PendingRead {
   Done done;
   Read read;
   Duration cost;
+  std::size_t request_bytes;
   CallInfo who;
 };
 
@@ -127,7 +131,7 @@ void KvService::when_readable(ReadOptions options, const CallInfo& info, Done do
     if (!shortage) return;
   }
   auto pending =
-      std::make_unique<PendingRead<Read>>(info, options.cost, std::move(done), std::move(read));
+      std::make_unique<PendingRead<Read>>(info, options, std::move(done), std::move(read));
   if (shortage) return retry_read(*shortage, std::move(pending));
   if (options.serializable) return admit_read(std::move(pending));
   server::Kv& kv = context_.server.kv();
@@ -146,7 +150,8 @@ void KvService::admit_read(std::unique_ptr<PendingRead<Read>> pending) {
     });
   }
   const server::Requester client = pending->who.requester;
-  context_.read_admission.run(client, cost,
+  const std::size_t bytes = pending->request_bytes;
+  context_.read_admission.run(client, cost, bytes,
                               [this, pending = std::move(pending)](Result<> turn) mutable {
                                 if (!failed(turn, pending->done))
                                   resume_read(std::move(pending), false);
@@ -197,7 +202,8 @@ void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
   if (auto status = mvcc::check_range(*decoded, strict_sort()); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
   const ReadOptions options{decoded->serializable,
-                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded))};
+                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded)),
+                            request.size()};
   if (!options.serializable && context_.is_learner()) {
     return done(Unexpected(learner_refusal(context_)));
   }
@@ -310,7 +316,9 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
     return write_txn(info, std::move(request), *std::move(decoded), std::move(done));
   }
   const ReadOptions options{mvcc::is_serializable(*decoded),
-                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded))};
+                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded)) +
+                                operations_cost(request.size()),
+                            request.size()};
   when_readable(
       options, info, std::move(done),
       [this, request = std::move(request), txn = *std::move(decoded)](

@@ -24,6 +24,7 @@ class KvService {
   struct ReadOptions {
     bool serializable;
     Duration cost = {};
+    std::size_t request_bytes = 0;
   };
   /// One attempt at a read.
   struct Attempt {

@@ -11,6 +11,9 @@
 namespace truss::server {
 namespace {
 
+/// The time that a revocation spends on the apply path for each key of its lease.
+constexpr Duration kRevokedKeyCost = std::chrono::microseconds(3);
+
 bool is_not_found(const Error& error) {
   return mvcc::errors::is(error, mvcc::errors::lease_not_found());
 }
@@ -59,8 +62,13 @@ void LeaseRequests::grant(std::int64_t id, std::int64_t ttl_seconds, const auth:
 
 void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done,
                            const Requester& requester) {
+  Requester charged = requester;
+  if (charged.client != 0) {
+    const std::size_t keys = p_.lessor.key_count(lease::LeaseId{id});
+    charged.work = kRevokedKeyCost * static_cast<Duration::rep>(keys);
+  }
   p_.proposer.propose(Op::kLeaseRevoke, encode_body(LeaseRevokeRequest{id}), by, std::move(done),
-                      requester);
+                      charged);
 }
 
 void LeaseRequests::revoke_expired(lease::LeaseId id, raft::Term term, ApplyCallback done) {

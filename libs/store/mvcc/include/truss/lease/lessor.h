@@ -132,6 +132,8 @@ class Lessor final : public mvcc::LeaseLinks {
 
   /// Errors: lease_not_found.
   Result<LeaseInfo> time_to_live(LeaseId id, bool with_keys) const;
+  /// Returns the number of keys that are attached to a lease, or 0 if it does not exist.
+  std::size_t key_count(LeaseId id) const;
   /// By expiry, soonest first.
   std::vector<LeaseId> leases() const;
   LeaseCounters counters() const;
