@@ -70,7 +70,7 @@ BUGS = [
     Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "} else if (!fresh) {", "} else if (!fresh && !BUG) {"),
     Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",
         "entry.index.value() > p_.backend.consistent_index();",
-        "entry.index.value() > p_.backend.consistent_index() + (BUG && !attached_ && applied_.value() > 20);"),
+        "entry.index.value() > p_.backend.consistent_index() + (BUG && !cluster_.attached() && applied_.value() > 20);"),
     unless_bug("apply-keeps-old-leases-after-snapshot", SERVER + "apply/apply_snapshot.cc", "TRUSS_TRY(p_.lessor.restore());", liveness=True),
     unless_bug("apply-keeps-old-members-after-snapshot", SERVER + "apply/apply_snapshot.cc", "membership_.load(document);"),
     Bug("watch-repeats-event-after-full-queue", MVCC + "watch/watch_publish.cc",

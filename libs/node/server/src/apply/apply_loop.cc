@@ -9,12 +9,7 @@
 #include "repair/known_peers.h"
 #include "requests/request_id.h"
 #include "requests/v2_keys.h"
-#include "truss/cluster/member_json.h"
 #include "truss/common/log_text.h"
-#include "truss/raft/codec.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/membership.h"
-#include "truss/schema/records.h"
 #include "truss/server/errors.h"
 #include "truss/snap/v2_store.h"
 
@@ -37,7 +32,7 @@ constexpr std::size_t kDecodedAhead = 16;
 std::size_t op_of(const LogRequest& request) {
   constexpr std::size_t kAuth = 11;
   static_assert(std::variant_size_v<auth::Request> + kAuth == ApplyTimes::kOps.size());
-  if (const auto* change = std::get_if<auth::Request>(&request.op)) return kAuth + change->index();
+  if (const auto* change = std::get_if<auth::Request>(&request.op)) return kAuth + change.index();
   return request.op.index() <= kAuth ? request.op.index() - 1 : ApplyTimes::kOps.size();
 }
 
@@ -62,13 +57,6 @@ std::uint64_t snapshot_count(const ThisMember& member) {
   return member.level >= CompatLevel::k36 ? 10'000 : 100'000;
 }
 
-schema::ConfState to_schema(const raft::ConfState& state) {
-  schema::ConfState out;
-  for (const raft::NodeId id : state.voters) out.voters.push_back(id.value());
-  for (const raft::NodeId id : state.learners) out.learners.push_back(id.value());
-  return out;
-}
-
 }  // namespace
 
 ApplyLoop::ApplyLoop(Parts parts)
@@ -78,6 +66,7 @@ ApplyLoop::ApplyLoop(Parts parts)
       logger_(parts.member.logger()),
       status_(parts.member.status),
       level_(parts.member.level),
+      cluster_(membership_, parts.backend, level_),
       applier_({level_, p_.store, p_.lessor, p_.auth_store, p_.alarms, p_.quota, logger_,
                 [this] { return membership_.version(); }}),
       snapshot_count_(snapshot_count(parts.member)),
@@ -135,9 +124,9 @@ raft::Index ApplyLoop::unsynced_change(const ApplyJob& job) const {
     if (entry->type != raft::EntryType::kConfChange || entry->index <= synced_change_) continue;
     const auto change = raft::decode_conf_change(entry->data.view());
     if (!change) continue;
-    const bool adds_voter = change->type == raft::ConfChangeType::kAddNode;
+    const bool adds_voter = change.type == raft::ConfChangeType::kAddNode;
     const bool removes =
-        change->type == raft::ConfChangeType::kRemoveNode && change->node_id != member_.id;
+        change.type == raft::ConfChangeType::kRemoveNode && change.node_id != member_.id;
     if ((adds_voter || removes) && entry->index.value() > p_.backend.consistent_index())
       return entry->index;
   }
@@ -189,7 +178,8 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   p_.raft.applied(applied_, std::move(job.responses));
   // Recovery from a corrupt WAL depends on the member list in the database. The flags describe
   // the list of the first term.
-  if (!conf_responses_.empty() && attached_ && term_ > raft::Term{1}) p_.backend.commit([] {});
+  if (!conf_responses_.empty() && cluster_.attached() && term_ > raft::Term{1})
+    p_.backend.commit([] {});
   for (auto& [id, response] : std::exchange(conf_responses_, {})) {
     p_.waiters.answer(id, std::move(response));
   }
@@ -230,12 +220,10 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
 
 void ApplyLoop::enter_fresh(const raft::Entry& entry) {
   p_.backend.set_consistent_index(entry.index.value(), entry.term.value());
-  if (attached_) return;
-  attached_ = true;
-  const auto stale = membership_.attach(p_.backend);
+  if (cluster_.attached()) return;
+  const auto stale = cluster_.attach();
   if (!stale) diverged(entry, stale.error().message);
   log_promotions(*stale);
-  store_versions();
 }
 
 /// Logs promotions with etcd's messages, which operators search for. `stale` lists the members that
@@ -251,24 +239,6 @@ void ApplyLoop::log_promotions(const std::vector<raft::NodeId>& stale) {
     logger_.info("ignore already promoted member in v3store",
                  {{"promoted-member-id", id_text(id)}});
   }
-}
-
-/// Writes the version-dependent keys of bucket `meta`: confState from 3.5 on, and storageVersion
-/// once the cluster version is 3.6 or later.
-void ApplyLoop::store_versions() {
-  if (level_ >= CompatLevel::k35) {
-    p_.backend.put(schema::BucketId::kMeta, schema::kConfStateKey,
-                   schema::encode_conf_state(to_schema(membership_.conf_state())));
-  }
-  if (level_ == CompatLevel::k35) {  // A restored snapshot of a newer release has these keys.
-    p_.backend.remove(schema::BucketId::kMeta, schema::kStorageVersionKey);
-    if (membership_.version().empty()) {
-      p_.backend.remove(schema::BucketId::kCluster, schema::kClusterVersionKey);
-    }
-  }
-  const auto version = parse_version(membership_.version());
-  if (level_ < CompatLevel::k36 || !version || *version < Version{3, 6, 0}) return;
-  p_.backend.put(schema::BucketId::kMeta, schema::kStorageVersionKey, version->minor_only().text());
 }
 
 void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>& request,
@@ -327,12 +297,12 @@ void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, D
 
 /// Returns whether the request succeeded.
 bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
-  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) {
-    apply_legacy(*legacy);
+  if (std::holds_alternative<LegacyRequest>(request.op)) {
+    apply_legacy(request);
   } else if (const auto* version = std::get_if<ClusterVersionSet>(&request.op)) {
     set_version(version->version);
-  } else if (const auto* member = std::get_if<MemberAttributesSet>(&request.op)) {
-    membership_.set_attributes(member->member, {member->name, member->client_urls});
+  } else if (std::holds_alternative<MemberAttributesSet>(request.op)) {
+    cluster_.set_attributes(request);
   } else if (!fresh) {
     return true;
   } else if (const auto* downgrade = std::get_if<DowngradeInfoSet>(&request.op)) {
@@ -410,20 +380,13 @@ void ApplyLoop::on_became_leader() {
   p_.listener.leads();
 }
 
-void ApplyLoop::apply_legacy(const LegacyRequest& request) {
-  constexpr std::string_view kMembers = "/0/members/";
-  constexpr std::string_view kAttributes = "/attributes";
+void ApplyLoop::apply_legacy(const LogRequest& request) {
+  const auto& legacy = std::get<LegacyRequest>(request.op);
   legacy_seen_ = true;
-  if (writes_v2_key(request)) return note_v2_key(request.path);
-  if (request.method != "PUT") return;
-  if (request.path == "/0/version") return set_version(request.value);
-  std::string_view path = request.path;
-  if (!path.starts_with(kMembers) || !path.ends_with(kAttributes)) return;
-  path.remove_prefix(kMembers.size());
-  path.remove_suffix(kAttributes.size());
-  const auto id = schema::parse_member_key(path);
-  const auto attributes = cluster::parse_attributes_json(request.value);
-  if (id && attributes) membership_.set_attributes(raft::NodeId(*id), *attributes);
+  if (writes_v2_key(legacy)) return note_v2_key(legacy.path);
+  if (const std::string version = version_set_by(request); !version.empty())
+    return set_version(version);
+  cluster_.set_attributes(request);
 }
 
 void ApplyLoop::note_v2_key(const std::string& path) {
@@ -441,25 +404,13 @@ void ApplyLoop::set_version(const std::string& version) {
         "): start this member from the archive or image for that version, or with a higher "
         "--compat");
   }
-  const auto before = parse_version(membership_.version());
-  if (membership_.version() != version) {
-    logger_.info("set cluster version", {{"cluster-version", version}});
-  }
-  membership_.set_version(version);
-  if (!attached_) return;
-  store_versions();
-  if (agreed && before && *agreed < *before) note_lower_version(*before, *agreed);
-}
-
-/// After the cluster version is lowered, an older release may open this directory. Neither the
-/// database nor the log after the newest snapshot may then hold anything that it cannot read.
-/// Source: etcdserver ForceSnapshot and storage/schema/migration.go.
-void ApplyLoop::note_lower_version(const Version& before, const Version& now) {
+  const std::string before = membership_.version();
+  if (before != version) logger_.info("set cluster version", {{"cluster-version", version}});
+  if (!cluster_.set_version(version)) return;
+  // An older release may now open this directory, so the log after the newest snapshot must hold
+  // nothing that it cannot read. Source: etcdserver ForceSnapshot.
   logger_.info("Cluster version downgrade detected, forcing snapshot",
-               {{"prev-cluster-version", before.text()}, {"new-cluster-version", now.text()}});
-  if (now < Version{3, 6, 0}) {
-    p_.backend.remove(schema::BucketId::kMeta, schema::kStorageVersionKey);
-  }
+               {{"prev-cluster-version", before}, {"new-cluster-version", version}});
   lowered_ = true;
 }
 
@@ -472,36 +423,24 @@ void ApplyLoop::set_downgrade(const schema::Downgrade& info) {
 }
 
 void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
-  Result<raft::ConfChange> change = raft::decode_conf_change(entry.data.view());
-  if (!change) diverged(entry, change.error().message);
-  cluster::MemberContext context;
-  if (change->type != raft::ConfChangeType::kRemoveNode) {
-    auto parsed = cluster::parse_member_json(change->context.view());
-    if (!parsed) diverged(entry, parsed.error().message);
-    context = *std::move(parsed);
-    if (context.member.id != change->node_id)
-      diverged(entry,
-               "the membership change names two different members, one in its node ID field and "
-               "one in its context field");
-    context.member.is_learner = change->type == raft::ConfChangeType::kAddLearnerNode;
-  }
-  const std::uint64_t id = change->id;
-  if (const auto allowed = membership_.check(*change, context); !allowed) {
-    change->node_id = raft::kNoNode;
-    p_.raft.apply_conf_change(*std::move(change));
+  Result<MemberChange> decoded = decode_member_change(entry);
+  if (!decoded) diverged(entry, decoded.error().message);
+  auto& [change, context] = *decoded;
+  const std::uint64_t id = change.id;
+  if (const auto allowed = cluster_.apply(*decoded); !allowed) {
+    change.node_id = raft::kNoNode;
+    p_.raft.apply_conf_change(std::move(change));
     conf_responses_.emplace_back(id, Unexpected(allowed.error()));
     return;
   }
-  membership_.apply(*change, context);
-  if (attached_) store_versions();
-  if (context.is_promote && !attached_) promoted_before_.insert(change->node_id);
-  context.member.id = change->node_id;
-  if (!context.is_promote) note_peer(*change, context.member);
-  if (fresh && change->node_id != member_.id &&
-      needs_listing(member_.config, *membership_.members(), change->node_id, snapshot_index_)) {
+  if (context.is_promote && !cluster_.attached()) promoted_before_.insert(change.node_id);
+  context.member.id = change.node_id;
+  if (!context.is_promote) note_peer(change, context.member);
+  if (fresh && change.node_id != member_.id &&
+      needs_listing(member_.config, *membership_.members(), change.node_id, snapshot_index_)) {
     status_.snapshot_wanted = true;
   }
-  p_.raft.apply_conf_change(*std::move(change));
+  p_.raft.apply_conf_change(std::move(change));
   ApplyResponse response{p_.store.current_revision(),
                          MembersResult{*membership_.members(), context.member}};
   conf_responses_.emplace_back(id, std::move(response));
@@ -529,7 +468,7 @@ void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
 /// downgrade, so that the next release never replays entries that it cannot read. A snapshot that
 /// was asked for waits for the end of the replay, so that it covers all replayed entries.
 void ApplyLoop::snapshot_if_due() {
-  const bool raised = legacy_seen_ && attached_ && level_ >= CompatLevel::k36;
+  const bool raised = legacy_seen_ && cluster_.attached() && level_ >= CompatLevel::k36;
   const bool wanted = status_.snapshot_wanted && applied_.value() >= p_.backend.consistent_index();
   const std::uint64_t most = wanted ? 0 : snapshot_count_;
   if (applied_ - snapshot_index_ <= most && !raised && !lowered_) return;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "apply/applier.h"
+#include "apply/membership_applier.h"
 #include "consensus/raft_loop.h"
 #include "requests/waiters.h"
 #include "snapshots/snapshots.h"
@@ -98,11 +99,10 @@ class ApplyLoop final : public StateMachine {
   void apply_conf_change(const raft::Entry& entry, bool fresh);
   void note_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
-  void apply_legacy(const LegacyRequest& request);
+  void apply_legacy(const LogRequest& request);
   void note_v2_key(const std::string& path);
   void snapshot_if_due();
   void bound_replay_time(Duration took);
-  void store_versions();
 
   // apply_snapshot.cc
   raft::Snapshot present_snapshot() const;
@@ -116,7 +116,6 @@ class ApplyLoop final : public StateMachine {
 
   void set_version(const std::string& version);
   void set_downgrade(const schema::Downgrade& info);
-  void note_lower_version(const Version& before, const Version& now);
   [[noreturn]] void diverged(const raft::Entry& entry, const std::string& why) const;
 
   const Parts p_;
@@ -125,6 +124,7 @@ class ApplyLoop final : public StateMachine {
   Logger& logger_;
   LiveStatus& status_;
   const CompatLevel level_;
+  MembershipApplier cluster_;
   Applier applier_;
   LogRateLimit slow_applies_;
   std::shared_ptr<RequestOrigin> origin_;     // of the entry that is being applied; may be null
@@ -137,7 +137,6 @@ class ApplyLoop final : public StateMachine {
   raft::Term term_;  // of the last entry applied
   raft::Index snapshot_index_;
   raft::Index synced_change_;               // the WAL durably records that this entry is committed
-  bool attached_ = false;                   // whether membership changes are written to bolt
   std::set<raft::NodeId> promoted_before_;  // learners promoted by replayed entries
   bool legacy_seen_ = false;                // the log has a v2 request after the snapshot
   bool v2_key_seen_ = false;                // the warning about v2 keys was logged

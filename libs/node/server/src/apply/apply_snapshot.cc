@@ -135,7 +135,7 @@ void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {
   }
   applied_ = snapshot_index_ = snapshot.metadata.index;
   term_ = snapshot.metadata.term;
-  attached_ = false;  // the next entry corrects what differs in the db
+  cluster_.detach();  // the next entry corrects what differs in the db
   legacy_seen_ = false;
   status_.applied.store(applied_.value(), std::memory_order_release);
   status_.applying_snapshot = false;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "requests/log_request.h"
-#include "truss/common/coding.h"
 #include "truss/mvcc/txn.h"
 #include "truss/server/errors.h"
 
@@ -117,11 +116,8 @@ void Proposer::raise_no_space(Task done) {
   if (p_.alarms.active(AlarmType::kNoSpace) || raising_no_space_.exchange(true)) return done();
   member_.logger().warn("alarm raised", {{"alarm", std::string_view("NOSPACE")},
                                          {"quota-size-bytes", p_.quota.limit_bytes()}});
-  std::string body;
-  PbWriter out(body);
-  out.put_varint(1, static_cast<std::uint64_t>(AlarmAction::kActivate));
-  out.put_varint(2, member_.id.value());
-  out.put_varint(3, static_cast<std::uint64_t>(AlarmType::kNoSpace));
+  const std::string body =
+      encode_body(AlarmRequest{AlarmAction::kActivate, {member_.id, AlarmType::kNoSpace}});
   propose(Op::kAlarm, body, [this, done = std::move(done)](const Result<ApplyResponse>&) mutable {
     raising_no_space_ = false;
     done();
@@ -130,11 +126,8 @@ void Proposer::raise_no_space(Task done) {
 
 void Proposer::raise_corrupt(raft::NodeId member) {
   const raft::NodeId blamed = member_.level < CompatLevel::k36 ? raft::kNoNode : member;
-  std::string body;
-  PbWriter out(body);
-  out.put_varint(1, static_cast<std::uint64_t>(AlarmAction::kActivate));
-  out.field_varint(2, blamed.value());
-  out.put_varint(3, static_cast<std::uint64_t>(AlarmType::kCorrupt));
+  const std::string body =
+      encode_body(AlarmRequest{AlarmAction::kActivate, {blamed, AlarmType::kCorrupt}});
   propose(Op::kAlarm, body, [](const Result<ApplyResponse>&) {});
 }
 
