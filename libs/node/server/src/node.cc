@@ -138,19 +138,7 @@ Node::Node(Config config, const Environment& environment)
 /// Without stop() before it this is a crash: threads end, nothing is committed or closed.
 Node::~Node() {
   if (env_.reserve != nullptr) env_.reserve->allow_waiting(false);
-  if (member_) member_->stopping = true;
-  if (space_executor_) space_executor_->stop();
-  serving_executor_->stop();
-  env_.queries.stop();
-  repair_desk_.stop();
-  for (Executor* executor : {snapshot_executor_.get(), upkeep_executor_.get(), raft_executor_.get(),
-                             apply_executor_.get(), response_executor_.get(), wal_executor_.get(),
-                             maintenance_executor_.get(), watch_executor_.get(),
-                             backend_executor_.get(), wal_allocator_.get()}) {
-    executor->stop();
-  }
-  if (raft_) raft_->shut();
-  waiters_.stop();
+  shut_down(Shutdown::kCrash);
 }
 
 Result<> Node::open() {
@@ -340,18 +328,23 @@ void Node::connect_peers() {
   env_.transport.start(*raft_);
 }
 
-/// Stops in the order of the flow: no new work, then each stage when the one before it is empty.
 void Node::stop() {
   std::lock_guard lock(stop_mutex_);
   if (stopped_) return;
   stopped_ = true;
   if (env_.reserve != nullptr) env_.reserve->allow_waiting(false);
   if (apply_) members_->hand_over(*maintenance_executor_);
+  shut_down(Shutdown::kGraceful);
+}
+
+/// Stops in the order of the flow: no new work, then each stage when the one before it is empty.
+void Node::shut_down(Shutdown how) {
+  const bool graceful = how == Shutdown::kGraceful;
   if (member_) member_->stopping = true;
   if (space_executor_) space_executor_->stop();
   serving_executor_->stop();
   upkeep_executor_->stop();
-  env_.transport.stop();
+  if (graceful) env_.transport.stop();
   env_.queries.stop();
   repair_desk_.stop();
   snapshot_executor_->stop();
@@ -360,14 +353,14 @@ void Node::stop() {
   apply_executor_->stop();
   response_executor_->stop();
   wal_executor_->stop();
-  if (wal_) wal_->finish();
+  if (graceful && wal_) wal_->finish();
   waiters_.stop();
   maintenance_executor_->stop();
   watch_executor_->stop();
-  if (backend_) backend_->close();
+  if (graceful && backend_) backend_->close();
   backend_executor_->stop();
   wal_allocator_->stop();
-  if (wal_) wal_->close();
+  if (graceful && wal_) wal_->close();
 }
 
 }  // namespace truss::server

@@ -63,6 +63,8 @@ class Node final : public Server {
   std::shared_ptr<const std::vector<Member>> members() const override { return member_->members(); }
 
  private:
+  enum class Shutdown : std::uint8_t { kGraceful, kCrash };
+
   Result<Opened> open_or_repair(ClusterInquiry& inquiry);
   Result<Opened> open_storage(ClusterInquiry& inquiry, Recovery& recovery);
   /// Undoes an open_storage() that has failed, and releases the files.
@@ -74,6 +76,8 @@ class Node final : public Server {
   void connect_peers();
   void watch_corruption();
   void watch_space();
+  /// Stops all executors. Only a graceful shutdown also commits and closes the files.
+  void shut_down(Shutdown how);
 
   Config configured_;  ///< until open()
   const Environment env_;
