@@ -10,6 +10,7 @@
 #include "requests/request_id.h"
 #include "requests/v2_keys.h"
 #include "truss/common/log_text.h"
+#include "truss/raft/codec.h"
 #include "truss/server/errors.h"
 #include "truss/snap/v2_store.h"
 
@@ -32,7 +33,7 @@ constexpr std::size_t kDecodedAhead = 16;
 std::size_t op_of(const LogRequest& request) {
   constexpr std::size_t kAuth = 11;
   static_assert(std::variant_size_v<auth::Request> + kAuth == ApplyTimes::kOps.size());
-  if (const auto* change = std::get_if<auth::Request>(&request.op)) return kAuth + change.index();
+  if (const auto* change = std::get_if<auth::Request>(&request.op)) return kAuth + change->index();
   return request.op.index() <= kAuth ? request.op.index() - 1 : ApplyTimes::kOps.size();
 }
 
@@ -124,9 +125,9 @@ raft::Index ApplyLoop::unsynced_change(const ApplyJob& job) const {
     if (entry->type != raft::EntryType::kConfChange || entry->index <= synced_change_) continue;
     const auto change = raft::decode_conf_change(entry->data.view());
     if (!change) continue;
-    const bool adds_voter = change.type == raft::ConfChangeType::kAddNode;
+    const bool adds_voter = change->type == raft::ConfChangeType::kAddNode;
     const bool removes =
-        change.type == raft::ConfChangeType::kRemoveNode && change.node_id != member_.id;
+        change->type == raft::ConfChangeType::kRemoveNode && change->node_id != member_.id;
     if ((adds_voter || removes) && entry->index.value() > p_.backend.consistent_index())
       return entry->index;
   }
