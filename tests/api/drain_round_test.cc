@@ -71,3 +71,17 @@ TEST_CASE("a light stream passes a thousand others that were added before it") {
   CHECK(order.size() == 1001);
   CHECK(std::ranges::find(order, 1) - order.begin() <= 32);
 }
+
+TEST_CASE("each cancellation of identical watches names its own compact revision") {
+  truss::testing::SimRuntime runtime(1);
+  const auto executor = runtime.make_executor("watches");
+  truss::api::DrainRound round(*executor);
+  truss::mvcc::WatchResponse response;
+  response.canceled = true;
+  for (const std::int64_t compacted : {5, 9}) {
+    response.compact_revision = compacted;
+    const truss::api::WatchFrame sent = round.frame_of({}, response);
+    const truss::api::WatchFrame expected = truss::api::encode_watch_frame({}, response);
+    CHECK(std::string(sent.tail.view()) == std::string(expected.tail.view()));
+  }
+}

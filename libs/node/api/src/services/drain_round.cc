@@ -72,6 +72,8 @@ void DrainRound::run_turn(const Turn& turn) {
 }
 
 WatchFrame DrainRound::frame_of(const Header& header, const mvcc::WatchResponse& response) {
+  // The cache tells responses apart by their events, which a cancellation lacks.
+  if (response.events.empty()) return encode_watch_frame(header, response);
   for (const Encoded& known : encoded_) {
     if (known.events.shares(response.events) && known.revision == response.revision)
       return known.frame;

@@ -47,8 +47,8 @@ class DrainRound {
 
   Executor& executor() const { return executor_; }
 
-  /// Returns the encoding of a response with events. It is computed once for the streams that send
-  /// the same events at about the same time. Lives on: the executor.
+  /// Returns the encoding of a response. It is computed once for the streams that send the same
+  /// events at about the same time. Lives on: the executor.
   WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response);
 
  private:
