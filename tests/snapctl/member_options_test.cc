@@ -10,10 +10,10 @@ using namespace truss;
 
 namespace {
 
-using Variables = std::map<std::string, std::string>;
+using VariableMap = std::map<std::string, std::string>;
 
 /// What `words` and `variables` mean together.
-Result<snaptool::Endpoint> meaning(const std::vector<std::string>& words, Variables variables) {
+Result<snaptool::Endpoint> meaning(const std::vector<std::string>& words, VariableMap variables) {
   snaptool::MemberOptions options;
   Result<snaptool::Endpoint> out = fail(Code::kUnknown, "not run");
   tool::Command root("program", "test");
@@ -33,16 +33,16 @@ Result<snaptool::Endpoint> meaning(const std::vector<std::string>& words, Variab
 }  // namespace
 
 TEST_CASE("variables of etcdctl count for what isn't given") {
-  const Variables variables = {{"ETCDCTL_ENDPOINTS", "https://a:1"},
-                               {"ETCDCTL_CACERT", "ca"},
-                               {"ETCDCTL_CERT", "cert"},
-                               {"ETCDCTL_KEY", "key"},
-                               {"ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true"},
-                               {"ETCDCTL_INSECURE_TRANSPORT", "false"},
-                               {"ETCDCTL_USER", "root"},
-                               {"ETCDCTL_PASSWORD", "a:b"},
-                               {"ETCDCTL_DIAL_TIMEOUT", "1m1s"},
-                               {"ETCDCTL_COMMAND_TIMEOUT", "500ms"}};
+  const VariableMap variables = {{"ETCDCTL_ENDPOINTS", "https://a:1"},
+                                 {"ETCDCTL_CACERT", "ca"},
+                                 {"ETCDCTL_CERT", "cert"},
+                                 {"ETCDCTL_KEY", "key"},
+                                 {"ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true"},
+                                 {"ETCDCTL_INSECURE_TRANSPORT", "false"},
+                                 {"ETCDCTL_USER", "root"},
+                                 {"ETCDCTL_PASSWORD", "a:b"},
+                                 {"ETCDCTL_DIAL_TIMEOUT", "1m1s"},
+                                 {"ETCDCTL_COMMAND_TIMEOUT", "500ms"}};
   const auto all = meaning({}, variables);
   REQUIRE_MESSAGE(all, all.error().message);
   CHECK(all->address == "https://a:1");
@@ -84,7 +84,7 @@ TEST_CASE("defaults, and users with their password behind a colon") {
 }
 
 TEST_CASE("what makes no sense is named") {
-  const auto why = [](const std::vector<std::string>& words, const Variables& variables) {
+  const auto why = [](const std::vector<std::string>& words, const VariableMap& variables) {
     const auto got = meaning(words, variables);
     return got ? "" : got.error().message;
   };
