@@ -80,13 +80,16 @@ TEST_CASE("leases are those of the received database, attached to its keys") {
   lease::Lessor lessor(*member.backend, member.world.clock(), {});
   REQUIRE(lessor.grant(LeaseId{5}, 100));
   member.store->set_lease_links(&lessor);
+  member.put("old", "1", LeaseId{5});
   member.receive(leader);
   member.install();
+  CHECK(lessor.time_to_live(LeaseId{5}, true)->keys == Strings{"old"});
   REQUIRE(lessor.restore());
   member.store->set_lease_links(&lessor);
   CHECK(lessor.leases() == std::vector<LeaseId>{kLease});
   CHECK(lessor.time_to_live(kLease, true)->keys == Strings{"a"});
-  CHECK(lessor.lease_of("a") == kLease);
+  member.del("a");
+  CHECK(lessor.key_count(kLease) == 0);
 }
 
 TEST_CASE("a watch below the compaction of the received database is cancelled, others replay") {

@@ -65,7 +65,25 @@ TEST_CASE("leases and their keys survive a restart") {
   CHECK(f.keys(5) == Strings{"a", "b"});
   CHECK(f.keys(0x1234) == Strings{"d"});
   CHECK(f.lessor->time_to_live(LeaseId{0x1234}, false)->granted_ttl == 3600);
-  CHECK(f.lessor->lease_of("a") == LeaseId{5});
+}
+
+TEST_CASE("a key that gets its lease after its creation moves and leaves like any other") {
+  for (const bool restart : {false, true}) {
+    Leasing f;
+    REQUIRE(f.lessor->grant(LeaseId{5}, 60));
+    REQUIRE(f.lessor->grant(LeaseId{6}, 60));
+    for (const LeaseId lease : {kNoLease, LeaseId{5}}) {
+      for (const char* key : {"deleted", "freed", "kept", "moved"}) f.put(key, "1", lease);
+    }
+    if (restart) f.restart();
+    f.del("deleted");
+    f.put("freed", "2");
+    f.put("kept", "2", LeaseId{5});
+    f.put("moved", "2", LeaseId{6});
+    f.compact(f.store->current_revision());
+    CHECK(f.keys(5) == Strings{"kept"});
+    CHECK(f.keys(6) == Strings{"moved"});
+  }
 }
 
 TEST_CASE("revoke deletes the keys, sorted, in one revision with the record") {
@@ -96,7 +114,6 @@ TEST_CASE("a lease with more keys than one slice loses exactly its keys, in one 
   const RangeResult left = f.get({.key = kAll, .range_end = kAll});
   CHECK(left.count == 600);
   CHECK(std::ranges::none_of(left.kvs, [](const KeyValue& kv) { return kv->lease != 0; }));
-  CHECK(f.lessor->lease_of("1199") == kNoLease);
 }
 
 TEST_CASE("only the primary counts time") {
@@ -236,8 +253,12 @@ TEST_CASE("a key that names a lost lease may keep it") {
   f.restart();
   REQUIRE(apply_put(*f.store, {.key = "k", .value = "w", .ignore_lease = true}));
   CHECK(f.get({.key = "k"}).kvs[0]->lease == 9);
-  CHECK(f.lessor->lease_of("k") == kNoLease);
+  REQUIRE(f.lessor->grant(LeaseId{9}, 60));
+  CHECK(f.keys(9).empty());
+  f.put("k", "x", LeaseId{9});
+  CHECK(f.keys(9) == Strings{"k"});
   CHECK(f.del("k") == 1);
+  CHECK(f.keys(9).empty());
 }
 
 TEST_CASE("leases are listed by expiry") {
@@ -300,8 +321,8 @@ TEST_CASE("checkpoints carry the remaining time over a change of primary") {
 TEST_CASE("lessor: the number of keys of a lease") {
   Leasing f;
   REQUIRE(f.lessor->grant(LeaseId{5}, 100));
-  f.lessor->attach(LeaseId{5}, "a");
-  f.lessor->attach(LeaseId{5}, "b");
+  f.put("a", "1", LeaseId{5});
+  f.put("b", "1", LeaseId{5});
   CHECK(f.lessor->key_count(LeaseId{5}) == 2);
   CHECK(f.lessor->key_count(LeaseId{6}) == 0);
 }

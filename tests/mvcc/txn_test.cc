@@ -58,7 +58,7 @@ TEST_CASE("ignore_value and ignore_lease keep what the key has, and need the key
   const RangeResult r = f.get({.key = "k"});
   CHECK(r.kvs[0]->value == "w");
   CHECK(r.kvs[0]->lease == 0);
-  CHECK(lessor.lease_of("k") == kNoLease);
+  CHECK(lessor.key_count(LeaseId{7}) == 0);
   f.store->set_lease_links(nullptr);
 }
 

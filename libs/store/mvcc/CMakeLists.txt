@@ -50,4 +50,4 @@ truss_library(lease
     lease/lease_queue.cc
     lease/lessor.cc
   PUBLIC mvcc
-  PRIVATE absl::flat_hash_map)
+  PRIVATE absl::btree absl::flat_hash_map)

@@ -1,10 +1,11 @@
 #include "truss/lease/lessor.h"
 
+#include <absl/container/btree_set.h>
+
 #include <algorithm>
 #include <atomic>
 #include <map>
 #include <mutex>
-#include <set>
 #include <utility>
 
 #include "lease_queue.h"
@@ -25,6 +26,13 @@ Duration seconds(std::int64_t count) { return std::chrono::seconds(std::min(coun
 std::int64_t floor_seconds(Duration d) { return d / kSecond; }
 std::int64_t ceil_seconds(Duration d) { return (d + kSecond - Duration(1)) / kSecond; }
 
+struct KeyOrder {
+  using is_transparent = void;
+  static ByteView bytes(ByteView key) { return key; }
+  static ByteView bytes(mvcc::IndexedKey key) { return key.view(); }
+  bool operator()(const auto& a, const auto& b) const { return bytes(a) < bytes(b); }
+};
+
 struct Lease {
   std::int64_t ttl = 0;            // seconds, as granted
   std::int64_t remaining_ttl = 0;  // seconds, of the last checkpoint, 0 if none
@@ -32,7 +40,7 @@ struct Lease {
   MonoTime renewed_at;         // when this member last granted, loaded or renewed it
   bool revoking = false;       // take_expired() has returned it, so it can no longer be renewed
   bool checkpointing = false;  // due_checkpoints() has returned it, and that may still be applied
-  std::set<std::string, std::less<>> keys;
+  absl::btree_set<mvcc::IndexedKey, KeyOrder> keys;
   std::vector<Task> gone;  // waiting for its revoke
 
   /// Whether a successor could give the lease less than its TTL, unless a renewal clears that.
@@ -68,7 +76,6 @@ struct Lessor::Impl {
 
   mutable std::mutex mutex;
   std::map<LeaseId, Lease> leases;
-  std::map<std::string, LeaseId, std::less<>> owners;  // by key
   LeaseQueue expiries;
   LeaseQueue checkpoints;
   std::atomic<bool> primary{false};  // written under the mutex, which promote() can hold for long
@@ -103,7 +110,6 @@ std::vector<Task> Lessor::Impl::clear() {
     std::move(lease.gone.begin(), lease.gone.end(), std::back_inserter(gone));
   }
   leases.clear();
-  owners.clear();
   expiries.clear();
   checkpoints.clear();
   return gone;
@@ -155,7 +161,6 @@ Result<std::int64_t> Lessor::grant(LeaseId id, std::int64_t ttl) {
 std::vector<Task> Lessor::Impl::forget(LeaseId id) {
   const auto it = leases.find(id);
   std::vector<Task> gone = std::move(it->second.gone);
-  for (const std::string& key : it->second.keys) owners.erase(key);
   leases.erase(it);
   expiries.remove(id);
   checkpoints.remove(id);
@@ -171,7 +176,7 @@ std::vector<std::string> Lessor::Impl::keys_after(LeaseId id, const std::string*
   std::vector<std::string> keys;
   for (auto it = last != nullptr ? all.upper_bound(*last) : all.begin();
        it != all.end() && keys.size() < kKeysPerSlice; ++it) {
-    keys.push_back(*it);
+    keys.emplace_back(it->view());
   }
   return keys;
 }
@@ -415,7 +420,8 @@ Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
   info.remaining_ttl = lease->expiry == kNever ? floor_seconds(Duration::max())
                                                : floor_seconds(lease->expiry - impl_->clock.now());
   if (!lease->revoking) info.remaining_ttl = std::max<std::int64_t>(info.remaining_ttl, 0);
-  if (with_keys) info.keys.assign(lease->keys.begin(), lease->keys.end());
+  if (!with_keys) return info;
+  for (const mvcc::IndexedKey key : lease->keys) info.keys.emplace_back(key.view());
   return info;
 }
 
@@ -449,27 +455,28 @@ bool Lessor::contains(LeaseId lease) const {
   return impl_->find(lease) != nullptr;
 }
 
-LeaseId Lessor::lease_of(ByteView key) const {
+void Lessor::attach(LeaseId lease, mvcc::IndexedKey key) {
   std::lock_guard lock(impl_->mutex);
-  const auto it = impl_->owners.find(key);
-  return it == impl_->owners.end() ? kNoLease : it->second;
+  if (Lease* found = impl_->find(lease)) found->keys.insert(key);
 }
 
-void Lessor::attach(LeaseId lease, ByteView key) {
+void Lessor::detach(LeaseId lease, mvcc::IndexedKey key) {
   std::lock_guard lock(impl_->mutex);
-  Lease* found = impl_->find(lease);
-  if (found == nullptr) return;
-  found->keys.emplace(key);
-  impl_->owners.insert_or_assign(std::string(key), lease);
+  if (Lease* found = impl_->find(lease)) found->keys.erase(key);
 }
 
-void Lessor::detach(LeaseId lease, ByteView key) {
+std::vector<mvcc::LeasedKey> Lessor::replace_keys(std::span<const mvcc::LeasedKey> keys) {
+  std::vector<mvcc::LeasedKey> orphans;
   std::lock_guard lock(impl_->mutex);
-  if (Lease* found = impl_->find(lease)) {
-    if (const auto it = found->keys.find(key); it != found->keys.end()) found->keys.erase(it);
+  for (auto& [id, lease] : impl_->leases) lease.keys.clear();
+  for (const mvcc::LeasedKey& leased : keys) {
+    if (Lease* found = impl_->find(leased.lease)) {
+      found->keys.insert(found->keys.end(), leased.key);  // The keys are usually in order.
+    } else {
+      orphans.push_back(leased);
+    }
   }
-  const auto it = impl_->owners.find(key);
-  if (it != impl_->owners.end() && it->second == lease) impl_->owners.erase(it);
+  return orphans;
 }
 
 }  // namespace truss::lease

@@ -40,11 +40,14 @@ KeyIndex::Put KeyIndex::put(ByteView key, Revision revision, RecordTraits traits
     tree_.insert(place, std::move(made));
   }
   log_.add(revision.main, *entry, true);
-  return {entry->created(), entry->version()};
+  note_lease(*entry, traits.lease);
+  return {entry, entry->created(), entry->version()};
 }
 
 KeyIndex::Put KeyIndex::put(KeyEntry& live, Revision revision, RecordTraits traits) {
-  const KeyEntry::Item previous = live.newest();
+  const Revision previous = live.last();
+  const std::int64_t previous_lease = lease_of(live);
+  forget_lease(live);
   const auto append = [&](KeyEntry& entry) { entry.put(revision, traits); };
   // Most updates change no summary, so they need no search for the entry's place.
   if (traits.size <= live.largest()) {
@@ -52,7 +55,22 @@ KeyIndex::Put KeyIndex::put(KeyEntry& live, Revision revision, RecordTraits trai
   } else {
     tree_.modify(tree_.lower_bound(live.key()), append);
   }
-  return {live.created(), live.version(), previous.revision(), previous.leased};
+  note_lease(live, traits.lease);
+  return {&live, live.created(), live.version(), previous, previous_lease};
+}
+
+std::int64_t KeyIndex::lease_of(const KeyEntry& live) const {
+  if (const auto lease = live.lease_of(live.newest())) return *lease;
+  const auto found = other_leases_.find(&live);
+  return found != other_leases_.end() ? found->second : 0;
+}
+
+void KeyIndex::note_lease(const KeyEntry& live, std::int64_t lease) {
+  if (!live.lease_of(live.newest())) other_leases_[&live] = lease;
+}
+
+void KeyIndex::forget_lease(const KeyEntry& live) {
+  if (!live.lease_of(live.newest())) other_leases_.erase(&live);
 }
 
 void KeyIndex::tombstone(std::span<KeyEntry* const> live, Revision first) {
@@ -60,6 +78,7 @@ void KeyIndex::tombstone(std::span<KeyEntry* const> live, Revision first) {
   KeyTree::Place place = tree_.lower_bound(live.front()->key());
   for (const KeyEntry* entry : live) {
     TRUSS_CHECK(entry->live());
+    forget_lease(*entry);
     tree_.advance(place, *entry);
     tree_.modify(place, [&](KeyEntry& found) { found.tombstone(first); });
     log_.add(first.main, *entry, false);

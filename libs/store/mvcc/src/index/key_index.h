@@ -1,5 +1,7 @@
 #pragma once
 
+#include <absl/container/btree_map.h>
+
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -40,10 +42,11 @@ struct RangeExtent {
 class KeyIndex {
  public:
   struct Put {
+    const KeyEntry* entry;
     std::int64_t created;
     std::int64_t version;
     std::optional<Revision> previous{};  ///< of the put that it replaces
-    bool was_leased = false;
+    std::int64_t previous_lease = 0;
   };
   KeyIndex() = default;
   /// Of keys of which none changed after `newest`.
@@ -56,6 +59,10 @@ class KeyIndex {
   /// Notes the deletion of live keys, with consecutive sub revisions from `first` on. It is
   /// fastest if they are in key order.
   void tombstone(std::span<KeyEntry* const> live, Revision first);
+  /// Returns the lease of a live key, or 0.
+  std::int64_t lease_of(const KeyEntry& live) const;
+  /// Records the lease of a live key's newest put. Each restored key that has a lease needs this.
+  void note_lease(const KeyEntry& live, std::int64_t lease);
   const KeyEntry* find(ByteView key) const { return tree_.lower_bound(key).at(key); }
   void find_all(std::span<const ByteView> keys, std::span<KeyEntry*> found) const {
     tree_.find_all(keys, found);
@@ -115,10 +122,13 @@ class KeyIndex {
 
   /// Null if the key isn't the one expected next.
   KeyEntry* take_expected(ByteView key);
+  void forget_lease(const KeyEntry& live);
 
   KeyTree tree_;
   std::vector<KeyEntry*> expected_;  ///< the next one last
   GenerationLog log_;
+  /// The leases of live keys whose entries do not hold them.
+  absl::btree_map<const KeyEntry*, std::int64_t> other_leases_;
 };
 
 }  // namespace truss::mvcc

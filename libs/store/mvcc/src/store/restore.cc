@@ -1,3 +1,5 @@
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -72,14 +74,18 @@ class ReceivedIndexReader final : public bolt::LeafReader {
     return add(noted_.entry_of(facts), facts);
   }
   std::int64_t newest() const { return last_.main; }
-  BytesMap<LeaseId> take_leases() { return std::move(leases_); }
+  std::vector<LeasedKey> leases() const {
+    std::vector<LeasedKey> out;
+    for (const auto& [entry, lease] : leases_) out.push_back({IndexedKey(*entry), lease});
+    return out;
+  }
 
  private:
   /// `entry` is that of the record's key.
   Result<> add(KeyEntry* entry, const RecordFacts& record);
 
   ReceivedIndex::Impl& noted_;
-  BytesMap<LeaseId> leases_;
+  absl::flat_hash_map<const KeyEntry*, LeaseId> leases_;
   Revision last_{-1, 0};
 };
 
@@ -89,9 +95,9 @@ Result<> ReceivedIndexReader::add(KeyEntry* entry, const RecordFacts& record) {
   entry->restore(record.revision, record.tombstone, record.created, record.version,
                  {record.lease, record.size});
   if (record.lease != 0)
-    leases_.insert_or_assign(std::string(record.key), LeaseId{record.lease});
+    leases_.insert_or_assign(entry, LeaseId{record.lease});
   else if (!leases_.empty())
-    leases_.erase(record.key);
+    leases_.erase(entry);
   return {};
 }
 
@@ -123,7 +129,7 @@ Result<Store::Impl::Restored> Store::Impl::read_records(ReadView& records) const
     for (std::size_t i = 0; i < items.size(); ++i) {
       if (i + kAhead < items.size()) prefetch_entry(items[i + kAhead].entry.get());
       const std::int64_t lease = items[i].lease;
-      if (lease != 0) out.leases.emplace(items[i].entry->key(), LeaseId{lease});
+      if (lease != 0) out.leases.push_back({IndexedKey(*items[i].entry), LeaseId{lease}});
       keys.add(std::move(items[i].entry));
     }
   }
@@ -136,7 +142,7 @@ Result<Store::Impl::Restored> Store::Impl::read_received(ReadView& records, Rece
   ReceivedIndexReader reader(noted);
   TRUSS_TRY(records.read_leaves(reader));
   Restored out;
-  out.leases = reader.take_leases();
+  out.leases = reader.leases();
   out.newest = std::max<std::int64_t>(reader.newest(), 1);
   out.index = KeyIndex(noted.impl().take_keys(), out.newest);
   return out;
@@ -152,7 +158,10 @@ Result<Store::Impl::Restored> Store::Impl::read_index(ReadView records, const sc
 
 /// Needs the lock.
 void Store::Impl::take(Restored& restored) {
-  std::swap(index, restored.index);  // the old one goes without the lock
+  replaced_indexes.push_back(std::exchange(index, std::move(restored.index)));
+  for (const auto& [key, lease] : restored.leases) {
+    index.note_lease(key.entry(), static_cast<std::int64_t>(lease));
+  }
   restored_leases = std::move(restored.leases);
   compacted = std::max(restored.finished, restored.scheduled);
   current = std::max(restored.newest, compacted);
@@ -185,14 +194,13 @@ Result<> Store::Impl::switch_to(ReadView records, const schema::Meta& meta, Rece
 
 void Store::Impl::attach_restored_leases() {
   const auto keys = std::exchange(restored_leases, {});
-  if (!links) return;
-  for (const auto& [key, lease] : keys) {
-    if (links->contains(lease))
-      links->attach(lease, key);
-    else
+  if (links && keys) {
+    for (const auto& [key, lease] : links->replace_keys(*keys)) {
       logger.warn("key is attached to a lease that does not exist",
-                  {{"lease", static_cast<std::int64_t>(lease)}, {"key", ByteView(key)}});
+                  {{"lease", static_cast<std::int64_t>(lease)}, {"key", key.view()}});
+    }
   }
+  replaced_indexes.clear();
 }
 
 }  // namespace truss::mvcc

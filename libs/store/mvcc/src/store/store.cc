@@ -7,6 +7,8 @@
 
 namespace truss::mvcc {
 
+ByteView IndexedKey::view() const { return entry_->key(); }
+
 Store::Store(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Store::~Store() {

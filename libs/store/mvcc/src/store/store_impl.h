@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "bytes_hash.h"
 #include "index/key_index.h"
 #include "shared_mutex.h"
 #include "store/keys_hash.h"
@@ -59,7 +58,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   // Start (restore.cc).
   struct Restored {
     KeyIndex index;
-    BytesMap<LeaseId> leases;
+    std::vector<LeasedKey> leases;  ///< the live keys of `index` that have a lease
     std::int64_t newest = 1;
     std::int64_t scheduled = -1;
     std::int64_t finished = -1;
@@ -182,7 +181,8 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   std::atomic<bool> hash_slots{false};
 
   LeaseLinks* links = nullptr;
-  BytesMap<LeaseId> restored_leases;
+  std::optional<std::vector<LeasedKey>> restored_leases;  ///< until `links` has them
+  std::vector<KeyIndex> replaced_indexes;                 ///< `links` may still refer to their keys
   std::shared_ptr<WatchHub> hub;
 };
 

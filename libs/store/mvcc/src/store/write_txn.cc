@@ -27,7 +27,7 @@ struct WriteTxn::Impl {
   /// Returns the version and the revisions of a key, which are 0 if it is absent.
   schema::KeyValueView numbers_of(ByteView key);
   std::size_t slice_keys() const { return std::max<std::size_t>(store->options.lookup_slice, 1); }
-  void move_lease(ByteView key, LeaseId lease);
+  void move_lease(const KeyEntry& entry, LeaseId from, LeaseId to);
   void publish();
   void record(Revision revision, Change change);
 
@@ -128,7 +128,7 @@ void WriteTxn::Impl::write(ByteView key, ByteView value, LeaseId lease) {
   const schema::KeyValueView kv{key,         put.created, revision.main,
                                 put.version, value,       static_cast<std::int64_t>(lease)};
   record(revision, {schema::encode_key_value(kv), false, put.previous});
-  if (put.was_leased || lease != kNoLease) move_lease(key, lease);
+  move_lease(*put.entry, LeaseId{put.previous_lease}, lease);
 }
 
 void WriteTxn::Impl::record(Revision revision, Change change) {
@@ -136,12 +136,11 @@ void WriteTxn::Impl::record(Revision revision, Change change) {
   changes.push_back(std::move(change));
 }
 
-void WriteTxn::Impl::move_lease(ByteView key, LeaseId lease) {
+void WriteTxn::Impl::move_lease(const KeyEntry& entry, LeaseId from, LeaseId to) {
   if (!store->links) return;
-  const LeaseId old = store->links->lease_of(key);
-  if (old == lease) return;
-  if (old != kNoLease) store->links->detach(old, key);
-  if (lease != kNoLease) store->links->attach(lease, key);
+  if (from != kNoLease && from != to) store->links->detach(from, IndexedKey(entry));
+  // Even an unchanged lease may lack the key, if it was lost and has been granted again.
+  if (to != kNoLease) store->links->attach(to, IndexedKey(entry));
 }
 
 std::int64_t WriteTxn::delete_range(ByteView key, ByteView range_end) {
@@ -182,17 +181,19 @@ void WriteTxn::delete_keys(std::span<const ByteView> keys) {
 /// an entry never changes. So the keys are read without the lock.
 void WriteTxn::Impl::erase(std::span<KeyEntry* const> entries) {
   if (entries.empty()) return;
-  absl::InlinedVector<KeyEntry::Item, 1> puts;
+  absl::InlinedVector<std::pair<Revision, LeaseId>, 1> puts;
   puts.reserve(entries.size());
   {
     const std::unique_lock lock(store->mutex);
-    for (const KeyEntry* entry : entries) puts.push_back(entry->newest());
+    for (const KeyEntry* entry : entries) {
+      puts.emplace_back(entry->last(), LeaseId{store->index.lease_of(*entry)});
+    }
     store->index.tombstone(entries, {begin + 1, next_sub});
   }
   for (std::size_t i = 0; i < entries.size(); ++i) {
-    const ByteView key = entries[i]->key();
-    record(next_revision(), {schema::encode_key_value({.key = key}), true, puts[i].revision()});
-    if (puts[i].leased) move_lease(key, kNoLease);
+    const auto [previous, lease] = puts[i];
+    record(next_revision(), {schema::encode_key_value({.key = entries[i]->key()}), true, previous});
+    move_lease(*entries[i], lease, kNoLease);
   }
 }
 

@@ -139,9 +139,9 @@ class Lessor final : public mvcc::LeaseLinks {
   LeaseCounters counters() const;
 
   bool contains(LeaseId lease) const override;
-  LeaseId lease_of(ByteView key) const override;
-  void attach(LeaseId lease, ByteView key) override;
-  void detach(LeaseId lease, ByteView key) override;
+  void attach(LeaseId lease, mvcc::IndexedKey key) override;
+  void detach(LeaseId lease, mvcc::IndexedKey key) override;
+  std::vector<mvcc::LeasedKey> replace_keys(std::span<const mvcc::LeasedKey> keys) override;
 
  private:
   struct Impl;

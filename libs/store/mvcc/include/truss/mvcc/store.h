@@ -22,17 +22,36 @@
 
 namespace truss::mvcc {
 
-/// Which keys hang on which lease; the lessor implements it.
+class KeyEntry;
+
+/// A reference to a key in the store's index, which saves a copy of the key. Thread: any.
+class IndexedKey {
+ public:
+  explicit IndexedKey(const KeyEntry& entry) : entry_(&entry) {}
+  const KeyEntry& entry() const { return *entry_; }
+  ByteView view() const;
+
+ private:
+  const KeyEntry* entry_;
+};
+
+struct LeasedKey {
+  IndexedKey key;
+  LeaseId lease;
+};
+
+/// The keys of each lease; the lessor implements it. A key stays valid until it is detached, the
+/// keys are replaced, the store gets other links, or the store is destroyed.
 /// Thread: apply.
 class LeaseLinks {
  public:
   virtual ~LeaseLinks() = default;
   virtual bool contains(LeaseId lease) const = 0;
-  /// The lease of a key, kNoLease if none.
-  virtual LeaseId lease_of(ByteView key) const = 0;
   /// Nothing happens if there is no such lease: keys of a salvaged db may name a lost one.
-  virtual void attach(LeaseId lease, ByteView key) = 0;
-  virtual void detach(LeaseId lease, ByteView key) = 0;
+  virtual void attach(LeaseId lease, IndexedKey key) = 0;
+  virtual void detach(LeaseId lease, IndexedKey key) = 0;
+  /// Detaches all keys and attaches `keys`, in one step. Returns those whose lease does not exist.
+  virtual std::vector<LeasedKey> replace_keys(std::span<const LeasedKey> keys) = 0;
 };
 
 struct StoreOptions {
