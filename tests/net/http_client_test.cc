@@ -42,6 +42,20 @@ TEST_CASE("requests share a kept connection") {
   CHECK(missing->body == "404 page not found\n");
 }
 
+TEST_CASE("a client that keeps no connections can send a request as soon as the last one ends") {
+  WebService service;
+  WebClient web({.max_idle_per_host = 0});
+  const std::string url = service.url + "/echo";
+  Counter answered;
+  web.client.fetch({.url = url}, [&](Result<HttpResponse> first) {
+    if (first) answered.add();
+    web.client.fetch({.url = url}, [&](Result<HttpResponse> second) {
+      if (second) answered.add();
+    });
+  });
+  CHECK(answered.reaches(2));
+}
+
 TEST_CASE("many requests at a time, from many threads") {
   WebService service({.io_threads = 2});
   WebClient web({.max_idle_per_host = 4});

@@ -171,8 +171,10 @@ Http1ClientSession* HttpClient::Impl::take_idle(const std::string& key) {
 }
 
 void HttpClient::Impl::became_idle(Http1ClientSession& session) {
+  // take_idle() relies on `idle` holding no empty list.
+  if (closed || options.max_idle_per_host == 0) return session.retire();
   std::vector<Http1ClientSession*>& waiting = idle[session.pool_key()];
-  if (closed || waiting.size() >= options.max_idle_per_host) return session.retire();
+  if (waiting.size() >= options.max_idle_per_host) return session.retire();
   waiting.push_back(&session);
 }
 
