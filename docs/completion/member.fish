@@ -30,6 +30,7 @@ complete -c member -l scrub-bytes-per-second -x -d 'Maximum rate, in bytes per s
 complete -c member -l map-populate -d 'Read the whole database file into the page cache when it is memory-mapped (MAP_POPULATE).'
 complete -c member -l max-txn-ops -x -d 'Maximum number of operations in one transaction.'
 complete -c member -l max-request-bytes -x -d 'Maximum size of a client request, in bytes.'
+complete -c member -l client-fairness -d 'Serve clients\' requests fairly by cost, so that a heavy client waits instead of the others. If false, requests start in order of arrival.'
 complete -c member -l max-concurrent-streams -x -d 'Maximum number of concurrent HTTP/2 streams (requests and watch streams) on one client connection.'
 complete -c member -l grpc-keepalive-min-time -x -d 'Minimum time that a client must wait between keepalive pings. Clients that ping more often are disconnected.'
 complete -c member -l grpc-keepalive-interval -x -d 'Idle time after which the member pings a client to check that the connection is alive.'
