@@ -207,17 +207,14 @@ def test_walctl(lab, foreign):
 
 
 @pytest.mark.isolated
-def test_walctl_explains_how_to_rewrite_a_wal_at_a_mount_point(lab, foreign):
+def test_walctl_repairs_a_wal_at_a_mount_point(lab, foreign):
     wal = SmallDisk(lab, lab.dir / "wal", 400).path
     foreign.fill(wal)
     member = stopped_member(lab, f"--wal-dir={wal}")
     corrupt(next(wal.glob("*.wal")), b"<value 9>")
-    assert f"--wal-dir {wal}/wal" in walctl("repair", "--wal-dir", wal, member.data, code=5).err
-    (wal / "wal").mkdir()
-    for path in [*wal.glob("*.wal"), wal / "last-sync"]:
-        path.rename(wal / "wal" / path.name)
-    walctl("repair", "--wal-dir", wal / "wal", member.data)
-    assert member.start(f"--wal-dir={wal}/wal").count() == 20
+    walctl("repair", "--wal-dir", wal, member.data)
+    foreign.assert_intact()
+    assert member.start().count() == 20
 
 
 def test_snapctl_boltctl_and_peerbench(lab, foreign, make_link):
