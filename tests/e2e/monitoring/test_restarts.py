@@ -16,6 +16,11 @@ def scrapes(count):
     return count
 
 
+def hundreds(count):
+    return 100 * count
+
+
+SECONDS = object()  # A gauge that grows by one each second, also while the process is down.
 # For each alert, the series of a process that has the fault. A function receives the number of times that the process was scraped.
 FAULTS = {
     "TrussNoLeader": MEMBER | {"etcd_server_has_leader": 0},
@@ -26,6 +31,12 @@ FAULTS = {
     "TrussSlowDisk": MEMBER | {'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.128"}': 0,
                                'etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"}': scrapes},
     "TrussFailedWrites": MEMBER | {"etcd_server_proposals_failed_total": scrapes},
+    "TrussSlowRequests": MEMBER | {'truss_slow_requests_total{type="read"}': hundreds, 'grpc_server_started_total{grpc_type="unary"}': hundreds},
+    "TrussRequestErrors": MEMBER | {'grpc_server_handled_total{grpc_type="unary", grpc_code="Unavailable"}': hundreds},
+    "TrussClientsThrottled": MEMBER | {"truss_admission_rejected_requests_total": scrapes},
+    "TrussHighClientTraffic": MEMBER | {"etcd_network_client_grpc_sent_bytes_total": lambda count: count << 34,
+                                        "etcd_network_client_grpc_received_bytes_total": 0},
+    "TrussDatabaseGrowing": MEMBER | {"etcd_mvcc_db_total_size_in_use_in_bytes": SECONDS, "etcd_server_quota_backend_bytes": 1000},
     "TrussLowDiskSpace": MEMBER | {"truss_disk_free_bytes": 1, "truss_disk_low": 1},
     "TrussDiskFull": MEMBER | {"truss_disk_full": 1},
     "TrussDatabaseNearQuota": MEMBER | {"etcd_mvcc_db_total_size_in_bytes": 9, "etcd_server_quota_backend_bytes": 10},
@@ -55,7 +66,7 @@ def target(instance, series, up, down, step=STEP):
         samples = []
         for at in times:
             age = at % (up + down)
-            sample = at - age if value is None else value(age // step + 1) if callable(value) else value
+            sample = at - age if value is None else at if value is SECONDS else value(age // step + 1) if callable(value) else value
             samples.append(str(sample) if age < up else "stale")
         name, _, labels = selector.rstrip("}").partition("{")
         found.append({"series": f'{name}{{job="j", instance="{instance}", {labels}}}', "values": " ".join(samples)})

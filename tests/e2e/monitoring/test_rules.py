@@ -43,6 +43,6 @@ def test_the_metrics_are_well_formed_and_documented(lab):
     assert [remark for remark in remarks if remark.startswith("truss_")] == []
     exported = set(re.findall(r"^# TYPE (\w+)", scrape, re.MULTILINE)) | {"truss_diverging_keys", "etcd_network_active_peers"}  # These need peers.
     used = re.findall(r"\b((?:truss|etcd|process)_\w+?)(?:_bucket)?\b", RULES.read_text())
-    assert set(used) - exported == set()
+    assert set(used) - exported == {"truss_docs"}  # This is an external label.
     manual = (GUIDES / "monitoring.md").read_text() + (GUIDES / "continuous-backup.md").read_text()
     assert [name for name in exported if name.startswith("truss_") and not re.search(rf"`{name}[`{{]", manual)] == []
