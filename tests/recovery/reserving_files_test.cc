@@ -117,6 +117,41 @@ TEST_CASE_FIXTURE(ReservedVolume, "the next WAL segment gets as many blocks as c
   CHECK(usage(GrowingFile::kWal).held_bytes == kMiB);
 }
 
+TEST_CASE("a deferred segment has the reserve, and all its blocks once it is the tail") {
+  truss::testing::SimFileSystem disk;
+  truss::testing::SimVolume volume(server::kAmpleFreeBytes);
+  disk.inject([&](const truss::testing::SimOp& op) { return volume.account(disk, op); });
+  ReservingFiles files(disk, volume);
+  files.hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB, true});
+  const auto segment = files.open("/0.tmp", {.write = true, .create = true}).value();
+  REQUIRE(segment->allocate(8 * kMiB));
+  CHECK(segment->size().value() == 8 * kMiB);
+  CHECK(volume.used_bytes() == kMiB);
+  REQUIRE(files.rename("/0.tmp", "/0.wal"));
+  CHECK(volume.used_bytes() == 8 * kMiB);
+}
+
+TEST_CASE("the sector size is the device's physical one, and a whole block if in doubt") {
+  const auto sector = [](ByteView physical, ByteView minimum_io) {
+    truss::testing::SimFileSystem sysfs;
+    REQUIRE(make_dirs(sysfs, "/8:0/queue"));
+    for (const auto& [name, text] :
+         {std::pair("physical_block_size", physical), std::pair("minimum_io_size", minimum_io)}) {
+      if (text.empty()) continue;
+      REQUIRE(sysfs.open(join_path("/8:0/queue", name), {.write = true, .create = true})
+                  .value()
+                  ->pwrite(text, 0));
+    }
+    return device_sector_bytes(sysfs, "/8:0");
+  };
+  CHECK(sector("512\n", "512\n") == 512);
+  CHECK(sector("512\n", "0\n") == 512);
+  CHECK(sector("4096\n", "512\n") == 4096);
+  CHECK(sector("512\n", "65536\n") == 4096);
+  CHECK(sector("520\n", "520\n") == 4096);
+  CHECK(sector("", "512\n") == 4096);
+}
+
 TEST_CASE_FIXTURE(ReservedVolume, "after a restart, a full WAL continues in its leftover segment") {
   truss::testing::SimRuntime world(1);
   truss::testing::SimMember member(world, "m");

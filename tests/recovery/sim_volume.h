@@ -19,6 +19,7 @@ class SimVolume : public recovery::Volumes {
   explicit SimVolume(std::uint64_t capacity_bytes) : capacity_bytes_(capacity_bytes) {}
 
   recovery::VolumeId volume_of(const std::string&) override { return 1; }
+  std::size_t sector_bytes(const std::string&) override { return 512; }
   Result<recovery::VolumeSpace> space(const std::string&) override {
     return recovery::VolumeSpace{capacity_bytes_, free_bytes(), free_inodes};
   }

@@ -132,3 +132,23 @@ TEST_CASE("a full volume under either file rejects puts, but leaves space for de
     CHECK(plan.budget(false).deletions > 4 << 20);
   }
 }
+
+TEST_CASE("a small member reserves less, and still accepts replicated puts on a filled volume") {
+  const auto plan = [](std::uint64_t database_bytes, std::uint64_t free_bytes) {
+    DiskUsage database{.size_bytes = 100 * kAmpleFreeBytes, .free_bytes = free_bytes};
+    DiskUsage wal = database;
+    const DatabaseFigures figures{.in_use_bytes = database_bytes};
+    const SpacePlan empty(Config(), database, wal, figures);
+    database.held_bytes = empty.target(GrowingFile::kDatabase).held_bytes;
+    wal.held_bytes = 2 * empty.target(GrowingFile::kWal).held_bytes;  // the tail and the next one
+    return SpacePlan(Config(), database, wal, figures);
+  };
+  const SpacePlan small = plan(1 << 20, kAmpleFreeBytes);
+  CHECK(small.target(GrowingFile::kWal).defers_next_segment);
+  CHECK(small.usage(GrowingFile::kDatabase).held_bytes + small.usage(GrowingFile::kWal).held_bytes <
+        Config().wal_segment_bytes);
+  CHECK_FALSE(plan(1 << 20, kAmpleFreeBytes / 2).target(GrowingFile::kWal).defers_next_segment);
+  CHECK_FALSE(plan(1 << 30, kAmpleFreeBytes).target(GrowingFile::kWal).defers_next_segment);
+  CHECK(plan(1 << 20, 0).budget(false).replicated_puts > 4 << 20);
+  CHECK(plan(1 << 20, 0).budget(false).deletions == plan(1 << 30, 0).budget(false).deletions);
+}

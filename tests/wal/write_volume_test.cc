@@ -40,6 +40,25 @@ TEST_CASE("small writes get zeros ahead, and large writes do not") {
   CHECK(writes_with_zeros({64}, 1000) == 0);
 }
 
+TEST_CASE("a sync writes only the sectors that change") {
+  for (const std::size_t sector : {std::size_t{512}, std::size_t{2048}, kDirectAlign}) {
+    TestLog log;
+    log.options.segment_bytes = 1 << 20;
+    log.options.sector_bytes = sector;
+    log.create();
+    log.save({entry(1, 1, "This write carries the zeros.")});
+    log.fs.observe([&](const testing::SimOp& op) {
+      if (op.kind != testing::OpKind::kWrite) return;
+      CHECK(op.offset % sector == 0);
+      CHECK((op.length == sector || op.length == 2 * sector));
+    });
+    for (std::uint64_t index = 2; index <= 100; ++index)
+      log.save({entry(1, index, std::string(300, 'x'))});
+    log.fs.observe({});
+    CHECK(log.reopen().entries.size() == 100);
+  }
+}
+
 TEST_CASE("medium writes get zeros ahead only if many entries wait for most syncs") {
   CHECK(writes_with_zeros({32}, 300) > 0);
   CHECK(writes_with_zeros({3, 3, 3, 12}, 1000) == 0);

@@ -52,10 +52,9 @@ void BlockBuffer::resize(std::size_t least) {
   capacity_ = capacity;
 }
 
-ByteView BlockBuffer::blocks(std::size_t zeros) {
-  const std::size_t bytes = round_up(size_ + zeros);
-  std::memset(room(bytes - size_), 0, bytes - size_);
-  return {data_.get(), bytes};
+ByteView BlockBuffer::padded(std::size_t zeros) {
+  std::memset(room(zeros), 0, zeros);
+  return {data_.get(), size_ + zeros};
 }
 
 void BlockBuffer::drop_full_blocks() {
@@ -106,10 +105,14 @@ Result<> FrameBuffer::write_to(File& file, std::uint64_t offset) {
   return written;
 }
 
-Result<> FrameBuffer::write_blocks_to(File& file, std::uint64_t offset, std::size_t zeros) {
+Result<> FrameBuffer::write_sectors_to(File& file, std::uint64_t offset, std::uint64_t end,
+                                       std::size_t sector_bytes) {
   TRUSS_CHECK(offset % kDirectAlign == written_,
               "frames must directly follow the frames already written");
-  auto written = file.pwrite(buffer_.blocks(zeros), offset - written_);
+  TRUSS_CHECK(end >= offset + bytes() && end % sector_bytes == 0);
+  const std::size_t rewritten = offset % sector_bytes;
+  const ByteView from_block_start = buffer_.padded(end - offset - bytes());
+  auto written = file.pwrite(from_block_start.substr(written_ - rewritten), offset - rewritten);
   end_write();
   return written;
 }

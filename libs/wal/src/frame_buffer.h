@@ -24,8 +24,8 @@ class BlockBuffer {
   void add(std::size_t bytes) { size_ += bytes; }
   std::size_t size() const { return size_; }
   ByteView view() const { return {data_.get(), size_}; }
-  /// All of it, with `zeros` of them behind it and more up to the end of the last block.
-  ByteView blocks(std::size_t zeros);
+  /// Returns the contents, followed by `zeros` zero bytes.
+  ByteView padded(std::size_t zeros);
   /// Keeps the block that isn't full yet.
   void drop_full_blocks();
   void clear() { size_ = 0; }
@@ -60,9 +60,10 @@ class FrameBuffer {
   /// Writes all frames at `offset`, right behind those written before, and empties the buffer. On
   /// failure the buffer is spent too.
   Result<> write_to(File& file, std::uint64_t offset);
-  /// The same in whole blocks, for a file open for direct writes: the block that was begun is
-  /// written again, and at least `zeros` of them go behind the last frame.
-  Result<> write_blocks_to(File& file, std::uint64_t offset, std::size_t zeros = 0);
+  /// Like write_to(), but in whole sectors, for a file that is open for direct writes. It rewrites
+  /// the start of the sector that contains `offset`, and adds zeros up to the file offset `end`.
+  Result<> write_sectors_to(File& file, std::uint64_t offset, std::uint64_t end,
+                            std::size_t sector_bytes);
   /// The next frames go to the start of another file.
   void next_file();
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/common/check.h"
+#include "truss/common/sector_size.h"
 #include "truss/raft/codec.h"
 #include "wal_impl.h"
 
@@ -20,6 +21,10 @@ constexpr std::uint64_t kSmallWriteBytes = 2 << 10;
 constexpr double kBusyWriteEntries = 16;
 constexpr std::uint64_t kBusyWriteBytes = 16 << 10;
 constexpr std::uint64_t kRoomAfterClose = 2 << 20;
+
+std::uint64_t next_multiple(std::uint64_t value, std::uint64_t unit) {
+  return (value + unit - 1) / unit * unit;
+}
 
 }  // namespace
 
@@ -55,23 +60,29 @@ void Wal::Impl::add_state() {
 /// Past the page cache, if a sync will follow anyway: that costs half of the processor.
 ///
 /// The sync that first fills a preallocated block also waits for the file system's journal. So with
-/// small writes blocks are filled many at a time, and most syncs find theirs used before.
+/// small writes blocks are filled many at a time, and most syncs find theirs used before. The first
+/// write to a block covers all of it, because the file system would otherwise zero the rest itself.
 Result<> Wal::Impl::write_frames() {
   if (!options.sync) return frames.write_to(*tail().file, offset);
   if (!direct) {
     TRUSS_ASSIGN(direct, fs.open(tail().path, {.write = true, .direct = true}));
+    auto* const sizes = dynamic_cast<SectorSizes*>(&fs);
+    sector_bytes = sizes != nullptr ? sizes->sector_bytes(dir) : options.sector_bytes;
   }
   mean_write_bytes = (7 * mean_write_bytes + frames.bytes()) / 8;
   const raft::Index waiting_from = std::min(durable_index, last_index);
   const auto waiting = static_cast<double>(last_index - waiting_from);
   mean_write_entries += (waiting - mean_write_entries) / 32;
   const std::uint64_t end = offset + frames.bytes();
-  if (end <= filled_to) return frames.write_blocks_to(*direct, offset);
+  if (end <= filled_to) {
+    return frames.write_sectors_to(*direct, offset, next_multiple(end, sector_bytes), sector_bytes);
+  }
   const bool busy = mean_write_entries >= kBusyWriteEntries;
   const std::uint64_t limit = busy ? kBusyWriteBytes : kSmallWriteBytes;
   const std::uint64_t ahead = mean_write_bytes < limit ? kAheadBytes : 0;
-  filled_to = std::max(end, std::min(end + ahead, options.segment_bytes));
-  return frames.write_blocks_to(*direct, offset, filled_to - end);
+  filled_to =
+      next_multiple(std::max(end, std::min(end + ahead, options.segment_bytes)), kDirectAlign);
+  return frames.write_sectors_to(*direct, offset, filled_to, sector_bytes);
 }
 
 void Wal::Impl::flush() {

@@ -31,6 +31,7 @@ struct Wal::Impl {
   std::unique_ptr<File> direct;  ///< the tail once more, for direct writes; null before the first
   std::uint64_t offset = 0;      ///< file offset where `frames` will go
   std::uint64_t filled_to = 0;   ///< of the tail: blocks below were written to
+  std::size_t sector_bytes = 0;  ///< of `direct`
   std::uint64_t mean_write_bytes = 0;  ///< a moving average
   double mean_write_entries = 0;       ///< a moving average
   std::uint64_t stray_bytes = 0;  ///< non-zero bytes after `offset` to be cleared before writing

@@ -130,6 +130,25 @@ def test_the_wal_and_the_database_on_separate_volumes(lab, full):
     wait_until_accepting(member)
 
 
+@pytest.mark.long
+def test_a_small_member_takes_less_space_than_etcd_and_survives_a_suddenly_full_volume(lab):
+    member, disk = member_on_small_disk(lab, 2000, "ext4")
+    for _ in range(5):
+        put_megabyte(member)
+    wait_for(lambda: member.metrics()["truss_disk_reserve_bytes"] > 0, "the reserve")
+    etcd_wal_bytes = 2 * 64_000_000
+    assert sum(file.stat().st_blocks * 512 for file in member.data.rglob("*") if file.is_file()) <= etcd_wal_bytes + member.db.stat().st_size
+    with open(disk.path / "filler", "wb") as filler:
+        os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk.path).free - (1 << 20))
+    disk.fill()
+    wait_for(lambda: is_full(member), "a full disk")
+    member.kill()
+    assert member.start().count() >= 5  # is_full() may have added a key.
+    delete_and_compact(member)
+    disk.free()
+    wait_until_accepting(member)
+
+
 def test_a_volume_without_inodes_is_full(lab):
     member, disk = member_on_small_disk(lab, 200, mount_options="nr_inodes=100")
     put_megabyte(member)

@@ -112,7 +112,7 @@ Result<> GrowthReserve::allocate_segment(File& file, const std::string& path, st
   const auto space = volumes_.space(parent_path(path));
   if (!space || target.held_bytes == 0) return file.allocate(bytes);
   std::uint64_t allocated = std::max(bytes, target.held_bytes);
-  if (space->free_bytes < allocated + target.leave_free_bytes ||
+  if (target.defers_next_segment || space->free_bytes < allocated + target.leave_free_bytes ||
       !allocate_blocks(file, path, bytes, allocated)) {
     allocated = target.held_bytes;
     if (space->free_bytes < allocated) return fail_errno("allocate " + path, ENOSPC);
@@ -121,6 +121,12 @@ Result<> GrowthReserve::allocate_segment(File& file, const std::string& path, st
   lock.lock();
   if (path.ends_with(".tmp")) next_segments_[path] = allocated;
   return {};
+}
+
+void GrowthReserve::complete_segment(const std::string& path, std::uint64_t bytes) {
+  const auto space = volumes_.space(parent_path(path));
+  if (!space || space->free_bytes < server::kAmpleFreeBytes / 2) return;
+  if (const auto blocks = volumes_.open_blocks(path)) (void)(*blocks)->allocate(0, bytes);
 }
 
 Result<> GrowthReserve::adopt_segment(const std::string& path) {

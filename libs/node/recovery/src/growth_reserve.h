@@ -22,9 +22,13 @@ class GrowthReserve {
   Result<> claim(const std::string& path, std::uint64_t end);
   Result<server::DiskUsage> usage(const std::string& dir);
   void hold(const server::ReserveTarget& target);
-  /// Preallocates the empty file that will be the next WAL segment. If space is short, only its
-  /// beginning gets blocks. Errors: is_out_of_space() if not even that fits.
+  /// Preallocates the empty file that will be the next WAL segment. Only its beginning gets blocks
+  /// if space is short or the target defers the rest. Errors: is_out_of_space() if not even that
+  /// fits.
   Result<> allocate_segment(File& file, const std::string& path, std::uint64_t bytes);
+  /// Allocates the remaining blocks of a segment that has become the tail, if they can be spared.
+  /// The tail then grows without further allocations.
+  void complete_segment(const std::string& path, std::uint64_t bytes);
   /// Counts the blocks of a next segment that an earlier process preallocated.
   Result<> adopt_segment(const std::string& path);
 

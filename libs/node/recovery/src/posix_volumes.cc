@@ -1,11 +1,15 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cerrno>
+#include <charconv>
 #include <cstdlib>
 #include <utility>
 
@@ -67,7 +71,34 @@ std::uint64_t usable_blocks(const struct statfs& volume) {
                                  volume.f_bfree - std::min<std::uint64_t>(volume.f_bfree, kept));
 }
 
+/// Returns 0 if the attribute cannot be read. Files in sysfs do not report their true size.
+std::size_t read_queue_limit(FileSystem& files, const std::string& path) {
+  const auto file = files.open(path, {});
+  std::array<char, 32> text{};
+  const std::size_t length = file ? (*file)->pread(text, 0).value_or(0) : 0;
+  std::size_t value = 0;
+  std::from_chars(text.data(), text.data() + length, value);
+  return value;
+}
+
 }  // namespace
+
+/// SSDs and RAID sets may report their true unit only as the minimum I/O size.
+std::size_t device_sector_bytes(FileSystem& files, const std::string& device) {
+  const bool partition = exists(files, device + "/partition");
+  const std::string queue = device + (partition ? "/../queue/" : "/queue/");
+  const std::size_t physical = read_queue_limit(files, queue + "physical_block_size");
+  const std::size_t bytes = std::max(physical, read_queue_limit(files, queue + "minimum_io_size"));
+  return physical >= 512 && std::has_single_bit(bytes) ? std::min(bytes, kDirectAlign)
+                                                       : kDirectAlign;
+}
+
+std::size_t PosixVolumes::sector_bytes(const std::string& dir) {
+  const VolumeId device = volume_of(dir);
+  PosixFileSystem files;
+  return device_sector_bytes(files, "/sys/dev/block/" + std::to_string(major(device)) + ":" +
+                                        std::to_string(minor(device)));
+}
 
 VolumeId PosixVolumes::volume_of(const std::string& dir) {
   struct stat info {};

@@ -9,6 +9,7 @@ namespace truss::recovery {
 
 ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause)
     : files_(files),
+      volumes_(volumes),
       pause_(std::move(pause)),
       database_(std::make_unique<GrowthReserve>(volumes)),
       wal_(std::make_unique<GrowthReserve>(volumes)),
@@ -116,6 +117,7 @@ Result<> ReservingFiles::rename(const std::string& from, const std::string& to) 
   for (const std::string* path : {&from, &to}) {
     if (GrowthReserve* const growth = growth_of(kind_of(*path))) growth->forget(*path);
   }
+  if (to.ends_with(".wal")) wal_->complete_segment(to, files_.stat(to).value_or(FileInfo()).size);
   return {};
 }
 

@@ -8,6 +8,8 @@ namespace {
 constexpr std::uint64_t kMebibyte = 1 << 20;
 /// In the worst case, half of each database page stays empty.
 constexpr std::int64_t kDatabaseGrowthPerByte = 2;
+/// Below this size, a member's files and reserve fit into the space of etcd's two WAL segments.
+constexpr std::uint64_t kSmallDatabaseBytes = 32 * kMebibyte;
 
 /// A deletion first adds a tombstone for each key, and a compaction rewrites pages before it frees
 /// any. The fixed part covers the last leaf, which each commit rewrites with its large values.
@@ -51,6 +53,9 @@ SpacePlan::SpacePlan(const Config& config, const DiskUsage& database, const Disk
   if (config.disk_reserve_bytes > 0) {
     database_reserve_bytes_ = static_cast<std::uint64_t>(config.disk_reserve_bytes);
     burst_bytes_ = std::min(burst_bytes_, database_reserve_bytes_);
+  } else if (figures.in_use_bytes < kSmallDatabaseBytes &&
+             std::min(database.size_bytes, wal.size_bytes) >= kAmpleFreeBytes) {
+    waived_bytes_ = burst_bytes_ / 2;
   }
   // Without a second volume, a quota that denies one file denies the other.
   if (database.volume == wal.volume && (database.over_quota || wal.over_quota)) {
@@ -70,15 +75,18 @@ ReserveTarget SpacePlan::target(GrowingFile file) const {
   const std::uint64_t margin = margin_of(usage(file));
   if (file == GrowingFile::kWal) {
     const bool separate = wal_.volume != database_.volume;
-    return {wal_reserve_bytes_ + wal_reserve_bytes_ / 2, separate ? margin / 2 : 0, 2 * margin};
+    return {wal_reserve_bytes_ + wal_reserve_bytes_ / 2, separate ? margin / 2 : 0, 2 * margin,
+            waived_bytes_ > 0 && usable_free_bytes(wal_) >= kAmpleFreeBytes};
   }
-  return {database_reserve_bytes_ + burst_bytes_ + kDatabaseGrowthPerByte * unstored_bytes_,
+  return {database_reserve_bytes_ + burst_bytes_ - waived_bytes_ +
+              kDatabaseGrowthPerByte * unstored_bytes_,
           margin / 2, 2 * margin};
 }
 
 /// Each file first uses its own blocks, and then the free space, which the two may share. In that
 /// case the database must leave the space of one segment, or each cut would change the member's
-/// state.
+/// state. The waived bytes come out of that space, so that they do not reduce the budget when
+/// another program has filled the volume.
 std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
   const auto part = static_cast<std::uint64_t>(quarters);
   const std::int64_t database = held_beyond(database_, database_reserve_bytes_ / 4 * part);
@@ -87,7 +95,8 @@ std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
       (database + free_for_puts(database_)) / kDatabaseGrowthPerByte, wal + free_for_puts(wal_));
   if (database_.volume != wal_.volume) return alone;
   const auto segment = static_cast<std::int64_t>(wal_.over_quota ? 0 : segment_bytes_);
-  const std::int64_t shared = database + wal + free_for_puts(wal_) - segment;
+  const auto waived = std::min(segment, static_cast<std::int64_t>(waived_bytes_));
+  const std::int64_t shared = database + wal + std::max(free_for_puts(wal_), waived) - segment;
   return std::min(alone, shared / (kDatabaseGrowthPerByte + 1));
 }
 

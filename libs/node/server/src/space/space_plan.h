@@ -29,7 +29,7 @@ class SpacePlan {
   /// A member that the quorum needs gives more of its reserve to puts from other members.
   SpaceBudget budget(bool needed_for_quorum) const;
   /// The disks should be measured again after this many bytes of entries.
-  std::uint64_t remeasure_bytes() const { return burst_bytes_ / 8; }
+  std::uint64_t remeasure_bytes() const { return (burst_bytes_ - waived_bytes_) / 8; }
 
   /// Whether the member must reject puts. Leaving this state takes more space than entering it.
   bool is_full(bool was_full) const;
@@ -55,6 +55,8 @@ class SpacePlan {
   std::uint64_t database_reserve_bytes_;  ///< for deletions and compactions
   std::uint64_t burst_bytes_;             ///< for puts that are accepted between two measurements
   std::uint64_t wal_reserve_bytes_;
+  /// The part of `burst_bytes_` that a small database on a large volume does not allocate.
+  std::uint64_t waived_bytes_ = 0;
 };
 
 }  // namespace truss::server

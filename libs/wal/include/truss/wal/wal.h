@@ -28,6 +28,8 @@ struct Options {
   bool refuse_synced_hole = false;
   /// Where the next segment is preallocated; null: by the WAL's own thread, when it cuts.
   Executor* allocator = nullptr;
+  /// The unit of synced writes on a file system that does not implement SectorSizes.
+  std::size_t sector_bytes = kDirectAlign;
 };
 
 /// What a reader saw besides the log's contents. Findings never make a log unreadable: etcd reads

@@ -20,7 +20,10 @@ class SmallFileReserve;
 /// separate reserve and is retried. A failed sync is never retried.
 ///
 /// Thread: any. This object must outlive the files that it opens.
-class ReservingFiles final : public FileSystem, public SpaceClaims, public server::DiskReserve {
+class ReservingFiles final : public FileSystem,
+                             public SpaceClaims,
+                             public SectorSizes,
+                             public server::DiskReserve {
  public:
   /// `pause` blocks the calling thread for a moment. Without it, no write waits for space.
   ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause = {});
@@ -37,6 +40,7 @@ class ReservingFiles final : public FileSystem, public SpaceClaims, public serve
   Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
   Result<> claim(const std::string& path, std::uint64_t end) override;
+  std::size_t sector_bytes(const std::string& dir) override { return volumes_.sector_bytes(dir); }
 
   Result<server::DiskUsage> usage(server::GrowingFile file, const std::string& dir) override;
   void hold(server::GrowingFile file, const std::string& dir,
@@ -60,6 +64,7 @@ class ReservingFiles final : public FileSystem, public SpaceClaims, public serve
   auto retry(Kind kind, Operation operation);
 
   FileSystem& files_;
+  Volumes& volumes_;
   const std::function<void()> pause_;
   const std::unique_ptr<GrowthReserve> database_;
   const std::unique_ptr<GrowthReserve> wal_;

@@ -4,7 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "truss/common/error.h"
+#include "truss/common/file_system.h"
+#include "truss/common/sector_size.h"
 
 namespace truss::recovery {
 
@@ -31,9 +32,8 @@ class FileBlocks {
 
 /// The operations on volumes and blocks that FileSystem does not have. Each `dir` is any directory
 /// on the volume. Thread: any.
-class Volumes {
+class Volumes : public SectorSizes {
  public:
-  virtual ~Volumes() = default;
   /// Returns 0 if the directory does not exist.
   virtual VolumeId volume_of(const std::string& dir) = 0;
   /// Errors: kUnimplemented if the file system reports no size; I/O errors.
@@ -50,6 +50,11 @@ class PosixVolumes final : public Volumes {
   Result<VolumeSpace> space(const std::string& dir) override;
   Result<std::unique_ptr<FileBlocks>> open_blocks(const std::string& path) override;
   Result<std::unique_ptr<FileBlocks>> create_unnamed(const std::string& dir) override;
+  std::size_t sector_bytes(const std::string& dir) override;
 };
+
+/// Returns the sector size for the block device that the sysfs directory `device` describes, or
+/// kDirectAlign if it is unknown or larger.
+std::size_t device_sector_bytes(FileSystem& files, const std::string& device);
 
 }  // namespace truss::recovery

@@ -10,6 +10,9 @@ namespace truss::server {
 /// The two files of a member that grow.
 enum class GrowingFile : std::uint8_t { kDatabase, kWal };
 
+/// With this much free space, a member's own writes cannot fill the volume soon.
+inline constexpr std::uint64_t kAmpleFreeBytes = std::uint64_t{1} << 30;
+
 /// The space that a growing file has at one moment.
 struct DiskUsage {
   std::uint64_t volume = 0;      ///< equal for files that share their free space
@@ -26,6 +29,8 @@ struct ReserveTarget {
   std::uint64_t held_bytes = 0;        ///< for the growth of the file
   std::uint64_t small_file_bytes = 0;  ///< for other files on its volume, such as `.snap` files
   std::uint64_t leave_free_bytes = 0;  ///< the reserve never takes the last of the free space
+  /// The next WAL segment gets only `held_bytes` until it becomes the tail.
+  bool defers_next_segment = false;
 };
 
 /// Disk space that is allocated in advance, so that no other program can use it. The blocks belong
