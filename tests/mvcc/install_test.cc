@@ -182,3 +182,30 @@ TEST_CASE("a commit of exactly the present state waits for room, and says so") {
   REQUIRE(f.world.run_until([&] { return seen > 0; }));
   CHECK(seen == 3);
 }
+
+TEST_CASE("a read transaction is aborted if a received database lacks its revision") {
+  Fixture leader;
+  Receiver member;
+  member.put("a", "1");
+  for (const char* value : {"1", "2", "3"}) leader.put("a", value);
+  bool compacted = false;
+  SUBCASE("with the history") {}
+  SUBCASE("compacted") {
+    leader.compact(4);
+    compacted = true;
+  }
+  ReadTxn txn = member.store->read();
+  member.receive(leader);
+  member.install();
+  const auto found = txn.range({.key = "a"});
+  const auto compared = txn.compare({.key = "a", .number = 1});
+  REQUIRE(found.has_value() == !compacted);
+  REQUIRE(compared.has_value() == !compacted);
+  if (compacted) {
+    CHECK(found.error().code == Code::kAborted);
+    CHECK(compared.error().code == Code::kAborted);
+  } else {
+    CHECK(found->kvs.at(0)->value == "1");
+    CHECK(compared->holds);
+  }
+}

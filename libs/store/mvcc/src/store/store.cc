@@ -121,14 +121,25 @@ struct ReadTxn::Impl {
   explicit Impl(std::shared_ptr<Store::Impl> s) : store(std::move(s)) {
     std::shared_lock lock(store->mutex);
     revision = store->current;
+    database = store->generation;
     store->add_reader_locked(revision);
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() { store->drop_reader(revision); }
 
+  /// Returns the result of a read, unless the database has been replaced by one that another member
+  /// has compacted beyond `revision`. The read may then have missed keys.
+  template <class T>
+  Result<T> unless_replaced(Result<T> result) const {
+    const std::shared_lock lock(store->mutex);
+    if (store->generation == database || store->compacted <= revision) return result;
+    return fail(Code::kAborted, "the database was replaced during a read");
+  }
+
   std::shared_ptr<Store::Impl> store;
   std::int64_t revision = 0;
+  std::uint64_t database = 0;
 };
 
 ReadTxn::ReadTxn(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -145,11 +156,12 @@ StoreCounters Store::counters() const {
 const StoreMetrics& Store::metrics() const { return impl_->metrics; }
 
 Result<RangeResult> ReadTxn::range(const RangeRequest& request) {
-  return impl_->store->range(request, impl_->revision, Store::Impl::Values::kInPlace);
+  return impl_->unless_replaced(
+      impl_->store->range(request, impl_->revision, Store::Impl::Values::kInPlace));
 }
 
 Result<CompareOutcome> ReadTxn::compare(const Compare& compare) {
-  return impl_->store->compare(compare, impl_->revision);
+  return impl_->unless_replaced(impl_->store->compare(compare, impl_->revision));
 }
 
 ReadTxn Store::read() { return ReadTxn(std::make_unique<ReadTxn::Impl>(impl_)); }

@@ -209,24 +209,7 @@ Result<TxnResult> RequestExecution::transaction(const TxnRequest& request) {
   return result;
 }
 
-}  // namespace
-
-Result<PutResult> apply_put(Store& store, const PutRequest& request, ResponseReads* reads) {
-  TRUSS_TRY(check_lease_exists(store, request.lease));
-  return RequestExecution(store, reads).put(request);
-}
-
-Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequest& request,
-                                             ResponseReads* reads) {
-  return RequestExecution(store, reads).delete_range(request);
-}
-
-Result<TxnResult> apply_txn(Store& store, const TxnRequest& request, ResponseReads* reads) {
-  return RequestExecution(store, reads).transaction(request);
-}
-
-Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
-  ReadTxn txn = store.read();
+Result<TxnResult> read_at_one_revision(ReadTxn txn, const TxnRequest& request) {
   Path path;
   TxnWork work;
   TRUSS_TRY(choose_path(request, txn, path, work));
@@ -245,6 +228,29 @@ Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
   }
   work.report(result);
   return result;
+}
+
+}  // namespace
+
+Result<PutResult> apply_put(Store& store, const PutRequest& request, ResponseReads* reads) {
+  TRUSS_TRY(check_lease_exists(store, request.lease));
+  return RequestExecution(store, reads).put(request);
+}
+
+Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequest& request,
+                                             ResponseReads* reads) {
+  return RequestExecution(store, reads).delete_range(request);
+}
+
+Result<TxnResult> apply_txn(Store& store, const TxnRequest& request, ResponseReads* reads) {
+  return RequestExecution(store, reads).transaction(request);
+}
+
+Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
+  for (;;) {
+    Result<TxnResult> result = read_at_one_revision(store.read(), request);
+    if (result || result.error().code != Code::kAborted) return result;
+  }
 }
 
 }  // namespace truss::mvcc

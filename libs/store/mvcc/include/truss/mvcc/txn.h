@@ -49,7 +49,8 @@ Result<DeleteRangeResult> apply_delete_range(Store& store, const DeleteRangeRequ
 /// compacted, future_revision, kCorruption.
 Result<TxnResult> apply_txn(Store& store, const TxnRequest& request,
                             ResponseReads* reads = nullptr);
-/// A read-only txn at one revision.
+/// A read-only txn at one revision. It starts again if it gets kAborted from its ReadTxn, which
+/// means that a snapshot without that revision has replaced the database.
 Result<TxnResult> read_txn(Store& store, const TxnRequest& request);
 /// For an encoded txn nested deeper than a stack bears: one of two levels that changes the same in
 /// the store as it is now, and names the same keys to who checks permissions. Its answers have
