@@ -94,3 +94,27 @@ TEST_CASE("what is read-only, serializable, or costs quota") {
   CHECK(txn_cost(nested, true) == 518);
   CHECK(txn_cost({{}, {txn({put("a")})}, {del("a")}}, false) == 0);
 }
+
+TEST_CASE("a put is a duplicate exactly if one of several overlapping deletions covers it") {
+  const std::vector<ByteView> keys = {"a", "b", "c", "d", "e"};
+  std::vector<std::pair<ByteView, ByteView>> ranges;
+  for (const ByteView key : keys) {
+    ranges.emplace_back(key, ByteView());
+    for (const ByteView end : keys) ranges.emplace_back(key, end);
+  }
+  std::size_t wrong = 0;
+  for (const auto& first : ranges) {
+    for (const auto& second : ranges) {
+      for (const ByteView key : keys) {
+        const auto covers = [&](const auto& range) {
+          return range.second.empty() ? key == range.first
+                                      : key >= range.first && key < range.second;
+        };
+        const std::string error = check(
+            {del(first.first, first.second), txn({del(second.first, second.second)}), put(key)});
+        wrong += error == (covers(first) || covers(second) ? kDuplicate : "") ? 0 : 1;
+      }
+    }
+  }
+  CHECK(wrong == 0);
+}

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -47,17 +48,46 @@ Result<> check_tree(const TxnRequest& request, std::uint64_t max_ops, bool stric
   return {};
 }
 
+/// A union of key ranges. A transaction can have 100,000 operations, so a lookup must not examine
+/// each range.
+class KeyRanges {
+ public:
+  /// As in etcd, "\0" is no open end here but an end before every key: such a range covers nothing.
+  void add(KeyRange range) {
+    if (range.single()) {
+      keys_.insert(range.key);
+    } else if (range.key < range.end) {
+      add_interval(range);
+    }
+  }
+  void add(const KeyRanges& other) {
+    keys_.insert(other.keys_.begin(), other.keys_.end());
+    for (const auto& [end, key] : other.starts_) add_interval({key, end});
+  }
+  bool contains(ByteView key) const {
+    const auto next = starts_.upper_bound(key);
+    return (next != starts_.end() && next->second <= key) || keys_.contains(key);
+  }
+
+ private:
+  void add_interval(KeyRange range) {
+    auto it = starts_.lower_bound(range.key);
+    for (; it != starts_.end() && it->second <= range.end; it = starts_.erase(it)) {
+      range = {std::min(range.key, it->second), std::max(range.end, it->first)};
+    }
+    starts_.emplace_hint(it, range.end, range.key);
+  }
+
+  std::set<ByteView> keys_;
+  std::map<ByteView, ByteView> starts_;  ///< of disjoint intervals, by their ends
+};
+
 /// Keys put and ranges deleted by one branch, nested ones included.
 struct Touched {
   std::set<ByteView> puts;
-  std::vector<KeyRange> deletes;
+  KeyRanges deletes;
 
-  // As in etcd, "\0" is no open end here but an end before every key: such a delete covers nothing.
-  bool deleted(ByteView key) const {
-    return std::any_of(deletes.begin(), deletes.end(), [&](const KeyRange& range) {
-      return range.single() ? key == range.key : key >= range.key && key < range.end;
-    });
-  }
+  bool deleted(ByteView key) const { return deletes.contains(key); }
   bool deletes_a_put(const Touched& other) const {
     return std::any_of(other.puts.begin(), other.puts.end(),
                        [&](ByteView key) { return deleted(key); });
@@ -72,7 +102,7 @@ Result<Touched> touched_by(const TxnRequest& request) {
   TRUSS_ASSIGN(Touched out, touched_by(request.success));
   TRUSS_ASSIGN(const Touched failure, touched_by(request.failure));
   out.puts.insert(failure.puts.begin(), failure.puts.end());
-  out.deletes.insert(out.deletes.end(), failure.deletes.begin(), failure.deletes.end());
+  out.deletes.add(failure.deletes);
   return out;
 }
 
@@ -82,7 +112,7 @@ Result<> merge_nested(Touched& into, const Touched& nested) {
   // As in etcd, a nested delete of what an earlier nested txn put is let through.
   if (into.deletes_a_put(nested)) return refuse(errors::duplicate_key());
   into.puts.insert(nested.puts.begin(), nested.puts.end());
-  into.deletes.insert(into.deletes.end(), nested.deletes.begin(), nested.deletes.end());
+  into.deletes.add(nested.deletes);
   return {};
 }
 
@@ -90,7 +120,7 @@ Result<Touched> touched_by(const std::vector<RequestOp>& branch) {
   Touched out;
   for (const RequestOp& op : branch)
     if (const auto* del = std::get_if<DeleteRangeRequest>(&op.op))
-      out.deletes.push_back({del->key, del->range_end});
+      out.deletes.add(KeyRange{del->key, del->range_end});
   for (const RequestOp& op : branch) {
     if (const auto* nested = std::get_if<TxnRequest>(&op.op)) {
       TRUSS_ASSIGN(const Touched inner, touched_by(*nested));
