@@ -43,7 +43,6 @@ truss_library(server
     src/apply/applier.cc
     src/apply/apply_snapshot.cc
     src/apply/permissions.cc
-    src/apply/unread_response.cc
     src/repair/corrupt_pages.cc
     src/repair/database_donor.cc
     src/repair/database_protocol.cc

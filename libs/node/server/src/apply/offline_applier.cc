@@ -7,7 +7,6 @@
 #include "apply/applier.h"
 #include "apply/auth_records.h"
 #include "apply/membership_applier.h"
-#include "apply/unread_response.h"
 #include "members/level.h"
 #include "snapshots/database_membership.h"
 #include "truss/auth/nop_tokens.h"
@@ -108,12 +107,8 @@ class OfflineApplier {
       applier_->compact(*compaction, [](const Applier::Answer&) {});
       return {};
     }
-    std::optional<LogRequest> lean;
-    if (may_return_many_values(request)) {
-      const Permissions permissions(*auth_, *lessor_, Permissions::rule_of(level_));
-      lean = without_values(request, *store_, permissions);
-    }
-    return only_corruption(applier_->apply(lean ? *lean : request, index));
+    mvcc::ResponseReads unread(mvcc::ResponseReads::Mode::kSkip);
+    return only_corruption(applier_->apply(request, index, &unread));
   }
 
   /// A change that is rejected here was rejected by every member.
