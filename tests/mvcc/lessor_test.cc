@@ -1,5 +1,7 @@
 #include "truss/lease/lessor.h"
 
+#include <algorithm>
+
 #include "fixture.h"
 
 using namespace truss;
@@ -325,4 +327,29 @@ TEST_CASE("lessor: the number of keys of a lease") {
   f.put("b", "1", LeaseId{5});
   CHECK(f.lessor->key_count(LeaseId{5}) == 2);
   CHECK(f.lessor->key_count(LeaseId{6}) == 0);
+}
+
+TEST_CASE("lists of leases and of keys are complete across their slices") {
+  for (const int count : {255, 256, 257, 600}) {
+    Leasing f;
+    f.lessor->promote({});
+    Ids by_expiry;
+    Strings keys;
+    for (int i = 0; i < count; ++i) {
+      by_expiry.push_back(LeaseId{count - i});
+      REQUIRE(f.lessor->grant(by_expiry.back(), 60 + i));
+    }
+    CHECK(!f.lessor->key_span(LeaseId{1}));
+    for (int i = 0; i < count; ++i)
+      f.put(keys.emplace_back(std::to_string(1000 + i)), "v", LeaseId{1});
+    CHECK(f.lessor->lease_count() == by_expiry.size());
+    CHECK(f.lessor->leases() == by_expiry);
+    CHECK(f.keys(1) == keys);
+    const auto span = f.lessor->key_span(LeaseId{1});
+    REQUIRE(span);
+    CHECK(span->key == keys.front());
+    CHECK(span->range_end == keys.back() + '\0');
+    REQUIRE(f.lessor->revoke(LeaseId{1}, *f.store));
+    CHECK(f.store->live_keys() == 0);
+  }
 }

@@ -17,6 +17,8 @@ namespace {
 constexpr MonoTime kNever = MonoTime::max();
 constexpr Duration kSecond = std::chrono::seconds(1);
 constexpr std::size_t kSpreadFrom = 1000;  // leases
+/// Lists release the mutex after this many leases or keys, so that they delay no write or renewal.
+constexpr std::size_t kListSlice = 256;
 
 /// The longest TTL nearly fills the clock's range; the rest is room for spread().
 constexpr MonoTime kLatest = kNever - std::chrono::hours(24 * 365);
@@ -33,6 +35,8 @@ struct KeyOrder {
   bool operator()(const auto& a, const auto& b) const { return bytes(a) < bytes(b); }
 };
 
+using LeaseKeys = absl::btree_set<mvcc::IndexedKey, KeyOrder>;
+
 struct Lease {
   std::int64_t ttl = 0;            // seconds, as granted
   std::int64_t remaining_ttl = 0;  // seconds, of the last checkpoint, 0 if none
@@ -40,7 +44,7 @@ struct Lease {
   MonoTime renewed_at;         // when this member last granted, loaded or renewed it
   bool revoking = false;       // take_expired() has returned it, so it can no longer be renewed
   bool checkpointing = false;  // due_checkpoints() has returned it, and that may still be applied
-  absl::btree_set<mvcc::IndexedKey, KeyOrder> keys;
+  LeaseKeys keys;
   std::vector<Task> gone;  // waiting for its revoke
 
   /// Whether a successor could give the lease less than its TTL, unless a renewal clears that.
@@ -65,7 +69,7 @@ struct Lessor::Impl {
   void restart(Lease& lease);
   void postpone(Lease& lease, Duration time);
   void persist(LeaseId id, const Lease& lease);
-  std::vector<std::string> keys_after(LeaseId id, const std::string* last);
+  Result<> append_keys(LeaseId id, std::vector<std::string>& keys);
   std::vector<Task> forget(LeaseId id);
   std::vector<Task> clear();
   Result<> load();
@@ -167,34 +171,46 @@ std::vector<Task> Lessor::Impl::forget(LeaseId id) {
   return gone;
 }
 
-/// Returns the next few keys of a lease, from its first key if `last` is null. It takes the mutex
-/// only for these, so that the revocation of a large lease does not delay renewals.
-std::vector<std::string> Lessor::Impl::keys_after(LeaseId id, const std::string* last) {
-  constexpr std::size_t kKeysPerSlice = 256;
-  std::lock_guard lock(mutex);
-  const auto& all = find(id)->keys;
-  std::vector<std::string> keys;
-  for (auto it = last != nullptr ? all.upper_bound(*last) : all.begin();
-       it != all.end() && keys.size() < kKeysPerSlice; ++it) {
-    keys.emplace_back(it->view());
-  }
-  return keys;
+/// The strings are allocated without the mutex, which gives waiting threads time to take it.
+Result<> Lessor::Impl::append_keys(LeaseId id, std::vector<std::string>& keys) {
+  std::string bytes;
+  std::vector<std::size_t> ends;
+  do {
+    bytes.clear();
+    ends.clear();
+    std::unique_lock lock(mutex);
+    const Lease* lease = find(id);
+    if (lease == nullptr) return Unexpected(mvcc::errors::lease_not_found());
+    auto it = keys.empty() ? lease->keys.begin() : lease->keys.upper_bound(ByteView(keys.back()));
+    for (; it != lease->keys.end() && ends.size() < kListSlice; ++it) {
+      ends.push_back(bytes.append(it->view()).size());
+    }
+    lock.unlock();
+    for (std::size_t begin = 0; const std::size_t end : ends) {
+      keys.emplace_back(bytes, begin, end - begin);
+      begin = end;
+    }
+  } while (ends.size() == kListSlice);
+  return {};
 }
 
 Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
+  LeaseKeys attached;  // Taking all keys at once is cheaper than detaching each.
   {
     std::lock_guard lock(impl_->mutex);
-    if (!impl_->find(id)) return Unexpected(mvcc::errors::lease_not_found());
+    Lease* lease = impl_->find(id);
+    if (!lease) return Unexpected(mvcc::errors::lease_not_found());
+    attached.swap(lease->keys);
     ++impl_->counters.revoked;
   }
   {
     // One hold: record and keys vanish in the same bolt transaction.
     const mvcc::Backend::Hold hold(*impl_->backend);
     mvcc::WriteTxn txn = store.write();
-    for (auto keys = impl_->keys_after(id, nullptr); !keys.empty();
-         keys = impl_->keys_after(id, &keys.back())) {
-      txn.delete_keys(std::vector<ByteView>(keys.begin(), keys.end()));
-    }
+    std::vector<ByteView> keys;
+    keys.reserve(attached.size());
+    for (const mvcc::IndexedKey key : attached) keys.push_back(key.view());
+    txn.delete_keys(keys);
     txn.end();
     impl_->backend->remove(schema::BucketId::kLease,
                            schema::lease_key(static_cast<std::int64_t>(id)));
@@ -410,7 +426,7 @@ std::vector<Checkpoint> Lessor::due_checkpoints(std::size_t limit) {
 }
 
 Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
-  std::lock_guard lock(impl_->mutex);
+  std::unique_lock lock(impl_->mutex);
   const Lease* lease = impl_->find(id);
   if (!lease) return Unexpected(mvcc::errors::lease_not_found());
   LeaseInfo info;
@@ -420,9 +436,22 @@ Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
   info.remaining_ttl = lease->expiry == kNever ? floor_seconds(Duration::max())
                                                : floor_seconds(lease->expiry - impl_->clock.now());
   if (!lease->revoking) info.remaining_ttl = std::max<std::int64_t>(info.remaining_ttl, 0);
-  if (!with_keys) return info;
-  for (const mvcc::IndexedKey key : lease->keys) info.keys.emplace_back(key.view());
+  lock.unlock();
+  if (with_keys) TRUSS_TRY(impl_->append_keys(id, info.keys));
   return info;
+}
+
+std::optional<KeySpan> Lessor::key_span(LeaseId id) const {
+  std::lock_guard lock(impl_->mutex);
+  const Lease* lease = impl_->find(id);
+  if (lease == nullptr || lease->keys.empty()) return std::nullopt;
+  return KeySpan{std::string(lease->keys.begin()->view()),
+                 std::string(lease->keys.rbegin()->view()) + '\0'};
+}
+
+std::size_t Lessor::lease_count() const {
+  std::lock_guard lock(impl_->mutex);
+  return impl_->leases.size();
 }
 
 std::size_t Lessor::key_count(LeaseId id) const {
@@ -439,13 +468,20 @@ LeaseCounters Lessor::counters() const {
 }
 
 std::vector<LeaseId> Lessor::leases() const {
-  std::vector<std::pair<MonoTime, LeaseId>> order;
-  {
-    std::lock_guard lock(impl_->mutex);
-    for (const auto& [id, lease] : impl_->leases) order.emplace_back(lease.expiry, id);
-  }
-  std::sort(order.begin(), order.end());
+  absl::btree_set<std::pair<MonoTime, LeaseId>> order;
+  std::vector<std::pair<MonoTime, LeaseId>> slice;
+  do {
+    std::unique_lock lock(impl_->mutex);
+    auto it =
+        slice.empty() ? impl_->leases.begin() : impl_->leases.upper_bound(slice.back().second);
+    for (slice.clear(); it != impl_->leases.end() && slice.size() < kListSlice; ++it) {
+      slice.emplace_back(it->second.expiry, it->first);
+    }
+    lock.unlock();
+    order.insert(slice.begin(), slice.end());
+  } while (slice.size() == kListSlice);
   std::vector<LeaseId> out;
+  out.reserve(order.size());
   for (const auto& [expiry, id] : order) out.push_back(id);
   return out;
 }

@@ -10,6 +10,9 @@ namespace {
 /// Needs the store's lock. It also loads the entries into the cache, which shortens the time for
 /// which their deletion blocks readers.
 void keep_live(KeyTree::Entries& entries) {
+  for (const KeyEntry* entry : entries) {
+    if (entry != nullptr) prefetch_entry(entry);
+  }
   const auto absent = [](const KeyEntry* entry) { return entry == nullptr || !entry->live(); };
   entries.erase(std::remove_if(entries.begin(), entries.end(), absent), entries.end());
 }
@@ -28,6 +31,8 @@ struct WriteTxn::Impl {
   schema::KeyValueView numbers_of(ByteView key);
   std::size_t slice_keys() const { return std::max<std::size_t>(store->options.lookup_slice, 1); }
   void move_lease(const KeyEntry& entry, LeaseId from, LeaseId to);
+  /// Avoids moving the changes repeatedly while a large deletion adds to them.
+  void reserve_changes(std::size_t more) { changes.reserve(changes.size() + more); }
   void publish();
   void record(Revision revision, Change change);
 
@@ -156,6 +161,11 @@ std::int64_t WriteTxn::delete_range(ByteView key, ByteView range_end) {
       impl_->store->index.next(scan, impl_->slice_keys(), entries);
       keep_live(entries);
     }
+    if (!scan.done && impl_->next_sub == first) {
+      const std::shared_lock lock(impl_->store->mutex);
+      const std::size_t keys = impl_->store->index.measure(scan.range, scan.at.main).keys;
+      impl_->reserve_changes(keys);
+    }
     impl_->erase(entries);
   }
   return impl_->next_sub - first;
@@ -165,6 +175,7 @@ void WriteTxn::delete_keys(std::span<const ByteView> keys) {
   TRUSS_CHECK(!impl_->ended);
   impl_->operations += std::ssize(keys);
   impl_->store->counters.deletes.fetch_add(keys.size(), std::memory_order_relaxed);
+  impl_->reserve_changes(keys.size());
   KeyTree::Entries entries;
   for (std::size_t at = 0; at < keys.size(); at += impl_->slice_keys()) {
     entries.resize(std::min(impl_->slice_keys(), keys.size() - at));

@@ -46,6 +46,12 @@ struct LeaseInfo {
   std::vector<std::string> keys;   ///< sorted
 };
 
+/// The smallest range of keys that contains all keys of a lease.
+struct KeySpan {
+  std::string key;
+  std::string range_end;
+};
+
 struct Renewal {
   std::int64_t ttl = 0;
   /// The lease had a checkpoint: propose one with remaining TTL 0 before answering.
@@ -130,11 +136,15 @@ class Lessor final : public mvcc::LeaseLinks {
   /// Checkpoints that are due, at most `limit`. Empty unless primary and enabled.
   std::vector<Checkpoint> due_checkpoints(std::size_t limit = kCheckpointBatch);
 
+  /// The keys are read in slices, so a key that is attached or detached meanwhile may be missing.
   /// Errors: lease_not_found.
   Result<LeaseInfo> time_to_live(LeaseId id, bool with_keys) const;
   /// Returns the number of keys that are attached to a lease, or 0 if it does not exist.
   std::size_t key_count(LeaseId id) const;
-  /// By expiry, soonest first.
+  /// Returns nullopt if the lease has no keys or does not exist.
+  std::optional<KeySpan> key_span(LeaseId id) const;
+  std::size_t lease_count() const;
+  /// By expiry, soonest first. A lease that is granted or revoked meanwhile may be missing.
   std::vector<LeaseId> leases() const;
   LeaseCounters counters() const;
 
