@@ -1,6 +1,7 @@
 #include "fixture.h"
 #include "index/key_entry.h"
 #include "truss/mvcc/cost.h"
+#include "truss/mvcc/key_list.h"
 
 /// The work that requests do, and the estimates of that work.
 namespace truss::mvcc {
@@ -50,6 +51,18 @@ TEST_CASE("a page in key order examines one key more than it returns") {
     CHECK(cost.bytes_returned < 2 * 10 * kStoredValueBytes);
   }
   CHECK(f.get(f.all({.count_only = true})).keys_scanned == 0);
+}
+
+TEST_CASE("a keys-only read in key order is a key list, with one block for each slice") {
+  ManyKeys f;
+  const auto list = list_keys(*f.store, f.all({.keys_only = true}));
+  REQUIRE(list);
+  CHECK(list->count == kStoredKeys);
+  CHECK(list->keys_scanned == kStoredKeys);
+  CHECK(list->blocks.size() == 3);
+  CHECK(list_keys(*f.store, f.all({.limit = 10, .keys_only = true})).value().keys_scanned == 11);
+  f.put(std::string(2'000, 'k'), "v");
+  CHECK(!list_keys(*f.store, f.all({.keys_only = true})));
 }
 
 TEST_CASE("sorts, filters and keys-only reads fetch only the values that they return") {

@@ -3,9 +3,11 @@
 
 #include "fixture.h"
 #include "index/key_entry.h"
+#include "truss/common/coding.h"
 #include "truss/common/go_sort.h"
 #include "truss/common/random.h"
 #include "truss/mvcc/cost.h"
+#include "truss/mvcc/key_list.h"
 #include "truss/test_support/soak.h"
 
 /// Ranges, compares and their estimates, against a model that fetches everything as etcd does.
@@ -192,6 +194,17 @@ class RangeModel {
     CHECK(found.count == std::ssize(expected));
     CHECK(found.more == finish_like_etcd(r, go_, expected));
     CHECK(records_in(found.kvs) == expected);
+    if (const auto list = list_keys(*f_.store, r)) {
+      Records listed;
+      for (const SharedBytes& block : list->blocks) {
+        for (PbReader in(block.view()); in.next();) {
+          listed.emplace_back(schema::decode_key_value(in.bytes()).value());
+        }
+      }
+      CHECK(listed == expected);
+      CHECK(std::tie(list->count, list->more, list->revision) ==
+            std::tie(found.count, found.more, found.revision));
+    }
 
     std::int64_t bytes = 0;
     for (const KeyValue& kv : found.kvs) bytes += std::ssize(kv.record);

@@ -40,6 +40,22 @@ Result<RangeResult> Store::Impl::range(const RangeRequest& request, std::int64_t
   }
 }
 
+std::optional<KeyList> list_keys(Store& store, const RangeRequest& request) {
+  if (!request.keys_only || request.count_only || request.range_end.empty()) return std::nullopt;
+  const RangePlan plan(request);
+  if (plan.filtered || plan.sorts()) return std::nullopt;
+  Store::Impl& impl = Store::Impl::of(store);
+  Store::Impl::ReadLock lock(impl.mutex);
+  const std::int64_t revision = impl.current;
+  const Result<std::int64_t> at = impl.read_revision_locked(request.revision, revision);
+  if (!at) return std::nullopt;
+  auto list = RangeReader(impl, lock, end_of_revision(*at)).list_keys(request, plan);
+  if (!list) return std::nullopt;
+  list->revision = revision;
+  impl.counters.ranges.fetch_add(1, std::memory_order_relaxed);
+  return list;
+}
+
 Result<CompareOutcome> Store::Impl::compare(const Compare& compare, std::int64_t at) {
   counters.ranges.fetch_add(1, std::memory_order_relaxed);
   for (;;) {

@@ -1,6 +1,8 @@
 #include "store/range_reader.h"
 
 #include <algorithm>
+#include <string>
+#include <utility>
 
 #include "store/compare.h"
 #include "truss/common/coding.h"
@@ -16,6 +18,12 @@ constexpr std::size_t kFirstCountSlice = 128;
 constexpr std::size_t kFirstCompareSlice = 4;
 /// The most bytes of keys that are copied before writers are let in.
 constexpr std::size_t kKeyBytesPerSlice = 256 << 10;
+
+/// A key list copies a whole slice of keys under the lock, so it leaves longer keys to read().
+constexpr std::size_t kLongestListedKey = 1 << 10;
+/// The most bytes that a listed key needs for its tags, lengths and numbers.
+constexpr std::size_t kListedKeyOverheadBytes = 64;
+constexpr char kKvsTag = 2 << 3 | 2;
 
 bool within(std::int64_t revision, std::int64_t min, std::int64_t max) {
   return (min == 0 || revision >= min) && (max == 0 || revision <= max);
@@ -272,6 +280,39 @@ Result<RangeResult> RangeReader::read(const RangeRequest& request, Store::Impl::
   result.keys_scanned = keys_scanned_;
   result.values_fetched = values_fetched_;
   return result;
+}
+
+std::optional<KeyList> RangeReader::list_keys(const RangeRequest& request, const RangePlan& plan) {
+  KeyList list;
+  std::string block;
+  std::size_t used = 0;
+  const auto add = [&](const KeyEntry& entry, const KeyEntry::Item& item) {
+    list.more = std::cmp_equal(list.count, plan.limit);
+    const auto kv = without_value(entry, item);
+    if (list.more || !kv || kv->key.size() > kLongestListedKey) return false;
+    const std::size_t needed = used + kv->key.size() + kListedKeyOverheadBytes;
+    if (block.size() < needed) block.resize(2 * needed);
+    char* out = block.data() + used;
+    *out++ = kKvsTag;
+    out = schema::write_key_value(write_varint(out, schema::key_value_size(*kv)), *kv);
+    used = static_cast<std::size_t>(out - block.data());
+    ++list.count;
+    return true;
+  };
+  IndexScan scan{
+      .range = {request.key, request.range_end}, .at = at_, .descending = plan.descending_keys};
+  while (!scan.done && !list.more) {
+    if (!list.blocks.empty() && !relock()) return std::nullopt;
+    if (!visit_slice(scan, plan.needed, add) && !list.more) return std::nullopt;
+    list.blocks.push_back(SharedBytes::copy({block.data(), std::exchange(used, 0)}));
+  }
+  if (list.more) {
+    const Result<std::int64_t> all = count(scan.range);
+    if (!all) return std::nullopt;
+    list.count = *all;
+  }
+  list.keys_scanned = keys_scanned_;
+  return list;
 }
 
 Result<CompareOutcome> RangeReader::compare(const Compare& compare) {

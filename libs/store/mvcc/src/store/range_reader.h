@@ -8,6 +8,7 @@
 
 #include "store/range_plan.h"
 #include "store/store_impl.h"
+#include "truss/mvcc/key_list.h"
 
 namespace truss::mvcc {
 
@@ -24,6 +25,8 @@ class RangeReader {
 
   /// Ignores the request's revision, and does not set that of the result.
   Result<RangeResult> read(const RangeRequest& request, Store::Impl::Values values);
+  /// Like read(), for mvcc::list_keys.
+  std::optional<KeyList> list_keys(const RangeRequest& request, const RangePlan& plan);
   /// Stops at the first key that fails the compare.
   Result<CompareOutcome> compare(const Compare& compare);
 
