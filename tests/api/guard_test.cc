@@ -215,3 +215,38 @@ TEST_CASE(
   REQUIRE(port->finished);
   CHECK(*port->finished == auth::errors::permission_denied());
 }
+
+TEST_CASE("guard: a renewal checks each of many keys that no single permission covers") {
+  Secured member;
+  pb::AuthRoleGrantPermissionRequest permission;
+  permission.set_name("alice");
+  permission.mutable_perm()->set_permtype(authpb::Permission::WRITE);
+  permission.mutable_perm()->set_key("x");
+  member.must<pb::AuthRoleGrantPermissionResponse>("RoleGrantPermission", permission);
+  member.root.token = member.log_in("root");
+  member.alice.token = member.log_in("alice");
+  REQUIRE(member.api.server->lessor().grant(lease::LeaseId{7}, 600));
+  const auto attach = [&](const std::string& key) {
+    pb::PutRequest put;
+    put.set_key(key);
+    put.set_lease(7);
+    REQUIRE(member.api.call<pb::PutResponse>("/etcdserverpb.KV/Put", put, member.root));
+  };
+  const auto port = std::make_shared<FakePort>();
+  const auto renewals = member.api.open("/etcdserverpb.Lease/LeaseKeepAlive", port, member.alice);
+  const auto renew = [&] {
+    pb::LeaseKeepAliveRequest renewal;
+    renewal.set_id(7);
+    renewals->on_message(serialize(renewal));
+    member.api.settle();
+  };
+  for (int i = 0; i < 200; ++i) attach("b" + std::to_string(i));
+  renew();
+  attach("x");
+  renew();
+  CHECK(port->sent.size() == 2);
+  attach("e");
+  renew();
+  CHECK(port->sent.size() == 2);
+  CHECK(port->finished == auth::errors::permission_denied());
+}

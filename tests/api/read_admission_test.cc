@@ -16,15 +16,28 @@ struct LargeReads : SimApi {
     pb::RangeRequest request;
     request.set_key(key);
     request.set_serializable(true);
+    return start("/etcdserverpb.KV/Range", serialize(request), address);
+  }
+  std::shared_ptr<const void> start(std::string_view path, SharedBytes request,
+                                    std::string_view address) {
     CallInfo info;
     info.requester.gone = std::make_shared<std::atomic<bool>>(false);
     info.caller.address = address;
-    services->dispatcher.call(*services->methods.find("/etcdserverpb.KV/Range"), info,
-                              serialize(request),
+    services->dispatcher.call(*services->methods.find(path), info, std::move(request),
                               [this, address](const Result<SharedBytes>& response) {
                                 if (response) responses.push_back(address);
                               });
     return info.requester.gone;
+  }
+
+  /// Sends a request 20 times from one client and then once from another. Returns the number of
+  /// responses that precede the second client's.
+  std::ptrdiff_t place_behind_flood(std::string_view path, const SharedBytes& request) {
+    responses.clear();
+    for (int i = 0; i < 20; ++i) start(path, request, "10.0.0.1:1");
+    start(path, request, "10.0.0.2:1");
+    REQUIRE(world.run_until([&] { return responses.size() == 21; }, std::chrono::minutes(1)));
+    return std::ranges::find(responses, "10.0.0.2:1") - responses.begin();
   }
 
   std::vector<std::string_view> responses;
@@ -80,6 +93,90 @@ TEST_CASE("admission: the requests of waiting reads count toward the limit of th
   CHECK(answered >= 128);
   CHECK(rejected > 0);
   CHECK(answered + rejected == 140);
+}
+
+TEST_CASE("admission: scans of the whole database take turns") {
+  LargeReads api;
+  for (const std::string name : {"Hash", "HashKV", "Defragment"}) {
+    CAPTURE(name);
+    CHECK(api.place_behind_flood("/etcdserverpb.Maintenance/" + name, {}) <= 2);
+  }
+}
+
+TEST_CASE("admission: long lists of leases and of a lease's keys take turns") {
+  constexpr int kCount = 3'000;
+  LargeReads api;
+  for (int id = 1; id <= kCount; ++id) {
+    REQUIRE(api.server->lessor().grant(lease::LeaseId{id}, 600));
+  }
+  for (int first = 0; first < kCount; first += 100) {
+    pb::TxnRequest txn;
+    for (int i = first; i < first + 100; ++i) {
+      pb::PutRequest& put = *txn.add_success()->mutable_request_put();
+      put.set_key(std::to_string(i));
+      put.set_lease(1);
+    }
+    REQUIRE(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn));
+  }
+  pb::LeaseTimeToLiveRequest request;
+  request.set_id(1);
+  request.set_keys(true);
+  CHECK(api.place_behind_flood("/etcdserverpb.Lease/LeaseLeases", {}) <= 2);
+  const auto throttled = api.services->read_admission.stats().throttled;
+  api.place_behind_flood("/etcdserverpb.Lease/LeaseTimeToLive", serialize(request));
+  CHECK(api.services->read_admission.stats().throttled > throttled);
+  const auto found =
+      api.call<pb::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive", request);
+  REQUIRE(found);
+  CHECK(found->keys_size() == kCount);
+  CHECK(found->grantedttl() == 600);
+  CHECK((found->ttl() > 0 && found->ttl() <= 600));
+}
+
+TEST_CASE("admission: a transaction of many operations is checked in its turn") {
+  LargeReads api;
+  pb::TxnRequest txn;
+  for (int outer = 0; outer < 60; ++outer) {
+    pb::TxnRequest& nested = *txn.add_success()->mutable_request_txn();
+    for (int i = 0; i < 60; ++i) nested.add_success()->mutable_request_range()->set_key("absent");
+  }
+  api.place_behind_flood("/etcdserverpb.KV/Txn", serialize(txn));
+  CHECK(api.services->read_admission.stats().throttled > 0);
+}
+
+TEST_CASE("admission: writes with large responses wait while their connection reads none") {
+  LargeReads api;
+  pb::TxnRequest txn;
+  txn.add_success()->mutable_request_put()->set_key("small");
+  txn.add_success()->mutable_request_range()->set_key("large");
+  std::vector<std::shared_ptr<const void>> unsent;
+  unsent.reserve(100);
+  for (int i = 0; i < 100; ++i)
+    unsent.push_back(api.start("/etcdserverpb.KV/Txn", serialize(txn), "10.0.0.1:1"));
+  api.world.run_for(std::chrono::seconds(3));
+  CHECK(api.responses.size() == 64);
+  unsent.clear();
+  api.world.run_for(std::chrono::seconds(3));
+  CHECK(api.responses.size() == 100);
+}
+
+TEST_CASE("admission: a connection that reads no snapshots starts no further ones") {
+  LargeReads api;
+  std::vector<std::shared_ptr<FakePort>> ports;
+  std::vector<CallInfo> calls(3);
+  for (CallInfo& info : calls) {
+    info.requester.gone = std::make_shared<std::atomic<bool>>(false);
+    info.caller.address = "10.0.0.1:1";
+    ports.push_back(std::make_shared<FakePort>());
+    ports.back()->queued = ReadAdmission::kMaxUnsentBytes / 2;
+    api.open("/etcdserverpb.Maintenance/Snapshot", ports.back(), info)->on_message({});
+  }
+  api.settle();
+  CHECK(api.services->read_admission.stats().queued == 1);
+  for (const auto& port : ports) port->queued = 0;
+  for (const auto& handler : api.handlers) handler->on_writable();
+  api.world.run_for(std::chrono::seconds(3));
+  for (const auto& port : ports) CHECK(port->finished == Error{Code::kOk, ""});
 }
 
 }  // namespace

@@ -9,6 +9,8 @@ namespace {
 constexpr Duration kShortReadsBudget = std::chrono::milliseconds(1);
 /// Every medium or long read exceeds this budget, so one runs at a time.
 constexpr Duration kOneReadBudget = std::chrono::nanoseconds(1);
+/// All scans read the same database, so they have the same cost.
+constexpr Duration kScanCost = std::chrono::seconds(1);
 /// Nothing reports that a response was sent, so paused connections are checked this often.
 constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
 
@@ -17,16 +19,22 @@ constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
 ReadAdmission::ReadAdmission(Clock& clock, Executors executors)
     : clock_(clock),
       executors_(executors),
-      queues_{{{clock, kShortReadsBudget}, {clock, kOneReadBudget}, {clock, kOneReadBudget}}} {}
+      queues_{{{clock, kShortReadsBudget}, {clock, kOneReadBudget}, {clock, kOneReadBudget}}},
+      scans_(std::make_shared<server::AdmissionQueue>(clock, kOneReadBudget)) {}
 
 server::AdmissionQueue& ReadAdmission::queue_of(int cost_class) {
   return queues_[static_cast<std::size_t>(std::max(cost_class - 1, 0))];
 }
 
-void ReadAdmission::post(Duration cost, Task task) {
+Executor& ReadAdmission::executor_of(Duration cost) const {
   const int cost_class = server::cost_class(cost);
-  if (cost_class <= 1) return short_reads_.add(std::move(task));
-  (cost_class == 2 ? executors_.medium_reads : executors_.long_reads).post(std::move(task));
+  if (cost_class <= 1) return executors_.short_reads;
+  return cost_class == 2 ? executors_.medium_reads : executors_.long_reads;
+}
+
+void ReadAdmission::post(Duration cost, Task task) {
+  if (server::cost_class(cost) <= 1) return short_reads_.add(std::move(task));
+  executor_of(cost).post(std::move(task));
 }
 
 /// The queue's callback only posts, because it may run under `mutex_`.
@@ -52,11 +60,32 @@ void ReadAdmission::run(const server::Requester& requester, Duration cost, std::
       });
 }
 
+void ReadAdmission::run_scan(const server::Requester& requester, Done done,
+                             absl::AnyInvocable<void(Done)> start) {
+  if (requester.client == 0) return start(std::move(done));
+  using Ticket = server::AdmissionQueue::Ticket;
+  struct Turn {
+    std::shared_ptr<server::AdmissionQueue> queue;
+    Ticket ticket;
+  };
+  scans_->admit(
+      requester, kScanCost, 0,
+      [this, done = std::move(done), start = std::move(start)](Result<Ticket> ticket) mutable {
+        if (!ticket) return done(Unexpected(std::move(ticket).error()));
+        start([turn = Turn{scans_, *std::move(ticket)},
+               respond = std::move(done)](Result<SharedBytes> response) mutable {
+          respond(std::move(response));
+          turn.ticket.finish();
+        });
+      });
+}
+
 void ReadAdmission::note_response(const server::Requester& requester, std::size_t bytes) {
   if (bytes <= kSmallResponseBytes || requester.client == 0) return;
   const Connection connection{requester.client, requester.connection};
   const std::lock_guard lock(mutex_);
   if (unsent_.size() >= sweep_at_) sweep();
+  forget_response(requester);
   Unsent& unsent = unsent_[connection];
   unsent.responses.emplace_back(requester.gone, bytes);
   update_pause(connection, unsent);
@@ -99,10 +128,11 @@ void ReadAdmission::sweep() {
 
 void ReadAdmission::stop() {
   for (server::AdmissionQueue& queue : queues_) queue.stop();
+  scans_->stop();
 }
 
 server::AdmissionStats ReadAdmission::stats() const {
-  server::AdmissionStats sum;
+  server::AdmissionStats sum = scans_->stats();
   for (const server::AdmissionQueue& queue : queues_) sum += queue.stats();
   return sum;
 }

@@ -10,13 +10,15 @@
 #include <utility>
 #include <vector>
 
+#include "calls/method.h"
 #include "services/task_batch.h"
 #include "truss/common/executor.h"
 #include "truss/server/admission_queue.h"
 
 namespace truss::api {
 
-/// Decides where and when a read of the store runs.
+/// Decides where and when a read of the store runs, and other work that a client causes outside the
+/// raft log.
 ///
 /// A read cannot be interrupted, so reads of very different costs run on different executors. Each
 /// executor has an AdmissionQueue, which gives it only a little work at a time, in fair order.
@@ -42,11 +44,19 @@ class ReadAdmission {
   /// The executors must stop before this object is destroyed.
   ReadAdmission(Clock& clock, Executors executors);
 
+  /// Returns the executor of the reads of that cost.
+  Executor& executor_of(Duration cost) const;
   /// Runs a task that needs no admission where reads of that cost run.
   void post(Duration cost, Task task);
   /// Calls `read` on an executor when it is its turn. It holds a request of `bytes` until then.
   void run(const server::Requester& requester, Duration cost, std::size_t bytes, Read read);
-  /// Counts a response as unsent until its call is destroyed or reads again.
+  /// Calls `start(done)` when it is the turn of a scan of the whole database, or fails `done`. The
+  /// turn lasts until `done` is called or destroyed, so the server's background work, which shares
+  /// the executors of these scans, waits for at most one of them.
+  void run_scan(const server::Requester& requester, Done done,
+                absl::AnyInvocable<void(Done)> start);
+  /// Counts a response as unsent until its call is destroyed or reads again. It replaces what was
+  /// noted for the call before.
   void note_response(const server::Requester& requester, std::size_t bytes);
 
   /// Fails the waiting reads and all later ones. Call it before the executors stop.
@@ -71,6 +81,8 @@ class ReadAdmission {
   Clock& clock_;
   const Executors executors_;
   std::array<server::AdmissionQueue, 3> queues_;
+  /// The server may destroy the callback of a scan, which holds a ticket, after this object.
+  const std::shared_ptr<server::AdmissionQueue> scans_;
   TaskBatch short_reads_{executors_.short_reads};
 
   std::mutex mutex_;  // guards all below

@@ -12,6 +12,9 @@
 /// weights matter much, because admission corrects them with measured times.
 namespace truss::api {
 
+/// The lowest cost that keeps work away from the executor of small reads.
+inline constexpr Duration kMediumRead = std::chrono::milliseconds(2);
+
 /// Returns the time that encoding and sending a response of `bytes` takes.
 constexpr Duration response_cost(std::uint64_t bytes) {
   return std::chrono::nanoseconds(2 * bytes);
@@ -31,6 +34,12 @@ constexpr Duration read_cost(const mvcc::Cost& cost) {
 constexpr Duration operations_cost(std::size_t bytes) {
   return std::chrono::nanoseconds(25 * bytes);
 }
+
+/// Returns the time for converting `bytes` from or to JSON.
+constexpr Duration json_cost(std::size_t bytes) { return std::chrono::nanoseconds(16 * bytes); }
+
+/// Returns the time for listing, authorizing and encoding `count` leases or keys of a lease.
+constexpr Duration listing_cost(std::size_t count) { return std::chrono::nanoseconds(400 * count); }
 
 /// Returns the time that a write spends on the apply path, for server::Requester::work.
 constexpr Duration apply_cost(const mvcc::Cost& cost) {

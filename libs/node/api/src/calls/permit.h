@@ -35,5 +35,8 @@ Result<> still_permitted(const Context& context, const auth::AuthInfo& by);
 Result<> may_see_lease(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease);
 /// Whether `by` may write every key of the lease. Errors: those of AuthStore::is_put_permitted().
 Result<> may_renew_lease(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease);
+/// Returns the number of keys that may_renew_lease() has to check one by one.
+std::size_t keys_to_check_for_renewal(const Context& context, const auth::AuthInfo& by,
+                                      lease::LeaseId lease);
 
 }  // namespace truss::api

@@ -23,6 +23,14 @@ void put_body(Out& out, const Header& header, const mvcc::RangeResult& r) {
 }
 
 template <class Out>
+void put_body(Out& out, const Header& header, const mvcc::KeyList& r) {
+  put_header(out, header);
+  for (const SharedBytes& block : r.blocks) out.fields(block.view());
+  out.flag(3, r.more);
+  out.number(4, r.count);
+}
+
+template <class Out>
 void put_body(Out& out, const Header& header, const mvcc::PutResult& r) {
   put_header(out, header);
   if (r.prev_kv) out.element(2, r.prev_kv->record);
@@ -121,6 +129,12 @@ SharedBytes encode_range(Header header, const mvcc::RangeResult& result) {
   return encode_result(header, result);
 }
 std::size_t range_size(Header header, const mvcc::RangeResult& result) {
+  return result_size(header, result);
+}
+SharedBytes encode_range(Header header, const mvcc::KeyList& result) {
+  return encode_result(header, result);
+}
+std::size_t range_size(Header header, const mvcc::KeyList& result) {
   return result_size(header, result);
 }
 std::size_t txn_size(Header header, const mvcc::TxnResult& result) {

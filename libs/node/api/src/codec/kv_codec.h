@@ -4,6 +4,7 @@
 
 #include "truss/common/bytes.h"
 #include "truss/common/error.h"
+#include "truss/mvcc/key_list.h"
 #include "truss/mvcc/requests.h"
 #include "truss/mvcc/watch.h"
 #include "truss/net/message_series.h"
@@ -40,11 +41,13 @@ Result<mvcc::TxnRequest> decode_txn(ByteView bytes);
 /// Each sets `header.revision` from the result. Operations inside a transaction carry a header with
 /// the revision alone; a nested transaction an empty one.
 SharedBytes encode_range(Header header, const mvcc::RangeResult& result);
+SharedBytes encode_range(Header header, const mvcc::KeyList& result);
 SharedBytes encode_put(Header header, const mvcc::PutResult& result);
 SharedBytes encode_delete_range(Header header, const mvcc::DeleteRangeResult& result);
 SharedBytes encode_txn(Header header, const mvcc::TxnResult& result);
 /// Bytes that these make.
 std::size_t range_size(Header header, const mvcc::RangeResult& result);
+std::size_t range_size(Header header, const mvcc::KeyList& result);
 std::size_t txn_size(Header header, const mvcc::TxnResult& result);
 
 /// One WatchResponse with the events [first, last) of `response`.

@@ -56,4 +56,14 @@ SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops) {
   return SharedBytes::copy(compares);
 }
 
+std::size_t count_operations(ByteView txn, std::size_t most) {
+  std::size_t count = 0;
+  for (PbReader in(txn); count < most && in.next();) {
+    ++count;
+    if (in.field() != kCompareField)
+      count += count_operations(encoded_nested_txn(in.bytes()), most - count);
+  }
+  return count;
+}
+
 }  // namespace truss::api

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 #include "truss/common/bytes.h"
@@ -13,5 +14,9 @@ namespace truss::api {
 /// fails at the same step and with the same error as in etcd. Otherwise returns `request`, even if
 /// it is malformed. Source: checkTxnRequest.
 SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops);
+
+/// Returns the number of compares and operations of a canonical TxnRequest, including nested ones.
+/// It stops counting when it has reached `most`.
+std::size_t count_operations(ByteView txn, std::size_t most = SIZE_MAX);
 
 }  // namespace truss::api

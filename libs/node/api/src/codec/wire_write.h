@@ -28,6 +28,8 @@ class SizeSink {
   void element(std::uint32_t field, ByteView v) {
     size_ += tag_size(field) + varint_size(v.size()) + v.size();
   }
+  /// Fields that are already encoded.
+  void fields(ByteView encoded) { size_ += encoded.size(); }
   /// A length-delimited field whose `size` bytes fill(char*) writes.
   template <class Fill>
   void filled(std::uint32_t field, std::size_t size, Fill&& /*fill*/) {
@@ -67,6 +69,7 @@ class ByteSink {
     if (!v.empty()) std::memcpy(p_, v.data(), v.size());
     p_ += v.size();
   }
+  void fields(ByteView encoded) { p_ += encoded.copy(p_, encoded.size()); }
   template <class Fill>
   void filled(std::uint32_t field, std::size_t size, Fill&& fill) {
     tag(field, 2);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "admission/request_cost.h"
 #include "calls/dismissal.h"
 #include "codec/http_text.h"
 #include "codec/json_text.h"
@@ -199,16 +200,28 @@ void HttpEndpoints::add_metrics_routes(net::Server& net) {
 }
 
 void HttpEndpoints::metrics(const net::HttpRequest& request, net::HttpReply& reply) {
+  CallInfo info;
+  info.requester.gone = reply.closed_flag();
+  info.caller = Caller::copy_of(request.peer, request.common_name.value_or(""), "");
+  charge_to_client(context_, info);
+  const bool gzip = takes_gzip(request.header("accept-encoding"));
+  context_.read_admission.run(
+      info.requester, kMediumRead, 0, [this, reply, gzip](Result<> turn) mutable {
+        turn ? send_metrics(reply, gzip) : http_error(reply, 503, turn.error().message);
+      });
+}
+
+void HttpEndpoints::send_metrics(net::HttpReply& reply, bool gzip) {
   std::string type = "text/plain; version=0.0.4; charset=utf-8";
   if (context_.level() >= CompatLevel::k36) type += "; escaping=underscores";
   net::Metadata headers = {{"Content-Type", type}};
   std::string body = metrics_scrape(context_, dispatcher_, health_);
-  if (takes_gzip(request.header("accept-encoding"))) {
+  if (gzip) {
     headers.emplace_back("Content-Encoding", "gzip");
     body = net::gzip(body);
   }
-  reply.send(200, std::move(headers), std::move(body));
   ++health_.scrapes;
+  reply.send(200, std::move(headers), std::move(body));
 }
 
 void HttpEndpoints::version(net::HttpReply& reply) {

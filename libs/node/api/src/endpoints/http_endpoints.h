@@ -26,6 +26,7 @@ class HttpEndpoints {
   bool would_mistake_user(const net::HttpRequest& request) const;
   bool filter(const net::HttpRequest& request, net::HttpReply& reply, net::Metadata& extra);
   void metrics(const net::HttpRequest& request, net::HttpReply& reply);
+  void send_metrics(net::HttpReply& reply, bool gzip);
   void version(net::HttpReply& reply);
   void health(const net::HttpRequest& request, net::HttpReply reply);
   void answer_health(net::HttpReply& reply, const std::string& reason);

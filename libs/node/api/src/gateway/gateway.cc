@@ -1,7 +1,9 @@
 #include "gateway/gateway.h"
 
+#include <algorithm>
 #include <array>
 
+#include "admission/request_cost.h"
 #include "calls/message_limit.h"
 #include "codec/http_text.h"
 #include "gateway/gateway_json.h"
@@ -22,8 +24,8 @@ struct Binding {
 
 using server::CompatLevel;
 
-/// Larger responses are converted to JSON on the bulk executor, so that they delay no other call.
-constexpr std::size_t kLargeResponseBytes = 1u << 20;
+/// Larger requests and responses are converted where they delay no small call.
+constexpr std::size_t kSmallJsonBytes = 8 << 10;
 
 /// The size limit for a message as JSON, which base64, quotes and field names make about 50%
 /// larger.
@@ -214,7 +216,7 @@ void Gateway::add_route(net::Server& net, const std::string& path, const Method&
     const MonoTime deadline = deadline_after(context_.clock.now(), *timeout);
     if (socket) return web_socket(method, std::move(request), std::move(reply), deadline);
     method.streaming() ? stream(method, request, std::move(reply), deadline)
-                       : unary(method, request, std::move(reply), deadline);
+                       : unary(method, std::move(request), std::move(reply), deadline);
   };
   net.add_http(std::move(route));
 }
@@ -225,12 +227,27 @@ Error Gateway::too_large(std::size_t bytes) const {
                                         std::to_string(max_message_bytes(context_)) + ")"};
 }
 
-void Gateway::unary(const Method& method, const net::HttpRequest& request, net::HttpReply reply,
+void Gateway::unary(const Method& method, net::HttpRequest request, net::HttpReply reply,
                     MonoTime deadline) {
   const CompatLevel level = context_.level();
   if (request.oversized) return reply_error(reply, too_large(request.body.size()), level, true);
-  auto body =
-      decode_body(method, request.body, dialect_of(level), context_.server.config().max_txn_ops);
+  CallInfo info = info_of(request, reply, deadline, level);
+  const std::size_t bytes = request.body.size();
+  if (bytes <= kSmallJsonBytes) return call_unary(method, info, request.body, std::move(reply));
+  charge_to_client(context_, info);
+  context_.read_admission.run(
+      info.requester, json_cost(bytes), bytes,
+      [this, &method, info, reply, json = std::move(request.body)](Result<> turn) mutable {
+        if (!turn) return reply_error(reply, turn.error(), context_.level(), true);
+        call_unary(method, info, json, std::move(reply));
+      });
+}
+
+void Gateway::call_unary(const Method& method, const CallInfo& info, ByteView json,
+                         net::HttpReply reply) {
+  const CompatLevel level = context_.level();
+  const MonoTime deadline = info.requester.deadline;
+  auto body = decode_body(method, json, dialect_of(level), context_.server.config().max_txn_ops);
   if (!body) return reply_error(reply, body.error(), level, false);
   if (body->size() > max_message_bytes(context_)) {
     return reply_error(reply, too_large(body->size()), level, true);
@@ -238,54 +255,61 @@ void Gateway::unary(const Method& method, const net::HttpRequest& request, net::
   if (deadline <= context_.clock.now())
     return reply_error(reply, deadline_exceeded(), level, false);
   const TimerId timer = answer_at(deadline, reply);
-  Done respond = [this, &method, reply, timer](Result<SharedBytes> answer) mutable {
+  Done done = [this, &method, reply, timer](Result<SharedBytes> answer) mutable {
     context_.reads.cancel(timer);
     // The timer runs on this executor too, so its response cannot begin at the same time.
-    context_.reads.post([this, &method, reply, answer = std::move(answer)]() mutable {
-      const CompatLevel now = context_.level();
-      if (!answer) return reply_error(reply, answer.error(), now, true);
-      net::Metadata headers = {{"Content-Type", "application/json"},
-                               {"Grpc-Metadata-Content-Type", "application/grpc"}};
-      if (answer->size() > kWholeJsonBytes) {
-        return send_large_json(context_, json_writer(answer), method, *answer, std::move(headers),
-                               reply);
-      }
-      auto json = response_json(method, answer->view(), dialect_of(now));
-      if (!json) return reply_error(reply, json.error(), now, true);
-      reply.send(200, std::move(headers), *std::move(json));
-    });
+    context_.reads.post(
+        [this, &method, reply, answer = std::move(answer)] { respond(method, reply, answer); });
   };
-  const CallInfo info = info_of(request, reply, deadline, level);
-  if (method.unary) return dispatcher_.call(method, info, *std::move(body), std::move(respond));
+  if (method.unary) return dispatcher_.call(method, info, *std::move(body), std::move(done));
   const auto handler =
-      dispatcher_.open(method, info, std::make_shared<SingleResponse>(std::move(respond)));
+      dispatcher_.open(method, info, std::make_shared<SingleResponse>(std::move(done)));
   if (handler == nullptr) return;
   handler->on_message(*std::move(body));
   end_with(reply, handler);
 }
 
+void Gateway::respond(const Method& method, net::HttpReply reply,
+                      const Result<SharedBytes>& answer) {
+  if (!answer) return reply_error(reply, answer.error(), context_.level(), true);
+  net::Metadata headers = {{"Content-Type", "application/json"},
+                           {"Grpc-Metadata-Content-Type", "application/grpc"}};
+  Executor& writer = json_writer(answer);
+  if (answer->size() > kWholeJsonBytes) {
+    return send_large_json(context_, writer, method, *answer, std::move(headers), reply);
+  }
+  auto send = [&method, reply, level = context_.level(), message = *answer,
+               fields = std::move(headers)]() mutable {
+    auto json = response_json(method, message.view(), dialect_of(level));
+    if (!json) return reply_error(reply, json.error(), level, true);
+    reply.send(200, std::move(fields), *std::move(json));
+  };
+  &writer == &context_.reads ? send() : writer.post(std::move(send));
+}
+
 /// Chooses the executor that converts a response to JSON. The conversion costs far more than the
 /// response itself, so it must not run on the server's threads.
 Executor& Gateway::json_writer(const Result<SharedBytes>& answer) {
-  return answer && answer->size() > kLargeResponseBytes ? context_.bulk : context_.reads;
+  if (!answer || answer->size() <= kSmallJsonBytes) return context_.reads;
+  return context_.read_admission.executor_of(std::max(json_cost(answer->size()), kMediumRead));
 }
 
 /// Works like Dispatcher::open, but also accepts a unary method.
 std::shared_ptr<net::StreamHandler> Gateway::open_call(const Method& method, const CallInfo& info,
                                                        const std::shared_ptr<StreamPort>& port) {
   if (!method.unary) return dispatcher_.open(method, info, port);
-  const auto respond = [this, port](Result<SharedBytes> answer) {
+  const auto send = [this, port](Result<SharedBytes> answer) {
     if (!answer) return port->finish(std::move(answer).error());
     json_writer(answer).post([port, message = *answer] {
       port->send(message);
       port->finish({Code::kOk, {}});
     });
   };
-  return std::make_shared<SingleCall>([this, &method, info, respond](SharedBytes request) {
+  return std::make_shared<SingleCall>([this, &method, info, send](SharedBytes request) {
     if (request.size() > max_message_bytes(context_)) {
-      return respond(Unexpected(too_large(request.size())));
+      return send(Unexpected(too_large(request.size())));
     }
-    dispatcher_.call(method, info, std::move(request), respond);
+    dispatcher_.call(method, info, std::move(request), send);
   });
 }
 

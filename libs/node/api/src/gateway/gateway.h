@@ -19,8 +19,11 @@ class Gateway {
 
  private:
   void add_route(net::Server& net, const std::string& path, const Method& method);
-  void unary(const Method& method, const net::HttpRequest& request, net::HttpReply reply,
+  /// Starts a unary call. A large body first waits for admission, because parsing it takes long.
+  void unary(const Method& method, net::HttpRequest request, net::HttpReply reply,
              MonoTime deadline);
+  void call_unary(const Method& method, const CallInfo& info, ByteView json, net::HttpReply reply);
+  void respond(const Method& method, net::HttpReply reply, const Result<SharedBytes>& answer);
   void stream(const Method& method, const net::HttpRequest& request, net::HttpReply reply,
               MonoTime deadline);
   void web_socket(const Method& method, net::HttpRequest request, net::HttpReply reply,

@@ -2,16 +2,21 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "admission/request_cost.h"
 #include "calls/api_errors.h"
 #include "calls/permit.h"
 #include "codec/kv_rewrite.h"
+#include "codec/txn_limit.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/txn.h"
 
 namespace truss::api {
 namespace {
+
+/// A transaction with more compares and operations is not decoded on a network thread.
+constexpr std::size_t kMaxInlineOperations = 128;
 
 // Passes the error of a Result to `done`; true if there was one.
 template <class T>
@@ -56,6 +61,29 @@ bool may_return_much(const Context& context, const mvcc::Cost& cost) {
       static_cast<std::uint64_t>(keys) * context.server.config().max_request_bytes;
   return keys > 2 && most_bytes > context.memory_gate.limit() / 16;
 }
+
+bool has_large_response(const Context& context, const mvcc::Cost& cost) {
+  return std::cmp_greater(cost.bytes_returned, ReadAdmission::kSmallResponseBytes) ||
+         may_return_much(context, cost);
+}
+
+/// Returns the memory of a transaction's decoded operations.
+std::size_t decoded_bytes(const mvcc::TxnRequest& txn) {
+  std::size_t bytes = txn.compare.size() * sizeof(mvcc::Compare);
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    bytes += branch->size() * sizeof(mvcc::RequestOp);
+    for (const mvcc::RequestOp& op : *branch) {
+      if (const auto* inner = std::get_if<mvcc::TxnRequest>(&op.op)) bytes += decoded_bytes(*inner);
+    }
+  }
+  return bytes;
+}
+
+/// Returns the memory that a result needs in addition to its encoding.
+std::size_t result_bytes(const mvcc::RangeResult& result) {
+  return result.kvs.size() * sizeof(mvcc::KeyValue);
+}
+std::size_t result_bytes(const mvcc::KeyList& result) { return range_size({}, result); }
 
 /// Returns the memory for the response if `txn` were applied now. Each record is held twice: in the
 /// result, and in its encoding. Errors are left for the apply loop to report.
@@ -214,11 +242,9 @@ void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
       });
 }
 
-KvService::Shortage KvService::read_range(const Attempt& attempt, const mvcc::RangeRequest& range,
-                                          Done& done) {
-  if (auto status = permissions().check(attempt.by, range); failed(status, done)) return {};
-  const MonoTime start = context_.clock.now();
-  auto result = context_.server.store().range(range);
+template <class Found>
+KvService::Shortage KvService::respond_range(const Attempt& attempt, MonoTime start,
+                                             Result<Found> result, Done& done) {
   Observed::Ranges& times = context_.observed.ranges;
   (result ? times.good : times.failed).add(context_.clock.now() - start);
   if (auto status = still_permitted(context_, attempt.by); failed(status, done)) return {};
@@ -228,44 +254,68 @@ KvService::Shortage KvService::read_range(const Attempt& attempt, const mvcc::Ra
   const std::size_t bytes = range_size(header, *result);
   const auto encode = [&] { return encode_range(header, *result); };
   if (respond(attempt, bytes, encode, done)) return {};
-  return bytes + result->kvs.size() * sizeof(mvcc::KeyValue);
+  return bytes + result_bytes(*result);
+}
+
+KvService::Shortage KvService::read_range(const Attempt& attempt, const mvcc::RangeRequest& range,
+                                          Done& done) {
+  if (auto status = permissions().check(attempt.by, range); failed(status, done)) return {};
+  const MonoTime start = context_.clock.now();
+  mvcc::Store& store = context_.server.store();
+  if (auto keys = mvcc::list_keys(store, range)) {
+    return respond_range<mvcc::KeyList>(attempt, start, *std::move(keys), done);
+  }
+  return respond_range(attempt, start, store.range(range), done);
 }
 
 void KvService::propose(server::Op op, SharedBytes body, const CallInfo& info,
                         const mvcc::Cost& cost, Done done) {
   context_.server.kv().propose(
       op, body.view(), info.by,
-      [this, encoding = encoding_cost(cost), account = info.cost,
+      [this, encoding = encoding_cost(cost), client = info.requester, account = info.cost,
        done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
-        respond_applied(*std::move(applied), encoding, account, std::move(done));
+        respond_applied(*std::move(applied), encoding, client, account, std::move(done));
       },
       with_work(info.requester, cost));
 }
 
-void KvService::respond_applied(server::ApplyResponse applied, Duration encoding, CallCost* account,
-                                Done done) {
+void KvService::respond_applied(server::ApplyResponse applied, Duration encoding,
+                                const server::Requester& client, CallCost* account, Done done) {
   if (const auto* removed = std::get_if<mvcc::DeleteRangeResult>(&applied.result)) {
     count_scanned(account, removed->keys_scanned);
   } else if (const auto* txn = std::get_if<mvcc::TxnResult>(&applied.result)) {
     count_scanned(account, txn->keys_scanned);
   }
-  if (server::cost_class(encoding) == 0) return done(encode_applied(context_, applied));
+  const auto encode = [this](const server::ApplyResponse& result, const server::Requester& to) {
+    SharedBytes response = encode_applied(context_, result);
+    context_.read_admission.note_response(to, response.size());
+    return response;
+  };
+  if (server::cost_class(encoding) == 0) return done(encode(applied, client));
   context_.read_admission.post(
-      encoding, [this, result = std::move(applied), respond = std::move(done)]() mutable {
-        respond(encode_applied(context_, result));
+      encoding, [encode, client, result = std::move(applied), answer = std::move(done)]() mutable {
+        answer(encode(result, client));
       });
 }
 
 template <class Propose>
-void KvService::if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, const mvcc::Cost& cost,
-                                 Done done, Propose propose) {
-  when_readable({.serializable = true, .cost = read_cost(cost)}, info, std::move(done),
-                [this, txn = std::move(txn), propose = std::move(propose), known = info](
-                    const Attempt&, Done& answer) -> Shortage {
-                  const std::size_t bytes = response_memory(context_.server.store(), txn);
+void KvService::if_response_fits(const CallInfo& info, const SharedBytes& request,
+                                 mvcc::TxnRequest txn, const mvcc::Cost& cost, Done done,
+                                 Propose propose) {
+  const bool measures = may_return_much(context_, cost);
+  // `propose` may hold another copy of the decoded transaction.
+  const ReadOptions options{true, measures ? read_cost(cost) : encoding_cost(cost),
+                            request.size() + 2 * decoded_bytes(txn)};
+  when_readable(options, info, std::move(done),
+                [this, measures, cost, txn = std::move(txn), propose = std::move(propose),
+                 known = info](const Attempt& attempt, Done& answer) -> Shortage {
+                  const std::size_t bytes =
+                      measures ? response_memory(context_.server.store(), txn) : 0;
                   if (auto status = context_.memory_gate.admit_write(bytes); failed(status, answer))
                     return {};
+                  context_.read_admission.note_response(
+                      attempt.client, static_cast<std::size_t>(cost.bytes_returned));
                   propose(known, std::move(answer));
                   return {};
                 });
@@ -278,7 +328,13 @@ void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   if (auto status = admitted(info); failed(status, done)) return;
   if (auto status = context_.memory_gate.admit_write(request.size()); failed(status, done)) return;
   const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), *decoded);
-  propose(server::Op::kPut, std::move(request), info, cost, std::move(done));
+  if (!has_large_response(context_, cost)) {
+    return propose(server::Op::kPut, std::move(request), info, cost, std::move(done));
+  }
+  if_response_fits(info, request, {}, cost, std::move(done),
+                   [this, request, cost](const CallInfo& known, Done answer) {
+                     propose(server::Op::kPut, request, known, cost, std::move(answer));
+                   });
 }
 
 void KvService::delete_range(const CallInfo& info, SharedBytes request, Done done) {
@@ -287,19 +343,33 @@ void KvService::delete_range(const CallInfo& info, SharedBytes request, Done don
   if (auto status = mvcc::check_delete_range(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
   const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), *decoded);
-  auto erase = [this, request = std::move(request), cost](const CallInfo& known, Done answer) {
+  auto erase = [this, request, cost](const CallInfo& known, Done answer) {
     propose(server::Op::kDeleteRange, request, known, cost, std::move(answer));
   };
   // The size of a range is not disclosed to a client that may not read it.
-  if (!may_return_much(context_, cost) || !permissions().check(info.by, *decoded)) {
+  if (!has_large_response(context_, cost) || !permissions().check(info.by, *decoded)) {
     return erase(info, std::move(done));
   }
   mvcc::TxnRequest txn;
   txn.success.push_back({*decoded});
-  if_response_fits(info, std::move(txn), cost, std::move(done), std::move(erase));
+  if_response_fits(info, request, std::move(txn), cost, std::move(done), std::move(erase));
 }
 
 void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
+  if (count_operations(request.view(), kMaxInlineOperations + 1) <= kMaxInlineOperations) {
+    return start_txn(info, std::move(request), std::move(done));
+  }
+  const Duration cost = std::max(operations_cost(request.size()), 2 * ReadAdmission::kSmallRead);
+  when_readable(
+      {true, cost, request.size()}, info, std::move(done),
+      [this, request, known = info](const Attempt& attempt, Done& answer) mutable -> Shortage {
+        known.by = attempt.by;
+        start_txn(known, request, std::move(answer));
+        return {};
+      });
+}
+
+void KvService::start_txn(const CallInfo& info, SharedBytes request, Done done) {
   auto decoded = decode_txn(request.view());
   if (failed(decoded, done)) return;
   const auto max_ops = context_.server.config().max_txn_ops;
@@ -318,7 +388,7 @@ void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
   const ReadOptions options{mvcc::is_serializable(*decoded),
                             read_cost(mvcc::estimate_cost(context_.server.store(), *decoded)) +
                                 operations_cost(request.size()),
-                            request.size()};
+                            request.size() + decoded_bytes(*decoded)};
   when_readable(
       options, info, std::move(done),
       [this, request = std::move(request), txn = *std::move(decoded)](
@@ -336,7 +406,9 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
     return admit_txn(info, std::move(request), std::move(txn), std::move(done));
   }
   // This member may not have applied the latest grant yet.
-  when_readable({.serializable = false}, info, std::move(done),
+  const ReadOptions options{false, operations_cost(request.size()),
+                            request.size() + decoded_bytes(txn)};
+  when_readable(options, info, std::move(done),
                 [this, request = std::move(request), txn = std::move(txn), known = info](
                     const Attempt& attempt, Done& answer) mutable -> Shortage {
                   known.by = attempt.by;
@@ -350,14 +422,13 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
 void KvService::admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
                           Done done) {
   const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), txn);
-  if (!may_return_much(context_, cost)) {
+  if (!has_large_response(context_, cost)) {
     return propose_txn(info, std::move(request), std::move(txn), cost, std::move(done));
   }
-  if_response_fits(
-      info, txn, cost, std::move(done),
-      [this, request = std::move(request), txn, cost](const CallInfo& known, Done answer) {
-        propose_txn(known, request, txn, cost, std::move(answer));
-      });
+  if_response_fits(info, request, txn, cost, std::move(done),
+                   [this, request, txn, cost](const CallInfo& known, Done answer) {
+                     propose_txn(known, request, txn, cost, std::move(answer));
+                   });
 }
 
 /// A revision that is valid now may be compacted before the entry is applied. A range that
@@ -369,11 +440,11 @@ void KvService::propose_txn(const CallInfo& info, SharedBytes request, mvcc::Txn
     return propose(server::Op::kTxn, std::move(request), info, cost, std::move(done));
   context_.server.kv().propose(
       server::Op::kTxn, nest_dated_ranges(request.view()).view(), info.by,
-      [this, request, txn = std::move(txn), encoding = encoding_cost(cost), account = info.cost,
-       done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
+      [this, request, txn = std::move(txn), encoding = encoding_cost(cost), client = info.requester,
+       account = info.cost, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
         unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
-        respond_applied(*std::move(applied), encoding, account, std::move(done));
+        respond_applied(*std::move(applied), encoding, client, account, std::move(done));
       },
       with_work(info.requester, cost));
 }

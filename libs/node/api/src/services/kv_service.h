@@ -18,6 +18,8 @@ class KvService {
   void put(const CallInfo& info, SharedBytes request, Done done);
   void delete_range(const CallInfo& info, SharedBytes request, Done done);
   void txn(const CallInfo& info, SharedBytes request, Done done);
+  /// Checks a transaction, and starts it as a read or a write.
+  void start_txn(const CallInfo& info, SharedBytes request, Done done);
   void compact(const CallInfo& info, SharedBytes request, Done done);
 
   bool strict_sort() const { return context_.level() >= server::CompatLevel::k36; }
@@ -53,25 +55,29 @@ class KvService {
   template <class Read>
   void retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending);
   Shortage read_range(const Attempt& attempt, const mvcc::RangeRequest& range, Done& done);
+  /// `result` is that of a read that began at `start`.
+  template <class Found>
+  Shortage respond_range(const Attempt& attempt, MonoTime start, Result<Found> result, Done& done);
   Shortage read_txn(const Attempt& attempt, const mvcc::TxnRequest& txn, Done& done);
   /// Responds with `encode()`, which has `bytes`, and returns true, unless the read has to wait.
   bool respond(const Attempt& attempt, std::size_t bytes, absl::FunctionRef<SharedBytes()> encode,
                Done& done);
   /// `txn` is decoded from `request`.
   void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
-  /// Calls propose(info, done), unless the response to `txn` would not fit in memory. A write
-  /// cannot be rejected after it is applied, so the size is estimated from the present state.
+  /// Calls propose(info, done) when the connection may get a response of the size that `cost`
+  /// predicts, unless the response to `txn` would not fit in memory. A write cannot wait or be
+  /// rejected after it is applied, so the size is estimated from the present state.
   template <class Propose>
-  void if_response_fits(const CallInfo& info, mvcc::TxnRequest txn, const mvcc::Cost& cost,
-                        Done done, Propose propose);
+  void if_response_fits(const CallInfo& info, const SharedBytes& request, mvcc::TxnRequest txn,
+                        const mvcc::Cost& cost, Done done, Propose propose);
   void admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
   void propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
                    const mvcc::Cost& cost, Done done);
   void propose(server::Op op, SharedBytes body, const CallInfo& info, const mvcc::Cost& cost,
                Done done);
   /// Responds to a write. A large response is encoded outside the apply loop.
-  void respond_applied(server::ApplyResponse applied, Duration encoding, CallCost* account,
-                       Done done);
+  void respond_applied(server::ApplyResponse applied, Duration encoding,
+                       const server::Requester& client, CallCost* account, Done done);
   /// Requests to this member are authorized by the rules of the latest etcd release, even while
   /// raft entries must be authorized by the rules of an older one.
   server::Permissions permissions() const {

@@ -1,10 +1,12 @@
 #include "services/lease_service.h"
 
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <utility>
 
+#include "admission/request_cost.h"
 #include "calls/permit.h"
 #include "codec/wire_write.h"
 #include "truss/common/coding.h"
@@ -36,6 +38,22 @@ SharedBytes encode_id_ttl(const Header& header, std::int64_t id, std::int64_t tt
     put_header(out, header);
     out.number(2, id);
     out.number(3, ttl);
+  });
+}
+
+/// As in etcd, a lease that does not exist has a TTL of -1.
+Result<SharedBytes> encode_time_to_live(const Header& header, std::int64_t id,
+                                        const Result<lease::LeaseInfo>& found) {
+  if (!found && !mvcc::errors::is(found.error(), mvcc::errors::lease_not_found())) {
+    return Unexpected(found.error());
+  }
+  if (!found) return encode_id_ttl(header, id, -1);
+  return wire::encode([&](auto& out) {
+    put_header(out, header);
+    out.number(2, id);
+    out.number(3, found->remaining_ttl);
+    out.number(4, found->granted_ttl);
+    for (const std::string& key : found->keys) out.element(5, key);
   });
 }
 
@@ -121,16 +139,29 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   }
 
   void identify(std::int64_t id, Response& slot) {
-    if (!context_.server.auth_store().enabled()) return renew(id, auth::AuthInfo{}, slot);
+    if (!context_.server.auth_store().enabled()) return renew(id, {}, slot);
     when_identified(context_, info_,
                     [self = shared_from_this(), id, &slot](Result<auth::AuthInfo> by) {
-                      self->renew(id, std::move(by), slot);
+                      self->admit(id, std::move(by), slot);
                     });
   }
 
-  void renew(std::int64_t id, Result<auth::AuthInfo> by, Response& slot) {
+  // A renewal waits for admission only if its permission check has to examine many keys.
+  void admit(std::int64_t id, Result<auth::AuthInfo> by, Response& slot) {
     if (!by) return complete(slot, Unexpected(std::move(by).error()));
-    if (auto status = may_renew_lease(context_, *by, lease::LeaseId{id}); !status) {
+    const Duration cost =
+        listing_cost(keys_to_check_for_renewal(context_, *by, lease::LeaseId{id}));
+    if (cost <= ReadAdmission::kSmallRead) return renew(id, *by, slot);
+    context_.read_admission.run(
+        info_.requester, cost, 0,
+        [self = shared_from_this(), id, user = *std::move(by), &slot](Result<> turn) {
+          turn ? self->renew(id, user, slot)
+               : self->complete(slot, Unexpected(std::move(turn).error()));
+        });
+  }
+
+  void renew(std::int64_t id, const auth::AuthInfo& by, Response& slot) {
+    if (auto status = may_renew_lease(context_, by, lease::LeaseId{id}); !status) {
       return complete(slot, Unexpected(std::move(status).error()));
     }
     // Take the header before the renewal, so that its revision is never newer than the renewal.
@@ -203,9 +234,25 @@ void LeaseService::revoke(const CallInfo& info, ByteView request, Done done) {
       info.requester);
 }
 
+template <class Read>
+void LeaseService::read_in_turn(const CallInfo& info, Duration cost, Done done, Read read) {
+  context_.read_admission.run(
+      info.requester, cost, 0,
+      [this, info, done = std::move(done), read = std::move(read)](Result<> turn) mutable {
+        if (!turn) return done(Unexpected(std::move(turn).error()));
+        Result<SharedBytes> response = identify(context_, info).and_then(read);
+        if (response) context_.read_admission.note_response(info.requester, response->size());
+        done(std::move(response));
+      });
+}
+
 void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done done) {
   const auto [id, keys] = read_numbers(request);
   if (keys != 0) {
+    const Duration cost = listing_cost(context_.server.lessor().key_count(lease::LeaseId{id}));
+    if (cost > ReadAdmission::kSmallRead) {
+      return time_to_live_with_many_keys(info, id, cost, std::move(done));
+    }
     if (auto status = may_see_lease(context_, info.by, lease::LeaseId{id}); !status) {
       return done(Unexpected(std::move(status).error()));
     }
@@ -218,34 +265,54 @@ void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done don
         if (auto status = still_permitted(context_, by); found && !status) {
           return done(Unexpected(std::move(status).error()));
         }
-        if (!found && !mvcc::errors::is(found.error(), mvcc::errors::lease_not_found())) {
-          return done(Unexpected(std::move(found).error()));
-        }
-        if (!found) return done(encode_id_ttl(header, id, -1));
-        done(wire::encode([&](auto& out) {
-          put_header(out, header);
-          out.number(2, id);
-          out.number(3, found->remaining_ttl);
-          out.number(4, found->granted_ttl);
-          for (const std::string& key : found->keys) out.element(5, key);
-        }));
+        done(encode_time_to_live(header, id, found));
+      });
+}
+
+void LeaseService::time_to_live_with_many_keys(const CallInfo& info, std::int64_t id, Duration cost,
+                                               Done done) {
+  const Header header = context_.header(context_.server.store().current_revision());
+  const auto add_keys = [this, header, id](const lease::LeaseInfo& times,
+                                           const auth::AuthInfo& by) -> Result<SharedBytes> {
+    TRUSS_TRY(may_see_lease(context_, by, lease::LeaseId{id}));
+    auto found = context_.server.lessor().time_to_live(lease::LeaseId{id}, true);
+    if (found) found->remaining_ttl = times.remaining_ttl;
+    TRUSS_TRY(still_permitted(context_, by));
+    return encode_time_to_live(header, id, found);
+  };
+  context_.server.leases().time_to_live(
+      id, false,
+      [this, info, header, id, cost, add_keys,
+       done = std::move(done)](Result<lease::LeaseInfo> times) mutable {
+        if (!times) return done(encode_time_to_live(header, id, times));
+        context_.server.kv().linearizable_read_notify(
+            [this, info, cost, read = std::bind_front(add_keys, *std::move(times)),
+             respond = std::move(done)](Result<> ready) mutable {
+              if (!ready) return respond(Unexpected(std::move(ready).error()));
+              read_in_turn(info, cost, std::move(respond), std::move(read));
+            });
       });
 }
 
 void LeaseService::leases(const CallInfo& info, ByteView /*request*/, Done done) {
+  Duration cost = listing_cost(context_.server.lessor().lease_count());
+  // The permission check of a user without the root role may examine the keys of every lease.
+  if (!permit(context_, Need::kRoot, info.by)) cost += kMediumRead;
+  if (cost <= ReadAdmission::kSmallRead) return done(list_leases(info.by));
+  read_in_turn(info, cost, std::move(done),
+               [this](const auth::AuthInfo& by) { return list_leases(by); });
+}
+
+Result<SharedBytes> LeaseService::list_leases(const auth::AuthInfo& by) const {
   const Header header = context_.header(context_.server.store().current_revision());
   const auto ids = context_.server.lessor().leases();
-  for (const lease::LeaseId id : ids) {
-    if (auto status = may_see_lease(context_, info.by, id); !status) {
-      return done(Unexpected(std::move(status).error()));
-    }
-  }
-  done(wire::encode([&](auto& out) {
+  for (const lease::LeaseId id : ids) TRUSS_TRY(may_see_lease(context_, by, id));
+  return wire::encode([&](auto& out) {
     put_header(out, header);
     for (const auto id : ids) {
       out.message(2, [&](auto& o) { o.number(1, static_cast<std::int64_t>(id)); });
     }
-  }));
+  });
 }
 
 }  // namespace truss::api

@@ -37,13 +37,21 @@ void MaintenanceService::register_methods(MethodTable& table) {
                   [this](const CallInfo& info, SharedBytes request, Done done) {
                     alarm(info, std::move(request), std::move(done));
                   });
-  table.add_unary("/etcdserverpb.Maintenance/Defragment",
-                  [this](const CallInfo&, SharedBytes, Done done) { defragment(std::move(done)); });
-  table.add_unary("/etcdserverpb.Maintenance/Hash",
-                  [this](const CallInfo&, SharedBytes, Done done) { hash(std::move(done)); });
+  table.add_unary(
+      "/etcdserverpb.Maintenance/Defragment", [this](const CallInfo& info, SharedBytes, Done done) {
+        context_.read_admission.run_scan(info.requester, std::move(done),
+                                         [this](Done respond) { defragment(std::move(respond)); });
+      });
+  table.add_unary(
+      "/etcdserverpb.Maintenance/Hash", [this](const CallInfo& info, SharedBytes, Done done) {
+        context_.read_admission.run_scan(info.requester, std::move(done),
+                                         [this](Done respond) { hash(std::move(respond)); });
+      });
   table.add_unary("/etcdserverpb.Maintenance/HashKV",
-                  [this](const CallInfo&, SharedBytes request, Done done) {
-                    hash_kv(std::move(request), std::move(done));
+                  [this](const CallInfo& info, SharedBytes request, Done done) {
+                    context_.read_admission.run_scan(
+                        info.requester, std::move(done),
+                        [this, request](Done respond) { hash_kv(request, std::move(respond)); });
                   });
   table.add_unary("/etcdserverpb.Maintenance/MoveLeader",
                   [this](const CallInfo&, SharedBytes request, Done done) {
@@ -56,8 +64,8 @@ void MaintenanceService::register_methods(MethodTable& table) {
                     });
   }
   table.add_stream("/etcdserverpb.Maintenance/Snapshot",
-                   [this](const CallInfo&, std::shared_ptr<StreamPort> port) {
-                     return open_snapshot_stream(context_, std::move(port));
+                   [this](const CallInfo& info, std::shared_ptr<StreamPort> port) {
+                     return open_snapshot_stream(context_, info.requester, std::move(port));
                    });
   table.allow_learner("/etcdserverpb.Maintenance/Snapshot");
 }

@@ -5,8 +5,11 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "codec/proto_bytes.h"
+#include "codec/wire_peek.h"
+#include "codec/wire_write.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::api {
@@ -44,9 +47,26 @@ std::int64_t next_limit(std::int64_t limit, std::size_t bytes, std::size_t targe
   return bytes > 2 * target_bytes ? std::max<std::int64_t>(1, limit / 2) : limit;
 }
 
+/// The fields of an encoded RangeResponse. The views point into it.
+struct RangeFields {
+  explicit RangeFields(ByteView response) {
+    for (PbReader in(response); in.next();) {
+      if (in.field() == 1) header = in.bytes();
+      if (in.field() == 2) kvs.push_back(in.bytes());
+      if (in.field() == 3) more = in.varint() != 0;
+      if (in.field() == 4) count = static_cast<std::int64_t>(in.varint());
+    }
+  }
+  ByteView header;
+  std::vector<ByteView> kvs;
+  bool more = false;
+  std::int64_t count = 0;
+};
+
 /// One RangeStream call. It fetches chunks with KV/Range and pauses while the client is not
 /// reading.
-/// Lives on: the read executor. The StreamHandler callbacks only post tasks to it.
+/// Lives on: the read executor. The StreamHandler callbacks only post tasks to it. A chunk is
+/// encoded on the thread that has read it, within the turn of that read.
 class RangeStreamCall final : public net::StreamHandler,
                               public std::enable_shared_from_this<RangeStreamCall> {
  public:
@@ -80,78 +100,65 @@ class RangeStreamCall final : public net::StreamHandler,
     if (auto valid = check(request_); !valid) return finish(std::move(valid).error());
     // A sort target without an order sorts ascending. Chunks follow the order of the keys, so
     // such a result is sent whole.
-    if (request_.count_only() || request_.sort_target() != pb::RangeRequest::KEY)
-      return call(request_, &RangeStreamCall::send_whole);
-    request_.clear_sort_order();
-    left_ = request_.limit() > 0 ? request_.limit() : std::numeric_limits<std::int64_t>::max();
-    limit_ = std::min(kFirstKeys, left_);
+    whole_ = request_.count_only() || request_.sort_target() != pb::RangeRequest::KEY;
+    if (!whole_) {
+      request_.clear_sort_order();
+      left_ = request_.limit() > 0 ? request_.limit() : std::numeric_limits<std::int64_t>::max();
+      request_.set_limit(std::min(kFirstKeys, left_));
+    }
     ask();
   }
 
   void ask() {
-    request_.set_limit(limit_);
-    call(request_, &RangeStreamCall::take);
-  }
-
-  void call(const pb::RangeRequest& request,
-            void (RangeStreamCall::*then)(pb::RangeResponse, std::size_t)) {
-    range_.unary(info_, serialize(request),
-                 [self = shared_from_this(), then](Result<SharedBytes> answer) mutable {
-                   self->post([self, then, answer = std::move(answer)]() mutable {
-                     if (!answer) return self->finish(std::move(answer).error());
-                     ((*self).*then)(parse<pb::RangeResponse>(answer->view()), answer->size());
+    range_.unary(info_, serialize(request_),
+                 [self = shared_from_this()](Result<SharedBytes> answer) {
+                   self->post([self, chunk = answer.map([&](const SharedBytes& response) {
+                     return self->take(response.view());
+                   })]() mutable {
+                     chunk ? self->send(*std::move(chunk)) : self->finish(std::move(chunk).error());
                    });
                  });
   }
 
-  void take(pb::RangeResponse chunk, std::size_t bytes) {
-    if (header_.revision() == 0) header_ = chunk.header();
-    const std::int64_t got = chunk.kvs_size();
-    count_ += got;
-    left_ -= got;
-    if (!chunk.more()) return send_last(std::move(chunk));
-    // Later chunks read the same revision, which is already applied, so they can be serializable.
-    request_.set_key(chunk.kvs(chunk.kvs_size() - 1).key() + '\0');
-    request_.set_revision(request_.revision() > 0 ? request_.revision() : header_.revision());
+  struct Chunk {
+    SharedBytes message;
+    bool last;
+  };
+
+  /// Returns the message for a response of KV/Range, and prepares the next request. Only the last
+  /// chunk has the header and the count, which are those of the first response.
+  Chunk take(ByteView response) {
+    const RangeFields fields(response);
+    if (header_.empty()) {
+      header_ = fields.header;
+      count_ = fields.count;
+    }
+    left_ -= std::ssize(fields.kvs);
+    const bool last = whole_ || !fields.more || left_ == 0;
+    if (!last) continue_after(peek_text(fields.kvs.back(), 1), response.size());
+    const auto put_chunk = [&](auto& out) {
+      if (last) out.element(1, header_);
+      for (const ByteView kv : fields.kvs) out.element(2, kv);
+      out.flag(3, last && fields.more);
+      if (last) out.number(4, count_);
+    };
+    return {wire::encode([&](auto& out) { out.message(1, put_chunk); }), last};
+  }
+
+  /// Later chunks read the same revision, which is already applied, so they can be serializable.
+  void continue_after(ByteView key, std::size_t chunk_bytes) {
+    request_.set_key(std::string(key) + '\0');
+    if (request_.revision() <= 0) request_.set_revision(peek_number(header_, 3));
     request_.set_serializable(true);
-    if (left_ == 0) return count_rest(std::move(chunk));
-    chunk.clear_header();
-    chunk.clear_more();
-    chunk.clear_count();
-    send(std::move(chunk));
-    limit_ = std::min(left_, next_limit(limit_, bytes, context_.server.config().max_request_bytes));
+    const std::size_t target_bytes = context_.server.config().max_request_bytes;
+    request_.set_limit(std::min(left_, next_limit(request_.limit(), chunk_bytes, target_bytes)));
+  }
+
+  void send(Chunk chunk) {
+    port_->send(std::move(chunk.message));
+    if (chunk.last) return finish({Code::kOk, ""});
     paused_ = port_->queued_bytes() >= context_.unsent_limit(kPauseAt);
     if (!paused_) ask();
-  }
-
-  /// Counts the keys beyond the limit, because the last chunk reports the total count.
-  void count_rest(pb::RangeResponse chunk) {
-    last_ = std::move(chunk);
-    pb::RangeRequest rest = request_;
-    rest.set_count_only(true);
-    rest.clear_limit();
-    call(rest, &RangeStreamCall::add_rest);
-  }
-  void add_rest(pb::RangeResponse rest, std::size_t /*bytes*/) {
-    count_ += rest.count();
-    send_last(std::move(last_));
-  }
-
-  void send_last(pb::RangeResponse chunk) {
-    *chunk.mutable_header() = header_;
-    chunk.set_count(count_);
-    send_whole(std::move(chunk), 0);
-  }
-
-  void send_whole(pb::RangeResponse response, std::size_t /*bytes*/) {
-    send(std::move(response));
-    finish({Code::kOk, ""});
-  }
-
-  void send(pb::RangeResponse chunk) {
-    pb::RangeStreamResponse response;
-    *response.mutable_range_response() = std::move(chunk);
-    port_->send(serialize(response));
   }
 
   void finish(Error status) {
@@ -163,12 +170,13 @@ class RangeStreamCall final : public net::StreamHandler,
   const Method& range_;
   const CallInfo info_;
   const std::shared_ptr<StreamPort> port_;
+  // While a read is running, only its thread uses these five fields.
   pb::RangeRequest request_;  ///< request for the next chunk
-  pb::ResponseHeader header_;
-  pb::RangeResponse last_;
-  std::int64_t limit_ = 0;  ///< key limit for the next chunk
-  std::int64_t left_ = 0;   ///< keys that the client still wants
+  std::string header_;        ///< an encoded ResponseHeader
+  std::int64_t left_ = 0;     ///< keys that the client still wants
   std::int64_t count_ = 0;
+  bool whole_ = false;
+
   bool paused_ = false;
   bool over_ = false;
   bool has_request_ = false;  // of the connection's thread

@@ -18,6 +18,9 @@ constexpr std::size_t kSnapshotHighWater = 1u << 20;
 constexpr std::size_t kMostUnhashed = 4u << 20;
 // Then a writer that waits for this processor gets it, rather than at the next tick of the kernel.
 constexpr std::size_t kPiecesAtOnce = 8;
+/// The cost of reading, sending and hashing one burst. Admission runs it on the bulk executor.
+constexpr Duration kBurstCost = std::chrono::milliseconds(16);
+static_assert(server::cost_class(kBurstCost) == server::kCostClasses - 1);
 
 class Sha256 {
  public:
@@ -47,13 +50,13 @@ struct Piece {
 class SnapshotStream final : public net::StreamHandler,
                              public std::enable_shared_from_this<SnapshotStream> {
  public:
-  SnapshotStream(Context& context, std::shared_ptr<StreamPort> port)
-      : context_(context), port_(std::move(port)) {}
+  SnapshotStream(Context& context, server::Requester client, std::shared_ptr<StreamPort> port)
+      : context_(context), client_(std::move(client)), port_(std::move(port)) {}
 
   void on_message(SharedBytes) override {
-    if (!std::exchange(has_request_, true)) post(&SnapshotStream::start);
+    if (!std::exchange(has_request_, true)) in_turn(&SnapshotStream::start);
   }
-  void on_writable() override { post(&SnapshotStream::pump); }
+  void on_writable() override { post(&SnapshotStream::resume); }
   void on_done(const Error&) override { post(&SnapshotStream::close); }
 
  private:
@@ -61,9 +64,29 @@ class SnapshotStream final : public net::StreamHandler,
     context_.bulk.post([self = shared_from_this(), work] { ((*self).*work)(); });
   }
 
+  /// Runs `work` when it is the client's turn among the long reads.
+  void in_turn(void (SnapshotStream::*work)()) {
+    context_.read_admission.run(
+        client_, kBurstCost, 0, [self = shared_from_this(), work](Result<> turn) {
+          if (turn) return ((*self).*work)();
+          self->context_.bulk.post(
+              [self, error = std::move(turn).error()] { self->finish(error); });
+        });
+  }
+
+  bool may_send() const {
+    return remaining_ > 0 && unhashed_ < kMostUnhashed &&
+           port_->queued_bytes() < context_.unsent_limit(kSnapshotHighWater);
+  }
+
+  void resume() {
+    if (!reader_) return;
+    if (remaining_ == 0 && unhashed_ == 0) return end();
+    if (may_send() && !std::exchange(awaits_turn_, true)) in_turn(&SnapshotStream::pump);
+  }
+
   void start() {
-    if (asked_) return;
-    asked_ = true;
+    if (closed_) return;
     auto reader = context_.server.maintenance().open_snapshot();
     if (!reader) return finish(std::move(reader).error());
     reader_ = *std::move(reader);
@@ -83,10 +106,10 @@ class SnapshotStream final : public net::StreamHandler,
 
   // One burst: other work of the executor may come between two.
   void pump() {
+    awaits_turn_ = false;
     if (!reader_) return;
     std::vector<Piece> burst;
-    while (remaining_ > 0 && unhashed_ < kMostUnhashed &&
-           port_->queued_bytes() < context_.unsent_limit(kSnapshotHighWater)) {
+    while (may_send()) {
       if (port_->cancelled()) return close();
       auto piece = next_piece();
       if (!piece) return finish(std::move(piece).error());
@@ -95,8 +118,8 @@ class SnapshotStream final : public net::StreamHandler,
       burst.push_back(*std::move(piece));
       if (burst.size() % kPiecesAtOnce == 0) std::this_thread::yield();
     }
-    if (!burst.empty()) return hash(std::move(burst));
-    if (remaining_ == 0 && unhashed_ == 0) end();
+    context_.read_admission.note_response(client_, port_->queued_bytes());
+    burst.empty() ? resume() : hash(std::move(burst));
   }
 
   Result<Piece> next_piece() {
@@ -135,7 +158,7 @@ class SnapshotStream final : public net::StreamHandler,
       }
       self->context_.bulk.post([self, size] {
         self->unhashed_ -= size;
-        self->pump();
+        self->resume();
       });
     });
   }
@@ -153,12 +176,14 @@ class SnapshotStream final : public net::StreamHandler,
     close();
   }
   void close() {
+    closed_ = true;
     if (reader_)
       log(LogLevel::kWarn, "the transfer of a database snapshot to a client was interrupted");
     reader_.reset();
   }
 
   Context& context_;
+  const server::Requester client_;
   std::shared_ptr<StreamPort> port_;
   std::unique_ptr<server::SnapshotReader> reader_;
   Sha256 hash_;  // hash executor; here again once nothing is unhashed
@@ -167,15 +192,17 @@ class SnapshotStream final : public net::StreamHandler,
   std::uint64_t remaining_ = 0;
   std::size_t unhashed_ = 0;
   std::string version_;
-  bool asked_ = false;
+  bool awaits_turn_ = false;
+  bool closed_ = false;
   bool has_request_ = false;  // of the connection's thread
 };
 
 }  // namespace
 
 std::shared_ptr<net::StreamHandler> open_snapshot_stream(Context& context,
+                                                         const server::Requester& client,
                                                          std::shared_ptr<StreamPort> port) {
-  return std::make_shared<SnapshotStream>(context, std::move(port));
+  return std::make_shared<SnapshotStream>(context, client, std::move(port));
 }
 
 }  // namespace truss::api
