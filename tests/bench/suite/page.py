@@ -9,6 +9,7 @@ from typing import Any
 from harness import SOURCE
 
 from . import chart
+from .noisy import BASIC_SETUP, SETUPS
 from .production import LOADS
 from .results import Results
 
@@ -57,7 +58,7 @@ def servers_of(results: Results) -> list[str]:
 
 def provenance(section: str, results: Results) -> str:
     """Returns the paragraph that says how a section was measured."""
-    options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items())
+    options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items() if name != "noises")
     versions = " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
     lines = [f"Measured with `tests/bench/report {section}{options}`, on {versions}."]
     if results.other_cores > NOISY_CORES:
@@ -124,6 +125,17 @@ def range_costs(results: Results) -> str:
                   for case in results.cases))
 
 
+def noisy_clients(results: Results) -> str:
+    def cell(case: str, server: str, setup: str) -> str:
+        run = next((run for run in results.runs if (run["case"], run["server"], run["setup"]) == (case, server, setup)), None)
+        if run is None:
+            return "–"
+        rate = f" ({number(run['noisy_per_s'])}/s)" if run["noisy_per_s"] else ""
+        return number(run["p99_ms"]) + rate + (", new leader" if run["leader_changes"] else "")
+    return table(["Noisy client", *SETUPS, "etcd"],
+                 ([case, *(cell(case, "truss", setup) for setup in SETUPS), cell(case, "etcd", BASIC_SETUP)] for case in results.cases))
+
+
 def overloads(results: Results) -> str:
     """Returns a sentence for each load at which a server's requests queued up for more than a second."""
     return "".join(f' {SERVERS[server]} could not keep up with the load "{case}" on the test machine, which distorts the ratios for that load.'
@@ -139,17 +151,18 @@ def headline(results: Results) -> str:
 
 def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
-    found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "ranges", "million", "large-objects", "idle")}
+    found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "ranges", "noisy", "million", "large-objects", "idle")}
     production = found["production"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
               "production_values": production_values(production),
               "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
-              "ranges": range_costs(found["ranges"]), "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
+              "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]),
+              "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)
-        blocks |= {f"{prefix}_{option}": number(value) for option, value in results.settings.items() if option != "loads"}
+        blocks |= {f"{prefix}_{option}": number(value) for option, value in results.settings.items() if not isinstance(value, list)}
     rows = [chart.Row(case, load_text(case), [load_ratio(production, case, figure) for figure in chart.PANELS]) for case in production.cases]
     readme = (SOURCE / "README.md").read_text()
     return {SOURCE / "docs/reference/performance.md": string.Template(Path(__file__).with_name("template.md").read_text()).substitute(blocks),

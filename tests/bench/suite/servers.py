@@ -91,15 +91,19 @@ class KubeadmTls:
     """Mutual TLS on the client and peer ports, with 2048-bit RSA keys as kubeadm creates them. Pass it as tls= to Lab.cluster()."""
 
     def __init__(self, certificates: harness.Certificates) -> None:
-        self.dir, ca = certificates.dir, certificates["ca"]
-        leaf = ["-CA", ca.cert, "-CAkey", ca.key, "-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1",
-                "-addext", "extendedKeyUsage=serverAuth,clientAuth"]
-        for name, options in ("ca", []), ("member", leaf), ("client", leaf):
-            machine.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-days", 2,
-                        "-keyout", certificates[name].key, "-out", certificates[name].cert, *options)
+        self.certificates, self.dir, ca = certificates, certificates.dir, certificates["ca"]
+        for name in "ca", "member", "client":
+            self.issue(name)
         self.client = self.peer = harness.ClientTls(ca, certificates["client"])
         self.flags = [flag for port in ("", "peer-")
                       for flag in (*certificates["member"].flags(port), f"--{port}trusted-ca-file={ca.cert}", f"--{port}client-cert-auth")]
+
+    def issue(self, name: str) -> None:
+        ca, own = self.certificates["ca"], self.certificates[name]
+        leaf = ["-CA", ca.cert, "-CAkey", ca.key, "-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1",
+                "-addext", "extendedKeyUsage=serverAuth,clientAuth"]
+        machine.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-days", 2,
+                    "-keyout", own.key, "-out", own.cert, *(leaf if name != "ca" else []))
 
 
 class Lab(harness.Lab):
