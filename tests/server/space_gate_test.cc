@@ -145,6 +145,8 @@ TEST_CASE("a small member reserves less, and still accepts replicated puts on a 
   };
   const SpacePlan small = plan(1 << 20, kAmpleFreeBytes);
   CHECK(small.target(GrowingFile::kWal).defers_next_segment);
+  CHECK(small.is_settled());
+  CHECK_FALSE(plan(1 << 20, kAmpleFreeBytes / 2).is_settled());
   CHECK(small.usage(GrowingFile::kDatabase).held_bytes + small.usage(GrowingFile::kWal).held_bytes <
         Config().wal_segment_bytes);
   CHECK_FALSE(plan(1 << 20, kAmpleFreeBytes / 2).target(GrowingFile::kWal).defers_next_segment);

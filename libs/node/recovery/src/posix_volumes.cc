@@ -65,7 +65,8 @@ class PosixFileBlocks final : public FileBlocks {
 /// Root may also use the blocks that ext4 denies to other users, except for those that ext4 keeps
 /// for its own metadata: 2% of the volume, and at most 4096.
 std::uint64_t usable_blocks(const struct statfs& volume) {
-  if (volume.f_type != EXT4_SUPER_MAGIC || ::geteuid() != 0) return volume.f_bavail;
+  static const bool is_root = ::geteuid() == 0;
+  if (volume.f_type != EXT4_SUPER_MAGIC || !is_root) return volume.f_bavail;
   const std::uint64_t kept = std::min<std::uint64_t>(volume.f_blocks / 45, 4096);
   return std::max<std::uint64_t>(volume.f_bavail,
                                  volume.f_bfree - std::min<std::uint64_t>(volume.f_bfree, kept));

@@ -111,7 +111,7 @@ bool SpaceMonitor::manage_disks() {
   auto plan = measure();
   if (!plan) return false;
   hold_reserves(*plan);
-  if (auto after = measure()) plan = after;
+  if (auto after = plan->is_settled() ? std::nullopt : measure()) plan = after;
   const SpaceGate::Activity activity = gate_.take_activity();
   publish(*plan, activity);
   p_.raft.defer(

@@ -129,6 +129,15 @@ bool SpacePlan::is_low(bool was_low) const {
   return low(database_) || low(wal_);
 }
 
+bool SpacePlan::is_settled() const {
+  const auto settled = [this](GrowingFile file) {
+    const std::uint64_t wanted = target(file).held_bytes;
+    return usable_free_bytes(usage(file)) >= kAmpleFreeBytes &&
+           usage(file).held_bytes >= wanted - wanted / 16;
+  };
+  return settled(GrowingFile::kDatabase) && settled(GrowingFile::kWal);
+}
+
 bool SpacePlan::wants_purge() const {
   return wal_.lacks_inodes || usable_free_bytes(wal_) < warning_bytes(wal_) + 2 * segment_bytes_;
 }

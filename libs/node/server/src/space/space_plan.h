@@ -35,6 +35,9 @@ class SpacePlan {
   bool is_full(bool was_full) const;
   /// Whether to warn. Leaving this state takes more space than entering it.
   bool is_low(bool was_low) const;
+  /// Whether space is ample and the reserves are in place, so that holding them changes no
+  /// decision.
+  bool is_settled() const;
   /// Whether to purge the WAL below `--max-wals`.
   bool wants_purge() const;
   /// The file that has less space.
