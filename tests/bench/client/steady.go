@@ -103,6 +103,6 @@ func steady(m members) {
 	json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"writes": len(write.ms), "reads": len(read.ms),
 		"failed": write.failed.Load() + read.failed.Load(), "events_missing": expectedEvents.Load() - events.Load(),
-		"write_p50_ms": write.quantile(.5), "write_p99_ms": write.quantile(.99),
+		"write_p50_ms": write.quantile(.5), "write_p99_ms": write.quantile(.99), "write_p999_ms": write.quantile(.999),
 		"read_p50_ms": read.quantile(.5), "read_p99_ms": read.quantile(.99)})
 }

@@ -2,7 +2,7 @@
 from typing import NamedTuple
 from xml.sax.saxutils import escape
 
-PANELS = {"cpu_ms_per_s": "CPU time", "disk_kb_per_s": "Bytes written to disk", "anonymous_mb": "Anonymous memory"}
+PANELS = {"cpu_ms_per_s": "CPU time", "device_kb_per_s": "Bytes written to disk", "anonymous_mb": "Anonymous memory"}
 MARGIN, ROW_HEIGHT, TOP, LEFT, PANEL_WIDTH, LONGEST_BAR = 20, 48, 122, 250, 200, 135
 WIDTH = LEFT + PANEL_WIDTH * len(PANELS)
 # The colors are from Okabe and Ito's color-blind-safe palette.

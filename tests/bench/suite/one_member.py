@@ -86,8 +86,6 @@ def measure_large_objects(program: Program, seconds: float, gigabytes: float, co
         os.sync()
         result = json.loads(machine.run(*client, f"-duration={seconds}s", f"-compaction-limit={compaction_seconds}s", "compaction"))
         run["anonymous_mb"] = member.anonymous_mb()
-        member.kill()
-        run["restart_seconds"] = member.timed_start()
     normal, compacting = result["normal"], result["compacting"]
     run |= {f"{phase}_{name}": result[phase][name] for phase in ("normal", "compacting") for name in ("puts_per_s", "p99_ms", "seconds")}
     return run | {"compaction_finished": int(result["finished"]), "failed": normal["failed"] + compacting["failed"],

@@ -2,7 +2,7 @@
 import re
 import string
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +10,7 @@ from harness import SOURCE
 
 from . import chart
 from .noisy import BASIC_SETUP, SETUPS
-from .production import LOADS
+from .production import LOADS, OVERLOADED_MS
 from .results import Results
 
 NOISY_CORES = 0.35
@@ -18,11 +18,14 @@ COMMIT = re.compile(r" \(commit [^)]*\)")
 README_FIGURES = re.compile(r"(<!-- tests/bench/report: begin -->).*?(<!-- end -->)", re.DOTALL)
 
 # These dictionaries map the name of a figure to its title.
-PRODUCTION_RATIOS = {"cpu_ms_per_s": "CPU time", "disk_kb_per_s": "Disk bytes", "wal_syncs_per_s": "WAL syncs", "write_p50_ms": "Write p50",
-                     "write_p99_ms": "Write p99", "read_p50_ms": "Read p50", "read_p99_ms": "Read p99", "anonymous_mb": "Anonymous memory"}
-PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "disk_kb_per_s": "Disk (KB/s)", "wal_syncs_per_s": "WAL syncs/s",
+PRODUCTION_RATIOS = {"cpu_ms_per_s": "CPU time", "wal_syncs_per_s": "WAL syncs", "write_p50_ms": "Write p50",
+                     "write_p99_ms": "Write p99", "write_p999_ms": "Write p99.9", "read_p50_ms": "Read p50", "read_p99_ms": "Read p99",
+                     "anonymous_mb": "Anonymous memory"}
+PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "wal_syncs_per_s": "WAL syncs/s",
                      "db_commits_per_s": "Database commits/s", "write_p50_ms": "Write p50 (ms)", "write_p99_ms": "Write p99 (ms)",
                      "read_p50_ms": "Read p50 (ms)", "read_p99_ms": "Read p99 (ms)", "anonymous_mb": "Anonymous memory (MB)"}
+DISK = {"device_kb_per_s": "KB/s", "flushes_per_s": "Flushes/s"}
+RESTART = {"seconds": "Seconds", "read_mb": "MB read"}
 SATURATION = {"ops_per_second": "operations per second", "server_cpu_us": "CPU time per operation (µs)", "p99_ms": "p99 latency (ms)"}
 MILLION = {"per_second": "Renewals per second", "cpu_us": "CPU time per renewal (µs)", "nodes_per_core": "Nodes that one core could serve",
            "p99_ms": "p99 latency (ms)", "anonymous_mb": "Anonymous memory (MB)"}
@@ -30,7 +33,7 @@ LARGE_OBJECTS = {"fill_mb_per_s": "Initial load (MB/s)", "db_gb": "Database size
                  "normal_puts_per_s": "Puts per second without a compaction", "compacting_puts_per_s": "Puts per second during the compaction",
                  "throughput_change_percent": "Change in throughput (%)", "normal_p99_ms": "p99 latency without a compaction (ms)",
                  "compacting_p99_ms": "p99 latency during the compaction (ms)", "compacting_seconds": "Measured period of the compaction (s)",
-                 "anonymous_mb": "Anonymous memory (MB)", "restart_seconds": "Time until healthy after `kill -9` (s)"}
+                 "anonymous_mb": "Anonymous memory (MB)"}
 IDLE = {"elections": "Leader elections", "median_anonymous_mb": "Anonymous memory of the median member at the end (MB)",
         "peak_anonymous_mb": "Highest anonymous memory of any member (MB)", "cpu_ms_per_s": "CPU time of all members together (ms/s)"}
 SERVERS = {"truss": "Truss", "etcd": "etcd"}
@@ -58,6 +61,8 @@ def servers_of(results: Results) -> list[str]:
 
 def provenance(section: str, results: Results) -> str:
     """Returns the paragraph that says how a section was measured."""
+    if not results.runs:
+        return f"`tests/bench/report {section}` has no saved results."
     options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items() if name != "noises")
     versions = " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
     lines = [f"Measured with `tests/bench/report {section}{options}`, on {versions}."]
@@ -73,25 +78,33 @@ def provenance(section: str, results: Results) -> str:
 
 def machines(found: dict[str, Results]) -> str:
     """Returns one sentence for each machine that was used. It names the sections only if there are several machines."""
-    used = dict.fromkeys(results.machine for results in found.values())
+    used = dict.fromkeys(results.machine for results in found.values() if results.runs)
     sections = {machine: ", ".join(name for name in found if found[name].machine == machine) for machine in used}
     return "\n".join(f"Machine{f' for {names}' * (len(used) > 1)}: {machine}." for machine, names in sections.items())
 
 
+def is_overloaded(results: Results, case: str, server: str) -> bool:
+    return (results.median(case, server, "write_p50_ms") or 0) > OVERLOADED_MS
+
+
 def load_ratio(results: Results, case: str, figure: str) -> float | None:
-    """Only CPU time and memory have a meaningful ratio when the cluster is idle."""
+    """Only CPU time and memory have a meaningful ratio when the cluster is idle, and nothing has if etcd is overloaded."""
+    if is_overloaded(results, case, "etcd"):
+        return None
     return results.ratio(case, figure) if case != "idle" or figure in ("cpu_ms_per_s", "anonymous_mb") else None
 
 
-def load_text(case: str) -> str:
+def load_text(results: Results, case: str) -> str:
     load = LOADS[case]
-    return f"{load.writes:,} writes/s, {load.reads:,} reads/s, {load.value_bytes // 1000} KB" if load.writes else "no requests"
+    writes, reads = (results.median(case, "truss", f"offered_{name}") or getattr(load, name) for name in ("writes", "reads"))
+    return f"{writes:,.0f} writes/s, {reads:,.0f} reads/s, {load.value_bytes // 1000} KB" if load.writes else "no requests"
 
 
 def production_ratios(results: Results) -> str:
     titles = ["Load", *PRODUCTION_RATIOS.values(), "CPU floor"]
-    return table(titles, ([f"{case} ({load_text(case)})", *(ratio(load_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS),
-                           ratio(results.ratio(case, "cpu_ms_per_s", "floor"))] for case in results.cases))
+    return table(titles, ([f"{case} ({load_text(results, case)})", *(ratio(load_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS),
+                           ratio(results.ratio(case, "cpu_ms_per_s", "floor"))]
+                          for case in results.cases if not is_overloaded(results, case, "etcd")))
 
 
 def production_values(results: Results) -> str:
@@ -119,6 +132,15 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
     return table(titles, (row(case, figure) for case in results.cases for figure in figures))
 
 
+def side_by_side(results: Results, figures: dict[str, str], label: Callable[[str], str] = str) -> str:
+    """Returns a table with one row for each case, and with the values of both servers and their ratio for each figure."""
+    def cells(case: str, figure: str) -> list[str]:
+        return [*(number(results.median(case, server, figure)) for server in SERVERS), ratio(results.ratio(case, figure))]
+    titles = [title for name in figures.values() for title in (f"{name}: Truss", "etcd", "Ratio")]
+    rows = [[label(case), *(cell for figure in figures for cell in cells(case, figure))] for case in results.cases]
+    return table(["Case", *titles], rows) if rows else ""
+
+
 def range_costs(results: Results) -> str:
     return table(["Request", *SERVERS.values(), "Truss ÷ etcd"],
                  ([case, *(number(results.median(case, server, "cpu_ms")) for server in SERVERS), ratio(results.ratio(case, "cpu_ms"))]
@@ -137,9 +159,9 @@ def noisy_clients(results: Results) -> str:
 
 
 def overloads(results: Results) -> str:
-    """Returns a sentence for each load at which a server's requests queued up for more than a second."""
-    return "".join(f' {SERVERS[server]} could not keep up with the load "{case}" on the test machine, which distorts the ratios for that load.'
-                   for case in results.cases for server in ("truss", "etcd") if (results.median(case, server, "write_p99_ms") or 0) > 1000)
+    """Returns a sentence for each load at which a server's requests queued up."""
+    return "".join(f' {SERVERS[server]} could not keep up with the load "{case}" on the test machine.'
+                   for case in results.cases for server in ("truss", "etcd") if is_overloaded(results, case, server))
 
 
 def headline(results: Results) -> str:
@@ -149,23 +171,34 @@ def headline(results: Results) -> str:
     return "\n" + textwrap.fill(text, 140, initial_indent="  ", subsequent_indent="  ") + " "
 
 
+def chart_ratio(production: Results, disk: Results, case: str, figure: str) -> float | None:
+    if figure not in DISK:
+        return load_ratio(production, case, figure)
+    return load_ratio(disk, case, figure) if load_text(disk, case) == load_text(production, case) else None
+
+
 def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
-    found = {name: Results.load(name) for name in ("production", "slow-sync", "saturation", "ranges", "noisy", "million", "large-objects", "idle")}
-    production = found["production"]
+    found = {name: Results.load(name)
+             for name in ("production", "disk", "slow-sync", "saturation", "ranges", "noisy", "million", "large-objects", "restart", "idle")}
+    production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
               "production_values": production_values(production),
               "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
               "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]),
+              "disk": side_by_side(disk, DISK, lambda case: f"{case} ({load_text(disk, case).partition(', ')[0]})"),
+              "restart": side_by_side(found["restart"], RESTART),
               "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)
         blocks |= {f"{prefix}_{option}": number(value) for option, value in results.settings.items() if not isinstance(value, list)}
-    rows = [chart.Row(case, load_text(case), [load_ratio(production, case, figure) for figure in chart.PANELS]) for case in production.cases]
+    rows = [chart.Row(case, load_text(production, case), [chart_ratio(production, disk, case, figure) for figure in chart.PANELS])
+            for case in production.cases if not is_overloaded(production, case, "etcd")]
     readme = (SOURCE / "README.md").read_text()
-    return {SOURCE / "docs/reference/performance.md": string.Template(Path(__file__).with_name("template.md").read_text()).substitute(blocks),
+    text = string.Template(Path(__file__).with_name("template.md").read_text()).substitute(blocks)
+    return {SOURCE / "docs/reference/performance.md": re.sub(r"\n{3,}", "\n\n", text),
             SOURCE / "docs/comparison.svg": chart.draw(production.versions["etcd"], rows),
             SOURCE / "README.md": README_FIGURES.sub(lambda match: match[1] + headline(production) + match[2], readme)}
 

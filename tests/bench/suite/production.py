@@ -1,10 +1,14 @@
 """The sections that run clusters of three members with mutual TLS: production, slow-sync and idle."""
+import contextlib
+import functools
+import itertools
 import json
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from harness import BIN, Cluster
@@ -24,20 +28,18 @@ LOADS = {"idle": Load(0, 0, 1000), "small": Load(10, 10, 1000), "medium": Load(2
          "pods": Load(200, 200, 15000)}
 SYNC_DELAYS_MS = (2, 10)
 SETTLE_SECONDS = 3
+OVERLOADED_MS = 100  # With a higher median write latency, requests are queuing up.
 METRICS = {"wal_syncs": "etcd_disk_wal_fsync_duration_seconds_count", "db_commits": "etcd_disk_backend_commit_duration_seconds_count"}
 
 
-def start_cluster(lab: Lab, program: Program, sync_delay_ms: int = 0) -> Cluster:
+def start_cluster(lab: Lab, program: Program, sync_delay_ms: int = 0, data_parents: Sequence[Path] = ()) -> Cluster:
+    """`data_parents` has one directory for each member's data directory. The default is the lab's directory."""
     wrapper = [BIN / "truss_slow_sync", 1000 * sync_delay_ms] if sync_delay_ms else []
-    return lab.cluster(*[program] * 3, flags=["--snapshot-count=10000"], tls=lab.kubeadm_tls, wrapper=wrapper)
+    return lab.cluster(*[program] * 3, flags=["--snapshot-count=10000"], tls=lab.kubeadm_tls, wrapper=wrapper, data_parents=data_parents)
 
 
 def cpu_ms(cluster: Cluster) -> float:
     return 1000 * sum(member.cpu_seconds() for member in cluster)
-
-
-def disk_kb(cluster: Cluster) -> float:
-    return sum(member.bytes_written() for member in cluster) / 1000
 
 
 def sync_counts(cluster: Cluster) -> dict[str, float]:
@@ -45,45 +47,68 @@ def sync_counts(cluster: Cluster) -> dict[str, float]:
     return {name: sum(sample[metric] for sample in samples) for name, metric in METRICS.items()}
 
 
+def prepare_client(lab: Lab, cluster: Cluster, load: Load) -> list[str]:
+    """Creates the objects, and returns the client's command line without its task."""
+    client = [str(machine.go_client()), f"-pki={lab.kubeadm_tls.dir}", f"-endpoints={','.join(member.endpoint for member in cluster)}",
+              f"-min-bytes={load.value_bytes}", f"-max-bytes={load.value_bytes}", f"-writes={load.writes}", f"-reads={load.reads}"]
+    machine.run(*client, "fill")
+    machine.run(*client, "flush")
+    time.sleep(SETTLE_SECONDS)
+    return client
+
+
+@contextlib.contextmanager
+def steady(client: list[str], seconds: float) -> Iterator[Callable[[], Run]]:
+    """Enters when the load begins, with a function that waits for the client's results."""
+    with subprocess.Popen([*client, f"-duration={seconds}s", "steady"], stdout=subprocess.PIPE, text=True) as process:
+        def finish() -> Run:
+            run = json.loads(process.stdout.readline())
+            run["failed"] += run.pop("events_missing")
+            return run
+        process.stdout.readline()
+        yield finish
+
+
 def measure(program: Program, load: Load, seconds: float, sync_delay_ms: int = 0) -> Run:
     with Lab() as lab:
         cluster = start_cluster(lab, program, sync_delay_ms)
-        client = [str(machine.go_client()), f"-pki={lab.kubeadm_tls.dir}", f"-endpoints={','.join(member.endpoint for member in cluster)}",
-                  f"-min-bytes={load.value_bytes}", f"-max-bytes={load.value_bytes}", f"-writes={load.writes}", f"-reads={load.reads}"]
-        machine.run(*client, "fill")
-        machine.run(*client, "flush")
-        time.sleep(SETTLE_SECONDS)
+        client = prepare_client(lab, cluster, load)
         before = sync_counts(cluster)
-        with subprocess.Popen([*client, f"-duration={seconds}s", "steady"], stdout=subprocess.PIPE, text=True) as process:
-            process.stdout.readline()
-            before |= {"cpu_ms": cpu_ms(cluster), "disk_kb": disk_kb(cluster)}
-            run = json.loads(process.stdout.readline())
+        with steady(client, seconds) as finish:
+            before["cpu_ms"] = cpu_ms(cluster)
+            run = finish()
             after = {"cpu_ms": cpu_ms(cluster)} | sync_counts(cluster)
-        machine.run(*client, "flush")  # The bytes of a commit that the server has postponed also count.
-        after["disk_kb"] = disk_kb(cluster)
         run["anonymous_mb"] = sum(member.anonymous_mb() for member in cluster)
     if load.writes and run["write_p50_ms"] < sync_delay_ms:
         sys.exit(f"{program.path} acknowledged writes in less than {sync_delay_ms} ms, so truss_slow_sync does not delay its syncs")
-    run["failed"] += run.pop("events_missing")
     return run | {f"{name}_per_s": (after[name] - before[name]) / seconds for name in before}
+
+
+def compare(case: str, load: Load, programs: dict[str, Program], rounds: int, measure_one: Callable[[Program, Load], Run]) -> list[Run]:
+    """Returns the runs of all rounds. It halves the rates and starts again whenever a server other than Truss does not keep up."""
+    runs = []
+    for _, (server, program) in itertools.product(range(rounds), reversed(programs.items())):
+        run = measure_one(program, load)
+        if run["write_p50_ms"] > OVERLOADED_MS and server != "truss" and load.writes > 1:
+            machine.say(f"{server} did not sustain {load.writes} writes/s; halving the rates")
+            return compare(case, Load(load.writes // 2, load.reads // 2, load.value_bytes), programs, rounds, measure_one)
+        runs.append({"case": case, "server": server, "offered_writes": load.writes, "offered_reads": load.reads} | run)
+    return runs
 
 
 def production(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
     for name in loads:
-        for _ in range(rounds):
-            for server, program in programs.items():
-                yield {"case": name, "server": server} | measure(program, LOADS[name], seconds)
+        runs = compare(name, LOADS[name], programs, rounds, functools.partial(measure, seconds=seconds))
+        yield from runs
         if LOADS[name].writes:
+            load = LOADS[name]._replace(writes=runs[0]["offered_writes"], reads=runs[0]["offered_reads"])
             with Lab() as lab:
-                yield {"case": name, "server": "floor"} | json.loads(machine.run(BIN / "truss_floor", *LOADS[name], seconds, lab.dir))
+                yield {"case": name, "server": "floor"} | json.loads(machine.run(BIN / "truss_floor", *load, min(seconds, 10), lab.dir))
 
 
 def slow_sync(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
-    for name in loads:
-        for delay in SYNC_DELAYS_MS:
-            for _ in range(rounds):
-                for server, program in programs.items():
-                    yield {"case": f"{name}, {delay} ms", "server": server} | measure(program, LOADS[name], seconds, delay)
+    for name, delay in itertools.product(loads, SYNC_DELAYS_MS):
+        yield from compare(f"{name}, {delay} ms", LOADS[name], programs, rounds, functools.partial(measure, seconds=seconds, sync_delay_ms=delay))
 
 
 def raft_terms(clusters: list[Cluster]) -> int:

@@ -23,7 +23,9 @@ class Results:
 
     @classmethod
     def load(cls, section: str) -> "Results":
-        return cls(**json.loads((DIRECTORY / f"{section}.json").read_text()))
+        """Returns results without runs if the section has not been measured."""
+        path = DIRECTORY / f"{section}.json"
+        return cls(**json.loads(path.read_text())) if path.exists() else cls("", "", 0, {}, {}, [])
 
     def save(self, section: str) -> None:
         """Writes one line for each run."""

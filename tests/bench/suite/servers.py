@@ -82,10 +82,6 @@ class Server(harness.Member):
     def anonymous_mb(self) -> float:
         return self.memory("RssAnon") / 1e6
 
-    def bytes_written(self) -> int:
-        """Returns the number of bytes that the process has caused to be written to disk."""
-        return int(Path(f"/proc/{self.pid}/io").read_text().partition("\nwrite_bytes:")[2].split()[0])
-
 
 class KubeadmTls:
     """Mutual TLS on the client and peer ports, with 2048-bit RSA keys as kubeadm creates them. Pass it as tls= to Lab.cluster()."""
@@ -117,12 +113,14 @@ class Lab(harness.Lab):
         self.processes.append(server := Server(self, kind, flags, **options))
         return server.start() if start else server
 
-    def cluster(self, *kinds: Program, flags: Sequence[str] = (), **options: Any) -> harness.Cluster:
+    def cluster(self, *kinds: Program, flags: Sequence[str] = (), data_parents: Sequence[Path] = (), **options: Any) -> harness.Cluster:
         """Starts a cluster without the short election timeout and the small snapshot count that tests use."""
         cluster = harness.Cluster(self, (), **options)
         cluster.flags = list(flags)
         for kind in kinds:
             cluster.place(kind)
+        for member, parent in zip(cluster, data_parents, strict=False):
+            member.data = parent / member.data.name
         return cluster.start()
 
     @functools.cached_property
