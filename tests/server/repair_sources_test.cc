@@ -120,4 +120,23 @@ TEST_CASE("database repair: a state just before the oldest WAL segment is not us
   }
 }
 
+TEST_CASE("database repair messages keep the encoding of earlier releases") {
+  const auto body = [](const std::string& bytes) {
+    return to_hex(bytes.substr(0, bytes.size() - 4));
+  };
+  DatabaseRequest request{DatabaseRequest::Kind::kRead, 5};
+  request.query.bucket = static_cast<schema::BucketId>(0);
+  request.query.end = BucketPosition::end();
+  CHECK(body(encode(request)) == "080110051a0020002a00");
+  CHECK(decode_database_request(encode(request)) == request);
+
+  const DatabaseResponse response{DatabaseState{.index = 7},
+                                  {false, {false, "n"}, {{"a", ""}, {"b", "v"}}, true}};
+  CHECK(body(encode(response)) == "0a02080730011a016e2201612201622a0176");
+  CHECK(decode_database_response(encode(response)) == response);
+
+  request.query.target.revision = -1;
+  CHECK_FALSE(decode_database_request(encode(request)));
+}
+
 }  // namespace database_repair_test

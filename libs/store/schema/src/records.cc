@@ -1,9 +1,22 @@
 #include "truss/schema/records.h"
 
 #include "json.h"
-#include "truss/common/coding.h"
+#include "truss/common/message.h"
 
 namespace truss::schema {
+namespace {
+
+constexpr auto kLeaseLayout = [](auto& lease, auto& field) {
+  field(1, lease.id);
+  field(2, lease.ttl);
+  field(3, lease.remaining_ttl);
+};
+constexpr auto kAlarmLayout = [](auto& alarm, auto& field) {
+  field(1, alarm.member_id);
+  field(2, alarm.type);
+};
+
+}  // namespace
 
 std::string encode_u64(std::uint64_t value) {
   std::string out(8, '\0');
@@ -20,63 +33,18 @@ Result<std::uint64_t> decode_u64(ByteView bytes) {
 
 std::string lease_key(std::int64_t id) { return encode_u64(static_cast<std::uint64_t>(id)); }
 
-std::string encode_lease(const LeaseRecord& lease) {
-  std::string out;
-  PbWriter writer(out);
-  writer.field_varint(1, static_cast<std::uint64_t>(lease.id));
-  writer.field_varint(2, static_cast<std::uint64_t>(lease.ttl));
-  writer.field_varint(3, static_cast<std::uint64_t>(lease.remaining_ttl));
-  return out;
-}
+std::string encode_lease(const LeaseRecord& lease) { return encode_proto(lease, kLeaseLayout); }
 
 Result<LeaseRecord> decode_lease(ByteView bytes) {
-  LeaseRecord lease;
-  PbReader in(bytes);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        lease.id = static_cast<std::int64_t>(in.varint());
-        break;
-      case 2:
-        lease.ttl = static_cast<std::int64_t>(in.varint());
-        break;
-      case 3:
-        lease.remaining_ttl = static_cast<std::int64_t>(in.varint());
-        break;
-      default:
-        break;
-    }
-  }
-  if (!in.ok())
-    return fail(Code::kCorruption, "malformed lease record " + to_hex(bytes.substr(0, 64)));
-  return lease;
+  if (const auto lease = decode_proto<LeaseRecord>(bytes, kLeaseLayout)) return *lease;
+  return fail(Code::kCorruption, "malformed lease record " + to_hex(bytes.substr(0, 64)));
 }
 
-std::string encode_alarm(const Alarm& alarm) {
-  std::string out;
-  PbWriter writer(out);
-  writer.field_varint(1, alarm.member_id);
-  writer.field_varint(2, static_cast<std::uint64_t>(alarm.type));
-  return out;
-}
+std::string encode_alarm(const Alarm& alarm) { return encode_proto(alarm, kAlarmLayout); }
 
 Result<Alarm> decode_alarm(ByteView bytes) {
-  Alarm alarm;
-  PbReader in(bytes);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        alarm.member_id = in.varint();
-        break;
-      case 2:
-        alarm.type = static_cast<AlarmType>(in.varint());
-        break;
-      default:
-        break;
-    }
-  }
-  if (!in.ok()) return fail(Code::kCorruption, "malformed alarm " + to_hex(bytes.substr(0, 64)));
-  return alarm;
+  if (const auto alarm = decode_proto<Alarm>(bytes, kAlarmLayout)) return *alarm;
+  return fail(Code::kCorruption, "malformed alarm " + to_hex(bytes.substr(0, 64)));
 }
 
 std::string encode_conf_state(const ConfState& state) {

@@ -15,6 +15,7 @@
 ///     field(2, lease.keys);                         // a std::vector is a repeated field
 ///     field(3, lease.owner, kOwnerLayout);          // a nested message
 ///     field(4, lease.grants, kGrantLayout, kLimit); // more than kLimit elements are malformed
+///     field.required(5, lease.ttl);                 // written even if it is zero or empty
 ///   };
 ///
 /// Zero numbers, empty strings and empty messages are not written, unless a std::optional or a
@@ -46,6 +47,10 @@ struct Encoder {
   void operator()(std::uint32_t number, const std::vector<T>& values, const Layout& layout = {},
                   std::size_t /*limit*/ = 0) {
     for (const T& value : values) put(number, value, layout, true);
+  }
+  template <class T, class Layout = Scalar>
+  void required(std::uint32_t number, const T& value, const Layout& layout = {}) {
+    put(number, value, layout, true);
   }
 
   template <class T, class Layout>
@@ -83,6 +88,10 @@ struct Decoder {
     if (number != in.field()) return;
     if (values.size() < limit) return take(values.emplace_back(), layout);
     in.mark_bad();
+  }
+  template <class T, class Layout = Scalar>
+  void required(std::uint32_t number, T& value, const Layout& layout = {}) {
+    (*this)(number, value, layout);
   }
 
   template <class T, class Layout>

@@ -1,7 +1,7 @@
 #include "repair/database_protocol.h"
 
-#include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/message.h"
 #include "truss/schema/revision.h"
 
 namespace truss::server {
@@ -29,44 +29,67 @@ Result<ByteView> without_crc(ByteView bytes) {
   return body;
 }
 
-std::uint64_t read_below(PbReader& in, std::uint64_t limit) {
-  const std::uint64_t value = in.varint();
-  if (value < limit) return value;
-  in.mark_bad();
-  return 0;
-}
+constexpr auto kDatabaseStateLayout = [](auto& state, auto& field) {
+  field(1, state.index);
+  field(2, state.term);
+  field(3, state.revision);
+  field(4, state.compacted);
+  field(5, state.size_bytes);
+};
 
-std::string state_bytes(const DatabaseState& state) {
-  std::string bytes;
-  PbWriter out(bytes);
-  out.field_varint(1, state.index);
-  out.field_varint(2, state.term);
-  out.field_varint(3, static_cast<std::uint64_t>(state.revision));
-  out.field_varint(4, static_cast<std::uint64_t>(state.compacted));
-  out.field_varint(5, state.size_bytes);
-  return bytes;
-}
-
-DatabaseState read_state(PbReader& outer) {
-  DatabaseState state;
-  PbReader in(outer.bytes());
-  while (in.next()) {
-    if (in.field() == 1) state.index = in.varint();
-    if (in.field() == 2) state.term = in.varint();
-    if (in.field() == 3) state.revision = static_cast<std::int64_t>(read_below(in, INT64_MAX));
-    if (in.field() == 4) state.compacted = static_cast<std::int64_t>(read_below(in, INT64_MAX));
-    if (in.field() == 5) state.size_bytes = in.varint();
-  }
-  if (!in.ok()) outer.mark_bad();
-  return state;
+bool has_valid_revisions(const DatabaseState& state) {
+  const auto valid = [](std::int64_t revision) { return revision >= 0 && revision < INT64_MAX; };
+  return valid(state.revision) && valid(state.compacted);
 }
 
 /// The end of a bucket is written as an absent field.
-void write_position(PbWriter& out, std::uint32_t field, const BucketPosition& position) {
-  if (!position.at_end) out.put_bytes(field, position.key);
+using EncodedPosition = std::optional<ByteView>;
+
+EncodedPosition encode_position(const BucketPosition& position) {
+  return position.at_end ? EncodedPosition() : EncodedPosition(position.key);
 }
 
-BucketPosition read_position(PbReader& in) { return {false, std::string(in.bytes())}; }
+BucketPosition decode_position(EncodedPosition key) {
+  return {!key, std::string(key.value_or(""))};
+}
+
+/// A DatabaseRequest whose enums have not been checked.
+struct RequestMessage {
+  std::uint64_t kind = 0;
+  std::uint64_t requester = 0;
+  DatabaseState target;
+  std::uint64_t bucket = 0;
+  EncodedPosition from;
+  EncodedPosition end;
+  bool checksums = false;
+};
+constexpr auto kDatabaseRequestLayout = [](auto& request, auto& field) {
+  field(1, request.kind);
+  field(2, request.requester);
+  field.required(3, request.target, kDatabaseStateLayout);
+  field.required(4, request.bucket);
+  field(5, request.from);
+  field(6, request.end);
+  field(7, request.checksums);
+};
+
+/// A DatabaseResponse without its records. Each record follows as a key field and an optional value
+/// field, which a layout cannot express.
+struct ResponseHead {
+  static constexpr std::uint32_t kKeyField = 4;
+  static constexpr std::uint32_t kValueField = 5;
+
+  std::optional<DatabaseState> state;
+  bool unavailable = false;
+  bool checksums = false;
+  EncodedPosition next;
+};
+constexpr auto kResponseHeadLayout = [](auto& head, auto& field) {
+  field(1, head.state, kDatabaseStateLayout);
+  field(2, head.unavailable);
+  field(6, head.checksums);
+  field(3, head.next);
+};
 
 }  // namespace
 
@@ -82,67 +105,55 @@ std::string value_checksum(ByteView value) {
 }
 
 std::string encode(const DatabaseRequest& request) {
-  std::string bytes;
-  PbWriter out(bytes);
-  out.field_varint(1, static_cast<std::uint64_t>(request.kind));
-  out.field_varint(2, request.requester);
-  out.put_bytes(3, state_bytes(request.query.target));
-  out.put_varint(4, static_cast<std::uint64_t>(request.query.bucket));
-  write_position(out, 5, request.query.from);
-  write_position(out, 6, request.query.end);
-  out.field_varint(7, request.query.checksums ? 1 : 0);
-  return with_crc(std::move(bytes));
+  const RecordQuery& query = request.query;
+  const RequestMessage message{static_cast<std::uint64_t>(request.kind),
+                               request.requester,
+                               query.target,
+                               static_cast<std::uint64_t>(query.bucket),
+                               encode_position(query.from),
+                               encode_position(query.end),
+                               query.checksums};
+  return with_crc(encode_proto(message, kDatabaseRequestLayout));
 }
 
 Result<DatabaseRequest> decode_database_request(ByteView bytes) {
   TRUSS_ASSIGN(const ByteView body, without_crc(bytes));
-  DatabaseRequest request;
-  RecordQuery& query = request.query;
-  query.from = query.end = BucketPosition::end();
-  PbReader in(body);
-  while (in.next()) {
-    if (in.field() == 1) request.kind = static_cast<DatabaseRequest::Kind>(read_below(in, 3));
-    if (in.field() == 2) request.requester = in.varint();
-    if (in.field() == 3) query.target = read_state(in);
-    if (in.field() == 4) {
-      query.bucket = static_cast<schema::BucketId>(read_below(in, schema::kBucketCount));
-    }
-    if (in.field() == 5) query.from = read_position(in);
-    if (in.field() == 6) query.end = read_position(in);
-    if (in.field() == 7) query.checksums = in.varint() != 0;
+  const auto in = decode_proto<RequestMessage>(body, kDatabaseRequestLayout);
+  if (!in || in->kind > static_cast<std::uint64_t>(DatabaseRequest::Kind::kRelease) ||
+      in->bucket >= schema::kBucketCount || !has_valid_revisions(in->target)) {
+    return malformed_message();
   }
-  if (!in.ok()) return malformed_message();
-  return request;
+  return DatabaseRequest{static_cast<DatabaseRequest::Kind>(in->kind),
+                         in->requester,
+                         {in->target, static_cast<schema::BucketId>(in->bucket),
+                          decode_position(in->from), decode_position(in->end), in->checksums}};
 }
 
 std::string encode(const DatabaseResponse& response) {
-  std::string bytes;
+  const RecordChunk& chunk = response.chunk;
+  const ResponseHead head{response.state, chunk.unavailable, chunk.checksums,
+                          encode_position(chunk.next)};
+  std::string bytes = encode_proto(head, kResponseHeadLayout);
   PbWriter out(bytes);
-  if (response.state) out.put_bytes(1, state_bytes(*response.state));
-  out.field_varint(2, response.chunk.unavailable ? 1 : 0);
-  out.field_varint(6, response.chunk.checksums ? 1 : 0);
-  write_position(out, 3, response.chunk.next);
-  for (const auto& [key, value] : response.chunk.records) {
-    out.put_bytes(4, key);
-    out.field_bytes(5, value);
+  for (const auto& [key, value] : chunk.records) {
+    out.put_bytes(ResponseHead::kKeyField, key);
+    out.field_bytes(ResponseHead::kValueField, value);
   }
   return with_crc(std::move(bytes));
 }
 
 Result<DatabaseResponse> decode_database_response(ByteView bytes) {
   TRUSS_ASSIGN(const ByteView body, without_crc(bytes));
-  DatabaseResponse response;
+  const auto head = decode_proto<ResponseHead>(body, kResponseHeadLayout);
+  if (!head || (head->state && !has_valid_revisions(*head->state))) return malformed_message();
+  DatabaseResponse response{head->state,
+                            {head->unavailable, decode_position(head->next), {}, head->checksums}};
   auto& records = response.chunk.records;
-  response.chunk.next = BucketPosition::end();
   PbReader in(body);
   while (in.next()) {
-    if (in.field() == 1) response.state = read_state(in);
-    if (in.field() == 2) response.chunk.unavailable = in.varint() != 0;
-    if (in.field() == 3) response.chunk.next = read_position(in);
-    if (in.field() == 6) response.chunk.checksums = in.varint() != 0;
-    if (in.field() == 4) records.emplace_back(in.bytes(), "");
+    if (in.field() == ResponseHead::kKeyField) records.emplace_back(in.bytes(), "");
     if (records.size() > kMaxDecodedRecords) return malformed_message();
-    if (in.field() != 5) continue;
+    if (in.field() != ResponseHead::kValueField) continue;
     if (records.empty()) return malformed_message();
     records.back().second = in.bytes();
   }

@@ -69,6 +69,13 @@ constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(42, head.adjoins);
 };
 
+constexpr auto kBaseTimeLayout = [](auto& base, auto& field) {
+  field.required(1, base.id.timeline);
+  field.required(2, base.id.number);
+  field.required(3, base.time);
+  field.required(4, base.steady_time);
+};
+
 constexpr std::int64_t kMaxMs = std::int64_t{1} << 43;  // The year 2248, which fits in nanoseconds.
 
 bool is_valid_time(Time time) {
@@ -120,33 +127,18 @@ std::string withdrawal_text(const Head& end) {
 std::string encode_head(const Head& head) { return encode_proto(head, kHeadLayout); }
 
 std::string encode_base_times(const BaseTimes& times) {
-  std::string bytes;
-  for (const BaseTime& base : times) {
-    std::string entry;
-    PbWriter out(entry);
-    out.put_varint(1, base.id.timeline);
-    out.put_varint(2, base.id.number);
-    out.put_varint(3, static_cast<std::uint64_t>(base.time.time_since_epoch().count()));
-    out.put_varint(4, static_cast<std::uint64_t>(base.steady_time.time_since_epoch().count()));
-    PbWriter(bytes).put_bytes(1, entry);
-  }
-  return bytes;
+  return encode_proto(times, [](auto& list, auto& field) { field(1, list, kBaseTimeLayout); });
 }
 
 BaseTimes decode_base_times(ByteView bytes) {
+  const BaseTime undated{{.kind = ObjectKind::kBase}, Time::max(), Time::max()};
+  const auto entries = decode_proto<std::vector<ByteView>>(bytes, kSingleField);
   BaseTimes times;
-  for (FieldReader list(bytes); times.size() < kMaxBaseTimes && list.next();) {
-    if (list.field() != 1) continue;
-    BaseTime base{{.kind = ObjectKind::kBase}, Time::max(), Time::max()};
-    FieldReader in(list.bytes());
-    while (in.next()) {
-      if (in.field() == 1) base.id.timeline = in.uint64();
-      if (in.field() == 2) base.id.number = in.uint64();
-      if (in.field() == 3) base.time = Time(Time::duration(in.int64()));
-      if (in.field() == 4) base.steady_time = Time(Time::duration(in.int64()));
-    }
-    if (in.ok() && is_valid_time(base.time) && is_valid_time(base.steady_time))
-      times.push_back(base);
+  for (const ByteView entry : entries.value_or(std::vector<ByteView>())) {
+    if (times.size() == kMaxBaseTimes) break;
+    const auto base = decode_proto(entry, kBaseTimeLayout, undated);
+    if (base && is_valid_time(base->time) && is_valid_time(base->steady_time))
+      times.push_back(*base);
   }
   return times;
 }

@@ -9,7 +9,7 @@ namespace truss::archive {
 namespace {
 
 struct WatchResponse {
-  ByteView header;
+  std::int64_t revision = 0;
   bool created = false;
   bool canceled = false;
   std::int64_t compact_revision = 0;
@@ -17,39 +17,50 @@ struct WatchResponse {
   bool fragment = false;
   std::vector<ByteView> events;
 };
+constexpr auto kWatchResponseLayout = [](auto& response, auto& field) {
+  field(1, response.revision, kHeaderRevisionLayout);
+  field(3, response.created);
+  field(4, response.canceled);
+  field(5, response.compact_revision);
+  field(6, response.cancel_reason);
+  field(7, response.fragment);
+  field(11, response.events);
+};
 
-Result<WatchResponse> decode_watch_response(ByteView response) {
-  WatchResponse decoded;
-  FieldReader in(response);
-  while (in.next()) {
-    if (in.field() == 1) decoded.header = in.bytes();
-    if (in.field() == 3) decoded.created = in.flag();
-    if (in.field() == 4) decoded.canceled = in.flag();
-    if (in.field() == 5) decoded.compact_revision = in.int64();
-    if (in.field() == 6) decoded.cancel_reason = in.bytes();
-    if (in.field() == 7) decoded.fragment = in.flag();
-    if (in.field() == 11) decoded.events.push_back(in.bytes());
-  }
-  if (!in.ok()) return undecodable_response();
-  return decoded;
-}
+struct WatchEvent {
+  bool deleted = false;
+  ByteView kv;
+};
+constexpr auto kWatchEventLayout = [](auto& event, auto& field) {
+  field(1, event.deleted);
+  field(2, event.kv);
+};
+
+struct WatchCreateRequest {
+  ByteView key;
+  ByteView range_end;
+  std::int64_t start_revision = 0;
+  bool fragment = false;
+};
+constexpr auto kWatchCreateLayout = [](auto& request, auto& field) {
+  field(1, request.key);
+  field(2, request.range_end);
+  field.required(3, request.start_revision);
+  field(8, request.fragment);
+};
 
 }  // namespace
 
 std::string watch_request(std::int64_t revision) {
   constexpr ByteView kAllKeys("\0", 1);
-  std::string create, request;
-  PbWriter out(create);
-  out.put_bytes(1, kAllKeys);
-  out.put_bytes(2, kAllKeys);
-  out.put_varint(3, static_cast<std::uint64_t>(revision));
-  out.put_varint(8, 1);  // Without fragments, 1,000 revisions of any size arrive as one message.
-  PbWriter(request).put_bytes(1, create);
-  return request;
+  // Without fragments, 1,000 revisions of any size arrive as one message.
+  const WatchCreateRequest create{
+      .key = kAllKeys, .range_end = kAllKeys, .start_revision = revision, .fragment = true};
+  return encode_proto(encode_proto(create, kWatchCreateLayout), kSingleField);
 }
 
 Result<> ChangeDecoder::take(ByteView response, MonoTime arrived, std::deque<Change>& out) {
-  TRUSS_ASSIGN(const WatchResponse decoded, decode_watch_response(response));
+  TRUSS_ASSIGN(const auto decoded, decode_response<WatchResponse>(response, kWatchResponseLayout));
   if (decoded.compact_revision > 0) {
     return fail(Code::kOutOfRange, "revision " + std::to_string(open_.revision) +
                                        " was compacted before it could be archived");
@@ -59,23 +70,18 @@ Result<> ChangeDecoder::take(ByteView response, MonoTime arrived, std::deque<Cha
                 "the member canceled the archiver's watch: " + std::string(decoded.cancel_reason));
   created_ = created_ || decoded.created;
   if (decoded.events.empty()) return {};
-  TRUSS_ASSIGN(const std::int64_t newest, number_in(decoded.header, 3));
-  if (!std::exchange(in_fragments_, decoded.fragment)) open_.from_history = newest > open_.revision;
+  if (!std::exchange(in_fragments_, decoded.fragment))
+    open_.from_history = decoded.revision > open_.revision;
   for (const ByteView event : decoded.events) TRUSS_TRY(take_event(event, arrived, out));
   if (!decoded.fragment) close_revision(out);  // A fragment can end inside a transaction.
   return {};
 }
 
 Result<> ChangeDecoder::take_event(ByteView event, MonoTime arrived, std::deque<Change>& out) {
-  bool deleted = false;
-  ByteView pair;
-  FieldReader in(event);
-  while (in.next()) {
-    if (in.field() == 1) deleted = in.flag();
-    if (in.field() == 2) pair = in.bytes();
-  }
-  auto kv = schema::decode_key_value(pair);
-  if (!in.ok() || !kv) return undecodable_response();
+  TRUSS_ASSIGN(const auto in, decode_response<WatchEvent>(event, kWatchEventLayout));
+  const bool deleted = in.deleted;
+  auto kv = schema::decode_key_value(in.kv);
+  if (!kv) return undecodable_response();
   const std::int64_t revision = std::exchange(kv->mod_revision, 0);
   if (revision > open_.revision && !open_.records.empty()) close_revision(out);
   if (revision != open_.revision) {

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "format/crypto.h"
+#include "truss/common/message.h"
 #include "write/snapshot.h"
 
 namespace truss::archive {
@@ -223,7 +224,7 @@ void succeed(Head& first, const Head& end, bool reproduces_end) {
   first.first_timeline = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
   first.unconfirmed = true;
   first.held = end.held;
-  if (!reproduces_end) PbWriter(first.held).put_varint(1, end.id.timeline);
+  if (!reproduces_end) first.held += encode_proto(std::vector{end.id.timeline}, kSingleField);
 }
 
 }  // namespace truss::archive

@@ -74,8 +74,7 @@ Result<> Proof::request_hash() {
   // etcd hashes the compacted revision only if it is the current one and the request omits it.
   TRUSS_ASSIGN(const Position now, source_.revision());
   hashes_current_ = hash.revision == hash.compact_revision && hash.revision == now.revision;
-  std::string request;
-  if (!hashes_current_) PbWriter(request).put_varint(1, static_cast<std::uint64_t>(hash.revision));
+  const std::string request = hashes_current_ ? "" : encode_proto(hash.revision, kSingleField);
   hash_call_ = std::make_unique<Inbox>(clock_, source_.member(), "/etcdserverpb.Maintenance/HashKV",
                                        request);
   hash_requested_ = clock_.now();

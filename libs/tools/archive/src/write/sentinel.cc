@@ -1,7 +1,7 @@
 #include "write/sentinel.h"
 
 #include "format/crypto.h"
-#include "truss/common/field_reader.h"
+#include "truss/common/message.h"
 
 namespace truss::archive {
 namespace {
@@ -9,9 +9,7 @@ namespace {
 constexpr Duration kRefusalWait = std::chrono::milliseconds(20);
 
 std::string observe_request() {
-  std::string request;
-  PbWriter(request).put_bytes(1, "truss-archiver-sentinel-" + to_hex(random_bytes(8)));
-  return request;
+  return encode_proto("truss-archiver-sentinel-" + to_hex(random_bytes(8)), kSingleField);
 }
 
 }  // namespace

@@ -38,13 +38,8 @@ class OneOpenFile final : public FileSystem {
 };
 
 Result<ByteView> blob_in(ByteView snapshot_response) {
-  ByteView blob;
-  FieldReader in(snapshot_response);
-  while (in.next()) {
-    if (in.field() == 3) blob = in.bytes();
-  }
-  if (!in.ok()) return undecodable_response();
-  return blob;
+  constexpr auto kBlobLayout = [](auto& blob, auto& field) { field(3, blob); };
+  return decode_response<ByteView>(snapshot_response, kBlobLayout);
 }
 
 /// Returns checkpoints for the newest puts: a few live keys at `revision`, or else one deleted key.

@@ -16,21 +16,38 @@ constexpr std::size_t kLeaseRequestsInFlight = 128;
 
 bool is_compacted(const Error& error) { return error.message.ends_with("has been compacted"); }
 
-/// Returns every occurrence of a bytes field.
-Result<std::vector<ByteView>> all_in(ByteView message, std::uint32_t field) {
-  std::vector<ByteView> out;
-  FieldReader in(message);
-  while (in.next()) {
-    if (in.field() == field) out.push_back(in.bytes());
-  }
-  if (!in.ok()) return undecodable_response();
-  return out;
+/// The responses that list leases, users, roles or permissions have their list in the same field.
+constexpr auto kListResponseLayout = [](auto& items, auto& field) { field(2, items); };
+constexpr auto kTimeToLiveLayout = [](auto& ttl, auto& field) { field(4, ttl); };
+
+struct HashKvResponse {
+  std::optional<std::int64_t> current_revision;
+  std::uint32_t hash = 0;
+  std::int64_t compact_revision = 0;
+  std::int64_t hash_revision = 0;  ///< etcd 3.6 and later send it.
+};
+constexpr auto kHashKvLayout = [](auto& response, auto& field) {
+  field(1, response.current_revision, kHeaderRevisionLayout);
+  field(2, response.hash);
+  field(3, response.compact_revision);
+  field(4, response.hash_revision);
+};
+
+struct AuthStatusResponse {
+  std::int64_t enabled = 0;
+  std::int64_t revision = 0;
+};
+constexpr auto kAuthStatusLayout = [](auto& response, auto& field) {
+  field(2, response.enabled);
+  field(3, response.revision);
+};
+
+Result<std::vector<ByteView>> items_in(ByteView response) {
+  return decode_response<std::vector<ByteView>>(response, kListResponseLayout);
 }
 
 std::string request_naming(ByteView name) {
-  std::string request;
-  PbWriter(request).put_bytes(1, name);
-  return request;
+  return encode_proto(std::optional(name), kSingleField);
 }
 
 }  // namespace
@@ -60,25 +77,11 @@ Result<> check_not_behind(const Head& end, const Position& now) {
   return {};
 }
 
-Result<std::int64_t> number_in(ByteView message, std::uint32_t field) {
-  std::int64_t number = 0;
-  FieldReader in(message);
-  while (in.next()) {
-    if (in.field() == field) number = in.int64();
-  }
-  if (!in.ok()) return undecodable_response();
-  return number;
-}
-
 Result<ClusterHash> hash_in(ByteView response) {
-  TRUSS_ASSIGN(const auto headers, all_in(response, 1));
-  if (headers.empty()) return undecodable_response();
-  TRUSS_ASSIGN(const std::int64_t current, number_in(headers.back(), 3));
-  TRUSS_ASSIGN(const std::int64_t hash, number_in(response, 2));
-  TRUSS_ASSIGN(const std::int64_t compacted, number_in(response, 3));
-  TRUSS_ASSIGN(const std::int64_t hashed, number_in(response, 4));  // etcd 3.6 and later send it.
-  return ClusterHash{hashed > 0 ? hashed : current, std::max<std::int64_t>(compacted, 0),
-                     static_cast<std::uint32_t>(hash)};
+  TRUSS_ASSIGN(const auto in, decode_response<HashKvResponse>(response, kHashKvLayout));
+  if (!in.current_revision) return undecodable_response();
+  return ClusterHash{in.hash_revision > 0 ? in.hash_revision : *in.current_revision,
+                     std::max<std::int64_t>(in.compact_revision, 0), in.hash};
 }
 
 Result<Position> Source::position() {
@@ -146,10 +149,10 @@ bool Source::compaction_loses_deletions() const {
 
 Result<std::vector<std::int64_t>> Source::lease_ids() {
   TRUSS_ASSIGN(const SharedBytes response, member_->call("/etcdserverpb.Lease/LeaseLeases", {}));
-  TRUSS_ASSIGN(const auto leases, all_in(response.view(), 2));
+  TRUSS_ASSIGN(const auto leases, items_in(response.view()));
   std::vector<std::int64_t> ids;
   for (const ByteView lease : leases) {
-    TRUSS_ASSIGN(ids.emplace_back(), number_in(lease, 1));
+    TRUSS_ASSIGN(ids.emplace_back(), decode_response<std::int64_t>(lease, kSingleField));
   }
   std::sort(ids.begin(), ids.end());
   return ids;
@@ -161,8 +164,7 @@ Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadl
   for (std::size_t sent = 0, received = 0;; ++received, calls.pop_front()) {
     for (; sent < ids.size() && calls.size() < kLeaseRequestsInFlight && clock_.now() < deadline;
          ++sent) {
-      std::string request;
-      PbWriter(request).put_varint(1, static_cast<std::uint64_t>(ids[sent]));
+      const std::string request = encode_proto(ids[sent], kSingleField);
       calls.emplace_back(clock_, *member_, "/etcdserverpb.Lease/LeaseTimeToLive", request);
     }
     if (calls.empty()) return {};
@@ -171,7 +173,8 @@ Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadl
     if (!response)
       return fail(Code::kDeadlineExceeded,
                   "the member did not respond to a LeaseTimeToLive request");
-    TRUSS_ASSIGN(out[ids[received]], number_in(response->bytes.view(), 4));
+    TRUSS_ASSIGN(out[ids[received]],
+                 decode_response<std::int64_t>(response->bytes.view(), kTimeToLiveLayout));
   }
 }
 
@@ -204,9 +207,10 @@ Result<Source::Access> Source::access() {
                       "cluster; set --endpoints to the members' own addresses");
     }
     TRUSS_ASSIGN(const SharedBytes response, std::move(called));
-    TRUSS_ASSIGN(const std::int64_t enabled, number_in(response.view(), 2));
-    TRUSS_ASSIGN(const std::int64_t revision, number_in(response.view(), 3));
-    const std::string counters = std::to_string(enabled) + " " + std::to_string(revision);
+    TRUSS_ASSIGN(const auto status,
+                 decode_response<AuthStatusResponse>(response.view(), kAuthStatusLayout));
+    const std::string counters =
+        std::to_string(status.enabled) + " " + std::to_string(status.revision);
     return Access{counters, counters};
   }
   const auto anonymous = member_->call("/etcdserverpb.KV/Range", request_naming(kProbeKey),
@@ -224,16 +228,16 @@ Result<> Source::describe_each(std::string_view list_path, std::string_view get_
                                std::string& out) {
   out += list_path;
   TRUSS_ASSIGN(const SharedBytes list, member_->call(list_path, {}));
-  TRUSS_ASSIGN(auto names, all_in(list.view(), 2));
+  TRUSS_ASSIGN(auto names, items_in(list.view()));
   std::sort(names.begin(), names.end());
   for (const ByteView name : names) {
-    PbWriter(out).put_bytes(1, name);
+    out += request_naming(name);
     const auto response = member_->call(get_path, request_naming(name));
     if (!response && response.error().message.ends_with("name not found"))
       continue;  // It was just deleted.
     if (!response) return Unexpected(response.error());
-    TRUSS_ASSIGN(const auto grants, all_in(response->view(), 2));
-    for (const ByteView grant : grants) PbWriter(out).put_bytes(2, grant);
+    TRUSS_ASSIGN(const auto grants, items_in(response->view()));
+    out += encode_proto(grants, kListResponseLayout);
   }
   return {};
 }

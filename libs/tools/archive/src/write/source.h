@@ -12,6 +12,7 @@
 #include "format/fingerprint.h"
 #include "format/records.h"
 #include "truss/client/client.h"
+#include "truss/common/message.h"
 #include "write/sentinel.h"
 
 namespace truss::archive {
@@ -95,11 +96,20 @@ Result<> check_not_behind(const Head& end, const Position& now);
 /// Returns the kDataLoss error for a revision that differs between the cluster and the archive.
 Unexpected differs_at(std::int64_t revision);
 
-/// Returns the number in `field` of a message, or 0 if the field is absent. *Errors:* kInternal.
-Result<std::int64_t> number_in(ByteView message, std::uint32_t field);
 /// Decodes a HashKVResponse about the current revision. *Errors:* kInternal.
 Result<ClusterHash> hash_in(ByteView response);
 /// Returns the kInternal error for a response that cannot be decoded.
 Unexpected undecodable_response();
+
+/// Decodes a message of the etcd API. *Errors:* kInternal.
+template <class T, class Layout>
+Result<T> decode_response(ByteView bytes, const Layout& layout) {
+  if (auto message = decode_proto<T>(bytes, layout)) return *std::move(message);
+  return undecodable_response();
+}
+/// The revision in a ResponseHeader.
+inline constexpr auto kHeaderRevisionLayout = [](auto& revision, auto& field) {
+  field(3, revision);
+};
 
 }  // namespace truss::archive
