@@ -50,11 +50,3 @@ TEST_CASE("two runs alike have a ratio around one; twice as slow shows") {
   CHECK(ratio.high < 2.1);
   CHECK(ratio_interval(a, {}, 0.9) == Interval{});
 }
-
-TEST_CASE("the mean of few values by Student's distribution") {
-  const std::vector<double> values = {10, 12, 14};
-  const Interval interval = mean_interval(values);
-  CHECK(interval.low == doctest::Approx(12 - 4.303 * 2 / 1.7320508).epsilon(0.001));
-  CHECK(interval.high == doctest::Approx(12 + 4.303 * 2 / 1.7320508).epsilon(0.001));
-  CHECK(mean_interval(std::vector<double>{3}) == Interval{3, 3});
-}

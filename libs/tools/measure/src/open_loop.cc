@@ -41,10 +41,6 @@ void OpenLoop::begin() {
   });
 }
 
-bool OpenLoop::measuring() const {
-  return !over_ && next_ > 0 && clock_.now() >= measured_from_ && clock_.now() < end_;
-}
-
 /// Even arrivals are counted from the start, so that rounding doesn't add up.
 MonoTime OpenLoop::next_due() {
   if (spec_.arrivals == Arrivals::kEven) {

@@ -67,8 +67,6 @@ class OpenLoop : public std::enable_shared_from_this<OpenLoop> {
   void cancel();
 
   const OpenLoopResult& result() const { return result_; }
-  /// True from the end of the warm-up to the end of the schedule.
-  bool measuring() const;
 
  private:
   enum class State : std::uint8_t { kWaiting, kOver };

@@ -35,7 +35,4 @@ Interval quantile_interval(std::span<const Histogram> batches, double share,
 Interval ratio_interval(std::span<const Histogram> earlier, std::span<const Histogram> later,
                         double share, const ResamplingOptions& options = {});
 
-/// Of the mean of independent values, by Student's distribution at 95 %. {mean, mean} of one.
-Interval mean_interval(std::span<const double> values);
-
 }  // namespace truss::measure
