@@ -10,6 +10,7 @@
 
 #include "config_keys.h"
 #include "go_args.h"
+#include "truss/common/join.h"
 #include "truss/common/saved_text.h"
 #include "truss/common/spelling.h"
 #include "truss/common/text.h"

@@ -16,11 +16,7 @@ bool has_data(const server::Config& config, FileSystem& files) {
 }
 
 std::string urls_text(const server::Config& config) {
-  std::string out;
-  for (const std::string& url : config.advertise_peer_urls) {
-    out += (out.empty() ? "" : ",") + config.name + "=" + url;
-  }
-  return out;
+  return cluster::initial_cluster_text({{config.name, config.advertise_peer_urls}});
 }
 
 Result<std::string> by_dns(const DiscoveryOptions& how, const server::Config& config) {

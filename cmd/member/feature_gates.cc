@@ -4,6 +4,7 @@
 
 #include "go_args.h"
 #include "settings.h"
+#include "truss/common/join.h"
 #include "truss/common/spelling.h"
 
 namespace truss::member {

@@ -6,6 +6,7 @@
 
 #include "truss/common/byte_size.h"
 #include "truss/common/bytes.h"
+#include "truss/common/go_bool.h"
 #include "truss/common/go_duration.h"
 
 namespace truss::member {
@@ -84,12 +85,7 @@ Result<GoArgs> read_go_args(const std::vector<std::string>& words,
 }
 
 Result<bool> parse_go_bool(std::string_view text) {
-  for (const char* yes : {"1", "t", "T", "TRUE", "true", "True"}) {
-    if (text == yes) return true;
-  }
-  for (const char* no : {"0", "f", "F", "FALSE", "false", "False"}) {
-    if (text == no) return false;
-  }
+  if (const auto value = truss::parse_go_bool(text)) return *value;
   return syntax();
 }
 

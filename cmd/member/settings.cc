@@ -8,6 +8,7 @@
 #include "truss/api/urls.h"
 #include "truss/common/bytes.h"
 #include "truss/common/check.h"
+#include "truss/common/join.h"
 #include "truss/common/log_text.h"
 #include "truss/common/spelling.h"
 
@@ -322,16 +323,6 @@ std::string variable_value(const std::vector<std::string>& environment, const st
     if (line.starts_with(name + "=")) return line.substr(name.size() + 1);
   }
   return {};
-}
-
-std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> out;
-  while (true) {
-    const auto at = text.find(separator);
-    out.emplace_back(text.substr(0, at));
-    if (at == std::string_view::npos) return out;
-    text.remove_prefix(at + 1);
-  }
 }
 
 }  // namespace truss::member

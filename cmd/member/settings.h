@@ -73,7 +73,6 @@ Result<> settle(Settings& settings);
 
 /// A value that can't be: kInvalidArgument.
 Unexpected refused(std::string text);
-std::vector<std::string> split(std::string_view text, char separator);
 /// Of lines `NAME=value`; empty if the variable isn't set.
 std::string variable_value(const std::vector<std::string>& environment, const std::string& name);
 

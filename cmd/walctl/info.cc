@@ -21,11 +21,11 @@ std::string hex32(std::uint32_t value) {
 tool::Record summary(const Evidence& e) {
   tool::Record out;
   if (e.identity) {
-    out.add("member", "memberId", hex_id(e.identity->node_id.value()));
-    out.add("cluster", "clusterId", hex_id(e.identity->cluster_id));
+    out.add("member", "memberId", cluster::id_text(e.identity->node_id.value()));
+    out.add("cluster", "clusterId", cluster::id_text(e.identity->cluster_id));
   }
   out.add("term", "term", e.last_state.term.value());
-  out.add("vote", "vote", hex_id(e.last_state.vote.value()));
+  out.add("vote", "vote", cluster::id_text(e.last_state.vote.value()));
   out.add("commit", "commit", e.last_state.commit.value());
   out.add("first entry", "firstIndex", e.entries.first().value());
   out.add("last entry", "lastIndex", e.entries.last().value());
@@ -136,7 +136,7 @@ Result<int> verify(Session& session, const std::string& dir, tool::Console& cons
   tool::Record out;
   out.add("sound", "sound", e.faults.empty()).add("records", "records", records);
   out.add("term", "term", e.last_state.term.value())
-      .add("vote", "vote", hex_id(e.last_state.vote.value()))
+      .add("vote", "vote", cluster::id_text(e.last_state.vote.value()))
       .add("commit", "commit", e.last_state.commit.value());
   out.add("faults", "faults", std::uint64_t{e.faults.size()});
   if (!e.faults.empty()) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
 
 #include "truss/cluster/revision_bump.h"
 #include "truss/tool/lock_holder.h"
@@ -61,21 +60,15 @@ auto with_offline_member(FileSystem& files, Process& process, const Body& body) 
 
 /// Whether the last membership in the WAL has more than one member.
 bool wal_lists_peers(const waltool::Evidence& evidence) {
-  std::set<raft::NodeId> members;
+  cluster::MemberIds members;
   raft::Index from{};
   if (!evidence.mark_members.empty()) {
     const auto& [index, conf] = *evidence.mark_members.rbegin();
     from = index;
-    members.insert(conf.voters.begin(), conf.voters.end());
-    members.insert(conf.learners.begin(), conf.learners.end());
+    members = cluster::member_ids(conf);
   }
   for (const auto& [index, change] : evidence.conf_changes) {
-    if (index <= from) continue;
-    if (change.type == raft::ConfChangeType::kRemoveNode) {
-      members.erase(change.node_id);
-    } else {
-      members.insert(change.node_id);
-    }
+    if (index > from) cluster::replay_change(change, members);
   }
   return members.size() > 1;
 }

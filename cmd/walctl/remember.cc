@@ -34,9 +34,9 @@ struct RememberOptions {
 std::string token_of(const std::string& given, const waltool::Evidence& evidence,
                      const waltool::RememberPlan& plan) {
   const wal::Identity& was = *evidence.identity;
-  return (given.empty() ? "remembered" : given) + "-" + hex_id(was.cluster_id) + "-" +
-         hex_id(was.node_id.value()) + "-" + std::to_string(plan.base.index.value()) + "-" +
-         hex_id(evidence.segments.back().end_crc) +
+  return (given.empty() ? "remembered" : given) + "-" + cluster::id_text(was.cluster_id) + "-" +
+         cluster::id_text(was.node_id.value()) + "-" + std::to_string(plan.base.index.value()) +
+         "-" + cluster::id_text(evidence.segments.back().end_crc) +
          (plan.bump_revision > 0 ? "+" + std::to_string(plan.bump_revision) : "");
 }
 
@@ -86,10 +86,11 @@ void print(Session& session, tool::Console& console, const NewCluster& cluster,
   std::string text;
   tool::JsonWriter json(text);
   json.begin_object().field("done", done);
-  json.field("clusterId", hex_id(cluster.id)).field("memberId", hex_id(cluster.self.value()));
+  json.field("clusterId", cluster::id_text(cluster.id))
+      .field("memberId", cluster::id_text(cluster.self.value()));
   json.key("members").begin_array();
   for (const cluster::Member& member : cluster.members) {
-    json.begin_object().field("id", hex_id(member.id.value())).field("name", member.name);
+    json.begin_object().field("id", cluster::id_text(member.id.value())).field("name", member.name);
     json.key("peerURLs").begin_array();
     for (const std::string& url : member.peer_urls) json.value(url);
     json.end_array().end_object();

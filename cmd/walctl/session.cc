@@ -154,7 +154,7 @@ std::vector<std::string> next_after(Session& session, const std::string& dir,
     if (peer.id.value() == self || peer.client_urls.empty() || members.size() == 1) continue;
     std::vector<std::string> out = {"etcdctl", "--endpoints", peer.client_urls.front(), "member"};
     if (self == 0) return out.emplace_back("list"), out;  // the list shows this member's ID
-    out.insert(out.end(), {"remove", hex_id(self)});
+    out.insert(out.end(), {"remove", cluster::id_text(self)});
     return out;
   }
   // Salvage helps only if the database is corrupt or the WAL has entries that are not applied.
@@ -180,14 +180,8 @@ void print_steps(tool::Console& console, tool::Format format,
 
 void write_ids(tool::JsonWriter& json, const waltool::MemberIds& members) {
   json.key("memberIds").begin_array();
-  for (const auto& [id, learner] : members) json.value(hex_id(id));
+  for (const auto& [id, learner] : members) json.value(cluster::id_text(id));
   json.end_array();
-}
-
-std::string hex_id(std::uint64_t id) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%llx", static_cast<unsigned long long>(id));
-  return text;
 }
 
 }  // namespace truss::walctl

@@ -80,7 +80,4 @@ void print_steps(tool::Console& console, tool::Format format,
 /// Writes the JSON field `"memberIds":[…]`.
 void write_ids(tool::JsonWriter& json, const waltool::MemberIds& members);
 
-/// Formats a member or cluster ID in hexadecimal, without leading zeros.
-std::string hex_id(std::uint64_t id);
-
 }  // namespace truss::walctl

@@ -31,8 +31,8 @@ tool::Table choices(const std::vector<waltool::Survivor>& survivors) {
   for (const waltool::Survivor& s : survivors) {
     std::string members;
     for (const auto& [id, learner] : s.members)
-      members += (members.empty() ? "" : " ") + hex_id(id) + (learner ? "(learner)" : "");
-    table.add({++rank, s.dir, hex_id(s.node_id.value()), hex_id(s.cluster_id),
+      members += (members.empty() ? "" : " ") + cluster::id_text(id) + (learner ? "(learner)" : "");
+    table.add({++rank, s.dir, cluster::id_text(s.node_id.value()), cluster::id_text(s.cluster_id),
                waltool::verdict_name(s.verdict), s.term.value(), s.last_term.value(),
                s.usable_last.value(), s.commit.value(), s.consistent_index, s.revision, members,
                s.loses});

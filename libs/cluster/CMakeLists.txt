@@ -7,6 +7,7 @@ truss_library(cluster
     src/member_json.cc
     src/peer_queries.cc
     src/release.cc
+    src/membership.cc
   PUBLIC common raft
   PRIVATE OpenSSL::Crypto)
 target_include_directories(truss_cluster SYSTEM PRIVATE ${TRUSS_RAPIDJSON_INCLUDE})

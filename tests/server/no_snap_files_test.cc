@@ -3,6 +3,7 @@
 #include "disk_tools.h"
 #include "peer_cluster.h"
 #include "snapshots/database_membership.h"
+#include "truss/cluster/membership.h"
 #include "truss/snap/snap_file.h"
 
 /// Data directories without `.snap` files and snapshots without v2 data, as etcd 3.8 makes them.
@@ -155,7 +156,7 @@ TEST_CASE("a database that is newer than its snapshot gives the snapshot's membe
   snapshot.conf_state.learners = {promoted};
   const auto membership = snap::parse_v2_store(snap::write_v2_store(membership_at(snapshot, db)));
   REQUIRE(membership);
-  CHECK(conf_state_of(*membership) == snapshot.conf_state);
+  CHECK(cluster::conf_state_of(membership->members) == snapshot.conf_state);
   CHECK(membership->removed == std::vector{long_gone});
 }
 

@@ -191,3 +191,7 @@ TEST_CASE("typed operations have etcd's encoding") {
   CHECK(encode_body(MemberAttributesSet{truss::raft::NodeId(1), "n", {"u", "v"}}) ==
         "\x08\x01\x12\x09\x0a\x01n\x12\x01u\x12\x01v");
 }
+
+TEST_CASE("empty member attributes are still encoded, because etcd requires the field") {
+  CHECK(to_hex(encode_body(MemberAttributesSet{raft::NodeId(1), "", {}})) == "08011200");
+}

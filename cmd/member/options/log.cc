@@ -154,14 +154,6 @@ class Fields {
   std::vector<LogField> fields_;
 };
 
-std::string cluster_text(const server::InitialCluster& cluster) {
-  std::string out;
-  for (const auto& [name, urls] : cluster) {
-    for (const auto& url : urls) out += (out.empty() ? "" : ",") + name + "=" + url;
-  }
-  return out;
-}
-
 void add_identity(const server::Config& config, Fields& fields) {
   if (config.compat) fields.add("compat", std::string(server::level_name(*config.compat)));
   fields.add("name", config.name)
@@ -192,7 +184,7 @@ void add_urls(const Options& options, Fields& fields) {
       .add("listen-metrics-urls", LogField::Value(options.listen_metrics_urls))
       .add("cors", LogField::Value(options.api.cors))
       .add("host-whitelist", LogField::Value(options.api.host_whitelist))
-      .add("initial-cluster", cluster_text(config.initial_cluster))
+      .add("initial-cluster", cluster::initial_cluster_text(config.initial_cluster))
       .add("initial-cluster-state", std::string(config.new_cluster ? "new" : "existing"))
       .add("initial-cluster-token", config.initial_cluster_token);
 }

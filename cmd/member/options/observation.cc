@@ -2,6 +2,7 @@
 
 #include "feature_gates.h"
 #include "options/urls.h"
+#include "truss/common/join.h"
 #include "truss/common/spelling.h"
 #include "truss/common/text.h"
 #include "truss/net/http_text.h"

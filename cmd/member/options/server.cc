@@ -115,11 +115,7 @@ Result<> set_advertised(const Settings& s, server::Config& config) {
 std::string initial_cluster(const Settings& s, const server::Config& config) {
   const std::string given = s.text("initial-cluster");
   if (given != find_flag("initial-cluster")->default_value) return given;
-  std::string out;
-  for (const auto& url : config.advertise_peer_urls) {
-    out += (out.empty() ? "" : ",") + config.name + "=" + url;
-  }
-  return out;
+  return cluster::initial_cluster_text({{config.name, config.advertise_peer_urls}});
 }
 
 Result<> set_cluster(const Settings& s, server::Config& config) {

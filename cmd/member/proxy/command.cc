@@ -5,6 +5,7 @@
 #include "go_args.h"
 #include "help.h"
 #include "truss/common/bytes.h"
+#include "truss/common/join.h"
 
 namespace truss::member {
 namespace {

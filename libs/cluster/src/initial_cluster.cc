@@ -29,4 +29,12 @@ std::optional<InitialCluster> parse_initial_cluster(std::string_view text) {
   return out;
 }
 
+std::string initial_cluster_text(const InitialCluster& cluster) {
+  std::string out;
+  for (const auto& [name, urls] : cluster) {
+    for (const std::string& url : urls) out += (out.empty() ? "" : ",") + name + "=" + url;
+  }
+  return out;
+}
+
 }  // namespace truss::cluster

@@ -1,6 +1,7 @@
 #include "truss/peer/request_header.h"
 
 #include "truss/common/check.h"
+#include "truss/common/join.h"
 #include "truss/peer/text.h"
 
 namespace truss::peer {
@@ -19,12 +20,6 @@ SemVer own_version(const Identity& who) {
   return *version;
 }
 
-std::string joined(const std::vector<std::string>& urls) {
-  std::string out;
-  for (const std::string& url : urls) out += (out.empty() ? "" : ",") + url;
-  return out;
-}
-
 }  // namespace
 
 net::Metadata raft_headers(const Identity& who, std::optional<raft::NodeId> to) {
@@ -33,7 +28,7 @@ net::Metadata raft_headers(const Identity& who, std::optional<raft::NodeId> to) 
                           {"X-Min-Cluster-Version", std::string(kMinClusterVersion)},
                           {"X-Etcd-Cluster-Id", id_text(who.cluster.value())}};
   if (to) fields.emplace_back("X-Raft-To", id_text(to->value()));
-  if (!who.peer_urls.empty()) fields.emplace_back("X-Peerurls", joined(who.peer_urls));
+  if (!who.peer_urls.empty()) fields.emplace_back("X-Peerurls", join_words(who.peer_urls, ","));
   return fields;
 }
 

@@ -24,7 +24,6 @@ truss_library(waltool
     src/remember.cc
     src/repair.cc
     src/replay.cc
-    src/request.cc
     src/revisions.cc
     src/snap_facts.cc
     src/start.cc
@@ -34,4 +33,4 @@ truss_library(waltool
     src/bumped_db.cc
     src/output_path.cc
   PUBLIC common raft cluster schema snap tool wal
-  PRIVATE bolt mvcc lease proto server)
+  PRIVATE auth bolt mvcc lease proto server)

@@ -2,6 +2,7 @@
 
 #include "restore_db.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/membership.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
@@ -18,17 +19,6 @@ namespace truss::snaptool {
 namespace {
 
 constexpr const char* kPart = ".restoring";
-
-std::vector<raft::Entry> founding_entries(const RestorePlan& plan) {
-  std::vector<raft::Entry> entries;
-  for (const cluster::Member& member : plan.members) {
-    const raft::ConfChange change{0, raft::ConfChangeType::kAddNode, member.id,
-                                  SharedBytes::copy(cluster::member_json(member))};
-    entries.push_back({raft::Term{1}, raft::Index{entries.size() + 1}, raft::EntryType::kConfChange,
-                       SharedBytes::copy(raft::encoded(change))});
-  }
-  return entries;
-}
 
 raft::Snapshot founding_snapshot(const RestorePlan& plan) {
   raft::Snapshot snapshot;
@@ -92,7 +82,7 @@ Result<> write_log(FileSystem& fs, Process& process, Logger& log, const RestoreP
                                 wal::encode_identity({plan.self, plan.cluster.value()}), {}));
   // The vote goes to the smallest id, as etcd's own restore has it.
   wal->save({raft::Term{1}, plan.members.front().id, snapshot.metadata.index},
-            founding_entries(plan));
+            cluster::founding_entries(plan.members));
   snap::Snapshotter snapshotter(fs, log, staging.snap);
   TRUSS_TRY(snapshotter.save(snapshot));
   wal->save_snapshot({snapshot.metadata.index, snapshot.metadata.term},

@@ -6,6 +6,7 @@
 
 #include "truss/cluster/member.h"
 #include "truss/cluster/revision_bump.h"
+#include "truss/common/join.h"
 #include "truss/common/spelling.h"
 #include "truss/common/url.h"
 #include "truss/snaptool/restore.h"
@@ -14,16 +15,6 @@
 // What the flags of a restore mean.
 namespace truss::snaptool {
 namespace {
-
-std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> out;
-  while (true) {
-    const std::size_t end = text.find(separator);
-    out.emplace_back(text.substr(0, end));
-    if (end == std::string_view::npos) return out;
-    text.remove_prefix(end + 1);
-  }
-}
 
 /// Source: types.NewURLs.
 Result<> check_url(const std::string& url) {

@@ -1,4 +1,5 @@
 #include "help.h"
+#include "truss/common/join.h"
 #include "truss/tool/documents.h"
 
 namespace truss::tool {
@@ -20,12 +21,6 @@ std::string quoted_text(std::string_view text, std::string_view quote, std::stri
 std::string zsh_text(std::string_view text) { return quoted_text(text, "'\\''", "[]:"); }
 std::string fish_text(std::string_view text) { return quoted_text(text, "\\'", ""); }
 
-std::string joined(const std::vector<std::string>& words) {
-  std::string out;
-  for (const std::string& word : words) out += (out.empty() ? "" : " ") + word;
-  return out;
-}
-
 // Options of a command and of those before it in the path that share theirs.
 std::vector<const Option*> options_of(const std::vector<Located>& all, const Located& located) {
   std::vector<const Option*> out;
@@ -43,14 +38,14 @@ Hint word_hint(const Command& command) {
 }
 
 std::string bash_value(const Option& option) {
-  if (!option.choices.empty()) return "compgen -W '" + joined(option.choices) + "'";
+  if (!option.choices.empty()) return "compgen -W '" + join_words(option.choices, " ") + "'";
   if (option.hint == Hint::kFile) return "compgen -f";
   if (option.hint == Hint::kFolder) return "compgen -d";
   return {};
 }
 
 std::string zsh_action(Hint hint, const std::vector<std::string>& choices) {
-  if (!choices.empty()) return ":value:(" + joined(choices) + ")";
+  if (!choices.empty()) return ":value:(" + join_words(choices, " ") + ")";
   if (hint == Hint::kFile) return ":file:_files";
   if (hint == Hint::kFolder) return ":folder:_files -/";
   return ":value: ";
@@ -58,7 +53,7 @@ std::string zsh_action(Hint hint, const std::vector<std::string>& choices) {
 
 std::string fish_action(const Option& option) {
   if (option.value_name.empty()) return {};
-  if (!option.choices.empty()) return " -x -a '" + joined(option.choices) + "'";
+  if (!option.choices.empty()) return " -x -a '" + join_words(option.choices, " ") + "'";
   if (option.hint == Hint::kFile) return " -r -F";
   if (option.hint == Hint::kFolder) return " -x -a '(__fish_complete_directories)'";
   return " -x";

@@ -48,9 +48,11 @@ struct AddWrites {
     for (const auto* branch : {&txn.success, &txn.failure})
       for (const mvcc::RequestOp& op : *branch) std::visit(*this, op.op);
   }
-  void operator()(const RevokeRequest&) const { to.revokes = true; }
-  void operator()(const AlarmChange& alarm) const { to.sets_rules = alarm.action != 0; }
-  void operator()(const AuthChange&) const { to.sets_rules = true; }
+  void operator()(const server::LeaseRevokeRequest&) const { to.revokes = true; }
+  void operator()(const server::AlarmRequest& alarm) const {
+    to.sets_rules = alarm.action != server::AlarmAction::kGet;
+  }
+  void operator()(const auth::Request&) const { to.sets_rules = true; }
   void operator()(const auto&) const {}
 };
 

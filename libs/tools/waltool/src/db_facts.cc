@@ -33,12 +33,6 @@ Result<schema::Summary> read_once(FileSystem& fs, const std::string& path, std::
 
 }  // namespace
 
-MemberIds member_ids(const std::vector<cluster::Member>& members) {
-  MemberIds ids;
-  for (const cluster::Member& member : members) ids[member.id.value()] = member.is_learner;
-  return ids;
-}
-
 Result<schema::Summary> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid) {
   tool::UnlockedFiles files(fs);
   for (int i = 1;; ++i) {

@@ -1,9 +1,10 @@
 #include "truss/waltool/evidence.h"
 
 #include <algorithm>
+#include <array>
 
-#include "truss/common/field_reader.h"
 #include "truss/raft/codec.h"
+#include "truss/server/log_request.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/wal/copy.h"
@@ -20,22 +21,17 @@ using wal::RecordType;
 // No record with an entry takes less.
 constexpr std::uint64_t kMinEntryBytes = 24;
 
-/// Of the two forms only this one has a method's name in field 2, behind the id.
-bool is_v2_request(ByteView data) {
-  FieldReader in(data);
-  if (!in.next() || in.field() != 1) return false;
-  in.uint64();
-  if (!in.next() || in.field() != 2) return false;
-  const ByteView method = in.bytes();
-  return in.ok() && (method == "PUT" || method == "POST" || method == "DELETE" ||
-                     method == "QGET" || method == "SYNC" || method == "GET");
-}
-
-/// Of a request of the v2 API. Format: field 3 is its path; the cluster's own lie below `/0/`.
-bool is_about_cluster(ByteView data) {
-  for (FieldReader in(data); in.next();)
-    if (in.field() == 3) return in.bytes().starts_with("/0/");
-  return false;
+/// Returns the path of a bare v2 request, or nullopt for any other entry.
+std::optional<std::string> v2_request_path(ByteView data) {
+  // Such a request begins with the tag of its ID, so most entries need no decoding.
+  if (!data.starts_with('\x08')) return std::nullopt;
+  const auto request = server::decode_log_request(data);
+  if (!request || !request->is_bare) return std::nullopt;
+  const auto& legacy = std::get<server::LegacyRequest>(request->op);
+  constexpr std::array<std::string_view, 6> kMethods = {"PUT",  "POST", "DELETE",
+                                                        "QGET", "SYNC", "GET"};
+  if (std::ranges::count(kMethods, std::string_view(legacy.method)) == 0) return std::nullopt;
+  return legacy.path;
 }
 
 /// A place where entries may have been, until the next entry tells.
@@ -202,9 +198,11 @@ class Folder {
     out_.entry_bytes += entry->data.size();
     while (!out_.conf_changes.empty() && out_.conf_changes.back().index >= head.index)
       out_.conf_changes.pop_back();
-    if (good && head.type == raft::EntryType::kNormal && is_v2_request(entry->data)) {
+    const bool normal = good && head.type == raft::EntryType::kNormal;
+    if (const auto path = normal ? v2_request_path(entry->data) : std::nullopt) {
       out_.last_v2_request = head.index;
-      if (!is_about_cluster(entry->data)) out_.last_v2_of_client = head.index;
+      // The cluster keeps its own v2 keys below /0/.
+      if (!path->starts_with("/0/")) out_.last_v2_of_client = head.index;
     }
     if (!good || head.type != raft::EntryType::kConfChange) return;
     if (auto change = raft::decode_conf_change(entry->data))
@@ -399,12 +397,8 @@ std::uint64_t Evidence::bytes() const {
 }
 
 raft::Index founded_through(const Evidence& evidence) {
-  const auto& changes = evidence.conf_changes;
-  if (changes.empty() || changes.front().index != Index(1)) return Index(0);
   for (const raft::SnapshotMark& mark : evidence.marks) {
-    const std::uint64_t count = mark.index.value();
-    if (count > 0 && count <= changes.size() && changes[count - 1].index == mark.index)
-      return mark.index;
+    if (cluster::has_only_changes_through(evidence.conf_changes, mark.index)) return mark.index;
   }
   return Index(0);
 }

@@ -86,21 +86,7 @@ class Judge {
   MemberIds expected_members() const {
     MemberIds out = snap_ ? snap_->members : MemberIds();
     for (const auto& [index, change] : e_.conf_changes) {
-      if (index <= snapshot_index() || index > applied_) continue;
-      const std::uint64_t id = change.node_id.value();
-      switch (change.type) {
-        case raft::ConfChangeType::kAddNode:
-          out[id] = false;
-          break;
-        case raft::ConfChangeType::kAddLearnerNode:
-          out[id] = true;
-          break;
-        case raft::ConfChangeType::kRemoveNode:
-          out.erase(id);
-          break;
-        case raft::ConfChangeType::kUpdateNode:
-          break;
-      }
+      if (index > snapshot_index() && index <= applied_) cluster::replay_change(change, out);
     }
     return out;
   }

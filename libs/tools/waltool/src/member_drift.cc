@@ -1,7 +1,6 @@
 #include "truss/waltool/member_drift.h"
 
 #include <algorithm>
-#include <set>
 
 #include "db_members.h"
 #include "truss/bolt/bolt.h"
@@ -19,25 +18,20 @@ namespace {
 /// Returns the IDs that may be members, according to the snapshot and the changes after it. The
 /// result includes every addition, although some may have been rejected, because etcd 3.4 stores
 /// an addition before it marks the entry as applied. Only applied removals are subtracted.
-std::set<std::uint64_t> possible_members(const Evidence& e, const SnapFacts& snap) {
-  std::set<std::uint64_t> out;
-  for (const raft::NodeId id : snap.conf_state.voters) out.insert(id.value());
-  for (const raft::NodeId id : snap.conf_state.learners) out.insert(id.value());
+MemberIds possible_members(const Evidence& e, const SnapFacts& snap) {
+  MemberIds out = member_ids(snap.conf_state);
   for (const auto& [index, change] : e.conf_changes) {
-    if (index <= snap.mark.index || change.type == raft::ConfChangeType::kUpdateNode) continue;
-    if (change.type != raft::ConfChangeType::kRemoveNode) {
-      out.insert(change.node_id.value());
-    } else if (index.value() <= e.db->meta.consistent_index) {
-      out.erase(change.node_id.value());
-    }
+    const bool pending_removal = change.type == raft::ConfChangeType::kRemoveNode &&
+                                 index.value() > e.db->meta.consistent_index;
+    if (index > snap.mark.index && !pending_removal) cluster::replay_change(change, out);
   }
   return out;
 }
 
 /// Finds snapshot members that the database omits or wrongly lists as learners. Skips members that
 /// a later entry changes.
-void find_unlisted(const Evidence& e, const SnapFacts& snap,
-                   const std::set<std::uint64_t>& possible, MemberDrift& out) {
+void find_unlisted(const Evidence& e, const SnapFacts& snap, const MemberIds& possible,
+                   MemberDrift& out) {
   for (const cluster::Member& member : snap.described) {
     const bool changed = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
       return at.index > snap.mark.index && at.change.node_id == member.id;
@@ -96,7 +90,7 @@ MemberDrift member_drift(const Evidence& e) {
     return out;
   const auto file = std::ranges::find(e.snaps, start.snapshot, &SnapFacts::mark);
   const SnapFacts snap = file == e.snaps.end() ? SnapFacts() : *file;
-  const std::set<std::uint64_t> possible = possible_members(e, snap);
+  const MemberIds possible = possible_members(e, snap);
   if (possible.empty()) return out;
   for (const auto& [id, learner] : member_ids(e.db->membership.members))
     if (!possible.contains(id)) out.gone.push_back(id);

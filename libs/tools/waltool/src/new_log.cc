@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "truss/common/own_files.h"
+#include "truss/server/snap_files.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -170,17 +171,11 @@ Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir
 Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,
                                       raft::SnapshotMark mark,
                                       const snap::V2Membership& membership) {
-  raft::Snapshot snapshot;
-  auto& conf = snapshot.metadata.conf_state;
-  for (const cluster::Member& member : membership.members)
-    (member.is_learner ? conf.learners : conf.voters).push_back(member.id);
-  snapshot.metadata.index = mark.index;
-  snapshot.metadata.term = mark.term;
-  snapshot.data = SharedBytes::copy(snap::write_v2_store(membership));
+  const raft::Snapshot snapshot = server::make_snapshot(mark, membership);
   NullLogger log;
   TRUSS_TRY(snap::Snapshotter(fs, log, dir.snap).save(snapshot));
   TRUSS_TRY(names.keep_owner(dir.db, join_path(dir.snap, snap::snap_file_name(mark))));
-  return conf;
+  return snapshot.metadata.conf_state;
 }
 
 }  // namespace truss::waltool

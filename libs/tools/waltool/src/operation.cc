@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <array>
 
-#include "truss/common/coding.h"
-#include "truss/common/field_reader.h"
+#include "truss/cluster/member.h"
+#include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
 #include "truss/raft/codec.h"
-#include "truss/tool/json_writer.h"
+#include "truss/server/log_request.h"
+#include "truss/server/proposal.h"
 
 namespace truss::waltool {
 namespace {
@@ -40,13 +41,7 @@ constexpr NamedField kOtherFields[] = {{1000, "auth_enable"},
                                        {1302, "downgrade_info_set"},
                                        {9900, "downgrade_version_test"}};
 
-std::string plain_hex(std::uint64_t id) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%llx", static_cast<unsigned long long>(id));
-  return text;
-}
-
-std::string decimal(std::int64_t n) { return std::to_string(n); }
+std::string lease_text(std::int64_t id) { return cluster::id_text(static_cast<std::uint64_t>(id)); }
 
 std::string key_text(ByteView key, ByteView end) {
   return end.empty() ? truss::quoted(key)
@@ -57,8 +52,7 @@ std::string touch_text(const Touch& touch) {
   switch (touch.kind) {
     case OperationKind::kPut:
       return "put " + truss::quoted(touch.key) + " " + std::to_string(touch.value.size()) + " B" +
-             (touch.lease != 0 ? " lease " + plain_hex(static_cast<std::uint64_t>(touch.lease))
-                               : "");
+             (touch.lease != 0 ? " lease " + lease_text(touch.lease) : "");
     case OperationKind::kDeleteRange:
       return "delete " + key_text(touch.key, touch.range_end);
     default:
@@ -94,163 +88,121 @@ void add_touches(const mvcc::TxnRequest& txn, std::vector<Touch>& out) {
   }
 }
 
-class Decoder {
- public:
-  explicit Decoder(ByteView data) : data_(data) {}
-
-  Operation run() {
-    const bool whole = internal();
-    out_.internal = whole;
-    if (whole && out_.kind != OperationKind::kUnknown) return std::move(out_);
-    out_ = {};
-    if (legacy()) return std::move(out_);
-    out_ = {};
-    out_.internal = whole;
-    out_.text = "undecodable entry of " + std::to_string(data_.size()) + " B";
-    return std::move(out_);
+/// Returns the user or the role that an auth request is about. It never returns a password.
+template <class Request>
+ByteView subject_of(const Request& request) {
+  if constexpr (requires { request.name; }) {
+    return request.name;
+  } else if constexpr (requires { request.user; }) {
+    return request.user;
+  } else if constexpr (requires { request.role; }) {
+    return request.role;
+  } else {
+    return {};
   }
+}
 
- private:
-  bool internal() {
-    FieldReader in(data_);
-    while (in.next()) field(in);
-    return in.ok();
+/// Fills in the kind, the text and the keys of an operation. Other requests stay kUnknown.
+struct Describer {
+  void operator()(const mvcc::PutRequest& put) const { keyed(touch_of(put)); }
+  void operator()(const mvcc::DeleteRangeRequest& range) const { keyed(touch_of(range)); }
+  void operator()(const mvcc::TxnRequest& txn) const {
+    add_touches(txn, out.touches);
+    set(OperationKind::kTxn, "txn if " + std::to_string(txn.compare.size()) + " then " +
+                                 std::to_string(txn.success.size()) + " else " +
+                                 std::to_string(txn.failure.size()));
+    for (const Touch& touch : out.touches) out.text += "; " + touch_text(touch);
   }
-
-  template <class Request>
-  void keyed(OperationKind kind, FieldReader& in) {
-    Request request;
-    mvcc::read(request, in.bytes(), in);
-    out_.kind = kind;
-    if constexpr (std::is_same_v<Request, mvcc::TxnRequest>) {
-      add_touches(request, out_.touches);
-      out_.text = "txn if " + std::to_string(request.compare.size()) + " then " +
-                  std::to_string(request.success.size()) + " else " +
-                  std::to_string(request.failure.size());
-      for (const Touch& touch : out_.touches) out_.text += "; " + touch_text(touch);
-    } else {
-      out_.touches.push_back(touch_of(request));
-      out_.text = touch_text(out_.touches.back());
+  void operator()(const server::CompactionRequest& request) const {
+    set(OperationKind::kCompaction, "compact revision=" + std::to_string(request.revision) +
+                                        " physical=" + (request.physical ? "1" : "0"));
+  }
+  void operator()(const server::LeaseGrantRequest& request) const {
+    set(OperationKind::kLeaseGrant,
+        "lease grant ttl=" + std::to_string(request.ttl_seconds) + " id=" + lease_text(request.id));
+  }
+  void operator()(const server::LeaseRevokeRequest& request) const {
+    set(OperationKind::kLeaseRevoke, "lease revoke id=" + lease_text(request.id));
+  }
+  void operator()(const server::LeaseCheckpointRequest& request) const {
+    const std::size_t count = request.checkpoints.size();
+    set(OperationKind::kLeaseCheckpoint,
+        "lease checkpoint for " + std::to_string(count) + (count == 1 ? " lease" : " leases"));
+  }
+  void operator()(const server::AlarmRequest& request) const {
+    const auto member = static_cast<std::int64_t>(request.alarm.member.value());
+    set(OperationKind::kAlarm, "alarm action=" + std::to_string(static_cast<int>(request.action)) +
+                                   " member=" + std::to_string(member) + " alarm=" +
+                                   std::to_string(static_cast<int>(request.alarm.alarm)));
+  }
+  void operator()(const auth::Request& request) const {
+    named(OperationKind::kAuth, auth::field_of(request),
+          std::visit([](const auto& one) { return subject_of(one); }, request));
+  }
+  void operator()(const server::ClusterVersionSet& request) const {
+    of_cluster(server::Op::kClusterVersionSet, request.version);
+  }
+  void operator()(const server::MemberAttributesSet&) const {
+    of_cluster(server::Op::kMemberAttributesSet, {});
+  }
+  void operator()(const server::DowngradeInfoSet&) const {
+    of_cluster(server::Op::kDowngradeInfoSet, {});
+  }
+  void operator()(const server::NoChange& request) const {
+    if (request.field != server::NoChange::kRangeField) {
+      const auto version = decode_proto<ByteView>(request.encoded, kSingleField);
+      return named(OperationKind::kCluster, request.field, version.value_or(""));
     }
+    mvcc::RangeRequest range;
+    FieldReader root(ByteView{});
+    mvcc::read(range, request.encoded, root);
+    keyed(touch_of(range));
+  }
+  void operator()(const server::LegacyRequest& request) const {
+    const auto is_capital = [](char c) { return c >= 'A' && c <= 'Z'; };
+    if (request.method.empty() || !std::ranges::all_of(request.method, is_capital)) return;
+    set(OperationKind::kRequest,
+        "method=" + request.method + " path=" + truss::quoted(request.path));
+    if (request.value.empty()) return;
+    out.text += " value=" + truss::quoted(ByteView(request.value).substr(0, 256));
+  }
+  void operator()(const auto&) const {}
+
+  void set(OperationKind kind, std::string text) const {
+    out.kind = kind;
+    out.text = std::move(text);
+  }
+  void keyed(const Touch& touch) const {
+    out.touches.push_back(touch);
+    set(touch.kind, touch_text(touch));
+  }
+  void named(OperationKind kind, std::uint32_t field, ByteView subject) const {
+    const auto* known = std::ranges::find(kOtherFields, field, &NamedField::field);
+    if (known == std::end(kOtherFields)) return;
+    out.name = known->name;
+    set(kind, out.name + (subject.empty() ? "" : " " + truss::quoted(subject)));
+  }
+  void of_cluster(server::Op op, ByteView subject) const {
+    named(OperationKind::kCluster, static_cast<std::uint32_t>(op), subject);
   }
 
-  /// Numbers of a small message, by field.
-  void numbers(OperationKind kind, FieldReader& in, const char* what,
-               std::initializer_list<const char*> names, bool hex_last) {
-    FieldReader inner(in.bytes(), in);
-    std::array<std::int64_t, 4> values{};
-    while (inner.next()) {
-      if (inner.field() >= 1 && inner.field() <= names.size())
-        values.at(inner.field()) = inner.int64();
-    }
-    out_.kind = kind;
-    out_.text = what;
-    std::size_t i = 1;
-    for (const char* name : names) {
-      const bool hex = hex_last && i == names.size();
-      out_.text +=
-          " " + std::string(name) + "=" +
-          (hex ? plain_hex(static_cast<std::uint64_t>(values.at(i))) : decimal(values.at(i)));
-      ++i;
-    }
-  }
-
-  void checkpoints(FieldReader& in) {
-    FieldReader inner(in.bytes(), in);
-    std::size_t count = 0;
-    while (inner.next()) count += inner.field() == 1;
-    out_.kind = OperationKind::kLeaseCheckpoint;
-    out_.text =
-        "lease checkpoint for " + std::to_string(count) + (count == 1 ? " lease" : " leases");
-  }
-
-  void header(FieldReader& in) {
-    FieldReader inner(in.bytes(), in);
-    while (inner.next()) {
-      if (inner.field() == 1) out_.id = inner.uint64();
-      if (inner.field() == 2) out_.user = inner.bytes();
-    }
-  }
-
-  void field(FieldReader& in) {
-    switch (in.field()) {
-      case 1:
-        out_.id = in.uint64();
-        return;
-      case 2:
-        v2(in);
-        return;
-      case 3:
-        return keyed<mvcc::RangeRequest>(OperationKind::kRange, in);
-      case 4:
-        return keyed<mvcc::PutRequest>(OperationKind::kPut, in);
-      case 5:
-        return keyed<mvcc::DeleteRangeRequest>(OperationKind::kDeleteRange, in);
-      case 6:
-        return keyed<mvcc::TxnRequest>(OperationKind::kTxn, in);
-      case 7:
-        return numbers(OperationKind::kCompaction, in, "compact", {"revision", "physical"}, false);
-      case 8:
-        return numbers(OperationKind::kLeaseGrant, in, "lease grant", {"ttl", "id"}, true);
-      case 9:
-        return numbers(OperationKind::kLeaseRevoke, in, "lease revoke", {"id"}, true);
-      case 10:
-        return numbers(OperationKind::kAlarm, in, "alarm", {"action", "member", "alarm"}, false);
-      case 11:
-        return checkpoints(in);
-      case 100:
-        return header(in);
-      default:
-        return other(in);
-    }
-  }
-
-  void other(FieldReader& in) {
-    for (const NamedField& named : kOtherFields) {
-      if (named.field != in.field()) continue;
-      out_.kind = named.field >= 1300 ? OperationKind::kCluster : OperationKind::kAuth;
-      out_.name = out_.text = named.name;
-      FieldReader inner(in.bytes(), in);
-      while (inner.next()) {
-        // Names of users, roles and versions; never field 2 or above, where passwords are.
-        if (inner.field() == 1 && named.field != 1301 && named.field != 1302)
-          out_.text += " " + truss::quoted(inner.bytes());
-      }
-    }
-  }
-
-  void v2(FieldReader& in) {
-    const ByteView body = in.bytes();
-    FieldReader inner(body, in);
-    while (inner.next()) {
-    }
-    if (inner.ok()) request(body);
-  }
-
-  bool legacy() { return request(data_) && out_.kind == OperationKind::kRequest; }
-
-  bool request(ByteView bytes) {
-    PbReader in(bytes);
-    std::string method;
-    std::string path;
-    std::string value;
-    while (in.next()) {
-      if (in.field() == 1) out_.id = in.varint();
-      if (in.field() == 2) method = in.bytes();
-      if (in.field() == 3) path = in.bytes();
-      if (in.field() == 4) value = in.bytes();
-    }
-    const bool word = std::ranges::all_of(method, [](char c) { return c >= 'A' && c <= 'Z'; });
-    if (!in.ok() || method.empty() || !word) return false;
-    out_.kind = OperationKind::kRequest;
-    out_.text = "method=" + tool::printable(method) + " path=" + truss::quoted(path);
-    if (!value.empty()) out_.text += " value=" + truss::quoted(ByteView(value).substr(0, 256));
-    return true;
-  }
-
-  ByteView data_;
-  Operation out_;
+  Operation& out;
 };
+
+Operation normal_entry(ByteView data) {
+  Operation out;
+  if (const auto request = server::decode_log_request(data)) {
+    out.internal = !request->is_bare;
+    std::visit(Describer{out}, request->op);
+    if (out.kind != OperationKind::kUnknown) {
+      out.id = request->id;
+      out.user = request->by.user;
+      return out;
+    }
+  }
+  out.text = "undecodable entry of " + std::to_string(data.size()) + " B";
+  return out;
+}
 
 Operation conf_change(ByteView data) {
   Operation out;
@@ -262,7 +214,7 @@ Operation conf_change(ByteView data) {
   out.kind = OperationKind::kConfChange;
   out.id = change->id;
   out.text = std::string("method=") + kMethods.at(static_cast<std::size_t>(change->type)) +
-             " id=" + plain_hex(change->node_id.value());
+             " id=" + cluster::id_text(change->node_id);
   if (!change->context.empty()) out.text += " context=" + truss::quoted(change->context.view());
   return out;
 }
@@ -289,7 +241,7 @@ Operation decode_operation(raft::EntryType type, ByteView data) {
     out.internal = true;
     out.text = "a new leader's empty entry";
   } else {
-    out = Decoder(data).run();
+    out = normal_entry(data);
   }
   if (out.name.empty()) out.name = operation_name(out.kind);
   return out;

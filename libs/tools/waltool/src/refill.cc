@@ -64,11 +64,13 @@ struct LogSurvey {
     }
     const LoggedRequest request = decode_request(entry.data);
     if (std::holds_alternative<mvcc::PutRequest>(request)) sure.push_back(last);
-    auth |= std::holds_alternative<AuthChange>(request);
-    if (const auto* grant = std::get_if<GrantRequest>(&request)) granted.insert(grant->id);
-    if (const auto* revoke = std::get_if<RevokeRequest>(&request)) need_lease(revoke->id);
-    if (const auto* alarm = std::get_if<AlarmChange>(&request)) {
-      before.no_space |= !alarm_seen && alarm->action == 2;
+    auth |= std::holds_alternative<auth::Request>(request);
+    if (const auto* grant = std::get_if<server::LeaseGrantRequest>(&request))
+      granted.insert(grant->id);
+    if (const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request))
+      need_lease(revoke->id);
+    if (const auto* alarm = std::get_if<server::AlarmRequest>(&request)) {
+      before.no_space |= !alarm_seen && alarm->action == server::AlarmAction::kDeactivate;
       alarm_seen = true;
     }
   }

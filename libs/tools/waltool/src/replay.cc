@@ -28,7 +28,7 @@ struct Replay::Impl {
   std::unique_ptr<mvcc::Backend> backend;
   std::unique_ptr<lease::Lessor> lessor;
   std::unique_ptr<mvcc::Store> store;
-  std::set<std::int64_t>
+  std::set<raft::NodeId>
       without_space;  ///< the members with a NOSPACE alarm; 0 is an unknown member
 
   ~Impl() { close(); }
@@ -53,7 +53,7 @@ struct Replay::Impl {
     for (const std::int64_t id : before.leases)
       if (!lessor->contains(lease::LeaseId{id})) (void)lessor->grant(lease::LeaseId{id}, kLostTtl);
     store->set_lease_links(lessor.get());
-    if (before.no_space) without_space.insert(0);
+    if (before.no_space) without_space.insert(raft::kNoNode);
     return {};
   }
 
@@ -65,8 +65,7 @@ struct Replay::Impl {
     return Unexpected(done.error());
   }
 
-  Result<> run(const std::monostate&) { return {}; }
-  Result<> run(const AuthChange&) { return {}; }
+  Result<> run(const auto& /*other*/) { return {}; }
   Result<> run(const mvcc::PutRequest& request) {
     return without_space.empty() ? corruption_only(mvcc::apply_put(*store, request)) : Result<>();
   }
@@ -77,25 +76,22 @@ struct Replay::Impl {
     if (!without_space.empty() && mvcc::txn_cost(request, false) > 0) return {};
     return corruption_only(mvcc::apply_txn(*store, request));
   }
-  Result<> run(const CompactRequest& request) {
+  Result<> run(const server::CompactionRequest& request) {
     return corruption_only(store->compact(request.revision));
   }
-  Result<> run(const GrantRequest& request) {
+  Result<> run(const server::LeaseGrantRequest& request) {
     if (!without_space.empty()) return {};
-    return corruption_only(lessor->grant(lease::LeaseId{request.id}, request.ttl));
+    return corruption_only(lessor->grant(lease::LeaseId{request.id}, request.ttl_seconds));
   }
-  Result<> run(const RevokeRequest& request) {
+  Result<> run(const server::LeaseRevokeRequest& request) {
     return corruption_only(lessor->revoke(lease::LeaseId{request.id}, *store));
   }
-  Result<> run(const AlarmChange& change) {
-    constexpr std::int64_t kOn = 1;
-    constexpr std::int64_t kOff = 2;
-    constexpr std::int64_t kNoSpace = 1;
-    if (change.alarm != kNoSpace) return {};
-    if (change.action == kOn) without_space.insert(change.member);
-    if (change.action != kOff) return {};
-    without_space.erase(change.member);
-    without_space.erase(0);
+  Result<> run(const server::AlarmRequest& change) {
+    if (change.alarm.alarm != server::AlarmType::kNoSpace) return {};
+    if (change.action == server::AlarmAction::kActivate) without_space.insert(change.alarm.member);
+    if (change.action != server::AlarmAction::kDeactivate) return {};
+    without_space.erase(change.alarm.member);
+    without_space.erase(raft::kNoNode);
     return {};
   }
 };

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "truss/server/snap_files.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 #include "truss/waltool/evidence.h"
@@ -7,11 +8,8 @@
 namespace truss::waltool {
 namespace {
 
-constexpr std::uint64_t kMaxSnapBytes = 256 << 20;
-
-Result<> read_into(FileSystem& fs, const std::string& path, SnapFacts& facts) {
-  TRUSS_ASSIGN(const std::string bytes, read_file(fs, path, kMaxSnapBytes));
-  TRUSS_ASSIGN(const raft::Snapshot snapshot, snap::decode_snap_file(bytes));
+Result<> read_into(FileSystem& fs, const std::string& dir, SnapFacts& facts) {
+  TRUSS_ASSIGN(const raft::Snapshot snapshot, server::read_snap_file(fs, dir, facts.mark));
   const auto& metadata = snapshot.metadata;
   if (metadata.index != facts.mark.index || metadata.term != facts.mark.term)
     return fail(Code::kCorruption, "the snapshot's index or term does not match its file name");
@@ -33,7 +31,7 @@ Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir
     const auto mark = snap::parse_snap_file_name(name);
     if (!mark) continue;
     SnapFacts facts{.name = name, .mark = *mark};
-    const auto read = read_into(fs, join_path(dir, name), facts);
+    const auto read = read_into(fs, dir, facts);
     if (!read && read.error().code == Code::kPermissionDenied) return Unexpected(read.error());
     facts.readable = read.has_value();
     if (!read) facts.error = read.error().message;

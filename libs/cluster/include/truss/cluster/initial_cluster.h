@@ -14,5 +14,7 @@ using InitialCluster = std::map<std::string, std::vector<std::string>>;
 /// Parses `a=http://h1:2380,b=http://h2:2380,a=…` into names and URLs. The URLs are not validated.
 /// Returns nullopt if an item has no `=`, an empty name or an empty URL.
 std::optional<InitialCluster> parse_initial_cluster(std::string_view text);
+/// Returns the text that parse_initial_cluster() reads.
+std::string initial_cluster_text(const InitialCluster& cluster);
 
 }  // namespace truss::cluster

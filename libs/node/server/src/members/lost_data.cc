@@ -7,6 +7,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/server/vocabulary.h"
@@ -17,12 +18,6 @@ namespace truss::server {
 namespace {
 
 constexpr std::uint64_t kMaxMarkerBytes = 4096;
-
-std::string comma_separated(const std::vector<std::string>& urls) {
-  std::string out;
-  for (const std::string& url : urls) out += (out.empty() ? "" : ",") + url;
-  return out;
-}
 
 std::string stranded_path(const Config& config) { return lost_data_mark(config) + ".entries"; }
 
@@ -55,7 +50,7 @@ std::string lost_data_advice(const Config& config, raft::NodeId id) {
          " lacks its data, so the member must not vote. Check --data-dir. If the data is lost, "
          "replace the member (see docs/guides/membership.md): run `etcdctl member remove " +
          id_text(id) + "` and `etcdctl member add " + config.name +
-         " --learner --peer-urls=" + comma_separated(config.advertise_peer_urls) +
+         " --learner --peer-urls=" + join_words(config.advertise_peer_urls, ",") +
          "`, start the member on an empty directory with --initial-cluster-state=existing, and "
          "then promote it. Alternatively, " +
          (config.initial_cluster.size() <= 1 ? "add the other members to --initial-cluster, and "
@@ -69,7 +64,7 @@ std::string last_copy_advice(const Config& config) {
     members.push_back(config.name + "=" + url);
   return "to start a new cluster from this data, copy the directory as a backup, run `walctl "
          "remember --members " +
-         comma_separated(members) + (config.wal_dir.empty() ? "" : " --wal-dir " + config.wal_dir) +
+         join_words(members, ",") + (config.wal_dir.empty() ? "" : " --wal-dir " + config.wal_dir) +
          " " + config.data_dir + " " + cluster::kRevisionBumpFlags +
          "`, and start the member without --force-new-cluster (see "
          "docs/guides/disaster-recovery.md)";

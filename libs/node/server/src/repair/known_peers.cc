@@ -8,7 +8,7 @@
 #include "snapshots/db_summary.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
-#include "truss/snap/snap_file.h"
+#include "truss/server/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 
@@ -21,9 +21,8 @@ struct Roster {
   raft::Index index;  ///< of the snapshot
 };
 
-Result<Roster> roster_in(FileSystem& files, const std::string& path) {
-  TRUSS_ASSIGN(const std::string bytes, read_file(files, path));
-  TRUSS_ASSIGN(const auto snapshot, snap::decode_snap_file(bytes));
+Result<Roster> roster_in(const DataDir& dir, FileSystem& files, raft::SnapshotMark mark) {
+  TRUSS_ASSIGN(const auto snapshot, read_snap_file(files, dir.snap, mark));
   TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
   Roster roster{{}, {document.removed.begin(), document.removed.end()}, snapshot.metadata.index};
   for (const Member& member : document.members) roster.members[member.id] = member;
@@ -34,7 +33,7 @@ Roster newest_roster(const DataDir& dir, FileSystem& files) {
   NullLogger quiet;
   const auto marks = snap::Snapshotter(files, quiet, dir.snap).list();
   for (const raft::SnapshotMark& mark : marks.value_or(std::vector<raft::SnapshotMark>())) {
-    auto roster = roster_in(files, join_path(dir.snap, snap::snap_file_name(mark)));
+    auto roster = roster_in(dir, files, mark);
     if (roster) return *std::move(roster);
   }
   return {};

@@ -5,11 +5,12 @@
 
 #include "members/level.h"
 #include "repair/database_view.h"
+#include "snapshots/database_membership.h"
+#include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
-#include "truss/snap/snap_file.h"
+#include "truss/server/snap_files.h"
 #include "truss/snap/snapshotter.h"
-#include "truss/snap/v2_store.h"
 #include "truss/wal/wal.h"
 
 namespace truss::server {
@@ -17,27 +18,18 @@ namespace {
 
 Result<raft::Snapshot> snapshot_of(raft::SnapshotMark mark, const DbSummary& db,
                                    raft::NodeId self) {
-  const schema::Membership& stored = db.membership;
-  snap::V2Membership document{stored.members, stored.removed, stored.cluster_version};
-  std::ranges::sort(document.members, {}, &Member::id);
-  std::ranges::sort(document.removed);
+  snap::V2Membership document = stored_membership(db);
   if (std::ranges::count(document.members, self, &Member::id) == 0 &&
       std::ranges::count(document.removed, self) == 0) {
     return fail(Code::kFailedPrecondition, "the copy of the database does not list this member");
   }
-  raft::Snapshot snapshot;
-  snapshot.metadata.index = mark.index;
-  snapshot.metadata.term = mark.term;
-  raft::ConfState& conf = snapshot.metadata.conf_state;
   for (Member& member : document.members) {
     // Some releases of etcd do not record a promotion in the bucket `members`.
     if (db.meta.conf_state) {
       member.is_learner = std::ranges::count(db.meta.conf_state->learners, member.id.value()) > 0;
     }
-    (member.is_learner ? conf.learners : conf.voters).push_back(member.id);
   }
-  snapshot.data = SharedBytes::copy(snap::write_v2_store(document));
-  return snapshot;
+  return make_snapshot(mark, document);
 }
 
 raft::SnapshotMark newest_committed_snapshot(const WalSurvey& wal) {
@@ -56,8 +48,7 @@ std::set<raft::NodeId> ids_in_wal(const WalSurvey& wal, const DataDir& dir, File
       ids.insert(change->node_id);
   }
   for (const raft::SnapshotMark& mark : wal.snapshots) {
-    const auto bytes = read_file(files, join_path(dir.snap, snap::snap_file_name(mark)));
-    const auto snapshot = snap::decode_snap_file(bytes.value_or(""));
+    const auto snapshot = read_snap_file(files, dir.snap, mark);
     if (!snapshot) continue;
     const raft::ConfState& conf = snapshot->metadata.conf_state;
     ids.insert(conf.voters.begin(), conf.voters.end());
@@ -83,8 +74,8 @@ bool lists_only_strangers(const DbSummary& db, const WalSurvey& wal, const DataD
 /// Whether the database has keys, although it has applied nothing but membership changes.
 bool has_unexplained_keys(std::uint64_t index, const WalSurvey& wal, const DataDir& dir,
                           FileSystem& files) {
-  if (index == 0 || index > wal.conf_changes.size() || !wal.is_complete()) return false;
-  if (wal.conf_changes[index - 1].index.value() != index) return false;
+  if (!cluster::has_only_changes_through(wal.conf_changes, raft::Index(index))) return false;
+  if (!wal.is_complete()) return false;
   return std::ranges::any_of(DatabaseView::of_file(files, dir.db), [index](const auto& view) {
     return view->state().index == index && view->state().revision > 1;
   });
@@ -100,8 +91,7 @@ LogFit::LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files) : wa
   for (const raft::SnapshotMark& mark : wal.snapshots) {
     if (mark.index > wal.hard_state.commit) continue;
     if (wal.term_of(mark.index) != mark.term) superseded_ = std::max(superseded_, mark.index);
-    const auto bytes = read_file(files, join_path(dir.snap, snap::snap_file_name(mark)));
-    if (by_record || (bytes && snap::decode_snap_file(*bytes))) starts_.push_back(mark.index);
+    if (by_record || read_snap_file(files, dir.snap, mark)) starts_.push_back(mark.index);
   }
 }
 

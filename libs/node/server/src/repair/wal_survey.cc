@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "requests/log_request.h"
+#include "truss/cluster/membership.h"
 #include "truss/common/zeros.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/log_reader.h"
@@ -127,10 +128,7 @@ std::optional<raft::Term> WalSurvey::term_of(raft::Index index) const {
 bool WalSurvey::is_complete() const {
   if (!intact || !has_first_segment || first > raft::Index(1)) return false;
   return std::ranges::all_of(snapshots, [this](const raft::SnapshotMark& mark) {
-    // A restore writes one membership change for each member, and then a snapshot.
-    const std::uint64_t count = mark.index.value();
-    const bool restored =
-        count <= conf_changes.size() && conf_changes[count - 1].index == mark.index;
+    const bool restored = cluster::has_only_changes_through(conf_changes, mark.index);
     return !restored && term_of(mark.index) == mark.term;
   });
 }

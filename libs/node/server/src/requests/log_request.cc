@@ -39,61 +39,31 @@ constexpr auto kAttributesLayout = [](auto& request, auto& field) {
 };
 constexpr auto kMemberAttributesLayout = [](auto& request, auto& field) {
   field(1, request.member);
-  field(2, request, kAttributesLayout);
+  field.required(2, request, kAttributesLayout);
 };
 constexpr auto kDowngradeLayout = [](auto& request, auto& field) {
   field(1, request.info.enabled);
   field(2, request.info.target_version);
 };
 
-/// All fields of the v2 Request, each with the wire type that etcd's decoder insists on.
-void read(LegacyRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        out.id = in.uint64();
-        break;
-      case 2:
-        out.method = in.bytes();
-        break;
-      case 3:
-        out.path = in.bytes();
-        break;
-      case 4:
-        out.value = in.bytes();
-        break;
-      case 6:
-        (void)in.bytes();
-        break;
-      case 5:
-      case 7:
-      case 8:
-      case 9:
-      case 10:
-      case 11:
-      case 12:
-      case 13:
-      case 14:
-      case 15:
-      case 16:
-      case 17:
-        (void)in.uint64();
-        break;
-      default:
-        break;
-    }
-  }
-}
-
-void read_header(LogRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    if (in.field() == 1) out.id = in.uint64();
-    if (in.field() == 2) out.by.user = in.bytes();
-    if (in.field() == 3) out.by.revision = in.uint64();
-  }
-}
+constexpr auto kRequestHeaderLayout = [](auto& request, auto& field) {
+  field(1, request.id);
+  field(2, request.by.user);
+  field(3, request.by.revision);
+};
+/// All fields of the v2 Request. The unused ones are listed because etcd's decoder insists on their
+/// wire types. Only decoding uses this layout; see encode_legacy_put().
+constexpr auto kLegacyLayout = [](auto& request, auto& field) {
+  field(1, request.id);
+  field(2, request.method);
+  field(3, request.path);
+  field(4, request.value);
+  std::uint64_t unused_number = 0;
+  ByteView unused_text;
+  field(5, unused_number);
+  field(6, unused_text);
+  for (std::uint32_t number = 7; number <= 17; ++number) field(number, unused_number);
+};
 
 /// Reads into the alternative T, keeping what an earlier occurrence of the field left there.
 template <class T>
@@ -111,8 +81,7 @@ void read_op(LogRequest& out, const Layout& layout, FieldReader& in) {
 void read_other(LogRequest& out, FieldReader& in) {
   const std::uint32_t field = in.field();
   if (field == kDowngradeVersionTestField) {
-    (void)in.bytes();
-    out.op = NoChange{field};
+    out.op = NoChange{field, in.bytes()};
     return;
   }
   auto request = auth::request_of(field);
@@ -128,12 +97,12 @@ void read_field(LogRequest& out, std::uint64_t& bare_id, FieldReader& in) {
       bare_id = in.uint64();
       break;
     case 2:
-      read_op<LegacyRequest>(out, in);
+      read_op<LegacyRequest>(out, kLegacyLayout, in);
       break;
-    case 3: {
+    case NoChange::kRangeField: {
       mvcc::RangeRequest ignored;
       read(ignored, in.bytes(), in);
-      out.op = NoChange{3};
+      out.op = NoChange{NoChange::kRangeField, in.bytes()};
       break;
     }
     case 4:
@@ -161,7 +130,7 @@ void read_field(LogRequest& out, std::uint64_t& bare_id, FieldReader& in) {
       read_op<LeaseCheckpointRequest>(out, kLeaseCheckpointLayout, in);
       break;
     case 100:
-      read_header(out, in.bytes(), in);
+      merge_proto(out, kRequestHeaderLayout, in.bytes(), in);
       break;
     case 1300:
       read_op<ClusterVersionSet>(out, kVersionLayout, in);
@@ -212,15 +181,13 @@ Result<T> decode_body(ByteView body, std::string_view what) {
 Result<LogRequest> decode_log_request(ByteView data) {
   Result<LogRequest> internal = decode_internal(data);
   if (internal) return internal;
-  FieldReader root(ByteView{});
-  LegacyRequest legacy;
-  read(legacy, data, root);
-  if (!root.ok()) {
+  auto legacy = decode_proto<LegacyRequest>(data, kLegacyLayout);
+  if (!legacy) {
     return fail(Code::kCorruption, "log entry: neither an InternalRaftRequest nor a v2 Request (" +
                                        std::to_string(data.size()) + " bytes)");
   }
-  const std::uint64_t id = legacy.id;
-  return LogRequest{.id = id, .by = {}, .op = std::move(legacy)};
+  const std::uint64_t id = legacy->id;
+  return LogRequest{.id = id, .by = {}, .op = *std::move(legacy), .is_bare = true};
 }
 
 std::string encode_body(const CompactionRequest& op) { return encode_proto(op, kCompactionLayout); }

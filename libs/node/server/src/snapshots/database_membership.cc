@@ -28,11 +28,16 @@ void rewind_membership(const raft::ConfState& conf, snap::V2Membership& membersh
 
 }  // namespace
 
-snap::V2Membership membership_of(const DbSummary& db) {
+snap::V2Membership stored_membership(const DbSummary& db) {
   const schema::Membership& stored = db.membership;
   snap::V2Membership out{stored.members, stored.removed, stored.cluster_version};
   std::ranges::sort(out.members, {}, &cluster::Member::id);
   std::ranges::sort(out.removed);
+  return out;
+}
+
+snap::V2Membership membership_of(const DbSummary& db) {
+  snap::V2Membership out = stored_membership(db);
   if (!db.meta.conf_state) return out;
   // Some releases of etcd do not record a promotion in the bucket `members`.
   for (cluster::Member& member : out.members) {
@@ -68,14 +73,6 @@ bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record) 
   if (db.meta.storage_version) return true;
   if (db.meta.consistent_index == record.mark.index.value()) return members == recorded;
   return db.meta.conf_state && members == configured_ids(*db.meta.conf_state);
-}
-
-raft::ConfState conf_state_of(const snap::V2Membership& membership) {
-  raft::ConfState conf;
-  for (const cluster::Member& member : membership.members) {
-    (member.is_learner ? conf.learners : conf.voters).push_back(member.id);
-  }
-  return conf;
 }
 
 }  // namespace truss::server

@@ -8,6 +8,9 @@
 /// `.snap` files and sends such snapshots, and etcd 3.7 accepts both. Thread: any.
 namespace truss::server {
 
+/// Returns the members as the database lists them, sorted by ID.
+snap::V2Membership stored_membership(const DbSummary& db);
+
 /// Returns the membership at the database's consistent index.
 snap::V2Membership membership_of(const DbSummary& db);
 
@@ -19,8 +22,5 @@ snap::V2Membership membership_at(const raft::SnapshotMetadata& snapshot, const D
 /// Whether the database can replace the `.snap` file of `record`, a snapshot that it covers. Before
 /// etcd 3.6, the member list in the database could be wrong without anyone noticing.
 bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record);
-
-/// Returns the voters and learners of `membership`.
-raft::ConfState conf_state_of(const snap::V2Membership& membership);
 
 }  // namespace truss::server

@@ -11,6 +11,7 @@
 #include "start/recovery.h"
 #include "start/wal_location.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/snap/snapshotter.h"
@@ -130,7 +131,7 @@ Result<const Member*> find_self(const Config& config, const std::vector<Member>&
 }
 
 void write_founding_entries(const std::vector<Member>& members, Opened& opened) {
-  opened.entries = founding_entries(members);
+  opened.entries = cluster::founding_entries(members);
   opened.hard_state = {raft::Term{1}, raft::kNoNode, raft::Index{members.size()}};
   opened.wal->save(opened.hard_state, opened.entries);
 }
@@ -157,9 +158,10 @@ Result<> check_advertised(const Config& config, const std::vector<std::string>& 
                                             " but missing from --initial-advertise-peer-urls=" +
                                             missing(advertised, {}, ""));
   }
-  return fail(Code::kInvalidArgument,
-              "--initial-advertise-peer-urls has " + missing(advertised, initial, "") +
-                  " but missing from --initial-cluster=" + text_of({{config.name, initial}}));
+  return fail(Code::kInvalidArgument, "--initial-advertise-peer-urls has " +
+                                          missing(advertised, initial, "") +
+                                          " but missing from --initial-cluster=" +
+                                          cluster::initial_cluster_text({{config.name, initial}}));
 }
 
 ClusterId cluster_id(const std::vector<Member>& founders) {
@@ -267,7 +269,7 @@ Result<> load_membership(const DbSummary& db, Opened& opened, Logger& logger) {
       "the newest snapshot has no usable .snap file; reading the members from the database",
       {{"snapshot-index", snapshot.index.value()}, {"consistent-index", db.meta.consistent_index}});
   opened.membership = membership_of(db);
-  snapshot.conf_state = conf_state_of(opened.membership);
+  snapshot.conf_state = cluster::conf_state_of(opened.membership.members);
   snapshot.index = raft::Index(db.meta.consistent_index);
   std::vector<raft::Entry>& entries = opened.entries;
   const auto unapplied = std::ranges::upper_bound(entries, snapshot.index, {}, &raft::Entry::index);
@@ -393,8 +395,9 @@ Result<std::vector<Member>> configured_members(const Config& config) {
     std::sort(member.peer_urls.begin(), member.peer_urls.end());
     for (const std::string& url : urls) {
       if (seen.insert(url).second) continue;
-      return fail(Code::kInvalidArgument,
-                  "initial cluster " + text_of(cluster) + " has duplicate url");
+      return fail(
+          Code::kInvalidArgument,
+          "initial cluster " + cluster::initial_cluster_text(cluster) + " has duplicate url");
     }
     members.push_back(std::move(member));
   }
@@ -412,21 +415,10 @@ Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry
   return members;
 }
 
-std::vector<raft::Entry> founding_entries(const std::vector<Member>& members) {
-  std::vector<raft::Entry> entries;
-  for (const Member& member : members) {
-    const raft::ConfChange change{0, raft::ConfChangeType::kAddNode, member.id,
-                                  SharedBytes::copy(cluster::member_json(member))};
-    entries.push_back({raft::Term{1}, raft::Index{entries.size() + 1}, raft::EntryType::kConfChange,
-                       SharedBytes::copy(raft::encoded(change))});
-  }
-  return entries;
-}
-
 std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId cluster) {
   const auto members = configured_members(config);
   if (!members || cluster_id(*members) != cluster) return {};
-  return founding_entries(*members);
+  return cluster::founding_entries(*members);
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,

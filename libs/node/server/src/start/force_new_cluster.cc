@@ -1,40 +1,29 @@
 #include "start/force_new_cluster.h"
 
 #include <algorithm>
-#include <map>
 
 #include "apply/offline_applier.h"
-#include "snapshots/database_membership.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/membership.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
+#include "truss/server/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/salvage.h"
 
 namespace truss::server {
 namespace {
 
-enum class Vote : std::uint8_t { kVoter, kLearner };
-
 /// Members after the committed entries.
-Result<std::map<raft::NodeId, Vote>> find_members(const Opened& opened) {
-  std::map<raft::NodeId, Vote> members;
-  if (opened.snapshot) {
-    const raft::ConfState& conf = opened.snapshot->metadata.conf_state;
-    for (const raft::NodeId id : conf.voters) members[id] = Vote::kVoter;
-    for (const raft::NodeId id : conf.learners) members[id] = Vote::kLearner;
-  }
+Result<cluster::MemberIds> find_members(const Opened& opened) {
+  cluster::MemberIds members;
+  if (opened.snapshot) members = cluster::member_ids(opened.snapshot->metadata.conf_state);
   for (const raft::Entry& entry : opened.entries) {
     if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit)
       continue;
     TRUSS_ASSIGN(const raft::ConfChange change, raft::decode_conf_change(entry.data.view()));
-    if (change.type == raft::ConfChangeType::kRemoveNode) {
-      members.erase(change.node_id);
-    } else if (change.type != raft::ConfChangeType::kUpdateNode) {
-      members[change.node_id] =
-          change.type == raft::ConfChangeType::kAddLearnerNode ? Vote::kLearner : Vote::kVoter;
-    }
+    cluster::replay_change(change, members);
   }
   return members;
 }
@@ -54,11 +43,12 @@ Result<bool> was_removed(const Opened& opened) {
 
 /// The only voter commits an entry by syncing it, and may have responded to the client before it
 /// stored the commit index. Its entries up to the next membership change are therefore committed.
-void commit_own_entries(const std::map<raft::NodeId, Vote>& members, Opened& opened) {
+void commit_own_entries(const cluster::MemberIds& members, Opened& opened) {
   const auto disagrees = [&](const auto& member) {
-    return (member.first == opened.self) != (member.second == Vote::kVoter);
+    const auto& [id, is_learner] = member;
+    return (id == opened.self.value()) == is_learner;
   };
-  if (!members.contains(opened.self) || std::ranges::any_of(members, disagrees)) return;
+  if (!members.contains(opened.self.value()) || std::ranges::any_of(members, disagrees)) return;
   for (const raft::Entry& entry : opened.entries) {
     if (entry.index <= opened.hard_state.commit) continue;
     if (entry.type != raft::EntryType::kNormal) return;
@@ -85,13 +75,14 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
   const auto add_self = [&](const std::string& context) {
     changes.push_back({0, raft::ConfChangeType::kAddNode, opened.self, SharedBytes::copy(context)});
   };
-  const auto self = members.find(opened.self);
+  const auto self = members.find(opened.self.value());
   if (self == members.end()) {
     add_self(cluster::member_json({.id = opened.self, .peer_urls = {"http://localhost:2380"}}));
-  } else if (self->second == Vote::kLearner) {
+  } else if (self->second) {
     add_self(cluster::promote_json(opened.self));
   }
-  for (const auto& [id, vote] : members) {
+  for (const auto& [number, is_learner] : members) {
+    const raft::NodeId id(number);
     if (id != opened.self) changes.push_back({0, raft::ConfChangeType::kRemoveNode, id, {}});
   }
   std::vector<raft::Entry> forced;
@@ -114,17 +105,13 @@ Result<> bump_forced_cluster(const Config& config, const Environment& env, Opene
       replay_offline(db, {opened.level, config.max_learners, opened.membership}, opened.entries);
   opened.wal->close();
   if (!membership) return Unexpected(membership.error());
-  raft::Snapshot snapshot = opened.snapshot.value_or(raft::Snapshot());
-  raft::SnapshotMetadata& at = snapshot.metadata;
-  if (!opened.entries.empty()) {
-    at.index = opened.entries.back().index;
-    at.term = opened.entries.back().term;
-  }
-  at.conf_state = conf_state_of(*membership);
-  snapshot.data = SharedBytes::copy(snap::write_v2_store(*membership));
+  raft::SnapshotMark last;
+  if (opened.snapshot) last = {opened.snapshot->metadata.index, opened.snapshot->metadata.term};
+  if (!opened.entries.empty()) last = {opened.entries.back().index, opened.entries.back().term};
+  const raft::Snapshot snapshot = make_snapshot(last, *membership);
   TRUSS_TRY(snap::Snapshotter(env.files, env.logger, opened.dir.snap).save(snapshot));
   const wal::Rewrite log{{opened.self, opened.cluster.value()},
-                         {{at.index, at.term}, at.conf_state},
+                         {last, snapshot.metadata.conf_state},
                          {},
                          opened.hard_state};
   TRUSS_TRY(wal::rewrite(env.files, opened.dir.wal, log, {}));

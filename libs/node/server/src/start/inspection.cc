@@ -9,14 +9,13 @@
 #include "start/wal_location.h"
 #include "truss/bolt/verify.h"
 #include "truss/server/lost_data.h"
-#include "truss/snap/snap_file.h"
+#include "truss/server/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"
 
 namespace truss::server {
 namespace {
 
-constexpr std::uint64_t kMaxRepairedSnapBytes = std::uint64_t{512} << 20;
 /// If the WAL is corrupt too, only a second repair can fit the database to the repaired WAL.
 constexpr int kMaxDatabaseRepairs = 2;
 
@@ -83,9 +82,7 @@ raft::Snapshot covered_snapshot(const DataDir& dir, FileSystem& files, raft::Ind
   const auto marks = snap::Snapshotter(files, quiet, dir.snap).list();
   for (const raft::SnapshotMark& mark : marks.value_or(std::vector<raft::SnapshotMark>())) {
     if (mark.index > applied) continue;
-    const std::string path = join_path(dir.snap, snap::snap_file_name(mark));
-    const auto bytes = read_file(files, path, kMaxRepairedSnapBytes);
-    auto snapshot = bytes ? snap::decode_snap_file(*bytes) : Unexpected(bytes.error());
+    auto snapshot = read_snap_file(files, dir.snap, mark);
     if (snapshot) return *std::move(snapshot);
   }
   return {};

@@ -36,7 +36,8 @@ Result<> check_config(const Config& config) {
   for (const auto& [name, urls] : config.initial_cluster) {
     for (const std::string& url : urls) {
       if (seen.insert(url).second) continue;
-      return invalid("initial cluster " + text_of(config.initial_cluster) + " has duplicate url");
+      return invalid("initial cluster " + cluster::initial_cluster_text(config.initial_cluster) +
+                     " has duplicate url");
     }
   }
   return {};
@@ -173,14 +174,6 @@ Result<> check_never_ran(const Config& config, raft::NodeId self, const PeerMemb
 }
 
 }  // namespace
-
-std::string text_of(const InitialCluster& cluster) {
-  std::string out;
-  for (const auto& [name, urls] : cluster) {
-    for (const std::string& url : urls) out += (out.empty() ? "" : ",") + name + "=" + url;
-  }
-  return out;
-}
 
 Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry) {
   TRUSS_TRY(check_config(config));

@@ -34,7 +34,4 @@ std::optional<CompatLevel> ask_level(const Config& config, ClusterInquiry& inqui
 Result<> check_not_bootstrapped(const Config& config, const std::vector<Member>& founders,
                                 ClusterInquiry& inquiry);
 
-/// `m1=http://h1:2380,m2=http://h2:2380`: as etcd prints an initial cluster.
-std::string text_of(const InitialCluster& cluster);
-
 }  // namespace truss::server

@@ -5,18 +5,13 @@
 
 #include "members/cluster_inquiry.h"
 #include "members/peer_poll.h"
+#include "truss/common/join.h"
 #include "truss/common/url.h"
 
 namespace truss::server {
 namespace {
 
 using Urls = std::vector<std::string>;
-
-std::string joined(const Urls& urls) {
-  std::string out;
-  for (const std::string& url : urls) out += (out.empty() ? "" : ",") + url;
-  return out;
-}
 
 /// Makes a poll ask every URL, not only the first one that responds.
 std::vector<Member> one_target_per_url(const Urls& urls) {
@@ -115,7 +110,7 @@ void PeerUrlCheck::compare_advertised(const Urls& stored) const {
         warn(member_,
              "--initial-advertise-peer-urls differs from the peer URLs that the cluster has stored "
              "for this member",
-             stored, "initial-advertise-peer-urls", flag, joined(flag));
+             stored, "initial-advertise-peer-urls", flag, join_words(flag, ","));
       });
 }
 

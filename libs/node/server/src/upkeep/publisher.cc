@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "requests/log_request.h"
 #include "truss/cluster/member_json.h"
-#include "truss/common/coding.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -13,18 +13,6 @@ namespace {
 constexpr Duration kPublishRetry = std::chrono::milliseconds(500);
 constexpr Duration kLook = std::chrono::milliseconds(20);
 constexpr Duration kLeaderCheck = std::chrono::milliseconds(50);
-
-std::string encode_attributes(const Config& config, raft::NodeId self) {
-  std::string attributes;
-  PbWriter inner(attributes);
-  inner.field_bytes(1, config.name);
-  for (const std::string& url : config.advertise_client_urls) inner.put_bytes(2, url);
-  std::string out;
-  PbWriter outer(out);
-  outer.field_varint(1, self.value());
-  outer.put_bytes(2, attributes);
-  return out;
-}
 
 }  // namespace
 
@@ -64,7 +52,8 @@ void Publisher::propose(VersionForm form) {
   };
   const std::uint64_t id = member_.request_ids.next();
   if (form == VersionForm::kInternal) {
-    const std::string body = encode_attributes(config, member_.id);
+    const std::string body =
+        encode_body(MemberAttributesSet{member_.id, config.name, config.advertise_client_urls});
     return proposer_.submit(id, encode_internal_request(Op::kMemberAttributesSet, body, id),
                             std::move(done));
   }

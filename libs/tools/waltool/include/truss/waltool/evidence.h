@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "truss/cluster/member.h"
+#include "truss/cluster/membership.h"
 #include "truss/common/error.h"
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
@@ -22,8 +22,8 @@
 /// All that a member's files say, as values: what judge() judges.
 namespace truss::waltool {
 
-/// Members by id; true for a learner.
-using MemberIds = std::map<std::uint64_t, bool>;
+using cluster::member_ids;
+using cluster::MemberIds;
 
 /// A `.snap` file.
 struct SnapFacts {
@@ -37,8 +37,6 @@ struct SnapFacts {
   /// The file has no v2 data and so lists no members. etcd 3.7 saves a snapshot from 3.8 this way.
   bool bare = false;
 };
-
-MemberIds member_ids(const std::vector<cluster::Member>& members);
 
 /// Reads the summary of a database, including its revision, without a lock.
 /// \param txid  the transaction to read, or 0 for the newest
