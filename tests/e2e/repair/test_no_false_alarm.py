@@ -1,11 +1,12 @@
 """Directories that etcd serves raise no alarm in Truss, and `walctl` advises nothing that loses more than a start does."""
 import json
 import shutil
+import time
 
 import pytest
 
 from e2e.repair.next_commands import follow
-from harness import ETCD, boltctl, truss, walctl
+from harness import ETCD, boltctl, truss, wait_for, walctl
 from harness.faults import flip_bit
 
 TRUSS = truss("3.4")
@@ -25,8 +26,8 @@ def flip_every_copy(path, text):
         flip_bit(path, at)
 
 
-@pytest.mark.parametrize("etcd_runs_again", [True, False])
-def test_a_cluster_migrates_again_after_a_backup_was_copied_over_the_first_attempt(lab, etcd_runs_again):
+def rolled_back_cluster(lab):
+    """Returns a stopped cluster on which Truss has run, and whose backups from etcd were then copied over its directories."""
     cluster = lab.cluster(ETCD, ETCD, ETCD)
     cluster[0].put("before", "value")
     cluster.assert_same_hashes()
@@ -38,6 +39,26 @@ def test_a_cluster_migrates_again_after_a_backup_was_copied_over_the_first_attem
         cluster.stop()
     for member, backup in zip(cluster, backups, strict=True):
         shutil.copytree(backup, member.data, dirs_exist_ok=True)
+    return cluster
+
+
+def test_the_members_of_a_rolled_back_cluster_start_far_apart(lab):
+    cluster = rolled_back_cluster(lab)
+    first = cluster[0].launch()
+    wait_for(lambda: "asking the other members" in first.log, "the first member to ask its peers")
+    first.kill()
+    first.launch()
+    cluster[1].launch()
+    time.sleep(8)  # This is 16 election timeouts.
+    cluster.start()
+    for member in cluster:
+        assert set(member.items()) == {"before"}
+        assert not (member.data / "member/lost-data").exists()
+
+
+@pytest.mark.parametrize("etcd_runs_again", [True, False])
+def test_a_cluster_migrates_again_after_a_backup_was_copied_over_the_first_attempt(lab, etcd_runs_again):
+    cluster = rolled_back_cluster(lab)
     if etcd_runs_again:
         start_as(cluster, ETCD)
         cluster.assert_same_hashes()

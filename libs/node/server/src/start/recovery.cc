@@ -22,7 +22,7 @@ Result<Verdict> Recovery::run() {
     } else if (row.action == kRepairDatabase) {
       TRUSS_TRY(rebuild_database(facts));
     } else {
-      TRUSS_TRY(facts.wal_repair->ask_peers(env_, desk_));
+      TRUSS_TRY(facts.wal_repair->ask_peers(env_, desk_, facts.restored_backup));
       if (facts.wal_repair->obstacle() != WalRepair::Obstacle::kNone) continue;
       TRUSS_TRY(rewrite_wal(*facts.wal_repair));
     }

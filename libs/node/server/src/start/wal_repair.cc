@@ -5,27 +5,14 @@
 #include "consensus/raft_position.h"
 #include "repair/entry_search.h"
 #include "repair/quarantine.h"
+#include "snapshots/database_membership.h"
 #include "start/bootstrap.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
+#include "truss/server/snap_files.h"
 #include "truss/snap/snapshotter.h"
-#include "truss/snap/v2_store.h"
 
 namespace truss::server {
-namespace {
-
-/// Applies `entry` to the IDs and roles in `members`, if it adds, promotes or removes a member.
-void replay_member_change(const raft::Entry& entry, std::vector<Member>& members) {
-  using enum raft::ConfChangeType;
-  if (entry.type != raft::EntryType::kConfChange) return;
-  const auto change = raft::decode_conf_change(entry.data.view());
-  if (!change || change->type == kUpdateNode) return;
-  std::erase_if(members, [&](const Member& m) { return m.id == change->node_id; });
-  if (change->type == kRemoveNode) return;
-  members.push_back({.id = change->node_id, .is_learner = change->type == kAddLearnerNode});
-}
-
-}  // namespace
 
 WalRepair::WalRepair(Remains remains, const Config& config)
     : config_(&config),
@@ -159,17 +146,7 @@ void WalRepair::choose_base() {
     return obstruct(term ? Obstacle::kNoMemberList : Obstacle::kDatabaseTooOld,
                     why + "; " + replace_advice(*config_));
   }
-  snap::V2Membership members{db_.membership.members, db_.membership.removed,
-                             db_.membership.cluster_version};
-  std::ranges::sort(members.members, {}, &Member::id);
-  std::ranges::sort(members.removed);
-  snapshot_ = {};
-  snapshot_.metadata.index = applied_;
-  snapshot_.metadata.term = *term;
-  raft::ConfState& conf = snapshot_.metadata.conf_state;
-  for (const Member& m : members.members)
-    (m.is_learner ? conf.learners : conf.voters).push_back(m.id);
-  snapshot_.data = SharedBytes::copy(snap::write_v2_store(members));
+  snapshot_ = make_snapshot({applied_, *term}, stored_membership(db_));
   snapshot_is_new_ = true;
 }
 
@@ -200,18 +177,22 @@ void WalRepair::split_entries() {
 bool WalRepair::is_alone() const {
   const bool bootstraps_alone = config_->new_cluster && config_->initial_cluster.size() <= 1;
   if (db_.membership.members.empty() && !bootstraps_alone) return false;
-  return std::ranges::none_of(members_after_replay(), [&](const Member& m) {
-    return m.id != log_.identity->node_id && (log_.end_known || !m.is_learner);
+  return std::ranges::none_of(members_after_replay(), [&](const auto& member) {
+    const auto& [id, is_learner] = member;
+    return id != log_.identity->node_id.value() && (log_.end_known || !is_learner);
   });
 }
 
 /// Returns the IDs and roles that the member will know once it has applied the intact part of its
 /// WAL.
-std::vector<Member> WalRepair::members_after_replay() const {
-  std::vector<Member> members = db_.membership.members;
+cluster::MemberIds WalRepair::members_after_replay() const {
+  cluster::MemberIds members = cluster::member_ids(db_.membership.members);
   const raft::Index end = std::min(consecutive_end(applied_), log_.state.commit);
   for (const raft::Entry& entry : log_.entries) {
-    if (entry.index > applied_ && entry.index <= end) replay_member_change(entry, members);
+    if (entry.index <= applied_ || entry.index > end) continue;
+    if (entry.type != raft::EntryType::kConfChange) continue;
+    const auto change = raft::decode_conf_change(entry.data.view());
+    if (change) cluster::replay_change(*change, members);
   }
   return members;
 }
@@ -245,7 +226,7 @@ raft::HardState WalRepair::hard_state() const {
 }
 
 /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
-Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk) {
+Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
   if (!has_lost() || gives_up() || !log_.end_known || members.empty() ||
       count_member_changes() > 0 || exists(env.files, lost_data_mark(*config_))) {
@@ -253,9 +234,11 @@ Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk) {
   }
   env.logger.warn("the WAL has lost entries; asking the other members for a copy",
                   {{"corruption", log_.corruption}, {"lost", lost_text()}});
-  IncompleteLog log{*log_.identity, members, log_.entries, kept_end(), log_.last};
-  TRUSS_ASSIGN(const auto lost,
-               find_entries_without_copy(std::move(log), *config_, env.runtime.clock(), desk));
+  // Only the responses of all voters can show that the whole cluster was rolled back. A member
+  // that recorded a loss before then would wait for entries that no longer exist.
+  const Duration patience = restored_backup ? config_->repair_patience : Duration();
+  TRUSS_ASSIGN(const auto lost, find_entries_without_copy(log_, kept_end(), members, patience,
+                                                          *config_, env.runtime.clock(), desk));
   if (!lost) return {};
   obstruct(Obstacle::kNoCopy,
            *lost + ", and no other member has a copy; stop all members; " +

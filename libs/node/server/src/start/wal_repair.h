@@ -6,6 +6,7 @@
 
 #include "repair/repair_desk.h"
 #include "snapshots/db_summary.h"
+#include "truss/cluster/membership.h"
 #include "truss/wal/salvage.h"
 
 namespace truss::server {
@@ -56,7 +57,8 @@ class WalRepair {
 
   /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
   /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
-  Result<> ask_peers(const Environment& env, RepairDesk& desk);
+  /// \param restored_backup  see DirectoryFacts; unreachable voters then get `repair_patience`
+  Result<> ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup);
   /// Replaces the WAL. If entries are lost, the lost-data marker is saved first, so that the member
   /// catches up after it has started. Errors: I/O. Durability: as for wal::rewrite().
   Result<> write(const Environment& env) const;
@@ -78,7 +80,7 @@ class WalRepair {
   bool database_knows_members() const;
   bool is_alone() const;
   bool is_only_member() const;
-  std::vector<Member> members_after_replay() const;
+  cluster::MemberIds members_after_replay() const;
   std::size_t count_member_changes() const;
   raft::HardState hard_state() const;
 
