@@ -263,6 +263,17 @@ TEST_CASE("a key that names a lost lease may keep it") {
   CHECK(f.keys(9).empty());
 }
 
+TEST_CASE("a stored deletion that names a lease does not attach its key") {
+  Leasing f;
+  REQUIRE(f.lessor->grant(LeaseId{5}, 60));
+  const std::int64_t created = f.put("k", "v", LeaseId{5});
+  f.backend->put_revision({created + 1, 0}, true,
+                          schema::encode_key_value({.key = "k", .lease = 5}));
+  f.restart();
+  CHECK(f.store->current_revision() == created + 1);
+  CHECK(f.keys(5).empty());
+}
+
 TEST_CASE("leases are listed by expiry") {
   Leasing f;
   f.lessor->promote(seconds(0));

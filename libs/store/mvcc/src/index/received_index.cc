@@ -42,13 +42,16 @@ Result<RecordFacts> read_facts(ByteView key, ByteView value) {
   if (decoded.revision.sub > UINT32_MAX)
     return fail(Code::kCorruption, "sub revision out of range: " + to_hex(key));
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
+  // As in etcd, a deletion has no lease. A compaction may free its key, so no lease may refer to
+  // it.
+  const std::int64_t lease = decoded.tombstone ? 0 : kv.lease;
   return RecordFacts{decoded.revision,
                      decoded.tombstone,
                      kv.key,
                      kv.create_revision,
                      kv.version,
-                     kv.lease,
-                     RecordTraits::of(kv.key, kv.value, kv.lease).size};
+                     lease,
+                     RecordTraits::of(kv.key, kv.value, lease).size};
 }
 
 ReceivedIndex::Impl::~Impl() {
