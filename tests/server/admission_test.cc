@@ -168,7 +168,8 @@ TEST_CASE("admission: a paused flow holds up nobody else") {
 }
 
 TEST_CASE("admission: the write budget keeps the log busy and short at any speed") {
-  for (const Duration idle : {Duration(200us), Duration(2ms), Duration(10ms), Duration(150ms)}) {
+  for (const Duration idle :
+       {Duration(200us), Duration(2ms), Duration(3700us), Duration(10ms), Duration(150ms)}) {
     for (const double slowness : {0.25, 1.0, 2.0}) {
       CAPTURE(idle.count());
       CAPTURE(slowness);
@@ -181,7 +182,7 @@ TEST_CASE("admission: the write budget keeps the log busy and short at any speed
       }
       CHECK(latency <= std::max<Duration>(3 * idle, WriteBudget::kLeastTarget) * 11 / 10);
       CHECK(latency > idle);
-      if (idle <= 2ms) CHECK(latency >= 2 * idle);  // at least half of the peak throughput
+      if (idle <= 10ms) CHECK(latency >= 2 * idle);  // at least half of the peak throughput
     }
   }
 }
