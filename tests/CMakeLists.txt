@@ -41,7 +41,7 @@ endforeach()
 # The test programs labelled threads, which scripts/check builds under TSan.
 get_property(threaded GLOBAL PROPERTY TRUSS_THREADED_TESTS)
 add_custom_target(tests-threads)
-add_dependencies(tests-threads member)  # for the end-to-end tests marked tsan
+add_dependencies(tests-threads member peerbench)  # for the end-to-end tests marked tsan
 if(threaded)
   add_dependencies(tests-threads ${threaded})
 endif()
