@@ -4,6 +4,7 @@
 
 #include "consensus/append_throttle.h"
 #include "peer_cluster.h"
+#include "snapshots/received_snapshot.h"
 
 /// A member that cannot store entries costs the others nothing. All times are simulated.
 namespace truss::server::testing {
@@ -44,6 +45,12 @@ struct MeteredCluster : PeerCluster {
       REQUIRE((*this)[healthy].read_index());
       world.run_for(20ms);
     }
+  }
+
+  std::ptrdiff_t received_databases() {
+    const auto names = disk(sick).list("/data/member/snap").value();
+    return std::ranges::count_if(names,
+                                 [](const auto& name) { return name.ends_with(".snap.db"); });
   }
 
   std::string healthy;
@@ -100,6 +107,53 @@ TEST_CASE("throttle: reads do not multiply the entries that a lagging member rec
   CHECK(c.received_bytes < 25'000);
 }
 
+TEST_CASE("throttle: an etcd leader repeats no entries while the follower syncs them") {
+  MeteredCluster c(true);
+  c[c.sick].hang_disk(true);
+  c.write(1, 1000);
+  c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+  c.world.run_for(10ms);
+  c.received_bytes = 0;
+  c.read_for(500ms);  // too short for the WAL to count as hung
+  CHECK(c.received_bytes == 0);
+  c[c.sick].hang_disk(false);
+  CHECK(c.run_until([&] { return c.same_hash(); }));
+}
+
+TEST_CASE("throttle: heartbeats that queued up during a pause cause one repeat") {
+  for (const bool etcd : {false, true}) {
+    CAPTURE(etcd);
+    MeteredCluster c(etcd);
+    c[c.sick].pause(true);
+    c.wire.route = [sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
+      const bool lost = message.to == sick && message.type == raft::MessageType::kApp;
+      return lost ? std::nullopt : std::optional<Duration>(1ms);
+    };
+    c.write(1, 1000);
+    c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+    c.read_for(600ms);
+    c.wire.route = nullptr;
+    c.received_bytes = 0;
+    c[c.sick].pause(false);
+    CHECK(c.run_until([&] { return c.same_hash(); }));
+    CHECK(c.received_bytes < 3000);
+  }
+}
+
+TEST_CASE("throttle: an etcd leader gets its reads confirmed as soon as the follower has synced") {
+  MeteredCluster c(true);
+  for (const char* name : {"a", "b", "c"}) {
+    if (name != c.healthy && name != c.sick) c.kill(name);
+  }
+  const MonoTime start = c.world.clock().now();
+  for (int round = 0; round < 10; ++round) {
+    c[c.healthy]->kv().linearizable_read_notify([](const Result<>&) {});
+    c.write(1, 1);
+    REQUIRE(c[c.healthy].read_index());
+  }
+  CHECK(c.world.clock().now() - start < 5 * c.config(c.healthy).heartbeat_interval);
+}
+
 TEST_CASE("throttle: a member that cannot apply stops taking entries, and catches up later") {
   MeteredCluster c(false);
   c[c.sick].apply_thread().hang(true);
@@ -114,11 +168,6 @@ TEST_CASE("throttle: a member that cannot apply stops taking entries, and catche
 
 TEST_CASE("throttle: databases that raft never accepted do not pile up") {
   MeteredCluster c(false);
-  const auto databases = [&] {
-    const auto names = c.disk(c.sick).list("/data/member/snap").value();
-    return std::ranges::count_if(names,
-                                 [](const auto& name) { return name.ends_with(".snap.db"); });
-  };
   for (int crash = 0; crash < 4; ++crash) {
     c.kill(c.sick);
     c.write(150, 100);
@@ -127,10 +176,32 @@ TEST_CASE("throttle: databases that raft never accepted do not pile up") {
     c[c.sick].hang_disk(true);
     const int delivered = c.wire.counts().snapshots_delivered;
     REQUIRE(c.run_until([&] { return c.wire.counts().snapshots_delivered > delivered; }));
-    CHECK(databases() == 1);
+    CHECK(c.received_databases() == 1);
   }
   c[c.sick].hang_disk(false);
   CHECK(c.run_until([&] { return c.same_hash(); }));
+}
+
+TEST_CASE("throttle: databases that wait for their validation do not pile up") {
+  MeteredCluster c(false);
+  c[c.sick].snapshot_thread().hang(true);
+  int refused = 0;
+  for (std::uint64_t index = 1000; index < 1005; ++index) {
+    raft::Message message;
+    message.type = raft::MessageType::kSnap;
+    message.term = c[c.sick]->term();
+    message.snapshot.metadata.index = raft::Index(index);
+    const auto receiver = c.transport(c.sick).receive_database().value();
+    REQUIRE(receiver->write("not a database"));
+    REQUIRE(receiver->finish(raft::Index(index)));
+    c.transport(c.sick).local().receive_snapshot(
+        message, received_db_path("/data/member/snap", raft::Index(index)),
+        [&](const Result<>& fit) { refused += fit ? 0 : 1; });
+    CHECK(c.received_databases() == 1);
+  }
+  c[c.sick].snapshot_thread().hang(false);
+  CHECK(c.run_until([&] { return refused == 5; }));
+  CHECK(c.received_databases() == 0);
 }
 
 TEST_CASE("throttle: the pause after refused entries doubles up to two election timeouts") {

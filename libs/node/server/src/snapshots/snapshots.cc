@@ -73,11 +73,14 @@ Result<> Snapshots::send(raft::Message& message) {
 
 // --- Receiving -------------------------------------------------------------------------------
 
-/// Validates the database first, because a snapshot that raft has accepted cannot be undone.
+/// Validates the database first, because a snapshot that raft has accepted cannot be undone. Older
+/// databases are removed on the caller's thread, so they cannot pile up behind a slow validation.
 void Snapshots::receive(raft::Message message, std::string path, DoneCallback done) {
+  remove_abandoned_before(message.snapshot.metadata.index);
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {
-    remove_abandoned_before(message.snapshot.metadata.index);
+    // From here on the file stays. If it has been removed already, the validation fails.
+    note_offered(message);
     const bool ignored_by_raft =
         message.snapshot.metadata.index <= member_.status.committed_index();
     const auto check = [&]() -> Result<> {
@@ -86,8 +89,6 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
     };
     const auto fit = ignored_by_raft ? Result<>() : check();
     if (fit) {
-      raft::Term& offered = offered_[message.snapshot.metadata.index];
-      offered = std::max(offered, message.term);
       p_.raft.step_snapshot(std::move(message));
     } else {
       (void)received_->take(path);
@@ -97,10 +98,17 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
   });
 }
 
+void Snapshots::note_offered(const raft::Message& message) {
+  const std::lock_guard lock(offered_mutex_);
+  raft::Term& offered = offered_[message.snapshot.metadata.index];
+  offered = std::max(offered, message.term);
+}
+
 /// A restart or an election between a transfer and its acceptance leaves a database behind that
 /// raft will never ask for. Raft commits a snapshot's index when it accepts it, and it accepts no
-/// snapshot from an earlier term.
+/// snapshot from an earlier term. A database that still waits for its validation is superseded too.
 void Snapshots::remove_abandoned_before(raft::Index newest) {
+  const std::lock_guard lock(offered_mutex_);
   const raft::Term term(member_.status.term.load());
   const raft::Index committed = member_.status.committed_index();
   std::erase_if(offered_, [&](const auto& o) { return o.first <= committed || o.second < term; });

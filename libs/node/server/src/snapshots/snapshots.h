@@ -3,6 +3,7 @@
 #include <atomic>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,7 @@ class Snapshots {
 
  private:
   Result<> send(raft::Message& message);
+  void note_offered(const raft::Message& message);
   void remove_abandoned_before(raft::Index newest);
 
   const Parts p_;
@@ -59,7 +61,9 @@ class Snapshots {
   const std::shared_ptr<SendPace> pace_;
   std::atomic<std::uint64_t> older_root_{0};
   std::uint64_t newer_root_;  // backend thread
-  /// The snapshots that raft may yet accept, with the terms of their messages. Thread: executor.
+  std::mutex offered_mutex_;
+  /// The snapshots that are being validated or that raft may yet accept, with the terms of their
+  /// messages.
   std::map<raft::Index, raft::Term> offered_;
 };
 
