@@ -175,6 +175,37 @@ TEST_CASE("usage: watches and events show while their stream is open") {
   CHECK(watcher().open_watches == 0);
 }
 
+TEST_CASE("usage: a large response counts only as far as it was sent") {
+  SimApi api;
+  const auto port = std::make_shared<FakePort>();
+  const auto stream = api.open("/etcdserverpb.Watch/Watch", port, usage_client("[::1]:5", "w"));
+  const auto unsent = [&] {
+    std::uint64_t bytes = 0;
+    for (const SharedBytes& message : port->sent) bytes += message.size();
+    for (const auto& client : api.services->dispatcher.usage().report().last_minute.clients) {
+      if (client.address == "[::1]") bytes -= client.usage.bytes_out;
+    }
+    return bytes;
+  };
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("k");
+  stream->on_message(serialize(request));
+  api.settle();
+  const std::string value(1 << 20, 'v');
+  REQUIRE(api.put("k", value));
+  api.settle();
+  CHECK(unsent() > value.size());
+  stream->on_writable();
+  CHECK(unsent() == 0);
+
+  REQUIRE(api.put("k", value));
+  api.settle();
+  port->queued = 700'000;
+  api.handlers.clear();
+  stream->on_done({Code::kCanceled, ""});
+  CHECK(unsent() == 700'000);
+}
+
 TEST_CASE("every message about a slow request names the client") {
   Options options;
   options.slow_call = options.slow_range = Duration(-1);

@@ -130,8 +130,12 @@ class CheckedStream final : public net::StreamHandler {
     port_->finish(std::move(error));
   }
   void on_half_close() override { inner_->on_half_close(); }
-  void on_writable() override { inner_->on_writable(); }
+  void on_writable() override {
+    port_->record().settle();
+    inner_->on_writable();
+  }
   void on_done(const Error& why) override {
+    port_->record().settle(port_->queued_bytes());
     inner_->on_done(why);
     port_->ended(why);
   }

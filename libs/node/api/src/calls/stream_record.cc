@@ -7,6 +7,9 @@
 namespace truss::api {
 namespace {
 
+/// This is no less than the server's `stream_high_water`, so on_writable() follows the response.
+constexpr std::size_t kPendingResponseBytes = 1U << 20;
+
 /// What accounting needs of a WatchResponse.
 struct WatchResponseSummary {
   bool created = false;
@@ -68,18 +71,39 @@ void StreamRecord::received(const SharedBytes& request, std::size_t bytes) {
 }
 
 void StreamRecord::sent(ByteView fields, std::size_t count, std::size_t bytes) {
-  bytes_out_.fetch_add(bytes, std::memory_order_relaxed);
+  settle();
   const Usage usage{.bytes_out = bytes};
   if (method_.profile.shape == RpcShape::kWatch) return sent_watch_responses(fields, count, usage);
+  std::unique_lock lock(mutex_);
+  const SharedBytes request = request_;
+  lock.unlock();
+  add_response(summarize(method_.profile, request.view()).first_key, usage);
+}
+
+void StreamRecord::add_response(ByteView key, Usage usage) {
+  if (usage.bytes_out >= kPendingResponseBytes) {
+    const std::lock_guard lock(mutex_);
+    pending_key_ = key;
+    pending_bytes_ += std::exchange(usage.bytes_out, 0);
+  }
+  bytes_out_.fetch_add(usage.bytes_out, std::memory_order_relaxed);
+  add_usage(key, usage);
+}
+
+void StreamRecord::settle(std::size_t discarded) {
+  if (pending_bytes_.load(std::memory_order_relaxed) == 0) return;
   const std::lock_guard lock(mutex_);
-  add_usage(summarize(method_.profile, request_.view()).first_key, usage);
+  const std::uint64_t pending = pending_bytes_.exchange(0);
+  if (ended_ || pending <= discarded) return;
+  bytes_out_.fetch_add(pending - discarded, std::memory_order_relaxed);
+  add_usage(pending_key_, {.bytes_out = pending - discarded});
 }
 
 void StreamRecord::sent_watch_responses(ByteView fields, std::size_t count, Usage usage) {
   const WatchResponseSummary response = summarize_watch_response(fields);
   usage.events = response.events * count;
   usage.failed = response.created && response.canceled ? count : 0;
-  add_usage(response.first_key, usage);
+  add_response(response.first_key, usage);
   if (response.created == response.canceled) return;
   const std::lock_guard lock(mutex_);
   const auto watches = static_cast<std::int64_t>(count);
@@ -92,6 +116,7 @@ void StreamRecord::add_open_watches(std::int64_t change) {
 }
 
 void StreamRecord::ended(const Error& status) {
+  settle();
   const std::lock_guard lock(mutex_);
   ended_ = true;
   add_open_watches(-open_watches_);

@@ -20,12 +20,17 @@ class StreamRecord {
   /// `request` is canonical, or empty if it was malformed. `bytes` is its size as received.
   void received(const SharedBytes& request, std::size_t bytes);
   /// Counts `count` messages of `bytes` in total. They all contain the encoded fields of `fields`.
+  /// A large response can wait long for its client, so its bytes are pending until the next call
+  /// of sent(), settle() or ended().
   void sent(ByteView fields, std::size_t count, std::size_t bytes);
+  /// Counts the pending bytes, except for `discarded` bytes that the client will never receive.
+  void settle(std::size_t discarded = 0);
   /// Call it once.
   void ended(const Error& status);
 
  private:
   void sent_watch_responses(ByteView fields, std::size_t count, Usage usage);
+  void add_response(ByteView key, Usage usage);
   void add_open_watches(std::int64_t change);
   void add_usage(ByteView key, const Usage& usage);
 
@@ -39,9 +44,11 @@ class StreamRecord {
   const MonoTime start_ = clock_.now();
   std::atomic<std::uint64_t> bytes_in_{0};
   std::atomic<std::uint64_t> bytes_out_{0};
+  std::atomic<std::uint64_t> pending_bytes_{0};
 
   std::mutex mutex_;     // guards the rest
   SharedBytes request_;  // of a method that takes only one
+  std::string pending_key_;
   std::int64_t open_watches_ = 0;
   bool ended_ = false;
 };
