@@ -41,6 +41,8 @@ TEST_CASE("text: quoted as Go's %q") {
   CHECK(truss::quoted("\a\b\f\v\t\x7f") == R"("\a\b\f\v\t\x7f")");
   CHECK(truss::quoted("\xff\xc3\xa9\xed\xa0\x80") == "\"\\xff\xc3\xa9\\xed\\xa0\\x80\"");
   CHECK(truss::quoted("\xc2\x85\xc2\xa1\xc2\xad") == "\"\\u0085\xc2\xa1\\u00ad\"");
+  CHECK(truss::quoted("\xe2\x80\x8b\xe2\x82\xac\xf3\xa0\x81\x81") ==
+        "\"\\u200b\xe2\x82\xac\\U000e0041\"");
 }
 
 TEST_CASE("text: UTF-8 both ways") {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 namespace truss {
 namespace {
@@ -49,8 +50,9 @@ void append_escape(std::string& out, char letter) {
 }
 
 void append_unicode(std::string& out, unsigned code) {
-  out += "\\u";
-  for (int shift = 12; shift >= 0; shift -= 4) out += kHex[(code >> shift) & 15];
+  const bool wide = code > 0xFFFF;
+  out += wide ? "\\U" : "\\u";
+  for (int shift = wide ? 28 : 12; shift >= 0; shift -= 4) out += kHex[(code >> shift) & 15];
 }
 
 void append_byte(std::string& out, char c) {
@@ -87,10 +89,21 @@ void append_quoted_ascii(std::string& out, char c) {
 // What stands for itself between quotes.
 bool plain_ascii(char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; }
 
-// U+0080 to U+009F and the soft hyphen: what Go calls not printable and terminals may act upon.
-bool hidden_rune(ByteView rune) {
-  const auto second = static_cast<unsigned char>(rune[1]);
-  return rune[0] == '\xc2' && (second < 0xa0 || second == 0xad);
+/// Decodes a valid UTF-8 sequence of at least two bytes.
+unsigned code_point(ByteView rune) {
+  unsigned code = static_cast<unsigned char>(rune.front()) & (0xFFU >> (rune.size() + 1));
+  for (const char c : rune.substr(1)) code = code << 6 | (static_cast<unsigned char>(c) & 0x3FU);
+  return code;
+}
+
+/// Whether a non-ASCII character is a control character, is invisible, or changes the direction of
+/// the text. Go's %q escapes all of these.
+bool hidden_rune(unsigned code) {
+  constexpr std::pair<unsigned, unsigned> kRanges[] = {
+      {0x80, 0x9F},     {0xAD, 0xAD},     {0x61C, 0x61C},   {0x180E, 0x180E}, {0x200B, 0x200F},
+      {0x2028, 0x202E}, {0x2060, 0x206F}, {0xFEFF, 0xFEFF}, {0xFFF9, 0xFFFB}, {0xE0000, 0xE007F}};
+  return std::ranges::any_of(
+      kRanges, [code](const auto& range) { return code >= range.first && code <= range.second; });
 }
 
 }  // namespace
@@ -204,8 +217,8 @@ void append_printable(std::string& out, ByteView bytes) {
       append_byte(out, bytes[0]);
     } else if (length == 1) {
       append_quoted_ascii(out, bytes[0]);
-    } else if (hidden_rune(bytes)) {
-      append_unicode(out, static_cast<unsigned char>(bytes[1]));
+    } else if (const unsigned code = code_point(bytes.substr(0, length)); hidden_rune(code)) {
+      append_unicode(out, code);
     } else {
       out += bytes.substr(0, length);
     }

@@ -21,16 +21,10 @@ std::string three_digits(double value) {
 /// Whether a valid UTF-8 sequence is a control character, is invisible, or changes the direction
 /// of the text.
 bool is_hidden_character(std::string_view character) {
-  constexpr std::pair<char32_t, char32_t> kRanges[] = {
-      {0, 0x1F},        {0x7F, 0x9F},     {0xAD, 0xAD},      {0x61C, 0x61C},
-      {0x180E, 0x180E}, {0x200B, 0x200F}, {0x2028, 0x202E},  {0x2060, 0x206F},
-      {0xFEFF, 0xFEFF}, {0xFFF9, 0xFFFB}, {0xE0000, 0xE007F}};
-  char32_t code = static_cast<unsigned char>(character.front());
-  if (character.size() > 1) code &= 0xFFU >> (character.size() + 1);
-  for (const char c : character.substr(1))
-    code = code << 6 | (static_cast<unsigned char>(c) & 0x3FU);
-  return std::ranges::any_of(
-      kRanges, [code](const auto& range) { return code >= range.first && code <= range.second; });
+  if (character.size() == 1) return character[0] < ' ' || character[0] == '\x7f';
+  std::string printable;
+  append_printable(printable, character);
+  return printable != character;
 }
 
 }  // namespace
