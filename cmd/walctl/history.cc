@@ -144,7 +144,8 @@ Result<int> history(Session& session, const LogOptions& options, tool::Console& 
                      {.values = tool::values_if(options.redact), .effects = true});
   for (const waltool::KeyEvent& event : events) {
     const auto operation = waltool::decode_operation(raft::EntryType::kNormal, event.data);
-    const Effect effect{event.revision, session.json() ? "" : value_text(options, operation)};
+    const Effect effect{event.revision,
+                        session.json() || event.deleted ? "" : value_text(options, operation)};
     output.add(event.entry(), operation, nullptr, &effect);
   }
   output.finish();

@@ -37,6 +37,15 @@ def test_deletions_by_lease_and_by_range(lab):
                                      ("delete-range", again + 1)]
 
 
+def test_a_transaction_that_deleted_the_key_shows_no_value(lab):
+    member = lab.member(TRUSS, *QUICK)
+    revision = member.put("key", "value")
+    member.call("kv/txn", compare=[{"key": b"key", "target": "MOD", "mod_revision": 99}],
+                success=[{"request_put": {"key": b"key", "value": b"never"}}], failure=[{"request_delete_range": {"key": b"key"}}])
+    member.stop()
+    assert walctl("history", member.data, "key").lines[-1].endswith(f"revision {revision + 1}")
+
+
 def test_the_put_may_be_older_than_the_wal(lab):
     member = lab.member(TRUSS, *QUICK)
     grant(member, 1, 2)
@@ -60,3 +69,10 @@ def test_every_format_names_the_user(lab, output):
     member.stop()
     lines = walctl("history", "-o", output, member.data, "key").lines
     assert [("root" in line, "janitor" in line) for line in lines if "key" in line] == [(True, False), (False, True)]
+
+
+def test_invisible_characters_are_escaped(lab):
+    member = lab.member(TRUSS, *QUICK)
+    member.put("key", "a\u202eb")
+    member.stop()
+    assert walctl("history", member.data, "key").lines[0].endswith(r"a\u202eb")

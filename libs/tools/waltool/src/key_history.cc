@@ -196,8 +196,10 @@ class Numbering {
       const std::string user = user_of(events_[makers[0]]);
       const auto same_user = [&](std::size_t i) { return user_of(events_[i]) == user; };
       const bool permitted = user.empty() || std::ranges::all_of(makers, same_user);
-      if (makers.size() == 1 || (permitted && !changes_[makers[0]].conditional))
+      if (makers.size() == 1 || (permitted && !changes_[makers[0]].conditional)) {
         events_[makers[0]].revision = writes[n].revision;
+        events_[makers[0]].deleted = true;
+      }
     }
   }
 

@@ -18,6 +18,7 @@ struct KeyEvent {
   /// The revision at which the entry changed the key. It is 0 if the entry changed nothing, is not
   /// applied yet, has a compacted revision, or is one of several that could have made the change.
   std::int64_t revision = 0;
+  bool deleted = false;  ///< the entry deleted the key at `revision`
 
   LogEntry entry() const { return {index, term, raft::EntryType::kNormal, data, committed}; }
 };
