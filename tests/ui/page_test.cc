@@ -39,6 +39,17 @@ TEST_CASE("the most severe findings come first, each with advice") {
   }
 }
 
+TEST_CASE("probes that waited for a starting peer do not make the network slow") {
+  Overview now = calm();
+  Latency& round_trip = now.members.at(1).round_trip;
+  round_trip = {2, 1.2, 1.6};
+  CHECK(findings(now).empty());
+  round_trip = {100, 0.0004, 1.6};
+  CHECK(findings(now).empty());
+  round_trip = {100, 0.2, 1.6};
+  CHECK(contains(findings(now).at(0).what, "the median round-trip time is 200 ms"));
+}
+
 TEST_CASE("a disk that fills up is reported before puts are rejected") {
   Overview now = calm();
   now.space.disk_low = true;

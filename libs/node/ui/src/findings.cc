@@ -15,6 +15,8 @@ using enum Finding::Severity;
 constexpr double kSlowSync = 0.010;
 constexpr double kBadSync = 0.050;
 constexpr double kSlowRoundTrip = 0.050;
+/// The first probes of a peer also wait for it to start, so a finding needs this many.
+constexpr std::uint64_t kMinRoundTrips = 8;
 
 constexpr std::uint64_t kMinSamples = 200;  // samples needed for a meaningful p99
 
@@ -160,13 +162,13 @@ void add_disk(const Overview& now, std::vector<Finding>& out) {
 
 void add_network(const Overview& now, std::vector<Finding>& out) {
   for (const Member& m : now.members) {
-    if (m.self || !m.connected || m.round_trip.count == 0) continue;
+    if (m.self || !m.connected || m.round_trip.count < kMinRoundTrips) continue;
     const double limit =
         std::max(kSlowRoundTrip, std::chrono::duration<double>(now.heartbeat_interval).count());
-    if (m.round_trip.p99 < limit) continue;
+    if (m.round_trip.p50 < limit) continue;
     out.push_back({kNotice,
                    "The network to member " + display_name(m) +
-                       " is slow: the p99 round-trip time is " + seconds_text(m.round_trip.p99),
+                       " is slow: the median round-trip time is " + seconds_text(m.round_trip.p50),
                    "Every write waits until a majority of the members has acknowledged it.",
                    "Set --heartbeat-interval to 1.5 times the round-trip time, and "
                    "--election-timeout to 10 times the heartbeat interval.",
