@@ -229,6 +229,7 @@ void Member::install_ui() {
                     .logger = &logger,
                     .certificates = options.api.certificates,
                     .usage = [this] { return api->usage(); },
+                    .on_login = [this](const auto& login) { api->audit(login); },
                     .peer_calls = {.tls = [this] { return tls.peer_calls(); },
                                    .local_address = options.peer_local_address},
                     .common_names = options.api.common_names,

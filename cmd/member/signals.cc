@@ -27,6 +27,7 @@ void block_stop_signals() {
   const sigset_t set = stop_signals();
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   signal(SIGPIPE, SIG_IGN);
+  signal(SIGXFSZ, SIG_IGN);  // As in etcd, a write beyond the file size limit fails instead.
 }
 
 int wait_for_stop_signal() {

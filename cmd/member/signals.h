@@ -5,7 +5,8 @@
 
 namespace truss::member {
 
-/// Blocks SIGINT and SIGTERM in this thread and all it starts; ignores SIGPIPE. Call first.
+/// Blocks SIGINT and SIGTERM in this thread and all it starts; ignores SIGPIPE and SIGXFSZ. Call
+/// first.
 void block_stop_signals();
 /// Waits for SIGINT or SIGTERM; returns it.
 int wait_for_stop_signal();

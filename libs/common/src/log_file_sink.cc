@@ -83,6 +83,17 @@ Result<> LogFileSink::reopen() {
   return {};
 }
 
+/// Reopens the path if it no longer leads to the open file. Returns false if lines would be written
+/// to a deleted file.
+bool LogFileSink::follow_path() {
+  struct stat named {};
+  struct stat opened {};
+  if (::fstat(fd_, &opened) != 0 || !S_ISREG(opened.st_mode)) return true;
+  const bool same = ::stat(path_.c_str(), &named) == 0 && named.st_dev == opened.st_dev &&
+                    named.st_ino == opened.st_ino;
+  return same || reopen().has_value() || opened.st_nlink > 0;
+}
+
 // If the file cannot be renamed, logging continues in it, so no line is lost.
 void LogFileSink::rotate() {
   struct stat named {};
@@ -110,6 +121,7 @@ void LogFileSink::tidy() {
 }
 
 std::size_t LogFileSink::append(std::string_view lines) {
+  if (lines.empty() || !follow_path()) return 0;
   const std::uint64_t max_bytes = rotation_ ? rotation_->max_size_bytes : UINT64_MAX;
   std::size_t done = 0;
   while (done < lines.size()) {

@@ -20,8 +20,9 @@ class LogFileSink final : public spdlog::sinks::base_sink<std::mutex> {
                                                    const std::optional<LogRotation>& rotation);
   ~LogFileSink() override;
 
-  /// Appends lines as write_lines() does, and rotates the file between two lines. Do not mix calls
-  /// of this function with spdlog's.
+  /// Appends lines as write_lines() does, and rotates the file between two lines. If another
+  /// program has moved or deleted the file, a new one is created. Do not mix calls of this function
+  /// with spdlog's.
   std::size_t append(std::string_view lines);
   /// Appends a newline if the file ends within a line, as it can after a crash.
   void end_torn_line();
@@ -30,6 +31,7 @@ class LogFileSink final : public spdlog::sinks::base_sink<std::mutex> {
   LogFileSink(std::string path, const std::optional<LogRotation>& rotation)
       : path_(std::move(path)), rotation_(rotation) {}
   Result<> reopen();
+  bool follow_path();
   void rotate();
   void tidy();
   void sink_it_(const spdlog::details::log_msg& message) override;

@@ -4,6 +4,8 @@ import contextlib
 import itertools
 import json
 import os
+import resource
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -43,12 +45,12 @@ def reported_revisions(log, newest):
 
 def test_the_guide_finds_who_deleted_a_key_with_certificates_and_no_users(lab):
     member, directory = audited(lab, "writes", tls=lab.mutual_tls)
-    for key in "/named", "/range/a", "/zzz":
+    for key in "/named", "/range/a", "/zzz", '/odd"\\\t':
         member.ctl("put", key, "v")
     revoked, expiring = (member.ctl("lease", "grant", 600).out.split()[1], member.ctl("lease", "grant", 4).out.split()[1])
     member.ctl("put", "/expired", "v", f"--lease={expiring}")
     member.ctl("put", "/revoked", "v", f"--lease={revoked}")
-    for words in ["/named"], ["/named"], ["--prefix", "/range/"], ["--from-key", "/z"]:
+    for words in ["/named"], ["/named"], ['/odd"\\\t'], ["--prefix", "/range/"], ["--from-key", "/z"]:
         member.ctl("del", *words)
     member.ctl("lease", "revoke", revoked)
     wait_for(lambda: not member.ctl("get", "/expired").out, "the lease to expire")
@@ -58,6 +60,7 @@ def test_the_guide_finds_who_deleted_a_key_with_certificates_and_no_users(lab):
         (line,) = follow("audit-who-deleted", directory, KEY=key)
         assert (line["operation"], line["certificate"], line["result"]) == (operation, "client", "OK")
         assert line["address"].startswith("127.0.0.1:") and line["user_agent"].startswith("grpc-go")
+    assert len(follow("audit-who-deleted", directory, KEY=r'/odd\"\\\t')) == 1
     (line,) = follow("audit-who-deleted", directory, KEY="/expired")
     assert (line["event"], line["lease"]) == ("lease_expiry", expiring)
     assert [line["certificate"] for line in lines(directory) if line.get("operation") == "LeaseGrant" and line["lease"] == expiring] == ["client"]
@@ -99,6 +102,19 @@ def test_lines_name_users_and_contain_no_secret_and_no_control_character(lab):
     stats = [record for record in member.records if record["msg"] == "request stats"]
     assert "hidden" not in member.log and any(record["user"] == "root" and record["response type"].endswith("/Range") for record in stats)
     assert all(record["remote"].startswith("127.0.0.1:") for record in stats)
+
+
+@pytest.mark.parametrize("level", ["writes", "all"])
+def test_logins_to_the_status_views_are_logged(lab, level):
+    member, directory = audited(lab, level, "--enable-ui")
+    member.call("auth/user/add", name="alice", password="hidden")
+    member.enable_auth("hidden")
+    for path, login in ("/ui", "root:hidden-wrong"), ("/top", "alice:hidden"), ("/ui", "root:hidden"):
+        member.http(path, headers={"Authorization": "Basic " + b64(login), "User-Agent": "browser"})
+    member.stop()
+    logins = [(line["via"], line["target_user"], line["result"]) for line in lines(directory) if line.get("user_agent") == "browser"]
+    assert logins == [("/ui", "root", "Unauthenticated"), ("/top", "alice", "PermissionDenied")] + [("/ui", "root", "OK")] * (level == "all")
+    assert "hidden" not in (directory / "audit.log").read_text()
 
 
 def test_a_slow_apply_names_its_client(lab):
@@ -178,6 +194,30 @@ def test_the_file_is_rotated_between_lines_and_a_torn_line_is_ended(lab):
     sizes = [path.stat().st_size for path in directory.iterdir()]
     assert len(sizes) == 2 and max(sizes) <= 1 << 20
     assert sorted(line["revision"] for line in lines(directory) if "revision" in line) == list(range(2, newest + 1))
+
+
+def test_a_deleted_file_is_created_again_or_its_lines_count_as_dropped(lab):
+    member, directory = audited(lab, "writes")
+    wait_for(lambda: lines(directory), "the first line")
+    (directory / "audit.log").unlink()
+    revision = member.put("key")
+    wait_for(lambda: revision in [line.get("revision") for line in lines(directory)], "a new file")
+    shutil.rmtree(directory)
+    member.put("key")
+    wait_for(lambda: member.metrics()[DROPPED] == 1, "a dropped line")
+
+
+def test_a_file_size_limit_drops_lines_and_does_not_end_the_member(lab):
+    limit, directory = 1 << 30, lab.unique_path("audit")
+    directory.mkdir()
+    with open(directory / "audit.log", "wb") as sparse:
+        sparse.truncate(limit)
+    member, _ = audited(lab, "writes", '--log-rotation-config-json={"maxsize":2000}', directory=directory)
+    resource.prlimit(member.pid, resource.RLIMIT_FSIZE, (limit, limit))
+    member.put("key")
+    wait_for(lambda: member.metrics()[DROPPED] > 0, "a dropped line")
+    member.put("key")
+    (directory / "audit.log").unlink()
 
 
 def write_long_lines(member, count):

@@ -137,6 +137,10 @@ void Api::guard_peer_port(net::Server& net) { impl_->http.guard_peer_port(net); 
 
 UsageReport Api::usage() const { return impl_->services.dispatcher.usage().report(); }
 
+void Api::audit(const ViewLogin& login) {
+  if (AuditLog* const log = impl_->services.dispatcher.audit()) log->log_login(login);
+}
+
 void Api::stop() {
   impl_->services.stop();
   if (AuditLog* const audit = impl_->services.dispatcher.audit()) audit->stop();

@@ -26,6 +26,8 @@ struct Visit {
   View view;
   std::string authorization;
   std::string remote;
+  std::string certificate;
+  std::string user_agent;
   Visitors visitors;
 };
 
@@ -96,7 +98,12 @@ struct Ui::Impl {
     if (!accept_read(request, reply)) return;
     QueueSlot slot = take_slot(waiting_visits);
     if (!slot) return send_busy(reply);
-    Visit visit{view, std::string(request.header("authorization")), request.peer, visitors};
+    Visit visit{view,
+                std::string(request.header("authorization")),
+                request.peer,
+                request.common_name.value_or(""),
+                std::string(request.header("user-agent")),
+                visitors};
     thread->post([this, reply, visit = std::move(visit), slot = std::move(slot)]() mutable {
       reply.closed() ? reply.abort() : answer_visit(visit, reply, std::move(slot));
     });
@@ -105,6 +112,7 @@ struct Ui::Impl {
   void answer_visit(const Visit& visit, net::HttpReply reply, QueueSlot slot) {
     const Admission verdict =
         admission(server.auth_store(), visit.authorization, server.config().bcrypt_cost);
+    report_login(visit, verdict);
     if (verdict.status != 200) return reject(visit, verdict, reply);
     const bool hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
     with_peer_reports([this, reply, visit, hidden, slot = std::move(slot)]() mutable {
@@ -115,6 +123,18 @@ struct Ui::Impl {
       link_members(now, visit.visitors == Visitors::kClients);
       reply.send(200, kHeaders, page(now));
     });
+  }
+
+  void report_login(const Visit& visit, const Admission& verdict) const {
+    if (!options.on_login || (verdict.user.empty() && verdict.refusal.empty())) return;
+    const Code rejection = verdict.status == 403 ? Code::kPermissionDenied : Code::kUnauthenticated;
+    options.on_login({.path = visit.view == View::kPage ? "/ui" : "/top",
+                      .user = verdict.user,
+                      .certificate = visit.certificate,
+                      .address = visit.remote,
+                      .user_agent = visit.user_agent,
+                      .result = verdict.status == 200 ? Code::kOk : rejection,
+                      .error = verdict.refusal});
   }
 
   void reject(const Visit& visit, const Admission& verdict, net::HttpReply& reply) const {

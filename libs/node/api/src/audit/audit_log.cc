@@ -102,6 +102,20 @@ void AuditLog::log_stream_message(const FinishedCall& message) {
   write(line.number("bytes_in", static_cast<std::int64_t>(message.bytes_in)), 0);
 }
 
+void AuditLog::log_login(const ViewLogin& login) {
+  if (login.result == Code::kOk && level_ != AuditLevel::kAll) return;
+  JsonLine line = begin_line("request");
+  line.word("operation", "Authenticate")
+      .word("via", login.path)
+      .text("certificate", login.certificate.substr(0, kMaxLoggedName))
+      .text("address", login.address)
+      .text("user_agent", login.user_agent.substr(0, kMaxLoggedName))
+      .text("target_user", login.user.substr(0, kMaxLoggedName))
+      .word("result", code_name(login.result))
+      .text("error", login.error.substr(0, kMaxLoggedName));
+  write(line, 0);
+}
+
 std::string AuditLog::late_write_fields(const FinishedCall& call) {
   JsonLine fields;
   add_request_fields(fields, call);

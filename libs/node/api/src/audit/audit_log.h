@@ -31,6 +31,8 @@ class AuditLog final : public server::ChangeLog {
   void log_call(const FinishedCall& call, const server::Change* change);
   /// Logs one request on a stream that carries many, which has no result of its own.
   void log_stream_message(const FinishedCall& message);
+  /// Logs an accepted login only at the level `all`, because each refresh of a page repeats it.
+  void log_login(const ViewLogin& login);
 
   /// Returns what log_late_write() needs of a failed call, in a few KiB at most.
   static std::string late_write_fields(const FinishedCall& call);

@@ -9,6 +9,7 @@
 
 #include "truss/api/peer_metrics.h"
 #include "truss/api/usage.h"
+#include "truss/api/view_login.h"
 #include "truss/common/batch_log.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
@@ -105,6 +106,8 @@ class Api {
   /// Returns who has loaded this member in the last minute and the last hour. It does no I/O and
   /// takes a few milliseconds at most. Thread: any.
   UsageReport usage() const;
+  /// Adds a login to the audit log, if that is enabled. It never blocks. Thread: any.
+  void audit(const ViewLogin& login);
   /// Ends the threads; open calls are dropped. Idempotent.
   void stop();
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "truss/api/usage.h"
+#include "truss/api/view_login.h"
 #include "truss/cluster/peer_metrics.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
@@ -26,6 +27,9 @@ struct Options {
   std::function<std::vector<net::LoadedCertificate>()> certificates{};
   /// Returns the member's accounting. It is called on the page's thread.
   std::function<api::UsageReport()> usage{};
+  /// Receives every accepted or rejected login. It is called on the page's thread, and may be
+  /// empty.
+  std::function<void(const api::ViewLogin&)> on_login{};
   net::HttpClientOptions peer_calls{};  ///< for requests to the other members
   /// A gRPC client without a token is the user that its certificate names.
   bool common_names = false;
