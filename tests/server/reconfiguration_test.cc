@@ -370,3 +370,36 @@ TEST_CASE("a membership change that immediately follows the response to another 
   });
   CHECK_MESSAGE(second, (second ? "" : second.error().message));
 }
+
+TEST_CASE("a removed leader stays until the only other voter knows of the removal") {
+  PeerCluster cluster(2);
+  const std::string leader = cluster.leader();
+  const std::string other = cluster.follower();
+  cluster.settle();
+  REQUIRE(cluster.add(leader, "c", true));
+  cluster.settle();
+  REQUIRE_MESSAGE(cluster.join("c"), cluster.error("c"));
+  cluster.settle();
+  const raft::Index before = cluster[leader]->maintenance().status().applied;
+  bool committed = false;
+  cluster.wire.route = [&](const std::string&, const std::string& to, const raft::Message& m) {
+    committed |= m.commit > before;
+    const bool lost = committed && to == PeerCluster::url(other);
+    return lost ? std::nullopt : std::optional<Duration>(std::chrono::milliseconds(1));
+  };
+  bool gone = false;
+  cluster[leader]->on_removed([&] { gone = true; });
+  REQUIRE(cluster.remove(leader, cluster.id(leader)));
+  REQUIRE_FALSE(cluster.run_until([&] { return gone; }, std::chrono::seconds(3)));
+  cluster.wire.route = nullptr;
+  SUBCASE("the voter learns of it") {
+    REQUIRE(cluster.run_until([&] { return gone; }, std::chrono::seconds(4)));
+    cluster.stop(leader);
+    CHECK(cluster.leader() == other);
+    CHECK(*cluster[other].put("k", "v"));
+  }
+  SUBCASE("the voter stays down") {
+    cluster.kill(other);
+    CHECK(cluster.run_until([&] { return gone; }, std::chrono::seconds(15)));
+  }
+}

@@ -111,5 +111,6 @@ truss_library(server
     src/admission/write_admission.cc
     src/apply/deferred_response.cc
     src/snapshots/snap_files.cc
+    src/members/removal.cc
   PUBLIC common raft cluster mvcc lease auth
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -15,18 +15,19 @@ class Removal {
   /// `executor` runs the owner's callback.
   Removal(const ThisMember& member, Executor& executor) : member_(member), executor_(executor) {}
 
-  /// Logs the removal and notifies the owner after the delay `after`.
-  void leave(std::string_view why, Duration after) {
-    member_.logger().warn("this member was permanently removed from the cluster; stopping",
-                          {{"local-member-id", id_text(member_.id)}, {"reason", why}});
-    executor_.post_at(member_.clock().now() + after, [this] { removed_.notify(); });
-  }
+  /// Logs the removal and notifies the owner after the delay `after`. If only one voter remains,
+  /// the notification also waits up to ten election timeouts until that voter has applied the
+  /// removal.
+  void leave(std::string_view why, Duration after);
   void on_removed(Task gone) { removed_.when_notified(std::move(gone)); }
 
  private:
+  void await_last_voter(MonoTime deadline);
+
   const ThisMember& member_;
   Executor& executor_;
   Notification removed_;
+  bool leaving_ = false;  ///< used only on the executor
 };
 
 }  // namespace truss::server
