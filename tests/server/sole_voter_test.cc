@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "lost_data_tools.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -245,6 +247,41 @@ TEST_CASE("the only voter ignores a stranger's message that shows no loss") {
   cluster.settle();
   REQUIRE(!has_exited(cluster, "a"));
   CHECK(*cluster["a"].put("key", "value"));
+}
+
+TEST_CASE("the only voter does not take a learner that it is promoting for a stranger") {
+  PeerCluster cluster(1);
+  REQUIRE(cluster["a"].run_until_ready());
+  SUBCASE("in its first run") {}
+  SUBCASE("after a restart") {
+    cluster.stop("a");
+    start_until_ready(cluster, "a");
+  }
+  cluster.settle();
+  REQUIRE(cluster.add("a", "b", true));
+  cluster.settle();
+  REQUIRE_MESSAGE(cluster.join("b"), cluster.error("b"));
+  cluster.settle();
+  cluster["a"].apply_thread().hang(true);
+  cluster["a"]->cluster().promote(cluster.id("b"), [](const Result<ApplyResponse>&) {});
+  REQUIRE(cluster.run_until([&] {
+    const auto members = cluster["b"]->members();
+    return std::ranges::none_of(*members, [](const auto& member) { return member.is_learner; });
+  }));
+  bool asked = false;
+  cluster.wire.tap = [&](const raft::Message& m) {
+    asked |= m.type == raft::MessageType::kPreVote;
+  };
+  cluster.wire.block(PeerCluster::url("a"), PeerCluster::url("b"));
+  REQUIRE(cluster.run_until([&] { return asked; }));
+  cluster.world.run_for(std::chrono::milliseconds(100));
+  cluster.wire.tap = nullptr;
+  REQUIRE_FALSE(has_exited(cluster, "a"));
+  CHECK_FALSE(marker(cluster, "a"));
+  cluster.wire.heal();
+  cluster["a"].apply_thread().hang(false);
+  cluster.settle();
+  CHECK(*cluster["a"].put("k", "v"));
 }
 
 }  // namespace truss::server::testing

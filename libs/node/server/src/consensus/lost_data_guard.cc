@@ -26,6 +26,10 @@ bool holds_only_bootstrap_entries(const raft::MemoryStorage& log) {
   return log.first_index() == raft::Index{1} && log.term(log.last_index()) == kBootstrapTerm;
 }
 
+bool is_membership_change(const raft::Entry& entry) {
+  return entry.type != raft::EntryType::kNormal;
+}
+
 /// Whether an entry after `index` matches `predicate`, or can no longer be checked.
 bool any_entry_after(const raft::MemoryStorage& log, raft::Index index,
                      const std::function<bool(const raft::Entry&)>& predicate) {
@@ -222,6 +226,7 @@ lost_data::Facts LostDataGuard::observe(const raft::Message& message) const {
   // The remaining facts are expensive, and only matter in rare cases.
   if (facts.sole_voter && message.term != raft::Term()) {
     facts.sender_is_removed |= member_.membership.is_removed(message.from);
+    facts.conf_change_pending = any_entry_after(log_, facts.applied, is_membership_change);
     facts.has_own_requests =
         facts.leads && !state_.authoritative &&
         any_entry_after(log_, state_.initial_end, std::not_fn(is_startup_entry));
@@ -486,8 +491,7 @@ void LostDataGuard::fetch_entries() {
   lost_data::Facts facts = observe();
   facts.gap_is_uncommitted = gap_->is_uncommitted(facts.conf);
   facts.gap_has_no_copy = gap_->has_no_copy(facts.conf);
-  const auto is_change = [](const raft::Entry& e) { return e.type != raft::EntryType::kNormal; };
-  facts.conf_change_pending = any_entry_after(log_, facts.applied, is_change);
+  facts.conf_change_pending = any_entry_after(log_, facts.applied, is_membership_change);
   handle(lost_data::Event::kFetchProgress, facts);
 }
 

@@ -334,8 +334,9 @@ struct Rules {
     // The member has stored requests that another leader cannot have, so it must follow none.
     const bool forked = f.has_own_requests || (contested && s.marker->index != raft::Index());
     if (!asks_vote(m) && !s.authoritative && !s.blank && !forked) return follow_stranger();
-    // An entry from before this start may add the sender, and may not have been applied yet.
-    if (f.applied < s.initial_end && !contested) return false;
+    // An entry that is not applied yet may add or promote the sender. A learner can apply its
+    // promotion before the leader does.
+    if ((f.applied < s.initial_end || f.conf_change_pending) && !contested) return false;
     const bool recent = contested || f.uptime < kStrangerWindow;
     const bool is_evidence = !asks_vote(m) || (recent && m.log_term > kBootstrapTerm);
     if (s.authoritative || !is_evidence) {

@@ -115,9 +115,12 @@ struct Facts {
   std::size_t connected_peers = 0;  ///< those that have a raft connection to this member
 
   // These fields are set for kFetchProgress.
-  bool gap_is_uncommitted = false;   ///< see LogGap::is_uncommitted()
-  bool gap_has_no_copy = false;      ///< see LogGap::has_no_copy()
-  bool conf_change_pending = false;  ///< the log holds a membership change that is not applied
+  bool gap_is_uncommitted = false;  ///< see LogGap::is_uncommitted()
+  bool gap_has_no_copy = false;     ///< see LogGap::has_no_copy()
+
+  /// The log holds a membership change that is not applied. This is set for kFetchProgress, and for
+  /// a message to the only voter.
+  bool conf_change_pending = false;
 };
 
 struct Permissions {
