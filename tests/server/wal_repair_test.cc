@@ -323,4 +323,38 @@ TEST_CASE("a member with an empty database notices that its WAL has lost its end
   CHECK(cluster.error(name).find("start the other members") != std::string::npos);
 }
 
+TEST_CASE_FIXTURE(WalCluster, "a repair syncs the database before it drops the entries in it") {
+  put(names[0], "last");
+  cluster.settle();
+  cluster.stop(names[1]);
+  SimFileSystem& disk = cluster.disk(names[1]);
+  corrupt_entry(disk, "last");
+  std::vector<std::string> steps;
+  disk.observe([&](const truss::testing::SimOp& op) {
+    if (is_sync(op.kind) && op.path.ends_with("/db")) steps.emplace_back("sync");
+    if (op.to.ends_with(".wal")) steps.emplace_back("replace");
+  });
+  start({names[1]});
+  disk.observe(nullptr);
+  REQUIRE(std::ranges::count(steps, "replace") > 0);
+  CHECK(steps.front() == "sync");
+}
+
+TEST_CASE_FIXTURE(WalCluster, "a snapshot record that reads as metadata is a corrupt WAL") {
+  put(names[0], "last");
+  cluster.settle();
+  cluster.stop(names[1]);
+  FileSystem& disk = cluster.disk(names[1]);
+  corrupt_entry(disk, "last");
+  start({names[1]});
+  cluster.stop(names[1]);
+  // The repair has left one segment, whose third record is a snapshot. Its type 5 becomes 1.
+  const std::string path = tail_segment(disk);
+  const std::size_t type = read_file(disk, path).value().find("\x08\x05\x10");
+  REQUIRE(type < 100);
+  overwrite_durably(disk, path, "\x01", type + 1);
+  start({names[1]});
+  check_serves(names[1], {"applied", "last"});
+}
+
 }  // namespace truss::server::testing

@@ -90,6 +90,12 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
                             const DataDir& dir, const Evidence& evidence,
                             const Judgement& judgement, LogLock& lock) {
   const RepairPlan& plan = judgement.repair;
+  // The new WAL drops entries that the database covers. The member may have ended before it synced
+  // the last transaction.
+  if (!dir.db.empty() && exists(fs, dir.db)) {
+    TRUSS_ASSIGN(const auto db, fs.open(dir.db, {}));
+    TRUSS_TRY(db->sync_data());
+  }
   std::optional<raft::ConfState> conf;
   for (const SnapFacts& snap : evidence.snaps)
     if (snap.readable && snap.mark == plan.base) conf = snap.conf_state;

@@ -64,7 +64,12 @@ void survey_entry(raft::Entry entry, WalSurvey& survey) {
 
 Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
   if (record.type == wal::RecordType::kMetadata) {
-    TRUSS_ASSIGN(survey.identity, wal::decode_identity(record.data));
+    TRUSS_ASSIGN(const wal::Identity identity, wal::decode_identity(record.data));
+    // The CRC does not cover the type of a record, so another record can be read as metadata.
+    if (survey.identity && survey.identity != identity) {
+      return fail(Code::kCorruption, "the metadata records differ");
+    }
+    survey.identity = identity;
   } else if (record.type == wal::RecordType::kState) {
     TRUSS_ASSIGN(survey.hard_state, raft::decode_hard_state(record.data));
   } else if (record.type == wal::RecordType::kSnapshot) {

@@ -249,6 +249,13 @@ Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool res
 
 Result<> WalRepair::write(const Environment& env) const {
   const DataDir dir(*config_);
+  // The new WAL drops entries that the database covers. The process that wrote the database may
+  // have ended before it synced the last transaction or the file's name.
+  if (exists(env.files, dir.db)) {
+    TRUSS_ASSIGN(const auto db, env.files.open(dir.db, {}));
+    TRUSS_TRY(db->sync_data());
+    TRUSS_TRY(env.files.sync_dir(dir.snap));
+  }
   if (!exists(env.files, dir.wal)) {
     TRUSS_TRY(env.files.make_dir(dir.wal));
     TRUSS_TRY(env.files.sync_dir(join_path(dir.wal, "..")));
