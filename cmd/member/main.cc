@@ -23,6 +23,7 @@
 #include "signals.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/go_bool.h"
+#include "truss/mvcc/checkpoint.h"
 #include "truss/server/lost_data.h"
 
 namespace {
@@ -172,5 +173,8 @@ int main(int argc, char** argv) {
   if (const auto opened = open_audit_log(options); !opened) {
     return refuse(member::refusal(opened.error()), *log, **logger);
   }
+  // A page that is unreadable raises SIGBUS, and only a start without the checkpoint finds it.
+  remove_at_crash(mvcc::checkpoint_marker(
+      join_path(join_path(options.server.data_dir, "member"), mvcc::kCheckpointDirName)));
   return run(*discovery, std::move(options), **logger);
 }

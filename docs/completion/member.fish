@@ -27,7 +27,7 @@ complete -c member -l backend-batch-interval -x -d 'Maximum time before applied 
 complete -c member -l backend-batch-limit -x -d 'Maximum number of operations in one commit to the database file. 0 means 10000.'
 complete -c member -l auto-defrag -d 'Shrink the database file automatically, in the background, when at least a fifth of it is free.'
 complete -c member -l scrub-bytes-per-second -x -d 'Maximum rate, in bytes per second, at which the member reads its database from the disk in the background to verify the checksums. 0 disables this check; reads are still verified.'
-complete -c member -l map-populate -d 'Read the whole database file into the page cache when it is memory-mapped (MAP_POPULATE).'
+complete -c member -l map-populate -d 'After a start that did not read the whole database, read it into the page cache and verify it in the background.'
 complete -c member -l max-txn-ops -x -d 'Maximum number of operations in one transaction.'
 complete -c member -l max-request-bytes -x -d 'Maximum size of a client request, in bytes.'
 complete -c member -l client-fairness -d 'Serve clients\' requests fairly by cost, so that a heavy client waits instead of the others. If false, requests start in order of arrival.'

@@ -36,5 +36,6 @@ truss_library(bolt
     src/sound_root.cc
     src/db.cc
     src/batch.cc
+    src/tree_survey.cc
   PUBLIC common
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

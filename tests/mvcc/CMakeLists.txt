@@ -23,6 +23,8 @@ truss_test(mvcc
     range_cost_test.cc
     range_model_test.cc
     watch_load_test.cc
+    checkpoint_comparison.cc
+    checkpoint_test.cc
   LINK lease mvcc schema bolt common common_testing test_support)
 target_include_directories(tests-mvcc PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src)
 target_link_libraries(tests-mvcc PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

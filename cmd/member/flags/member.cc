@@ -86,7 +86,8 @@ constexpr Flag kMemberFlags[] = {
      "Maximum rate, in bytes per second, at which the member reads its database from the disk in "
      "the background to verify the checksums. 0 disables this check; reads are still verified."},
     {"map-populate", kBool, "true", kHonoured,
-     "Read the whole database file into the page cache when it is memory-mapped (MAP_POPULATE)."},
+     "After a start that did not read the whole database, read it into the page cache and verify "
+     "it in the background."},
     {"max-txn-ops", kUint, "128", kHonoured, "Maximum number of operations in one transaction."},
     {"max-request-bytes", kUintSize, "1572864", kHonoured,
      "Maximum size of a client request, in bytes."},

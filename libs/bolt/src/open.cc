@@ -7,7 +7,6 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/check.h"
-#include "truss/common/mapping_faults.h"
 #include "truss/common/space_claims.h"
 
 namespace truss::bolt {
@@ -96,8 +95,6 @@ std::vector<Run> Database::pages_of_older(const PageSet& used) const {
   State state = state_;
   state.meta = *older_;
   const View view = view_of(std::move(state));
-  // Touching an unreadable page would end the process, so the older root counts as damaged.
-  if (!is_readable(*file_, *view.map, view.page_limit * view.page_size)) return {};
   std::vector<Run> runs;
   const auto note = [&](const PageRef& page) {
     const Run run{page.id(), std::uint64_t{page.overflow()} + 1};
@@ -107,7 +104,7 @@ std::vector<Run> Database::pages_of_older(const PageSet& used) const {
     }
     return runs.size() <= used.limit();  // else a loop
   };
-  if (!walk_difference(view, older_->root, used, note, [](std::uint64_t) {})) return {};
+  if (!walk_difference(view, *file_, older_->root, used, note, [](std::uint64_t) {})) return {};
   std::sort(runs.begin(), runs.end(), [](Run a, Run b) { return a.first < b.first; });
   for (std::size_t i = 1; i < runs.size(); ++i) {
     if (runs[i - 1].first + runs[i - 1].count > runs[i].first) return {};  // it is damaged

@@ -9,6 +9,7 @@
 #include "database.h"
 #include "page_checksum.h"
 #include "root_difference.h"
+#include "tree_survey.h"
 #include "truss/bolt/check.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/verify.h"
@@ -34,8 +35,9 @@ struct Roots {
   }
 };
 
+/// With `read_all`, it makes sure that the pages of both roots can be touched in the mapping.
 Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions options,
-                         bool populate) {
+                         bool populate, bool read_all = true) {
   Roots out;
   TRUSS_ASSIGN(out.file, fs.open(path, options));
   TRUSS_TRY(lock_file(*out.file, path, options.write));
@@ -45,6 +47,7 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
   TRUSS_ASSIGN(const MetaChoice choice, choose_meta(head, path));
   const std::uint64_t high_water = std::max(choice.meta.high_water, choice.other.high_water);
   const bool readable =
+      !read_all ||
       is_readable(*out.file, *out.map, std::min(bytes, high_water * choice.meta.page_size));
   if (!readable) {
     // Touching an unreadable page would end the process. The page is harmless if the newest root
@@ -66,8 +69,11 @@ Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions op
 
 /// Verifies that every page written by the newest commit reached the disk. Those are the pages that
 /// are in its tree but not in the older tree. `newest_pages` holds all pages of the newest tree.
-Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& newest_pages,
-                           const View& older, const Meta& older_meta) {
+Result<> check_last_commit(const Roots& roots, const View& newest, const PageSet& newest_pages) {
+  if (!roots.older || !roots.checksums) return {};
+  const Meta& meta = roots.newest;
+  const Meta& older_meta = *roots.older;
+  const View older = roots.view(older_meta, *newest.path);
   PageSet shared(newest_pages.limit());
   // Another program may have started to overwrite the older tree. In that case, neither the check
   // nor a rollback is possible.
@@ -75,7 +81,8 @@ Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& 
     return written_by(page).value_or(UINT64_MAX) <= older_meta.txid;
   };
   const auto note = [&](std::uint64_t id) { shared.insert({id, 1}); };
-  if (!walk_difference(older, older_meta.root, newest_pages, untouched, note)) return {};
+  if (!walk_difference(older, *roots.file, older_meta.root, newest_pages, untouched, note))
+    return {};
   const char* wrong = nullptr;
   const auto as_written = [&](const PageRef& page) {
     // If the disk has lost a meta page, several commits lie between the two roots.
@@ -84,7 +91,7 @@ Result<> check_last_commit(const View& newest, const Meta& meta, const PageSet& 
     wrong = page.data;
     return false;
   };
-  walk_difference(newest, meta.root, shared, as_written, [](std::uint64_t) {});
+  walk_difference(newest, *roots.file, meta.root, shared, as_written, [](std::uint64_t) {});
   if (wrong == nullptr) return {};
   return Unexpected(newest.corrupt(
       wrong,
@@ -161,11 +168,8 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
   TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, populate));
   const View view = roots.view(roots.newest, path);
   const auto pages = pages_of(view, roots.newest, threads);
-  Result<> status = pages.map([](const auto&) {});
-  if (status && roots.older && roots.checksums) {
-    const View older = roots.view(*roots.older, path);
-    status = check_last_commit(view, roots.newest, **pages, older, *roots.older);
-  }
+  const Result<> status =
+      pages.and_then([&](const auto& all) { return check_last_commit(roots, view, *all); });
   SoundRoot newest{roots.newest, roots.slot, false, {}, pages.value_or(nullptr)};
   if (status) return newest;
   newest.damage = status.error().message;
@@ -178,6 +182,18 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
   }
   if (pages && !roots.newest.root_checksum) return newest;
   return Unexpected(status.error());
+}
+
+Result<SoundRoot> survey_file(FileSystem& fs, const std::string& path, ByteView bucket,
+                              LeafVisitor& visitor) {
+  TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, false, false));
+  const View view = roots.view(roots.newest, path);
+  if (view.page_limit < roots.newest.high_water) return truncated_error(roots.newest, view);
+  TreeSurvey survey(view, *roots.file, bucket, visitor, TreeSurvey::Extent::kAllBuckets);
+  TRUSS_ASSIGN(PageSet pages, survey.run(roots.newest));
+  TRUSS_TRY(check_last_commit(roots, view, pages));
+  return SoundRoot{
+      roots.newest, roots.slot, false, {}, std::make_shared<const PageSet>(std::move(pages))};
 }
 
 namespace {

@@ -115,9 +115,10 @@ bool end_direct(int fd) {
 
 }  // namespace
 
-bool is_readable(File& file, const Mapping& mapping, std::uint64_t bytes) {
+bool is_readable(File& file, const Mapping& mapping, std::uint64_t bytes, std::uint64_t offset) {
   const bool can_fault = dynamic_cast<const PosixMapping*>(&mapping) != nullptr;
-  return !can_fault || read_into_cache(file, mapping.data(), 0, bytes);
+  const std::uint64_t start = offset - offset % static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  return !can_fault || read_into_cache(file, mapping.data(), start, offset + bytes);
 }
 
 PosixFile::~PosixFile() { ::close(fd_); }

@@ -43,6 +43,7 @@ struct Outputs {
   sockaddr_un journal{};
 };
 Outputs line_outputs;
+std::array<char, 4096> path_to_remove{};
 
 /// Text in a buffer of its own; what is too much is left out.
 class Line {
@@ -113,6 +114,7 @@ void write_everywhere(std::string_view line) {
 }
 
 void log_end(std::string_view message, std::string_view signal, std::string_view why) {
+  if (path_to_remove[0] != '\0') ::unlink(path_to_remove.data());
   Line line;
   line << "{\"level\":\"fatal\",\"ts\":\"";
   add_time(line);
@@ -195,6 +197,10 @@ void log_crashes(const LogOptions& log) {
     action.sa_flags = static_cast<int>(SA_RESETHAND | SA_SIGINFO);
     sigaction(deadly.number, &action, nullptr);
   }
+}
+
+void remove_at_crash(const std::string& path) {
+  if (path.size() < path_to_remove.size()) path.copy(path_to_remove.data(), path.size());
 }
 
 void SystemProcess::fatal(std::string_view why) {

@@ -41,6 +41,10 @@ truss_library(mvcc
     src/store/response_reads.cc
     src/watch/watch_group.cc
     src/watch/watch_catch_up.cc
+    src/checkpoint/catalog.cc
+    src/checkpoint/checkpoint_load.cc
+    src/checkpoint/checkpoint_writer.cc
+    src/checkpoint/segment.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

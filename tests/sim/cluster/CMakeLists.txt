@@ -23,11 +23,13 @@ add_library(truss_simulator STATIC
   simulation.cc
   stalling_executor.cc
   trace.cc
-  workloads.cc)
+  workloads.cc
+  ../../mvcc/checkpoint_comparison.cc)
 truss_resolve(simulated common common_testing recovery server snap schema mvcc wal waltool)
-target_link_libraries(truss_simulator PUBLIC ${simulated} PRIVATE truss_flags)
+target_link_libraries(truss_simulator PUBLIC ${simulated}
+  PRIVATE truss_flags absl::btree absl::flat_hash_map absl::inlined_vector)
 target_include_directories(truss_simulator PUBLIC ${PROJECT_SOURCE_DIR}/tests
-  PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/server/src)
+  PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/server/src ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src)
 target_compile_options(truss_simulator PRIVATE $<$<CONFIG:Release>:-O1>)
 set_target_properties(truss_simulator PROPERTIES TRUSS_SPARED ON)
 

@@ -12,7 +12,6 @@ server::Config draw_member_settings(Dice& dice) {
   server::Config config;
   config.data_dir = "/data";
   config.repair_patience = 15s;
-  config.map_populate = false;
   config.max_repairs = 1000;  // A run corrupts a disk more often than a member would tolerate.
   config.compat = dice.one_of({k34, k35, k36, k36, k37});
   config.heartbeat_interval = dice.one_of({50ms, 100ms, 100ms, 200ms});
@@ -86,6 +85,8 @@ Configuration draw_configuration(Dice dice, const FaultSelection& faults) {
   draw_workload(dice, out);
   draw_faults(dice, faults, out);
   if (dice.one_in(4)) out.member.snapshot_catchup_bytes = 2 << 10;
+  if (!dice.one_in(4)) out.member.checkpoint_min_bytes = 16 << 10;
+  out.member.map_populate = !dice.one_in(3);
   return out;
 }
 

@@ -4,6 +4,7 @@
 
 #include "cluster.h"
 #include "durability_check.h"
+#include "mvcc/checkpoint_comparison.h"
 #include "truss/wal/sync_record.h"
 
 namespace truss::simulator {
@@ -48,6 +49,7 @@ void Host::supervise() {
     ++incarnation_;
     exit_excused_ = disk.is_full() && !survives_full_disk();
     cluster_.trace.note(name, rejoin ? "starts with --rejoin" : "starts");
+    check_checkpoint();
     process_ = std::make_unique<MemberProcess>(cluster_, *this);
     scheduler.wait([this] { return process() == nullptr; });
     reap();
@@ -76,6 +78,15 @@ void Host::check_durability() {
   if (const auto violation = check_database_behind_wal(*files, config.data_dir)) {
     cluster_.trace.fail("durability", name + " " + *violation);
   }
+}
+
+/// Compares the index that the next start will load with a rebuilt one.
+void Host::check_checkpoint() {
+  const std::string difference =
+      mvcc::compare_checkpoint_with_rebuild(*disk.files().clone(), "/data/member/checkpoint",
+                                            "/data/member/snap/db")
+          .value_or("");
+  if (!difference.empty()) cluster_.trace.fail("checkpoint", name + ": " + difference);
 }
 
 void Host::reap() {

@@ -75,6 +75,7 @@ class Host {
   void supervise();
   void reap();
   void check_durability();
+  void check_checkpoint();
   bool may_fail() const;
 
   Cluster& cluster_;

@@ -14,6 +14,7 @@ namespace {
 constexpr RareState kRareStates[] = {
     {"snapshot installed", "applied snapshot"},
     {"snapshot installed at startup", "installing the snapshot database"},
+    {"index loaded from its checkpoint", "loaded the key index"},
     {"torn WAL write repaired", "repaired WAL"},
     {"commit index raised at startup", "raising the WAL's commit index"},
     {"database transaction rolled back", "rolled back to the previous transaction"},

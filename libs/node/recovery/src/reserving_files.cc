@@ -19,13 +19,14 @@ ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::functio
 ReservingFiles::~ReservingFiles() = default;
 
 /// A new database is opened as `db.tmp`, a new segment as `N.tmp`, and a database that is being
-/// received as `tmpN`.
+/// received as `tmpN`. The checkpoint of the key index is only a cache.
 ReservingFiles::Kind ReservingFiles::kind_of(std::string_view path) {
   const std::string_view name = path.substr(path.rfind('/') + 1);
   if (name == "db" || name == "db.tmp") return Kind::kDatabase;
   if (name.ends_with(".wal") || name == "0.tmp" || name == "1.tmp") return Kind::kSegment;
-  const bool expendable =
-      name.starts_with("tmp") || name.starts_with("db.tmp.") || name.ends_with(".broken");
+  const bool expendable = name.starts_with("tmp") || name.starts_with("db.tmp.") ||
+                          name.ends_with(".broken") || name.ends_with(".index") ||
+                          name == "checkpoint";
   return expendable ? Kind::kExpendable : Kind::kSmall;
 }
 
@@ -109,7 +110,8 @@ Result<std::unique_ptr<File>> ReservingFiles::open(const std::string& path, Open
 }
 
 Result<> ReservingFiles::make_dir(const std::string& path, std::uint32_t mode) {
-  return retry(Kind::kSmall, [&] { return files_.make_dir(path, mode); });
+  return retry(kind_of(path) == Kind::kExpendable ? Kind::kExpendable : Kind::kSmall,
+               [&] { return files_.make_dir(path, mode); });
 }
 
 Result<> ReservingFiles::rename(const std::string& from, const std::string& to) {

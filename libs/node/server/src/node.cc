@@ -36,7 +36,10 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   if (config.backend_batch_limit > 0) options.batch_limit = config.backend_batch_limit;
   options.bolt.freelist_type =
       config.backend_freelist_map ? bolt::FreelistType::kHashMap : bolt::FreelistType::kArray;
-  options.bolt.map_populate = config.map_populate;
+  // The next start must find the page too, in case this process cannot repair it.
+  options.bolt.on_corruption = [&files = member.env.files,
+                                marker = mvcc::checkpoint_marker(member.dir.checkpoint)](
+                                   const bolt::Corruption&) { (void)files.remove(marker); };
   options.bolt.walk_threads = config.processors;
   options.bolt.initial_mmap_size = config.backend_initial_mmap_bytes;
   if (options.bolt.initial_mmap_size == 0) {
@@ -72,6 +75,22 @@ lease::LessorOptions lessor_options(const Config& config) {
   options.checkpoints = config.lease_checkpoint;
   options.persist_checkpoints = config.lease_checkpoint_persist;
   return options;
+}
+
+/// Returns null if the key index must be rebuilt.
+std::shared_ptr<mvcc::LoadedIndex> loaded_index(const Opened& opened) {
+  return opened.db_root && opened.db_root->checkpoint ? opened.db_root->checkpoint->index : nullptr;
+}
+
+void log_checkpoint(const Opened& opened, Logger& logger) {
+  if (!opened.db_root) return;
+  if (const auto& loaded = opened.db_root->checkpoint) {
+    logger.info("loaded the key index from its checkpoint",
+                {{"skipped-bytes", loaded->skipped_bytes}, {"read-bytes", loaded->read_bytes}});
+  } else if (loaded.error().code != Code::kNotFound) {
+    logger.info("rebuilt the key index, because its checkpoint was not usable",
+                {{"reason", loaded.error().message}});
+  }
 }
 
 std::unique_ptr<raft::MemoryStorage> log_in_memory(const Opened& opened) {
@@ -133,7 +152,8 @@ Node::Node(Config config, const Environment& environment)
       upkeep_executor_(env_.runtime.make_executor("upkeep")),
       maintenance_executor_(env_.runtime.make_executor("maintenance")),
       snapshot_executor_(env_.runtime.make_executor("snapshot")),
-      serving_executor_(env_.runtime.make_executor("serving")) {}
+      serving_executor_(env_.runtime.make_executor("serving")),
+      checkpoint_executor_(env_.runtime.make_executor("checkpoint")) {}
 
 /// Without stop() before it this is a crash: threads end, nothing is committed or closed.
 Node::~Node() {
@@ -145,6 +165,8 @@ Result<> Node::open() {
   SpaceMonitor::prepare(configured_, env_);
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
   TRUSS_ASSIGN(Opened opened, open_or_repair(inquiry));
+  log_checkpoint(opened, env_.logger);
+  const auto index = loaded_index(opened);
   opened.db_root.reset();
   (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
   const bool restored = has_restored_keys(opened, store_->current_revision());
@@ -159,6 +181,7 @@ Result<> Node::open() {
   watch_corruption();
   TRUSS_TRY(repair_desk_.member_starts(member_->cluster));
   watch_space();
+  keep_checkpoint(index.get());
   connect_peers();
   raft_->start();
   upkeep_->start();
@@ -227,6 +250,9 @@ Result<> Node::open_store(const Opened& opened) {
     options.bolt.reachable = opened.db_root->pages.get();
     options.bolt.reachable_txid = opened.db_root->meta.txid;
   }
+  mvcc::StoreOptions store = store_options(config(), level());
+  store.loaded_index = loaded_index(opened).get();
+  options.warm_cache = store.loaded_index != nullptr && config().map_populate;
   TRUSS_ASSIGN(backend_, mvcc::Backend::open(env_.files, *backend_executor_, clock, env_.process,
                                              env_.logger, std::move(options)));
   auth_records_ = std::make_unique<AuthRecords>(*backend_);
@@ -235,8 +261,7 @@ Result<> Node::open_store(const Opened& opened) {
   TRUSS_TRY(auth_->recover());
   lessor_ = std::make_unique<lease::Lessor>(*backend_, clock, lessor_options(config()));
   TRUSS_TRY(lessor_->restore());
-  TRUSS_ASSIGN(store_, mvcc::Store::open(*backend_, *watch_executor_, clock, env_.logger,
-                                         store_options(config(), level())));
+  TRUSS_ASSIGN(store_, mvcc::Store::open(*backend_, *watch_executor_, clock, env_.logger, store));
   store_->set_lease_links(lessor_.get());
   TRUSS_TRY(alarms_.load(*backend_));
   TRUSS_TRY(member_->membership.recover(*backend_));
@@ -319,6 +344,15 @@ void Node::watch_corruption() {
       [this](const bolt::Corruption& corruption) { online_repair_->report(corruption); });
 }
 
+void Node::keep_checkpoint(mvcc::LoadedIndex* loaded) {
+  const std::uint64_t min_bytes =
+      uses_checkpoint(config()) ? config().checkpoint_min_bytes : UINT64_MAX;
+  checkpoint_writer_.reset(
+      new mvcc::CheckpointWriter({env_.files, *checkpoint_executor_, member_->clock(), env_.logger,
+                                  *backend_, *store_, member_->dir.checkpoint, min_bytes},
+                                 loaded));
+}
+
 void Node::connect_peers() {
   env_.transport.identify({member_->id, member_->cluster, member_->level});
   for (const Member& peer : member_->other_members()) {
@@ -357,10 +391,12 @@ void Node::shut_down(Shutdown how) {
   waiters_.stop();
   maintenance_executor_->stop();
   watch_executor_->stop();
+  checkpoint_executor_->stop();
   if (graceful && backend_) backend_->close();
   backend_executor_->stop();
   wal_allocator_->stop();
   if (graceful && wal_) wal_->close();
+  if (graceful && checkpoint_writer_) checkpoint_writer_->finish();
 }
 
 }  // namespace truss::server

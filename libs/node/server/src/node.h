@@ -76,6 +76,7 @@ class Node final : public Server {
   void connect_peers();
   void watch_corruption();
   void watch_space();
+  void keep_checkpoint(mvcc::LoadedIndex* loaded);
   /// Stops all executors. Only a graceful shutdown also commits and closes the files.
   void shut_down(Shutdown how);
 
@@ -93,6 +94,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> maintenance_executor_;
   std::unique_ptr<Executor> snapshot_executor_;
   std::unique_ptr<Executor> serving_executor_;
+  std::unique_ptr<Executor> checkpoint_executor_;
   std::unique_ptr<Executor> space_executor_;  ///< null without `space_`
 
   RepairDesk repair_desk_{env_};
@@ -106,6 +108,7 @@ class Node final : public Server {
   std::unique_ptr<auth::AuthStore> auth_;
   std::unique_ptr<lease::Lessor> lessor_;
   std::unique_ptr<mvcc::Store> store_;
+  std::unique_ptr<mvcc::CheckpointWriter> checkpoint_writer_;
   Alarms alarms_;
   std::unique_ptr<Quota> quota_;
 

@@ -9,4 +9,7 @@ namespace truss {
 /// without the handlers.
 void log_crashes(const LogOptions& log);
 
+/// Makes those handlers also remove the file at `path`. Call it once.
+void remove_at_crash(const std::string& path);
+
 }  // namespace truss

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "truss/common/file_system.h"
+#include "truss/mvcc/checkpoint.h"
 #include "truss/server/config.h"
 
 namespace truss::server {
@@ -14,12 +15,14 @@ struct DataDir {
         member(join_path(data, "member")),
         snap(join_path(member, "snap")),
         db(join_path(snap, "db")),
+        checkpoint(join_path(member, mvcc::kCheckpointDirName)),
         wal(config.wal_dir.empty() ? join_path(member, "wal") : config.wal_dir) {}
 
   std::string data;
   std::string member;
   std::string snap;
   std::string db;
+  std::string checkpoint;
   std::string wal;
 };
 

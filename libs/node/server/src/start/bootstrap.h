@@ -28,7 +28,7 @@ struct Opened {
   bool fresh = false;                        ///< the directory is new
   std::optional<LostData> loss{};            ///< the member has yet to catch up after a loss
   std::vector<raft::Entry> stranded{};       ///< intact entries after the lost ones
-  std::optional<bolt::SoundRoot> db_root{};  ///< the newest of the db, if it was proved sound
+  std::optional<StartingRoot> db_root{};     ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
   bool taken_over = false;        ///< another program, such as etcd, has written the database last
 };

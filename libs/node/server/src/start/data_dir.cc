@@ -285,6 +285,17 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
   return check_log(dir, config, files, log, verdict);
 }
 
+Result<StartingRoot> find_starting_root(const DataDir& dir, const Config& config,
+                                        FileSystem& files) {
+  // A member that is recovered by force has no peer to repair it later, so it verifies everything.
+  const auto checkpoint = uses_checkpoint(config) && !config.force_new_cluster
+                              ? mvcc::load_checkpoint(files, dir.checkpoint, dir.db)
+                              : fail(Code::kNotFound, "");
+  if (checkpoint) return StartingRoot{checkpoint->root, checkpoint};
+  TRUSS_ASSIGN(bolt::SoundRoot root, bolt::find_sound_root(files, dir.db, config.processors));
+  return StartingRoot{std::move(root), checkpoint};
+}
+
 Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir& dir,
                              const Config& config, FileSystem& files, Executor& helper) {
   TRUSS_ASSIGN(verdict.db, read_db_summary(files, dir.db, txid));
@@ -302,7 +313,7 @@ Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& fi
     TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
     return verdict;
   }
-  auto root = bolt::find_sound_root(files, dir.db, config.processors, config.map_populate);
+  auto root = find_starting_root(dir, config, files);
   if (!root) return Unexpected(explain_lock(dir.db, std::move(root).error()));
   Verdict plain = verdict;
   verdict.root = *std::move(root);

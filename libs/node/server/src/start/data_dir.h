@@ -14,6 +14,12 @@
 
 namespace truss::server {
 
+/// A usable state of the database.
+struct StartingRoot : bolt::SoundRoot {
+  /// Its key index, or why that must be rebuilt. kNotFound means that there is no checkpoint.
+  Result<mvcc::LoadedCheckpoint> checkpoint;
+};
+
 /// A data directory found fit to start on, and not changed yet.
 struct Verdict : DirectoryLevel {
   /// The mark after which the WAL is replayed.
@@ -24,7 +30,7 @@ struct Verdict : DirectoryLevel {
 
   /// The state of the db file to start from, and its pages. nullopt: there is none, or it is the
   /// newest for want of a better one.
-  std::optional<bolt::SoundRoot> root;
+  std::optional<StartingRoot> root;
   bool db_exists = false;
   wal::Identity identity;
   /// The snapshot to start from, or nullopt for the first entry. If it has no data, it has no
@@ -49,6 +55,9 @@ struct Verdict : DirectoryLevel {
 /// one line with file, place and what to do.
 Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& files,
                         Executor& helper);
+
+/// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
+inline bool uses_checkpoint(const Config& config) { return !config.initial_corrupt_check; }
 
 /// Entries that a received snapshot has overtaken: they lie behind it in the log, from a leader
 /// before its own, and were never committed. Cuts them off.

@@ -106,6 +106,7 @@ Result<> Backend::Impl::load() {
   term = meta.term;
   TRUSS_ASSIGN(readers, DatabaseReaders::open(fs, *db));
   scrubber->watch(db, readers.direct);
+  if (options.warm_cache) scrubber->warm(db, readers.cached);
   defragment_when_idle();
   return {};
 }

@@ -138,7 +138,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   std::function<void(std::uint64_t)> listener;
   BackendMetrics metrics;
   const std::shared_ptr<Scrubber> scrubber =
-      std::make_shared<Scrubber>(executor, clock, logger, metrics, options.scrub_bytes_per_second);
+      std::make_shared<Scrubber>(executor, clock, logger, metrics, options);
 
   /// What somebody asked for and goes on. Thread of it and the next: backend.
   struct Defragmentation {

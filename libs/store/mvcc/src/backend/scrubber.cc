@@ -13,6 +13,9 @@ constexpr std::uint64_t kScrubStepBytes = 256 << 10;
 /// The pause after a pass is this many times as long as the pass, and at least kMinScrubPause.
 constexpr std::uint64_t kScrubPauseFactor = 10;
 constexpr Duration kMinScrubPause = std::chrono::seconds(30);
+/// The warm-up leaves the disk to the rest of the start and to the first requests.
+constexpr Duration kWarmUpDelay = std::chrono::seconds(2);
+constexpr std::uint64_t kWarmUpStepBytes = 2 << 20;
 
 Duration time_to_read(std::uint64_t bytes, std::uint64_t bytes_per_second) {
   constexpr double kMaxSeconds = 30 * 86400;
@@ -65,6 +68,30 @@ void Scrubber::step() {
   schedule(position_.done ? finish_pass(*db) : time_to_read(verified.bytes, bytes_per_second_));
 }
 
+void Scrubber::warm(std::weak_ptr<bolt::DB> db, std::weak_ptr<File> cached) {
+  schedule(kWarmUpDelay, {std::move(db), std::move(cached)});
+}
+
+void Scrubber::schedule(Duration after, WarmUp warm_up) {
+  executor_.post_at(clock_.now() + after, [weak = weak_from_this(), next = std::move(warm_up)] {
+    if (const auto self = weak.lock()) self->step(next);
+  });
+}
+
+/// The warm-up ends if another file replaces the database, because that one is read anyway.
+void Scrubber::step(WarmUp warm_up) {
+  const std::shared_ptr<bolt::DB> db = warm_up.db.lock();
+  const std::shared_ptr<File> file = warm_up.file.lock();
+  if (stopped_ || !db || !file) return;
+  const auto tx = db->begin_read();
+  if (!tx) return;
+  const bolt::Verified verified =
+      bolt::verify_some(*tx, warm_up.position, kWarmUpStepBytes, file.get());
+  for (const bolt::Corruption& found : verified.corrupt) report(found);
+  if (!warm_up.position.done) return schedule({}, std::move(warm_up));
+  logger_.info("finished reading the database into the page cache", {});
+}
+
 /// Returns the pause before the next pass.
 Duration Scrubber::finish_pass(bolt::DB& db) {
   check_meta_pages(db);
@@ -94,6 +121,7 @@ void Scrubber::set_listener(bolt::CorruptionListener listener) {
 }
 
 void Scrubber::report(const bolt::Corruption& found) {
+  if (on_corruption_) on_corruption_(found);
   {
     const std::lock_guard lock(mutex_);
     if (!reported_.insert(found.page).second) return;

@@ -15,16 +15,20 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
  public:
   /// All references must outlive the scrubber.
   Scrubber(Executor& executor, Clock& clock, Logger& logger, BackendMetrics& metrics,
-           std::uint64_t bytes_per_second)
+           const BackendOptions& options)
       : executor_(executor),
         clock_(clock),
         logger_(logger),
         metrics_(metrics),
-        bytes_per_second_(bytes_per_second) {}
+        bytes_per_second_(options.scrub_bytes_per_second),
+        on_corruption_(options.bolt.on_corruption) {}
 
   /// Starts over with `db`, whose pages are read from `disk`. Thread: the backend executor, or any
   /// thread for the first call.
   void watch(const std::shared_ptr<bolt::DB>& db, std::shared_ptr<File> disk);
+  /// Verifies `db` once at full speed, which loads it into the page cache through `cached`.
+  /// Thread: any.
+  void warm(std::weak_ptr<bolt::DB> db, std::weak_ptr<File> cached);
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
 
@@ -34,6 +38,14 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   void report(const bolt::Corruption& found);
 
  private:
+  struct WarmUp {
+    std::weak_ptr<bolt::DB> db;
+    std::weak_ptr<File> file;
+    bolt::VerifyPosition position{};
+  };
+
+  void schedule(Duration after, WarmUp warm_up);
+  void step(WarmUp warm_up);
   void schedule(Duration after);
   void step();
   Duration finish_pass(bolt::DB& db);
@@ -45,6 +57,7 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   Logger& logger_;
   BackendMetrics& metrics_;
   const std::uint64_t bytes_per_second_;
+  const bolt::CorruptionListener on_corruption_;
 
   std::weak_ptr<bolt::DB> db_;
   std::shared_ptr<File> disk_;  ///< the same file, opened to bypass the page cache

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "checkpoint/loaded_index.h"
 #include "index/key_run.h"
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
@@ -101,9 +102,9 @@ Result<> ReceivedIndexReader::add(KeyEntry* entry, const RecordFacts& record) {
   return {};
 }
 
-Result<schema::Meta> read_meta(Backend& backend) {
-  TRUSS_ASSIGN(auto view, backend.committed());
-  return schema::read_meta(view.tx());
+Store::Impl::Restored take_loaded(LoadedIndex& loaded, const schema::Meta& meta) {
+  return {KeyIndex(std::move(loaded.keys), loaded.newest), std::move(loaded.leases), loaded.newest,
+          meta.scheduled_compact.value_or(-1), meta.finished_compact.value_or(-1)};
 }
 
 }  // namespace
@@ -173,9 +174,13 @@ void Store::Impl::take(Restored& restored) {
 }
 
 Result<> Store::Impl::restore() {
-  TRUSS_ASSIGN(const auto meta, read_meta(*backend));
+  TRUSS_ASSIGN(auto state, backend->committed());
+  TRUSS_ASSIGN(const auto meta, schema::read_meta(state.tx()));
   TRUSS_ASSIGN(ReadView records, backend->view());
-  TRUSS_ASSIGN(Restored restored, read_index(std::move(records), meta, nullptr));
+  LoadedIndex* const loaded = options.loaded_index;
+  TRUSS_ASSIGN(Restored restored, loaded != nullptr && loaded->belongs_to(state.tx().meta())
+                                      ? take_loaded(*loaded, meta)
+                                      : read_index(std::move(records), meta, nullptr));
   std::unique_lock lock(mutex);
   take(restored);
   return {};

@@ -58,7 +58,8 @@ struct Config {
   std::uint32_t backend_batch_limit = 0;  ///< operations; 0: 10000
   bool backend_freelist_map = true;       ///< `--backend-bbolt-freelist-type`: map, otherwise array
   std::uint64_t scrub_bytes_per_second = 2 << 20;  ///< 0: no background verification
-  bool map_populate = true;                        ///< MAP_POPULATE on the bolt file
+  bool map_populate = true;                        ///< warm the page cache after a start
+  std::uint64_t checkpoint_min_bytes = 64 << 20;   ///< a smaller database gets no checkpoint
   std::uint64_t backend_initial_mmap_bytes = 0;    ///< 0: 10 GiB, or quota and a tenth if larger
   /// Makes the db smaller by itself when so many bytes, and a fifth of it, are free; 0: never.
   std::uint64_t auto_defrag_bytes = 16 << 20;

@@ -26,13 +26,16 @@ struct BackendOptions {
   std::string path;  ///< the db file; its directory exists
   Duration batch_interval = std::chrono::milliseconds(100);
   std::uint64_t batch_limit = 10'000;  ///< operations of one batch
-  bolt::Options bolt{};                ///< freelist type, map_populate, initial_mmap_size, ...
-  bool write_term = false;             ///< keep `term` in bucket meta (levels 3.5 and later)
+  /// Its `on_corruption` also hears what the scrub finds, on the thread that finds it.
+  bolt::Options bolt{};
+  bool write_term = false;  ///< keep `term` in bucket meta (levels 3.5 and later)
   /// The maximum rate at which the file is verified in the background. 0 disables that.
   std::uint64_t scrub_bytes_per_second = 0;
   /// A batch with fewer bytes stays open beyond `batch_interval` while writes keep coming, for at
   /// most five seconds. The WAL already holds its data, and each commit rewrites about ten pages.
   std::uint64_t small_batch_bytes = 0;
+  /// Read the whole file into the page cache and verify it, in the background, soon after open().
+  bool warm_cache = false;
 };
 
 /// Read-only descriptors of the open database. They are opened together with it, because its path

@@ -54,6 +54,8 @@ class LeaseLinks {
   virtual std::vector<LeasedKey> replace_keys(std::span<const LeasedKey> keys) = 0;
 };
 
+struct LoadedIndex;
+
 struct StoreOptions {
   std::uint64_t compaction_batch_limit = 1000;  ///< deletions a commit; more under writes
   Duration compaction_pause = std::chrono::milliseconds(10);
@@ -64,6 +66,9 @@ struct StoreOptions {
   std::size_t lookup_slice = 1'000;  ///< keys read or deleted per acquisition of the lock
   /// The release whose answers it gives where releases differ.
   cluster::CompatLevel level = cluster::kDefaultLevel;
+  /// Store::open() moves the keys out of this index, if it belongs to the database's present
+  /// state. See checkpoint.h.
+  LoadedIndex* loaded_index = nullptr;
 };
 
 /// Counts since open, for metrics.

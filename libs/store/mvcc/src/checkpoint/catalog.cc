@@ -1,0 +1,80 @@
+#include "checkpoint/catalog.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "truss/mvcc/checkpoint.h"
+
+namespace truss::mvcc {
+
+std::string checkpoint_marker(const std::string& dir) { return join_path(dir, "valid.index"); }
+
+std::string checkpoint_segment_path(const std::string& dir, std::uint64_t number) {
+  return join_path(dir, std::to_string(number) + ".index");
+}
+
+Result<std::vector<std::uint64_t>> list_checkpoint_segments(FileSystem& fs,
+                                                            const std::string& dir) {
+  TRUSS_ASSIGN(const auto names, fs.list(dir));
+  std::vector<std::uint64_t> numbers;
+  for (const std::string& name : names) {
+    std::int32_t parsed = 0;  // This type leaves room for later numbers in a Place.
+    std::from_chars(name.data(), name.data() + name.size(), parsed);
+    const auto number = static_cast<std::uint64_t>(parsed);
+    if (parsed > 0 && join_path(dir, name) == checkpoint_segment_path(dir, number))
+      numbers.push_back(number);
+  }
+  std::ranges::sort(numbers, std::greater());
+  return numbers;
+}
+
+void SegmentCatalog::add(std::uint64_t segment, std::uint64_t file_bytes,
+                         std::span<const SegmentLeaf> leaves) {
+  Place place{static_cast<std::uint32_t>(segment)};
+  std::uint64_t pages = 0;
+  for (const SegmentLeaf& leaf : leaves) {
+    place.pages = static_cast<std::uint32_t>(leaf.pages);
+    leaves_.try_emplace(key_of(leaf.name), place);
+    pages += leaf.pages;
+    ++place.leaf;
+  }
+  segments_[segment] = {file_bytes, pages, pages};
+}
+
+void SegmentCatalog::begin_walk() {
+  for (auto& [number, usage] : segments_) usage.used_pages = 0;
+}
+
+const SegmentCatalog::Place* SegmentCatalog::use(const bolt::LeafName& name) {
+  const auto found = leaves_.find(key_of(name));
+  if (found == leaves_.end()) return nullptr;
+  segments_.at(found->second.segment).used_pages += found->second.pages;
+  return &found->second;
+}
+
+/// Merging segments means reading their leaves again. A segment therefore counts as small only if
+/// both its file and its share of the database are small.
+bool SegmentCatalog::prune() {
+  constexpr std::uint64_t kSmallFileBytes = 512 << 10;
+  constexpr std::uint64_t kSmallShare = 512;
+  constexpr std::ptrdiff_t kManySmall = 16;
+  std::uint64_t total = 0;
+  for (const auto& [number, usage] : segments_) total += usage.used_pages;
+  const auto is_small = [total](const auto& segment) {
+    return segment.second.file_bytes < kSmallFileBytes &&
+           segment.second.used_pages < total / kSmallShare;
+  };
+  const bool merges = std::ranges::count_if(segments_, is_small) >= kManySmall;
+  bool lost_leaves = false;
+  const std::size_t forgotten = std::erase_if(segments_, [&](const auto& segment) {
+    const Usage& usage = segment.second;
+    const bool forgets = 2 * usage.used_pages < usage.pages || (merges && is_small(segment));
+    lost_leaves = lost_leaves || (forgets && usage.used_pages > 0);
+    return forgets;
+  });
+  if (forgotten > 0)
+    absl::erase_if(leaves_, [this](const auto& leaf) { return !contains(leaf.second.segment); });
+  return lost_leaves;
+}
+
+}  // namespace truss::mvcc

@@ -1,0 +1,212 @@
+#include <algorithm>
+
+#include "checkpoint/loaded_index.h"
+#include "truss/common/own_files.h"
+#include "truss/mvcc/checkpoint.h"
+
+/// Writing a checkpoint. Each step walks the branch pages of the newest commit, and writes one
+/// segment for the leaves that no segment describes yet.
+namespace truss::mvcc {
+namespace {
+
+/// The segments may take one byte for this many bytes of database pages and of puts in the WAL.
+constexpr std::uint64_t kWriteBudgetDivisor = 20;
+constexpr std::uint64_t kFileOverheadBytes = 4096;
+/// A step is due when commits have written this fraction of the database.
+constexpr std::uint64_t kLagDivisor = 128;
+/// A step keeps a read transaction open, so it ends after this many bytes of leaves.
+constexpr std::uint64_t kMinStepBytes = 128 << 20;
+
+constexpr Duration kPauseBetweenSteps = std::chrono::milliseconds(10);
+constexpr Duration kBusyPoll = std::chrono::milliseconds(200);
+constexpr Duration kIdlePoll = std::chrono::seconds(1);
+constexpr Duration kMaxFinishTime = std::chrono::seconds(3);
+
+/// Collects the leaves that the catalog lacks, and stops the walk when they fill a segment.
+class NewLeaves final : public bolt::LeafVisitor {
+ public:
+  NewLeaves(SegmentCatalog& catalog, std::uint64_t max_bytes)
+      : catalog_(catalog), max_bytes_(max_bytes) {}
+
+  std::uint64_t recognize(const bolt::LeafName& name) override {
+    const SegmentCatalog::Place* place = catalog_.use(name);
+    return place != nullptr ? place->pages : 0;
+  }
+  Result<> read(const bolt::LeafName& name, const bolt::PageRef& leaf) override {
+    if (segment_.is_full() || bytes_ >= max_bytes_) return fail(Code::kCanceled, "");
+    bytes_ += leaf.bytes;
+    return segment_.add(name, leaf);
+  }
+  const SegmentBuilder& segment() const { return segment_; }
+
+ private:
+  SegmentCatalog& catalog_;
+  const std::uint64_t max_bytes_;
+  SegmentBuilder segment_;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+class CheckpointWriter::Impl {
+ public:
+  Impl(Parts parts, LoadedIndex* loaded) : p_(std::move(parts)) {
+    if (loaded != nullptr) {
+      if (const auto pinned = p_.backend.committed()) file_ = pinned->readers().cached;
+      catalog_ = std::move(loaded->catalog);
+      catch_up(loaded->undescribed_bytes);
+    }
+    schedule(kPauseBetweenSteps);
+  }
+
+  void finish() {
+    const MonoTime deadline = p_.clock.now() + kMaxFinishTime;
+    count_writes();
+    unfinished_ = unfinished_ || lag_bytes_ > 0;
+    while (unfinished_ && p_.clock.now() < deadline) step();
+  }
+
+ private:
+  void schedule(Duration after) {
+    p_.executor.post_at(p_.clock.now() + after, [this] { poll(); });
+  }
+
+  void poll() {
+    const bool busy = count_writes();
+    const std::uint64_t max_lag =
+        std::max(p_.min_database_bytes / 4, p_.backend.size_bytes() / kLagDivisor);
+    const bool due = (unfinished_ || lag_bytes_ > max_lag) && credit_bytes_ >= 0;
+    if (due || (is_too_small() && !catalog_.empty())) step();
+    const bool continues = unfinished_ && credit_bytes_ >= 0;
+    schedule(continues ? kPauseBetweenSteps : busy ? kBusyPoll : kIdlePoll);
+  }
+
+  bool is_too_small() const { return p_.backend.size_bytes() < p_.min_database_bytes; }
+
+  /// Returns whether the database has changed since the last call.
+  bool count_writes() {
+    auto pinned = p_.backend.committed();
+    if (!pinned) return false;
+    if (file_.lock() != pinned->readers().cached) {
+      file_ = pinned->readers().cached;
+      catalog_ = {};
+      (void)p_.fs.remove(checkpoint_marker(p_.dir));
+      catch_up(pinned->size_bytes());
+      unfinished_ = true;
+    }
+    const std::uint64_t pages = p_.backend.stats().pages_written;
+    const std::uint64_t written =
+        (pages - std::min(pages, pages_written_)) * pinned->tx().meta().page_size;
+    const std::uint64_t put_bytes = p_.store.counters().put_bytes;
+    lag_bytes_ += written;
+    credit_bytes_ +=
+        static_cast<std::int64_t>((written + put_bytes - put_bytes_) / kWriteBudgetDivisor);
+    pages_written_ = pages;
+    put_bytes_ = put_bytes;
+    return written > 0;
+  }
+
+  /// The leaves that a new or newly opened database already has are described once, without a
+  /// charge. Otherwise a member that only serves reads would never get a checkpoint.
+  void catch_up(std::uint64_t undescribed_bytes) {
+    lag_bytes_ = undescribed_bytes;
+    credit_bytes_ = static_cast<std::int64_t>(undescribed_bytes);
+    catching_up_ = true;
+  }
+
+  void step() {
+    const Result<bool> more = update();
+    if (!more) {
+      p_.logger.warn("failed to update the checkpoint of the key index; a start may take longer",
+                     {{"error", more.error().message}});
+    }
+    unfinished_ = more.value_or(false);
+    if (unfinished_) return;
+    lag_bytes_ = 0;
+    if (std::exchange(catching_up_, false))
+      credit_bytes_ = std::min<std::int64_t>(credit_bytes_, 0);
+  }
+
+  /// Returns whether leaves remain to be described.
+  Result<bool> update() {
+    if (is_too_small()) return clear().map([] { return false; });
+    if (!exists(p_.fs, checkpoint_marker(p_.dir))) TRUSS_TRY(start_over());
+    TRUSS_ASSIGN(const bool complete, describe_new_leaves());
+    if (!complete) return true;
+    // A forgotten segment stays on the disk until its remaining leaves are in other segments.
+    TRUSS_TRY(remove_forgotten());
+    if (catalog_.prune()) return true;
+    return remove_forgotten().map([] { return false; });
+  }
+
+  /// Returns whether the walk has reached the end of the bucket.
+  Result<bool> describe_new_leaves() {
+    TRUSS_ASSIGN(auto pinned, p_.backend.committed());
+    NewLeaves leaves(catalog_, std::max(kMinStepBytes, pinned.size_bytes() / kLagDivisor));
+    catalog_.begin_walk();
+    const Result<> walked = bolt::survey_bucket(
+        pinned.tx(), *pinned.readers().cached, schema::bucket_name(schema::BucketId::kKey), leaves);
+    if (!walked && walked.error().code != Code::kCanceled) return Unexpected(walked.error());
+    const std::uint64_t txid = pinned.tx().meta().txid;
+    pinned.tx().rollback();
+    if (!leaves.segment().leaves().empty()) TRUSS_TRY(write(leaves.segment(), txid));
+    return walked.has_value();
+  }
+
+  Result<> write(const SegmentBuilder& segment, std::uint64_t txid) {
+    TRUSS_ASSIGN(const auto numbers, list_checkpoint_segments(p_.fs, p_.dir));
+    last_number_ = std::max(last_number_, numbers.empty() ? 0 : numbers.front()) + 1;
+    const std::string path = checkpoint_segment_path(p_.dir, last_number_);
+    const std::string bytes = segment.encode(txid);
+    credit_bytes_ -= static_cast<std::int64_t>(bytes.size() + kFileOverheadBytes);
+    TRUSS_ASSIGN(const auto file, create_anew(p_.fs, path));
+    if (Result<> written = file->pwrite(bytes, 0); !written) {
+      (void)clear();  // The database may need the space.
+      return written;
+    }
+    catalog_.add(last_number_, bytes.size(), segment.leaves());
+    return {};
+  }
+
+  /// The marker returns only after all segments are gone, so each leaf is verified again.
+  Result<> start_over() {
+    TRUSS_TRY(clear());
+    if (!exists(p_.fs, p_.dir)) TRUSS_TRY(p_.fs.make_dir(p_.dir));
+    return create_anew(p_.fs, checkpoint_marker(p_.dir)).map([](const auto&) {});
+  }
+
+  Result<> clear() {
+    catalog_ = {};
+    if (!exists(p_.fs, p_.dir)) return {};
+    (void)p_.fs.remove(checkpoint_marker(p_.dir));
+    return remove_forgotten();
+  }
+
+  Result<> remove_forgotten() {
+    TRUSS_ASSIGN(const auto numbers, list_checkpoint_segments(p_.fs, p_.dir));
+    for (const std::uint64_t number : numbers) {
+      if (!catalog_.contains(number))
+        TRUSS_TRY(p_.fs.remove(checkpoint_segment_path(p_.dir, number)));
+    }
+    return {};
+  }
+
+  const Parts p_;
+  std::weak_ptr<File> file_;  ///< of the database that the catalog describes
+  SegmentCatalog catalog_;
+  std::uint64_t last_number_ = 0;
+  bool unfinished_ = false;  ///< The last step has left leaves for the next one.
+  bool catching_up_ = false;
+  std::uint64_t lag_bytes_ = 0;    ///< written to the database since the last complete walk
+  std::int64_t credit_bytes_ = 0;  ///< A step may overdraw it by one segment.
+  std::uint64_t pages_written_ = 0;
+  std::uint64_t put_bytes_ = 0;
+};
+
+CheckpointWriter::CheckpointWriter(Parts parts, LoadedIndex* loaded)
+    : impl_(std::make_unique<Impl>(std::move(parts), loaded)) {}
+CheckpointWriter::~CheckpointWriter() = default;
+
+void CheckpointWriter::finish() { impl_->finish(); }
+
+}  // namespace truss::mvcc
