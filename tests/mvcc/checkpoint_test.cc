@@ -1,11 +1,13 @@
 #include "truss/mvcc/checkpoint.h"
 
+#include <cerrno>
 #include <random>
 
 #include "checkpoint/catalog.h"
 #include "checkpoint_comparison.h"
 #include "fixture.h"
 #include "truss/bolt/verify.h"
+#include "truss/common/coding.h"
 
 namespace truss::mvcc {
 namespace {
@@ -192,12 +194,42 @@ TEST_CASE("checkpoint: the warm-up finds corruption in a leaf that the start has
   CheckpointedStore f;
   int found = 0;
   f.backend_options.warm_cache = true;
-  f.backend_options.bolt.on_corruption = [&found](const bolt::Corruption&) { ++found; };
   f.corrupt_key(250);
   f.restart();
-  CHECK(found == 0);
+  SUBCASE("nothing has read the leaf") {}
+  SUBCASE("a read has found it before there was a listener") {
+    REQUIRE_FALSE(f.store->range({.key = "key250"}));
+  }
+  f.settle();
+  f.backend->set_corruption_listener([&found](const bolt::Corruption&) { ++found; });
   f.settle();
   CHECK(found == 1);
+}
+
+TEST_CASE("checkpoint: it is not used if a described leaf of the last commit is lost") {
+  CheckpointedStore f;
+  REQUIRE(f.load().value().read_bytes == 0);
+  const std::string bytes = read_file(f.disk, kCheckpointedDb).value();
+  std::uint64_t page = bytes.find("A start always verifies") / 4096;
+  while (load_le<std::uint64_t>(&bytes.at(page * 4096)) != page) --page;  // an overflow page
+  const auto file = f.disk.open(kCheckpointedDb, {.write = true}).value();
+  REQUIRE(file->pwrite(std::string(4096, '\0'), page * 4096));
+  const auto loaded = f.load();
+  REQUIRE_FALSE(loaded);
+  CHECK(loaded.error().code == Code::kCorruption);
+}
+
+TEST_CASE("checkpoint: it gives up its space if a segment cannot be created or written") {
+  for (const auto failing : {testing::OpKind::kCreate, testing::OpKind::kWrite}) {
+    CheckpointedStore f;
+    f.disk.inject([failing](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+      if (op.kind != failing || !op.path.ends_with(".index")) return std::nullopt;
+      return testing::SimFault{ENOSPC};
+    });
+    for (int i = 0; i < 100; ++i) f.put("later", std::string(3000, 'l'));
+    f.settle();
+    CHECK(f.segments().empty());
+  }
 }
 
 TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the store is idle") {
@@ -244,6 +276,7 @@ TEST_CASE("checkpoint: the catalog forgets segments that are mostly unused, or s
   };
   add(1, 50'000, 50'000);
   add(2, 4000, 5000);
+  CHECK(catalog.file_bytes() == 2000);
   catalog.begin_walk();
   CHECK(catalog.use({2, 1}) == nullptr);
   CHECK(catalog.use({2, 0, 1}) == nullptr);

@@ -91,8 +91,12 @@ Result<> check_last_commit(const Roots& roots, const View& newest, const PageSet
     wrong = page.data;
     return false;
   };
-  walk_difference(newest, *roots.file, meta.root, shared, as_written, [](std::uint64_t) {});
-  if (wrong == nullptr) return {};
+  if (walk_difference(newest, *roots.file, meta.root, shared, as_written, [](std::uint64_t) {}))
+    return {};
+  if (wrong == nullptr) {
+    return fail(Code::kCorruption, "bolt " + *newest.path + ": a page written by transaction " +
+                                       std::to_string(meta.txid) + " is corrupt or unreadable");
+  }
   return Unexpected(newest.corrupt(
       wrong,
       "the page does not contain the data written by transaction " + std::to_string(meta.txid)));

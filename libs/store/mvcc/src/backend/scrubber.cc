@@ -69,7 +69,8 @@ void Scrubber::step() {
 }
 
 void Scrubber::warm(std::weak_ptr<bolt::DB> db, std::weak_ptr<File> cached) {
-  schedule(kWarmUpDelay, {std::move(db), std::move(cached)});
+  const std::lock_guard lock(mutex_);
+  pending_warm_up_ = WarmUp{std::move(db), std::move(cached)};
 }
 
 void Scrubber::schedule(Duration after, WarmUp warm_up) {
@@ -116,8 +117,12 @@ void Scrubber::check_meta_pages(bolt::DB& db) {
 }
 
 void Scrubber::set_listener(bolt::CorruptionListener listener) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   listener_ = std::move(listener);
+  reported_.clear();  // The listener has not heard of these pages.
+  std::optional<WarmUp> warm_up = std::exchange(pending_warm_up_, std::nullopt);
+  lock.unlock();
+  if (warm_up) schedule(kWarmUpDelay, *std::move(warm_up));
 }
 
 void Scrubber::report(const bolt::Corruption& found) {

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 
 #include "truss/bolt/verify.h"
@@ -26,8 +27,8 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   /// Starts over with `db`, whose pages are read from `disk`. Thread: the backend executor, or any
   /// thread for the first call.
   void watch(const std::shared_ptr<bolt::DB>& db, std::shared_ptr<File> disk);
-  /// Verifies `db` once at full speed, which loads it into the page cache through `cached`.
-  /// Thread: any.
+  /// Verifies `db` once at full speed, which loads it into the page cache through `cached`. The
+  /// pass waits for set_listener(), so that the pages that it finds get repaired. Thread: any.
   void warm(std::weak_ptr<bolt::DB> db, std::weak_ptr<File> cached);
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
@@ -67,8 +68,9 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   std::atomic<bool> stopped_{false};
 
   std::mutex mutex_;
-  bolt::CorruptionListener listener_;  // guarded by mutex_
-  std::set<std::uint64_t> reported_;   // guarded by mutex_
+  bolt::CorruptionListener listener_;      // guarded by mutex_
+  std::set<std::uint64_t> reported_;       // guarded by mutex_
+  std::optional<WarmUp> pending_warm_up_;  // guarded by mutex_
 };
 
 }  // namespace truss::mvcc

@@ -41,6 +41,12 @@ void SegmentCatalog::add(std::uint64_t segment, std::uint64_t file_bytes,
   segments_[segment] = {file_bytes, pages, pages};
 }
 
+std::uint64_t SegmentCatalog::file_bytes() const {
+  std::uint64_t total = 0;
+  for (const auto& [number, usage] : segments_) total += usage.file_bytes;
+  return total;
+}
+
 void SegmentCatalog::begin_walk() {
   for (auto& [number, usage] : segments_) usage.used_pages = 0;
 }

@@ -29,6 +29,8 @@ class SegmentCatalog {
   void add(std::uint64_t segment, std::uint64_t file_bytes, std::span<const SegmentLeaf> leaves);
   bool empty() const { return segments_.empty(); }
   bool contains(std::uint64_t segment) const { return segments_.contains(segment); }
+  /// Returns the total size of the segment files.
+  std::uint64_t file_bytes() const;
 
   /// Makes all leaves count as unused, until use() finds them in a walk of the tree.
   void begin_walk();

@@ -130,6 +130,8 @@ class CheckpointWriter::Impl {
   /// Returns whether leaves remain to be described.
   Result<bool> update() {
     if (is_too_small()) return clear().map([] { return false; });
+    // Only a complete walk prunes the catalog, and under heavy writes no walk may complete.
+    if (catalog_.file_bytes() > p_.backend.size_bytes()) TRUSS_TRY(clear());
     if (!exists(p_.fs, checkpoint_marker(p_.dir))) TRUSS_TRY(start_over());
     TRUSS_ASSIGN(const bool complete, describe_new_leaves());
     if (!complete) return true;
@@ -159,8 +161,9 @@ class CheckpointWriter::Impl {
     const std::string path = checkpoint_segment_path(p_.dir, last_number_);
     const std::string bytes = segment.encode(txid);
     credit_bytes_ -= static_cast<std::int64_t>(bytes.size() + kFileOverheadBytes);
-    TRUSS_ASSIGN(const auto file, create_anew(p_.fs, path));
-    if (Result<> written = file->pwrite(bytes, 0); !written) {
+    Result<> written =
+        create_anew(p_.fs, path).and_then([&](const auto& file) { return file->pwrite(bytes, 0); });
+    if (!written) {
       (void)clear();  // The database may need the space.
       return written;
     }

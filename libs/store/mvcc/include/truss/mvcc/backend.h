@@ -34,7 +34,8 @@ struct BackendOptions {
   /// A batch with fewer bytes stays open beyond `batch_interval` while writes keep coming, for at
   /// most five seconds. The WAL already holds its data, and each commit rewrites about ten pages.
   std::uint64_t small_batch_bytes = 0;
-  /// Read the whole file into the page cache and verify it, in the background, soon after open().
+  /// Read the whole file into the page cache and verify it, in the background, soon after
+  /// set_corruption_listener().
   bool warm_cache = false;
 };
 
