@@ -19,6 +19,7 @@ bolt_test(bolt
     sound_root_test.cc
     tree_test.cc
     tx_test.cc
+    write_back_test.cc
   LINK bolt common_testing truss_test_support absl::btree absl::flat_hash_map)
 
 bolt_test(bolt_property

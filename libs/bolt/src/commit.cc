@@ -22,6 +22,9 @@ constexpr std::uint64_t kSmallestMap = 32 * 1024;
 constexpr std::uint64_t kMapStep = std::uint64_t{1} << 30;
 /// Pieces of one vectored write.
 constexpr std::size_t kMaxPieces = 512;
+/// A large commit passes this many bytes at a time to the device. If its sync passed all of them at
+/// once, a sync of a WAL on the same device would wait behind them.
+constexpr std::uint64_t kWriteBackStep = std::uint64_t{512} << 10;
 
 std::uint64_t map_size(std::uint64_t wanted) {
   if (wanted > kMapStep) return (wanted + kMapStep - 1) / kMapStep * kMapStep;
@@ -222,7 +225,15 @@ void Database::write_pages(std::vector<DirtyPage>& pages) {
     if (auto written = file_->pwritev(pieces, start); !written) die("write pages", written.error());
     pieces.clear();
   };
+  std::uint64_t step_start = 0, step_bytes = 0;
   for (const DirtyPage& page : pages) {
+    if (step_bytes >= kWriteBackStep && !options_.no_sync) {
+      flush();
+      write_back(step_start, end - step_start);
+      step_start = start = end;
+      step_bytes = 0;
+    }
+    step_bytes += page.bytes.size();
     const std::uint64_t offset = page.id * page_size_;
     if (offset != end || pieces.size() == kMaxPieces) {
       flush();
@@ -239,6 +250,13 @@ void Database::write_pages(std::vector<DirtyPage>& pages) {
     pages_written_.fetch_add(page.bytes.size() / page_size_, std::memory_order_relaxed);
   }
   flush();
+}
+
+/// A later sync would not report an error again, so an error here is as fatal as a failed sync.
+void Database::write_back(std::uint64_t offset, std::uint64_t length) {
+  auto written = file_->begin_write_back(offset, length);
+  if (written) written = file_->await_write_back(offset, length);
+  if (!written) die("write pages", written.error());
 }
 
 void Database::write_meta(const Meta& next) {

@@ -86,6 +86,7 @@ class Database final : public DB {
   /// The highest high-water mark of a state that a reader is on.
   std::uint64_t highest_read() const;
   void write_pages(std::vector<DirtyPage>& pages);
+  void write_back(std::uint64_t offset, std::uint64_t length);
   void write_meta(const Meta& next);
   void sync_commit(const char* what);
   void sync_data(const char* what);
