@@ -100,6 +100,23 @@ TEST_CASE("lease: a renewal that waits delays the responses behind it, but not t
   CHECK(port->take<pb::LeaseKeepAliveResponse>()->id() == 5);
 }
 
+TEST_CASE("lease: a stream runs only a few renewals of one lease at a time") {
+  for (const int retries : {3, 100}) {
+    SimApi api;
+    REQUIRE(grant(api, 100, 60));
+    auto port = std::make_shared<FakePort>();
+    const auto handler = api.open("/etcdserverpb.Lease/LeaseKeepAlive", port);
+    api.server.upkeep_thread().hang(true);
+    for (int i = 0; i <= retries; ++i) handler->on_message(keep_alive(5));
+    handler->on_message(keep_alive(100));
+    api.settle();
+    CHECK(api.server->lessor().counters().renewed == (retries == 3 ? 1 : 0));
+    api.server.upkeep_thread().hang(false);
+    api.settle();
+    CHECK(port->sent.size() == static_cast<std::size_t>(retries) + 2);
+  }
+}
+
 TEST_CASE("lease: time passes, keep-alive starts it anew, expiry deletes the keys") {
   SimApi api;
   REQUIRE(grant(api, 100, 10));

@@ -1,5 +1,6 @@
 #include "services/lease_service.h"
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -95,7 +96,10 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   }
 
  private:
-  using Response = std::optional<Result<SharedBytes>>;
+  struct Renewal {
+    std::int64_t id;
+    std::optional<Result<SharedBytes>> response = std::nullopt;
+  };
 
   static constexpr std::size_t kMaxWaiting = 1024;
   // No renewal starts while the client has left this many bytes of responses unread.
@@ -103,26 +107,29 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   static constexpr std::size_t kMaxRunningOnLeader = 256;
   // A renewal that is forwarded to the leader occupies a connection.
   static constexpr std::size_t kMaxRunningOnFollower = 8;
+  // This limit slows a client that renews in a tight loop, and leaves room for the retries of
+  // others.
+  static constexpr std::ptrdiff_t kMaxRunningPerLease = 4;
 
   // Sends the responses that are ready and starts waiting renewals. The caller has set busy_, so
   // only one call runs at a time. After an error, busy_ stays set.
   void advance() {
     std::unique_lock lock(mutex_);
     while (!port_->cancelled()) {
-      if (!running_.empty() && running_.front()) {
-        Result<SharedBytes> response = *std::move(running_.front());
+      if (!running_.empty() && running_.front().response) {
+        Result<SharedBytes> response = *std::move(running_.front().response);
         running_.pop_front();
         lock.unlock();
         if (!response) return port_->finish(std::move(response).error());
         port_->send(*std::move(response));
-      } else if (!waiting_.empty() && may_start_another()) {
+      } else if (!waiting_.empty() && may_start(waiting_.front())) {
         const std::int64_t id = waiting_.front();
         waiting_.pop_front();
         if (waiting_.size() < kMaxWaiting / 2 && std::exchange(held_back_, false))
           port_->pause_receiving(false);
-        Response& slot = running_.emplace_back();
+        Renewal& slot = running_.emplace_back(Renewal{id});
         lock.unlock();
-        identify(id, slot);
+        identify(slot);
       } else {
         break;
       }
@@ -132,35 +139,39 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     if (busy_) port_->finish({Code::kOk, ""});
   }
 
-  bool may_start_another() const {
+  bool may_start(std::int64_t id) const {
+    const auto is_same_lease = [id](const Renewal& other) {
+      return other.id == id && !other.response;
+    };
+    if (std::ranges::count_if(running_, is_same_lease) >= kMaxRunningPerLease) return false;
     if (port_->queued_bytes() >= context_.unsent_limit(kMaxUnsentBytes)) return false;
     return running_.size() < kMaxRunningOnFollower ||
            (running_.size() < kMaxRunningOnLeader && context_.server.lessor().is_primary());
   }
 
-  void identify(std::int64_t id, Response& slot) {
-    if (!context_.server.auth_store().enabled()) return renew(id, {}, slot);
-    when_identified(context_, info_,
-                    [self = shared_from_this(), id, &slot](Result<auth::AuthInfo> by) {
-                      self->admit(id, std::move(by), slot);
-                    });
+  void identify(Renewal& slot) {
+    if (!context_.server.auth_store().enabled()) return renew({}, slot);
+    when_identified(context_, info_, [self = shared_from_this(), &slot](Result<auth::AuthInfo> by) {
+      self->admit(std::move(by), slot);
+    });
   }
 
   // A renewal waits for admission only if its permission check has to examine many keys.
-  void admit(std::int64_t id, Result<auth::AuthInfo> by, Response& slot) {
+  void admit(Result<auth::AuthInfo> by, Renewal& slot) {
     if (!by) return complete(slot, Unexpected(std::move(by).error()));
     const Duration cost =
-        listing_cost(keys_to_check_for_renewal(context_, *by, lease::LeaseId{id}));
-    if (cost <= ReadAdmission::kSmallRead) return renew(id, *by, slot);
+        listing_cost(keys_to_check_for_renewal(context_, *by, lease::LeaseId{slot.id}));
+    if (cost <= ReadAdmission::kSmallRead) return renew(*by, slot);
     context_.read_admission.run(
         info_.requester, cost, 0,
-        [self = shared_from_this(), id, user = *std::move(by), &slot](Result<> turn) {
-          turn ? self->renew(id, user, slot)
+        [self = shared_from_this(), user = *std::move(by), &slot](Result<> turn) {
+          turn ? self->renew(user, slot)
                : self->complete(slot, Unexpected(std::move(turn).error()));
         });
   }
 
-  void renew(std::int64_t id, const auth::AuthInfo& by, Response& slot) {
+  void renew(const auth::AuthInfo& by, Renewal& slot) {
+    const std::int64_t id = slot.id;
     if (auto status = may_renew_lease(context_, by, lease::LeaseId{id}); !status) {
       return complete(slot, Unexpected(std::move(status).error()));
     }
@@ -173,10 +184,10 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
         });
   }
 
-  void complete(Response& slot, Result<SharedBytes> response) {
+  void complete(Renewal& slot, Result<SharedBytes> response) {
     {
       const std::lock_guard lock(mutex_);
-      slot = std::move(response);
+      slot.response = std::move(response);
       if (&slot != &running_.front() || std::exchange(busy_, true)) return;
     }
     // Post the work, because the queue may be long and this thread has other duties.
@@ -188,7 +199,7 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   std::shared_ptr<StreamPort> port_;
   std::mutex mutex_;
   std::deque<std::int64_t> waiting_;
-  std::deque<Response> running_;  // A deque keeps references to its elements valid.
+  std::deque<Renewal> running_;  // A deque keeps references to its elements valid.
   bool busy_ = false;
   bool held_back_ = false;
   bool half_closed_ = false;
