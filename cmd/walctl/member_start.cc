@@ -80,6 +80,26 @@ bool holds_whole_history(const waltool::Evidence& evidence) {
          evidence.entries.good_through(raft::Index(0)) == last;
 }
 
+/// Copying a backup over a data directory leaves the later `.snap` files in place, and so does a
+/// crash before a received snapshot is recorded in the WAL. Such a file is no proof of a loss,
+/// because the member and etcd start only from snapshots that the WAL records.
+void disregard_leftover_snaps(waltool::Evidence& evidence) {
+  if (!evidence.faults.empty() || !evidence.db || evidence.db_lost() ||
+      !waltool::mismatches_of(evidence).empty()) {
+    return;
+  }
+  raft::Index reached = std::max({evidence.entries.last(), evidence.state.commit,
+                                  raft::Index(evidence.db->meta.consistent_index)});
+  for (const raft::SnapshotMark& mark : evidence.marks) reached = std::max(reached, mark.index);
+  for (waltool::SnapFacts& snap : evidence.snaps) {
+    if (!snap.readable || snap.mark.index <= reached) continue;
+    snap.readable = false;
+    snap.error =
+        "it is newer than the WAL and the database, as after a rollback to a backup, so the member "
+        "ignores it";
+  }
+}
+
 }  // namespace
 
 MemberStart forecast_member(Session& session, const waltool::DataDir& where,
@@ -100,6 +120,7 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
     forecast.outcome = Outcome::kNeedsPeers;
     forecast.detail = "it needs a copy of the database, and --initial-cluster must list them";
   }
+  if (forecast.outcome == Outcome::kStarts) disregard_leftover_snaps(evidence);
   const bool needs_peers = forecast.outcome == Outcome::kNeedsPeers;
   if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
   evidence.member_refuses =
@@ -160,6 +181,16 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
     const auto revision = static_cast<std::uint64_t>(evidence.db->revision);
     if (evidence.entries.last().value() > std::max(evidence.db->meta.consistent_index, revision))
       return {"sh", "-c", replay};
+  }
+  // Only a start can replay the WAL and then raise the revision, which clients need after a loss.
+  if ((!evidence.has_db || evidence.db_empty) && may_discard_lost(member) &&
+      judgement.mismatches.empty() && !judgement.lost.empty()) {
+    lines.push_back("restore a backup; without one, to keep every entry before entry " +
+                    std::to_string(judgement.lost.front().first.value()) +
+                    ", copy the directory and start a Truss member once with --force-new-cluster " +
+                    cluster::kRevisionBumpFlags + ". `" + tool::command_line(next) +
+                    "` lists the writes");
+    return {};
   }
   if (next[1] != "salvage") return next;
   // Salvage does not replay the entries between the database and a gap in the WAL.

@@ -6,7 +6,8 @@ import pytest
 
 from e2e.repair.directories import DataDir, put_keys
 from e2e.repair.next_commands import follow
-from harness import TRUSS, snapctl, walctl
+from e2e.repair.test_no_false_alarm import flip_every_copy
+from harness import TRUSS, run, snapctl, walctl
 
 
 def stopped_with_keys(lab, count, *flags):
@@ -69,3 +70,29 @@ def test_the_entries_before_a_lost_one_are_kept(lab, offline):
         assert [command.split()[1] for command, _ in follow(lab, fsck)] == ["repair", "remember"]
     flags = [] if offline else re.search(r"once with (.*)\. That can keep more", fsck.out)[1].split()
     assert member.start(*flags).count() == 5 and member.revision() > 1_000_000_000
+
+
+def test_without_a_database_the_entries_before_a_lost_one_are_kept(lab):
+    member = lab.member(TRUSS)
+    put_keys(member, "key", 1, 5)
+    member.put("lost", "needle-value")
+    put_keys(member, "key", 7, 10)
+    member.stop()
+    member.db.unlink()
+    flip_every_copy(member.wal_files[-1], b"needle-value")
+    fsck = walctl("fsck", member.data, code=12)
+    assert not follow(lab, fsck)
+    flags = re.search(r"start a Truss member once with (.*)\. `walctl log", fsck.out)[1].split()
+    assert member.start(*flags).count() == 5 and member.revision() > 1_000_000_000
+
+
+def test_snap_files_that_survive_a_rollback_are_no_loss(lab):
+    member = stopped_with_keys(lab, 7, "--snapshot-count=5")
+    backup = DataDir(member.data).copy(lab.unique_path("backup"))
+    put_keys(member.start(), "trial", 1, 20)
+    member.stop()
+    run("cp", "-a", backup.path / "member", member.data)
+    assert "newer than the WAL and the database" in walctl("fsck", member.data, code=0).out
+    assert member.start().count() == 7
+    member.stop()
+    walctl("fsck", member.data, code=0)
