@@ -149,6 +149,7 @@ def test_walctl_repairs_a_wal_directory_that_is_a_mount_point(lab, kind):
     data = DataDir(member.data)
     data.corrupt_entry(10)
     bind_mount(lab, data.wal.parent, data.wal.parent)
+    assert "*.wal.corrupt" in walctl("repair", "--dry-run", member.data).out
     follow(lab, walctl("fsck", member.data, code=11))
     assert data.verdict() == "CLEAN" and list(member.data.glob("member/wal/*.wal.corrupt"))
     assert member.start().count() == 20

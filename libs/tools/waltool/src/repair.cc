@@ -201,7 +201,7 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
       out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
                     number(std::max(plan.last, plan.base.index)) + ")");
       out.push_back("replace " + dir.wal + " with the new WAL, and keep the old one as " + dir.wal +
-                    ".broken.N");
+                    ".broken.N, or as *.wal.corrupt inside it if it is a mount point or a link");
       for (const std::string& name : plan.aside)
         out.push_back("rename " + join_path(dir.snap, name) + " to a name ending in .broken");
       break;
