@@ -57,26 +57,14 @@ bool RaftLoop::admit_append(raft::Message& message) {
   return false;
 }
 
-/// Returns false if the response must not be sent now. An etcd leader repeats its unacknowledged
-/// entries for every response. As in etcd, a response to such a leader therefore waits for the sync
-/// that is under way. It also replaces an earlier response that still waits, because confirming a
-/// read confirms all earlier reads.
+/// Returns false if the response must not be sent. An etcd leader sends entries in return for every
+/// response, so a member that would not store them stays silent, as an etcd follower does.
 bool RaftLoop::throttle(raft::Message& heartbeat_response) {
   using enum AppendThrottle::Response;
-  if (heartbeat_response.term != marked_term_) {
-    held_response_ = std::move(heartbeat_response);
-    return false;
-  }
-  heartbeat_response.reject = throttle_.respond(clock_.now(), is_blocked()) != kInvite;
+  const auto response = throttle_.respond(clock_.now(), faults_.wal_is_hung() || is_backlogged());
+  if (heartbeat_response.term != marked_term_) return response != kDecline;
+  heartbeat_response.reject = response != kInvite;
   return true;
-}
-
-/// An etcd leader ignores `reject`, so a member that would not store its entries stays silent.
-void RaftLoop::release_held_response() {
-  std::optional<raft::Message> response = std::exchange(held_response_, std::nullopt);
-  if (!response) return;
-  if (throttle_.respond(clock_.now(), is_blocked()) == AppendThrottle::Response::kDecline) return;
-  send({*std::move(response)});
 }
 
 }  // namespace truss::server

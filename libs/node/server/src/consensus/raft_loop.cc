@@ -29,8 +29,6 @@ void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
     std::move(job.responses.begin(), job.responses.end(), std::back_inserter(responses));
   }
   send(std::move(responses));
-  // After the acknowledgements, which leave the leader nothing to repeat.
-  release_held_response();
 }
 
 /// Takes over what a job has made durable.
@@ -197,7 +195,6 @@ void RaftLoop::pump() {
     reads_.ask(*node_, clock_.now(), settled && soft_.leader != raft::kNoNode);
     if (!node_->has_ready()) break;
   }
-  if (unsynced_.empty()) release_held_response();
   note_alone();
   pace_batches(appended_before);
   note_round();

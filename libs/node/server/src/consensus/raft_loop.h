@@ -205,10 +205,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void restrict_early_apply();
   std::uint64_t queued_bytes() const { return unsynced_.bytes() + storage_->payload_bytes(); }
   bool is_backlogged() const;
-  bool is_blocked() const { return faults_.wal_is_hung() || is_backlogged(); }
   bool admit_append(raft::Message& message);
   bool throttle(raft::Message& heartbeat_response);
-  void release_held_response();
 
   // raft_failover.cc
   void note_leader_heartbeat(const raft::Message& heartbeat);
@@ -268,7 +266,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Explainer explainer_;
   UnsyncedAppends unsynced_;
   AppendThrottle throttle_{tick_, election_timeout_};
-  std::optional<raft::Message> held_response_;  // to the last heartbeat of an etcd leader
   FaultDetector faults_;
   LinkWatch links_;
   Handover handover_;
