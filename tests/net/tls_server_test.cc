@@ -1,6 +1,9 @@
 // TLS at both ends, over real sockets.
 #include <doctest/doctest.h>
 
+#include <chrono>
+#include <thread>
+
 #include "http_client_support.h"
 #include "socket_support.h"
 #include "tls_support.h"
@@ -186,6 +189,10 @@ std::string refusal(TlsFolder& files, TlsOptions rules,
                                  .key_file = files.dir / "client.key",
                                  .greatest = greatest});
     answered = Caller(service.address, {.tls = tls}).call(kEcho, "x").has_value();
+    // The client can receive the alert before the server has logged the rejection.
+    for (int attempt = 0; !answered && log.text().empty() && attempt < 10'000; ++attempt) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
   }
   CHECK(answered == log.text().empty());
   return log.text();
