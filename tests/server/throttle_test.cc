@@ -107,6 +107,71 @@ TEST_CASE("throttle: reads do not multiply the entries that a lagging member rec
   CHECK(c.received_bytes < 25'000);
 }
 
+TEST_CASE("throttle: an etcd leader repeats no entries while the follower syncs them") {
+  MeteredCluster c(true);
+  c[c.sick].hang_disk(true);
+  c.write(1, 1000);
+  c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+  c.world.run_for(10ms);
+  c.received_bytes = 0;
+  c.read_for(500ms);  // too short for the WAL to count as hung
+  CHECK(c.received_bytes == 0);
+  c[c.sick].hang_disk(false);
+  CHECK(c.run_until([&] { return c.same_hash(); }));
+}
+
+TEST_CASE("throttle: heartbeats that queued up during a pause cause one repeat") {
+  for (const bool etcd : {false, true}) {
+    CAPTURE(etcd);
+    MeteredCluster c(etcd);
+    c[c.sick].pause(true);
+    c.wire.route = [sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
+      const bool lost = message.to == sick && message.type == raft::MessageType::kApp;
+      return lost ? std::nullopt : std::optional<Duration>(1ms);
+    };
+    c.write(1, 1000);
+    c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+    c.read_for(600ms);
+    c.wire.route = nullptr;
+    c.received_bytes = 0;
+    c[c.sick].pause(false);
+    CHECK(c.run_until([&] { return c.same_hash(); }));
+    CHECK(c.received_bytes < 3000);
+  }
+}
+
+TEST_CASE("throttle: an etcd leader gets its reads confirmed as soon as the follower has synced") {
+  MeteredCluster c(true);
+  for (const char* name : {"a", "b", "c"}) {
+    if (name != c.healthy && name != c.sick) c.kill(name);
+  }
+  const MonoTime start = c.world.clock().now();
+  for (int round = 0; round < 10; ++round) {
+    c[c.healthy]->kv().linearizable_read_notify([](const Result<>&) {});
+    c.write(1, 1);
+    REQUIRE(c[c.healthy].read_index());
+  }
+  CHECK(c.world.clock().now() - start < 5 * c.config(c.healthy).heartbeat_interval);
+}
+
+TEST_CASE("throttle: an etcd leader gets a response to every heartbeat that waited for a sync") {
+  MeteredCluster c(true);
+  int unanswered = 0;
+  c.wire.route = [&, sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
+    unanswered += message.to == sick && message.type == raft::MessageType::kHeartbeat ? 1 : 0;
+    unanswered -= message.from == sick && message.type == raft::MessageType::kHeartbeatResp ? 1 : 0;
+    return std::optional<Duration>(1ms);
+  };
+  c[c.sick].hang_disk(true);
+  c.write(1, 1000);
+  c.read_for(400ms);
+  CHECK(unanswered > 10);
+  c[c.sick].hang_disk(false);
+  c.world.run_for(50ms);
+  CHECK(unanswered <= 1);  // A periodic heartbeat may be on its way.
+  c.wire.route = nullptr;
+}
+
 TEST_CASE("throttle: a member that cannot apply stops taking entries, and catches up later") {
   MeteredCluster c(false);
   c[c.sick].apply_thread().hang(true);

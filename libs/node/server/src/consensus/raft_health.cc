@@ -57,14 +57,31 @@ bool RaftLoop::admit_append(raft::Message& message) {
   return false;
 }
 
-/// Returns false if the response must not be sent. An etcd leader sends entries in return for every
-/// response, so a member that would not store them stays silent, as an etcd follower does.
+/// Returns false if the response must not be sent now.
 bool RaftLoop::throttle(raft::Message& heartbeat_response) {
   using enum AppendThrottle::Response;
-  const auto response = throttle_.respond(clock_.now(), faults_.wal_is_hung() || is_backlogged());
-  if (heartbeat_response.term != marked_term_) return response != kDecline;
-  heartbeat_response.reject = response != kInvite;
+  if (heartbeat_response.term != marked_term_) {
+    hold_response(std::move(heartbeat_response));
+    return false;
+  }
+  heartbeat_response.reject = throttle_.respond(clock_.now(), is_blocked()) != kInvite;
   return true;
+}
+
+/// An etcd leader ignores `reject`, and repeats its unacknowledged entries for every response. As
+/// in etcd, a response to it therefore waits for the sync that is under way, and a member that
+/// would not store the entries stays silent. The leader needs a quorum for one and the same
+/// heartbeat, so only the heartbeats that queued up during a stall share one response.
+void RaftLoop::hold_response(raft::Message response) {
+  if (resuming_ || held_responses_.size() == kMaxQueuedMessages) held_responses_.clear();
+  if (!is_blocked()) held_responses_.push_back(std::move(response));
+}
+
+void RaftLoop::release_held_responses() {
+  if (held_responses_.empty() || resuming_) return;
+  std::vector<raft::Message> responses = std::exchange(held_responses_, {});
+  if (throttle_.respond(clock_.now(), is_blocked()) == AppendThrottle::Response::kDecline) return;
+  send(std::move(responses));
 }
 
 }  // namespace truss::server

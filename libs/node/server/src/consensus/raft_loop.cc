@@ -29,6 +29,8 @@ void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
     std::move(job.responses.begin(), job.responses.end(), std::back_inserter(responses));
   }
   send(std::move(responses));
+  // After the acknowledgements, which leave the leader nothing to repeat.
+  release_held_responses();
 }
 
 /// Takes over what a job has made durable.
@@ -195,6 +197,7 @@ void RaftLoop::pump() {
     reads_.ask(*node_, clock_.now(), settled && soft_.leader != raft::kNoNode);
     if (!node_->has_ready()) break;
   }
+  if (unsynced_.empty()) release_held_responses();
   note_alone();
   pace_batches(appended_before);
   note_round();

@@ -205,8 +205,11 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void restrict_early_apply();
   std::uint64_t queued_bytes() const { return unsynced_.bytes() + storage_->payload_bytes(); }
   bool is_backlogged() const;
+  bool is_blocked() const { return faults_.wal_is_hung() || is_backlogged(); }
   bool admit_append(raft::Message& message);
   bool throttle(raft::Message& heartbeat_response);
+  void hold_response(raft::Message response);
+  void release_held_responses();
 
   // raft_failover.cc
   void note_leader_heartbeat(const raft::Message& heartbeat);
@@ -266,6 +269,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Explainer explainer_;
   UnsyncedAppends unsynced_;
   AppendThrottle throttle_{tick_, election_timeout_};
+  std::vector<raft::Message> held_responses_;  // to the heartbeats of an etcd leader
   FaultDetector faults_;
   LinkWatch links_;
   Handover handover_;
