@@ -203,3 +203,21 @@ TEST_CASE("a damage message names file, offset and what to do") {
   CHECK(message.find("walctl fsck") != std::string::npos);
   CHECK(message.find('\n') == std::string::npos);
 }
+
+TEST_CASE("every byte of a segment is read once, whatever the size of its records") {
+  for (const std::size_t size : {20'000, 700'000, 3'000'000}) {
+    CAPTURE(size);
+    const int count = static_cast<int>(9'000'000 / size);
+    const std::string bytes = segment(count, size);
+    Chain chain;
+    chain.add(bytes);
+    std::uint64_t read = 0;
+    chain.fs.inject([&](const testing::SimOp& op) {
+      if (op.kind == testing::OpKind::kRead) read += op.length;
+      return std::optional<testing::SimFault>();
+    });
+    LogReader reader = chain.reader();
+    CHECK(count_records(reader).value() == count + 1);
+    CHECK(read == bytes.size());
+  }
+}

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <cstring>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "truss/common/bytes.h"
@@ -43,19 +45,24 @@ class FileWindow {
   }
 
  private:
+  /// Moves the window to `offset`. The bytes that it already holds from there on are not read
+  /// again.
   Result<> load(std::uint64_t offset, std::uint64_t count) {
     const std::uint64_t left = size_ - std::min(size_, offset);
     const std::uint64_t wanted = std::min(left, std::max(count, window_bytes_));
+    const ByteView kept = loaded(offset).substr(0, wanted);
+    std::unique_ptr<char[]> previous;  // owns `kept` while the buffer grows
     if (wanted > capacity_) {
-      buffer_ = std::make_unique_for_overwrite<char[]>(wanted);
+      previous = std::exchange(buffer_, std::make_unique_for_overwrite<char[]>(wanted));
       capacity_ = wanted;
     }
+    if (!kept.empty()) std::memmove(buffer_.get(), kept.data(), kept.size());
     start_ = offset;
-    filled_ = 0;
-    if (wanted == 0) return {};
-    const auto read = file_.pread({buffer_.get(), wanted}, offset);
+    filled_ = kept.size();
+    if (wanted == filled_) return {};
+    const auto read = file_.pread({buffer_.get() + filled_, wanted - filled_}, offset + filled_);
     if (!read) return is_skipped(read.error()) ? load_blocks(wanted) : Unexpected(read.error());
-    filled_ = *read;
+    filled_ += *read;
     return {};
   }
 
