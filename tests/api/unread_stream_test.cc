@@ -73,6 +73,31 @@ TEST_CASE("the operations of an encoded transaction are counted as those of a de
   }
 }
 
+TEST_CASE("nested transactions count even if their oneof field is repeated or replaced") {
+  const auto field = [](std::uint32_t number, ByteView bytes) {
+    std::string out;
+    PbWriter(out).put_bytes(number, bytes);
+    return out;
+  };
+  const std::string range = field(1, field(1, "k"));
+  const auto nested = [&](int count) {
+    std::string ops;
+    for (int i = 0; i < count; ++i) ops += field(2, range);
+    return field(4, ops);
+  };
+  const auto rejected = [&](const std::string& op) {
+    const std::string txn = field(1, field(3, std::string(5000, 'k'))) + field(2, op);
+    return limit_txn(SharedBytes::copy(txn), 8).size() != txn.size();
+  };
+  CHECK_FALSE(rejected(nested(3) + nested(4)));
+  CHECK(rejected(nested(4) + nested(4)));
+  CHECK_FALSE(rejected(nested(7) + range));
+  CHECK(rejected(nested(8) + range));
+  CHECK(rejected(nested(4) + range + nested(4)));
+  CHECK_FALSE(rejected(field(4, field(3, nested(6))) + nested(1)));
+  CHECK(rejected(field(4, field(3, nested(6))) + nested(2)));
+}
+
 TEST_CASE("of a JSON transaction, one operation more than the limit is kept") {
   const JsonStep step = read_json(R"({"success":[{},{},{},{},{}],"filters":[0,0,0,0,0]})", true, 2);
   REQUIRE(step.state == JsonStep::State::kValue);

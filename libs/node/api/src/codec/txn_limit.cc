@@ -4,6 +4,7 @@
 #include <array>
 #include <string>
 
+#include "codec/wire_peek.h"
 #include "codec/wire_scan.h"
 #include "truss/common/coding.h"
 
@@ -15,33 +16,37 @@ constexpr std::uint32_t kCompareField = 1;
 constexpr std::uint32_t kFailureField = 3;
 constexpr std::uint32_t kNestedTxnField = 4;  // of RequestOp
 
-/// Returns the length of the longest of the lists `compare`, `success` and `failure`.
-std::uint64_t encoded_op_count(ByteView txn) {
-  std::array<std::uint64_t, kFailureField + 1> counts{};
+/// The lengths of the lists `compare`, `success` and `failure`, by field number.
+using ListLengths = std::array<std::uint64_t, kFailureField + 1>;
+
+void add_list_lengths(ByteView txn, ListLengths& lengths) {
   for (PbReader in(txn); in.next();) {
-    if (in.field() <= kFailureField) ++counts[in.field()];
+    if (in.field() <= kFailureField) ++lengths[in.field()];
   }
-  return std::ranges::max(counts);
 }
 
-/// Returns the transaction in an operation, or nothing. The last member of a oneof counts.
-ByteView encoded_nested_txn(ByteView op) {
-  ByteView txn;
+/// Counts the transactions in an operation as one. The decoder merges a repeated member of a oneof,
+/// and builds a member in memory even if a later one replaces it.
+std::uint64_t nested_op_count(ByteView op) {
+  ListLengths lengths{};
   for (PbReader in(op); in.next();) {
-    if (in.field() <= kNestedTxnField)
-      txn = in.field() == kNestedTxnField ? in.bytes() : ByteView();
+    if (in.field() == kNestedTxnField) add_list_lengths(in.bytes(), lengths);
   }
-  return txn;
+  return std::ranges::max(lengths);
 }
 
-/// A nested transaction may use what its parent has left of the limit.
-bool exceeds_op_limit(ByteView txn, std::uint64_t max_ops, int depth) {
-  const std::uint64_t count = encoded_op_count(txn);
+/// `count` is the length of the longest list of the transaction that `txn` is merged into. A nested
+/// transaction may use what its parent has left of the limit.
+bool exceeds_op_limit(ByteView txn, std::uint64_t count, std::uint64_t max_ops, int depth) {
   if (count > max_ops) return true;
   if (depth >= WireSchema::kMaxDepth) return false;
   for (PbReader in(txn); in.next();) {
     if (in.field() <= kCompareField || in.field() > kFailureField) continue;
-    if (exceeds_op_limit(encoded_nested_txn(in.bytes()), max_ops - count, depth + 2)) return true;
+    const std::uint64_t nested = nested_op_count(in.bytes());
+    for (PbReader op(in.bytes()); op.next();) {
+      if (op.field() != kNestedTxnField) continue;
+      if (exceeds_op_limit(op.bytes(), nested, max_ops - count, depth + 2)) return true;
+    }
   }
   return false;
 }
@@ -49,8 +54,10 @@ bool exceeds_op_limit(ByteView txn, std::uint64_t max_ops, int depth) {
 }  // namespace
 
 SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops) {
-  if (request.size() <= kSmallTxnBytes || !exceeds_op_limit(request.view(), max_ops, 0))
-    return request;
+  if (request.size() <= kSmallTxnBytes) return request;
+  ListLengths lengths{};
+  add_list_lengths(request.view(), lengths);
+  if (!exceeds_op_limit(request.view(), std::ranges::max(lengths), max_ops, 0)) return request;
   std::string compares;
   for (std::uint64_t i = 0; i <= max_ops; ++i) compares.append({kCompareField << 3 | 2, '\0'});
   return SharedBytes::copy(compares);
@@ -61,7 +68,7 @@ std::size_t count_operations(ByteView txn, std::size_t most) {
   for (PbReader in(txn); count < most && in.next();) {
     ++count;
     if (in.field() != kCompareField)
-      count += count_operations(encoded_nested_txn(in.bytes()), most - count);
+      count += count_operations(peek_text(in.bytes(), kNestedTxnField), most - count);
   }
   return count;
 }

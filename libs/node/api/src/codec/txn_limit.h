@@ -12,7 +12,8 @@ namespace truss::api {
 ///
 /// If a large request has too many operations, returns the shortest request that has, which then
 /// fails at the same step and with the same error as in etcd. Otherwise returns `request`, even if
-/// it is malformed. Source: checkTxnRequest.
+/// it is malformed. Unlike etcd, it also counts a nested transaction that a later member of the
+/// same oneof replaces, which no encoder writes. Source: checkTxnRequest.
 SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops);
 
 /// Returns the number of compares and operations of a canonical TxnRequest, including nested ones.
