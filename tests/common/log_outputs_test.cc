@@ -125,8 +125,10 @@ TEST_CASE("log outputs: the console form has tabs, and fields only if there are 
   const auto log = open_log(options);
   REQUIRE(log);
   (*log)->warn("no\nbreak", {{"a", std::int64_t{1}}, {"b", "x"}});
+  (*log)->warn("\"\\\x1b[2J\xe2\x80\x8b", {{"user", "\xe2\x80\x8b"}});
   (*log)->info("bare");
   const std::string text = directory.text("log");
+  CHECK(text.find("\t\"\\\\x1b[2J\\u200b\t{\"user\":\"\\u200b\"}\n") != std::string::npos);
   CHECK(text.find("\tno break\t{\"a\":1,\"b\":\"x\"}\n") != std::string::npos);
   CHECK(text.ends_with("\tbare\n"));
   CHECK(text.find("\twarn\tcommon/log_outputs_test.cc:") != std::string::npos);

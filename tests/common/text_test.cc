@@ -26,13 +26,26 @@ TEST_CASE("text: JSON as Go's encoding/json writes it") {
 }
 
 TEST_CASE("text: JSON as zap and protojson write it") {
-  CHECK(json("<\b\f>\xe2\x80\xa8\xff", JsonStyle::kLog) ==
-        "\"<\\u0008\\u000c>\xe2\x80\xa8\\ufffd\"");
+  CHECK(json("<\b\f>\xe2\x80\xa8\xff", JsonStyle::kLog) == R"("<\u0008\u000c>\u2028\ufffd")");
   CHECK(json("<\b\f>\xe2\x80\xa8\xff", JsonStyle::kProtobuf) ==
         "\"<\\b\\f>\xe2\x80\xa8\xef\xbf\xbd\"");
   std::string list;
   append_json_strings(list, {"a", "\""});
   CHECK(list == R"(["a","\""])");
+}
+
+TEST_CASE("text: JSON for logs and tools escapes control, bidirectional and invisible characters") {
+  for (const auto& [code, escaped] : {std::pair{0x7fU, R"("\u007f")"},
+                                      {0x9bU, R"("\u009b")"},
+                                      {0x202eU, R"("\u202e")"},
+                                      {0xe0041U, R"("\udb40\udc41")"}}) {
+    std::string text;
+    append_utf8(text, code);
+    CHECK(json(text, JsonStyle::kLog) == escaped);
+    CHECK(json(text, JsonStyle::kGo) == '"' + text + '"');
+    CHECK(json(text, JsonStyle::kProtobuf) == '"' + text + '"');
+  }
+  CHECK(json("\xc3\xa9", JsonStyle::kLog) == "\"\xc3\xa9\"");
 }
 
 TEST_CASE("text: quoted as Go's %q") {

@@ -107,11 +107,23 @@ std::string json_line(LogLevel level, std::string_view message, std::span<const 
   return line + '}';
 }
 
+/// Escapes control and invisible characters. The message is not quoted, so quotes and backslashes
+/// stay as they are.
+void append_console_message(std::string& line, std::string_view message) {
+  while (true) {
+    const std::size_t end = message.find_first_of("\n\"\\");
+    append_printable(line, message.substr(0, end));
+    if (end == std::string_view::npos) return;
+    line += message[end] == '\n' ? ' ' : message[end];
+    message.remove_prefix(end + 1);
+  }
+}
+
 std::string console_line(LogLevel level, std::string_view message, std::span<const LogField> fields,
                          LogCaller by) {
   std::string line =
       utc_now() + '\t' + std::string(zap_name(level)) + '\t' + caller_text(by) + '\t';
-  for (const char c : message) line += c == '\n' ? ' ' : c;
+  append_console_message(line, message);
   if (fields.empty()) return line;
   std::string rest;
   append_fields(rest, fields);

@@ -67,7 +67,8 @@ void append_json_ascii(std::string& out, char c, JsonStyle style) {
   if (letter == 0 && style == JsonStyle::kProtobuf) letter = rare_escape(c);
   if (letter != 0) {
     append_escape(out, letter);
-  } else if (static_cast<unsigned char>(c) < 0x20 || html) {
+  } else if (static_cast<unsigned char>(c) < 0x20 || html ||
+             (style == JsonStyle::kLog && c == 0x7f)) {
     append_unicode(out, static_cast<unsigned char>(c));
   } else {
     out += c;
@@ -104,6 +105,18 @@ bool hidden_rune(unsigned code) {
       {0x2028, 0x202E}, {0x2060, 0x206F}, {0xFEFF, 0xFEFF}, {0xFFF9, 0xFFFB}, {0xE0000, 0xE007F}};
   return std::ranges::any_of(
       kRanges, [code](const auto& range) { return code >= range.first && code <= range.second; });
+}
+
+/// JSON writes a character beyond U+FFFF as a surrogate pair.
+void append_json_unicode(std::string& out, unsigned code) {
+  if (code <= 0xFFFF) return append_unicode(out, code);
+  append_unicode(out, 0xD800 + ((code - 0x10000) >> 10));
+  append_unicode(out, 0xDC00 + (code & 0x3FF));
+}
+
+bool is_escaped_in_json(unsigned code, JsonStyle style) {
+  if (style == JsonStyle::kLog) return hidden_rune(code);
+  return style == JsonStyle::kGo && (code == 0x2028 || code == 0x2029);
 }
 
 }  // namespace
@@ -173,10 +186,8 @@ void append_json_string(std::string& out, ByteView text, JsonStyle style) {
       out += style == JsonStyle::kProtobuf ? "\xef\xbf\xbd" : "\\ufffd";
     } else if (length == 1) {
       append_json_ascii(out, text[0], style);
-    } else if (style == JsonStyle::kGo && rune == "\xe2\x80\xa8") {
-      append_unicode(out, 0x2028);
-    } else if (style == JsonStyle::kGo && rune == "\xe2\x80\xa9") {
-      append_unicode(out, 0x2029);
+    } else if (const unsigned code = code_point(rune); is_escaped_in_json(code, style)) {
+      append_json_unicode(out, code);
     } else {
       out += rune;
     }

@@ -35,7 +35,7 @@ void append_printable(std::string& out, ByteView bytes);
 
 /// Who the text is written as. All escape `"`, `\` and control characters.
 enum class JsonStyle : std::uint8_t {
-  kLog,       ///< zap: nothing more; invalid UTF-8 becomes `\ufffd`
+  kLog,       ///< zap, but also escapes invisible characters; invalid UTF-8 becomes `\ufffd`
   kGo,        ///< Go's encoding/json: also `<`, `>`, `&`, U+2028 and U+2029
   kProtobuf,  ///< Go's protojson: `\b` and `\f`; invalid UTF-8 becomes U+FFFD itself
 };
