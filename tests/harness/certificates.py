@@ -37,16 +37,17 @@ class Certificates:
         run("openssl", "req", "-x509", *NEW_KEY, "-days", 2, "-subj", f"/CN={name}", "-keyout", ca.key, "-out", ca.cert)
         return ca
 
-    def issue(self, name, ca, names=LOOPBACK, extensions=None, valid=None):
+    def issue(self, name, ca, names=LOOPBACK, extensions=None, valid=None, subject=None):
         """Issues a certificate for servers and clients, with the subject alternative names `names`.
 
         `extensions` replaces the default extensions with lines of OpenSSL configuration.
         `valid` is a pair of times such as "20260131120000Z". The default is two days from now.
+        `subject` replaces /CN=NAME.
         """
         made, config = self[name], self.dir / f"{name}.conf"
         extensions = f"subjectAltName={names}\nextendedKeyUsage=serverAuth,clientAuth" if extensions is None else extensions
         config.write_text(f"[req]\ndistinguished_name=name\n[name]\n{self._ca_section(name)}[extra]\n{extensions}\n")
-        request = ["openssl", "req", "-config", config, *NEW_KEY, "-subj", f"/CN={name}", "-keyout", made.key]
+        request = ["openssl", "req", "-config", config, *NEW_KEY, "-subj", subject or f"/CN={name}", "-keyout", made.key]
         if valid is None:
             run(*request, "-x509", "-extensions", "extra", "-days", 2, "-CA", ca.cert, "-CAkey", ca.key, "-out", made.cert)
         else:

@@ -13,6 +13,7 @@ import pytest
 
 from e2e.manual.pages import block
 from harness import TRUSS, GatewayError, Transient, b64, run, wait_for
+from harness.certificates import ClientTls
 from harness.faults import SmallDisk
 
 DROPPED = "truss_audit_log_dropped_lines_total"
@@ -67,6 +68,22 @@ def test_the_guide_finds_who_deleted_a_key_with_certificates_and_no_users(lab):
     assert not follow("audit-who-deleted", directory, KEY="/never") and not follow("audit-missing", directory)
     assert "Range" not in [line.get("operation") for line in lines(directory)]
     assert [lines(directory)[end]["reason"] for end in (0, -1)] == ["start", "stop"]
+
+
+def test_a_certificate_without_a_common_name_is_shown_by_its_first_alternative_name(lab):
+    member, directory = audited(lab, "writes", tls=lab.mutual_tls)
+    admin, names = member.client_tls, ["URI:spiffe://example.org/app", "IP:192.0.2.1", "email:app@example.org", "DNS:root"]
+    for name in names:
+        member.client_tls = ClientTls(admin.ca, lab.certificates.issue("unnamed", admin.ca, f"{name},DNS:second", subject="/O=example"))
+        member.ctl("put", "grpc", "v")
+        member.put("gateway")
+    shown = [name.partition(":")[2] for name in names]
+    assert all(f'"certificate":"{name}"' in member.http("/top").text for name in shown)
+    member.ctl("user", "add", "root:hidden")
+    member.ctl("auth", "enable")
+    assert "permission denied" in member.ctl("get", "grpc", code=1).err  # The alternative name is never a user.
+    member.stop()
+    assert [line["certificate"] for line in lines(directory) if line.get("operation") == "Put"] == [name for name in shown for _ in range(2)]
 
 
 @pytest.mark.asan

@@ -101,7 +101,7 @@ struct Ui::Impl {
     Visit visit{view,
                 std::string(request.header("authorization")),
                 request.peer,
-                request.common_name.value_or(""),
+                request.certificate_name,
                 std::string(request.header("user-agent")),
                 visitors};
     thread->post([this, reply, visit = std::move(visit), slot = std::move(slot)]() mutable {

@@ -211,7 +211,8 @@ void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
   if (port->tls) guard(hooks, port, peer);
   hooks.choose = [this, &worker, protocols = port->protocols, peer](
                      ByteView start, const ByteStream& with, SessionOwner& owner) {
-    return choose(worker, protocols, {peer, with.common_name(), with.secure()},
+    return choose(worker, protocols,
+                  {peer, with.common_name(), with.secure(), with.certificate_name()},
                   tell_protocol(protocols, start, with), owner);
   };
   auto connection = std::make_shared<Connection>(worker.thread.impl(), fd, std::move(stream));

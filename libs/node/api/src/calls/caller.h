@@ -14,7 +14,7 @@ inline constexpr std::size_t kMaxLoggedName = 256;
 /// in every copy, and a copy allocates nothing. A name is empty if it is unknown.
 struct Caller {
   std::string_view address;      ///< `127.0.0.1:40112`, `[::1]:40112`, or `@` for a Unix socket
-  std::string_view certificate;  ///< the common name of the verified client certificate
+  std::string_view certificate;  ///< see net::CallContext::certificate_name()
   std::string_view user_agent;
   std::shared_ptr<const void> storage;  ///< owns the bytes of the views
   bool opens_connection = false;        ///< the call is the first one on its connection

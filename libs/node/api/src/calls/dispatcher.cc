@@ -170,7 +170,7 @@ CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
   CallInfo info;
   info.call = call;
   info.requester = {call.cancelled_flag(), call.deadline().value_or(MonoTime::max())};
-  info.caller = {call.peer(), call.common_name().value_or(""), call.metadata("user-agent"),
+  info.caller = {call.peer(), call.certificate_name(), call.metadata("user-agent"),
                  info.requester.gone, call.opens_connection()};
   const std::string_view field = call.has_metadata("token") ? "token" : "authorization";
   if (call.has_metadata(field)) info.token = bare_token(call.metadata(field), level);

@@ -202,7 +202,7 @@ void HttpEndpoints::add_metrics_routes(net::Server& net) {
 void HttpEndpoints::metrics(const net::HttpRequest& request, net::HttpReply& reply) {
   CallInfo info;
   info.requester.gone = reply.closed_flag();
-  info.caller = Caller::copy_of(request.peer, request.common_name.value_or(""), "");
+  info.caller = Caller::copy_of(request.peer, request.certificate_name, "");
   charge_to_client(context_, info);
   const bool gzip = takes_gzip(request.header("accept-encoding"));
   context_.read_admission.run(

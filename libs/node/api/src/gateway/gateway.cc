@@ -113,7 +113,7 @@ CallInfo info_of(const net::HttpRequest& request, const net::HttpReply& reply, M
   CallInfo info;
   info.requester = {reply.closed_flag(), deadline};
   info.caller =
-      Caller::copy_of(request.peer, request.common_name.value_or(""), request.header("user-agent"));
+      Caller::copy_of(request.peer, request.certificate_name, request.header("user-agent"));
   info.caller.opens_connection = request.opens_connection;
   for (const std::string_view field : {"grpc-metadata-token", "authorization"}) {
     for (const auto& [name, value] : request.headers) {

@@ -52,6 +52,7 @@ std::string_view CallContext::peer() const { return state_->remote->address; }
 std::optional<std::string_view> CallContext::common_name() const {
   return state_->remote->common_name;
 }
+std::string_view CallContext::certificate_name() const { return state_->remote->certificate_name; }
 bool CallContext::opens_connection() const { return state_->opens_connection; }
 std::optional<MonoTime> CallContext::deadline() const { return state_->deadline; }
 

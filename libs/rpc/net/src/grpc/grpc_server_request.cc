@@ -144,6 +144,7 @@ void GrpcServerSession::open_web(CallState& call) {
   request.method = call.head.is_post ? "POST" : call.head.verb;
   request.peer = remote_->address;
   request.common_name = remote_->common_name;
+  request.certificate_name = remote_->certificate_name;
   request.secure = remote_->secure;
   request.opens_connection = call.opens_connection;
   call.headers.for_each([&](std::string_view name, std::string_view value) {

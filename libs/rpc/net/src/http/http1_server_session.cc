@@ -115,6 +115,7 @@ void Http1ServerSession::on_head(Http1Head head) {
   request_.headers = std::move(head.fields);
   request_.peer = remote_.address;
   request_.common_name = remote_.common_name;
+  request_.certificate_name = remote_.certificate_name;
   request_.secure = remote_.secure;
   request_.opens_connection = !std::exchange(has_had_request_, true);
   split_target(request_);

@@ -29,6 +29,7 @@ class EitherStream final : public ByteStream {
     return chosen_ ? chosen_->rejection() : ByteStream::rejection();
   }
   std::optional<std::string> common_name() const override { return chosen_->common_name(); }
+  std::string certificate_name() const override { return chosen_->certificate_name(); }
   bool secure() const override { return chosen_ != nullptr && chosen_->secure(); }
   std::string_view protocol() const override { return chosen_->protocol(); }
 

@@ -53,6 +53,8 @@ class ByteStream {
   virtual Rejection rejection() const { return {"EOF"}; }
   /// Common name of the other end's certificate, once that is verified; nullopt: none was shown.
   virtual std::optional<std::string> common_name() const { return std::nullopt; }
+  /// The display_name_of() that certificate, or an empty string if none was shown.
+  virtual std::string certificate_name() const { return {}; }
   /// Whether the bytes pass by TLS.
   virtual bool secure() const { return false; }
   /// What TLS's handshake agreed on (ALPN): `h2`, `http/1.1`; empty: nothing.

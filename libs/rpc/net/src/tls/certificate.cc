@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <utility>
 #include <vector>
 
 #include "tls/openssl_ptr.h"
@@ -62,6 +63,23 @@ bool same_letters(std::string_view a, std::string_view b) {
                     [&](char x, char y) { return lower(x) == lower(y); });
 }
 
+/// Returns the subject alternative names that have a text form, each with its GEN_ type.
+std::vector<std::pair<int, std::string>> alternative_names(const X509& certificate) {
+  const OpensslPtr<GENERAL_NAMES, GENERAL_NAMES_free> list(static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(&certificate, NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::pair<int, std::string>> out;
+  for (int i = 0; i < sk_GENERAL_NAME_num(list.get()); ++i) {
+    int type = 0;
+    const void* value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(list.get(), i), &type);
+    if (type != GEN_DNS && type != GEN_IPADD && type != GEN_URI && type != GEN_EMAIL) continue;
+    const auto* text = static_cast<const ASN1_STRING*>(value);
+    const std::string bytes(reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
+                            static_cast<std::size_t>(ASN1_STRING_length(text)));
+    out.emplace_back(type, type == GEN_IPADD ? address_text_of(bytes) : bytes);
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string utc_text(const ASN1_TIME* time) {
@@ -72,18 +90,10 @@ std::string utc_text(const ASN1_TIME* time) {
 }
 
 CertificateNames names_of(const X509& certificate) {
-  const OpensslPtr<GENERAL_NAMES, GENERAL_NAMES_free> list(static_cast<GENERAL_NAMES*>(
-      X509_get_ext_d2i(&certificate, NID_subject_alt_name, nullptr, nullptr)));
   CertificateNames out;
-  for (int i = 0; i < sk_GENERAL_NAME_num(list.get()); ++i) {
-    int type = 0;
-    const void* value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(list.get(), i), &type);
-    if (type != GEN_DNS && type != GEN_IPADD) continue;
-    const auto* text = static_cast<const ASN1_STRING*>(value);
-    const std::string bytes(reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
-                            static_cast<std::size_t>(ASN1_STRING_length(text)));
-    if (type == GEN_DNS) out.hosts.push_back(bytes);
-    if (type == GEN_IPADD) out.addresses.push_back(address_text_of(bytes));
+  for (const auto& [type, text] : alternative_names(certificate)) {
+    if (type == GEN_DNS) out.hosts.push_back(text);
+    if (type == GEN_IPADD) out.addresses.push_back(text);
   }
   return out;
 }
@@ -143,6 +153,12 @@ std::string common_name_of(const X509& certificate) {
   std::string out(reinterpret_cast<const char*>(text), static_cast<std::size_t>(size));
   OPENSSL_free(text);
   return out;
+}
+
+std::string display_name_of(const X509& certificate) {
+  if (std::string name = common_name_of(certificate); !name.empty()) return name;
+  const auto names = alternative_names(certificate);
+  return names.empty() ? std::string() : names.front().second;
 }
 
 std::string chain_error(X509_STORE_CTX& chain) {

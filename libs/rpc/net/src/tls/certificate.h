@@ -33,6 +33,10 @@ std::string certificate_refusal(const X509& certificate,
 /// returns the last one, as Go's x509 does.
 std::string common_name_of(const X509& certificate);
 
+/// Returns the common name, or else the first subject alternative name that is a DNS name, URI,
+/// email address or IP address. Returns an empty string if the certificate has none of these.
+std::string display_name_of(const X509& certificate);
+
 /// Describes why X509_verify_cert() rejected a chain: which certificate failed, and how.
 std::string chain_error(X509_STORE_CTX& chain);
 

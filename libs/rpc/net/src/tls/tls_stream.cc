@@ -214,6 +214,10 @@ std::optional<std::string> TlsStream::common_name() const {
   return common_name_of(*shown);
 }
 
+std::string TlsStream::certificate_name() const {
+  return common_name() ? display_name_of(*SSL_get0_peer_certificate(ssl_.get())) : std::string();
+}
+
 IoOutcome TlsStream::read(std::span<char> into) {
   if (end_) return *end_;
   below_.drained = false;

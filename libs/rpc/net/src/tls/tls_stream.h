@@ -35,6 +35,7 @@ class TlsStream final : public ByteStream {
   std::string trouble() const override { return trouble_; }
   Rejection rejection() const override;
   std::optional<std::string> common_name() const override;
+  std::string certificate_name() const override;
   bool secure() const override { return true; }
   std::string_view protocol() const override;
 

@@ -60,7 +60,7 @@ inline constexpr UsageField kUsageFields[] = {{"requests", &Usage::requests},
 /// The names of a client. A name is empty if it is unknown or hidden.
 struct Identity {
   std::string user{};
-  std::string certificate{};  ///< the common name of the client certificate
+  std::string certificate{};  ///< the common name of the client certificate, or its first SAN
   std::string address{};
   std::string user_agent{};
 

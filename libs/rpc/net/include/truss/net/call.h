@@ -48,6 +48,9 @@ class CallContext {
   /// Common name of the client's certificate, which was verified; it may be empty. nullopt: the
   /// client showed none. The view lives as long as this handle.
   std::optional<std::string_view> common_name() const;
+  /// Names that certificate for logs and accounting, never for authentication: its common name, or
+  /// else its first subject alternative name. It may be empty, and lives as long as this handle.
+  std::string_view certificate_name() const;
   /// Whether this is the first request on its connection.
   bool opens_connection() const;
   /// From `grpc-timeout`; the server itself answers DEADLINE_EXCEEDED and cancels when it passes.

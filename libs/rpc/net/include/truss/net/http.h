@@ -30,6 +30,7 @@ struct HttpRequest {
   std::string peer;  ///< `127.0.0.1:40112`
   /// Of the client's certificate, which was verified; nullopt: it showed none.
   std::optional<std::string> common_name;
+  std::string certificate_name;   ///< see CallContext::certificate_name()
   bool secure = false;            ///< it came by TLS
   bool dismissed = false;         ///< the server turns such requests away now; see Dismissal
   bool opens_connection = false;  ///< it is the first request on its connection
