@@ -357,3 +357,32 @@ TEST_CASE("kv: a txn that writes and reads an old revision is done whole or not 
   CHECK(api.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn).error().code == Code::kOutOfRange);
   CHECK(api.server->store().current_revision() == 4);
 }
+
+TEST_CASE("kv: a client has a limited number of physical compactions in flight") {
+  SimApi api;
+  REQUIRE(api.put("k", "v"));
+  std::vector<std::string> results;
+  const auto compact = [&](std::string_view address, bool physical) {
+    pb::CompactionRequest request;
+    request.set_revision(2);
+    request.set_physical(physical);
+    CallInfo info;
+    info.caller.address = address;
+    api.services->dispatcher.call(*api.services->methods.find("/etcdserverpb.KV/Compact"), info,
+                                  serialize(request), [&results](const Result<SharedBytes>& r) {
+                                    results.push_back(r ? "" : r.error().message);
+                                  });
+  };
+  constexpr std::size_t kLimit = KvService::kMaxPhysicalCompactions;
+  const std::string rejected = "etcdserver: too many requests";
+  for (std::size_t round = 1; round <= 2; ++round) {
+    results.clear();
+    for (std::size_t i = 0; i <= kLimit; ++i) compact("192.0.2.1:1", true);
+    compact("192.0.2.1:1", false);
+    compact("192.0.2.2:1", true);
+    CHECK(results == std::vector{rejected});
+    api.world.run_for(std::chrono::seconds(2));
+    CHECK(results.size() == kLimit + 3);
+    CHECK(std::ranges::count(results, rejected) == 1);
+  }
+}

@@ -196,3 +196,24 @@ TEST_CASE("a candidate that leaves is withdrawn, and one that campaigns again up
   REQUIRE(!nobody);
   CHECK(nobody.error() == Error{Code::kUnknown, "\"leader\" field must be provided"});
 }
+
+TEST_CASE("a client's large waiting requests are bounded, and block no other request") {
+  SimApi api;
+  const std::string value(100'000, 'v');
+  REQUIRE(Waiter<CampaignResponse>(api, kCampaign, campaign("leader")).answer());
+  const ClientQuota& quota = api.services->context.waiting_requests;
+  const auto earlier = quota.take("", kMaxWaitingRequestBytes - value.size() - 100);
+  {
+    Waiter<CampaignResponse> large(api, kCampaign, campaign(value));
+    CHECK(large.waits());
+    const Waiter<LockResponse> excess(api, kLock, lock_request(std::string(5000, 'n')));
+    CHECK(excess.port->finished.value().message == "etcdserver: too many requests");
+    CHECK(keys(api).size() == 2);
+    CHECK(Waiter<LockResponse>(api, kLock, lock_request(std::string(1000, 'n'))).answer());
+    CHECK(api.put("k", value));
+    CHECK(quota.take("another client", kMaxWaitingRequestBytes));
+    large.leave();
+    std::erase(api.handlers, large.handler);
+  }
+  CHECK(Waiter<CampaignResponse>(api, kCampaign, campaign(value)).waits());
+}

@@ -164,3 +164,34 @@ TEST_CASE("a compaction hurries once the next one waits for it") {
   CHECK(pauses_taken(1001) < 10);
   CHECK(pauses_taken(999) > 90);  // refused
 }
+
+TEST_CASE("a backlog of compactions is merged, and every caller gets its own result in order") {
+  Fixture merged({.keep_hashes = true});
+  Fixture single({.keep_hashes = true});
+  for (Fixture* f : {&merged, &single}) {
+    for (int i = 0; i < 120; ++i) {
+      const std::string key = "k" + std::to_string(i % 7);
+      if (i % 5 != 4 || f->del(key) == 0) f->put(key, std::to_string(i));
+    }
+  }
+  std::vector<std::int64_t> heard;
+  std::vector<std::int64_t> expected;
+  for (std::int64_t revision = 1; revision <= 100; ++revision) {
+    single.compact(revision);
+    for (const std::int64_t result : {revision, -revision}) {  // the repetition is refused
+      expected.push_back(result);
+      (void)merged.store->compact(revision, [&heard, revision](const Result<>& done) {
+        heard.push_back(done ? revision : -revision);
+      });
+    }
+  }
+  merged.world.run_for(std::chrono::seconds(30));
+  CHECK(heard == expected);
+  CHECK(merged.store->metrics().compactions.sample().counts[0] <= 16);
+  CHECK(meta_of(*merged.backend).finished_compact == 100);
+  CHECK(merged.revisions() == single.revisions());
+  CHECK(merged.store->compaction_hashes(50).empty());
+  merged.compact(110);
+  single.compact(110);
+  CHECK(merged.store->hash_kv(110)->hash == single.store->hash_kv(110)->hash);
+}

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <memory>
 
+#include "admission/client_quota.h"
 #include "admission/read_admission.h"
 #include "calls/memory_gate.h"
 #include "calls/observed.h"
@@ -19,6 +20,9 @@
 namespace truss::api {
 
 class Tracer;
+
+/// The total size of one client's large Lock and Campaign requests that may be open.
+inline constexpr std::size_t kMaxWaitingRequestBytes = 64U << 20;
 
 /// What every service shares. All outlives the services. Thread: any.
 struct Context {
@@ -38,6 +42,7 @@ struct Context {
   ReadAdmission& read_admission;
   std::atomic<bool> stopping{false};          ///< long work that nobody began is refused
   std::atomic<std::size_t> watch_streams{0};  ///< that are open
+  ClientQuota waiting_requests{kMaxWaitingRequestBytes};
 
   /// How much may wait unsent for one client, by what a stream usually lets wait.
   std::size_t unsent_limit(std::size_t usual) const {

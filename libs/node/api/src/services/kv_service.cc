@@ -9,6 +9,7 @@
 #include "calls/permit.h"
 #include "codec/kv_rewrite.h"
 #include "codec/txn_limit.h"
+#include "codec/wire_peek.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/txn.h"
 
@@ -464,7 +465,17 @@ KvService::Shortage KvService::read_txn(const Attempt& attempt, const mvcc::TxnR
 }
 
 void KvService::compact(const CallInfo& info, SharedBytes request, Done done) {
-  propose(server::Op::kCompaction, std::move(request), info, {}, std::move(done));
+  constexpr std::uint32_t kPhysicalField = 2;
+  ClientQuota::Share share;
+  if (peek_number(request.view(), kPhysicalField) != 0) {
+    share = physical_compactions_.take(client_key(info), 1);
+    if (share == nullptr) return done(Unexpected(server::errors::too_many_requests()));
+  }
+  propose(server::Op::kCompaction, std::move(request), info, {},
+          [share = std::move(share), done = std::move(done)](Result<SharedBytes> response) mutable {
+            share.reset();
+            done(std::move(response));
+          });
 }
 
 }  // namespace truss::api

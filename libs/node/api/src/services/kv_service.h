@@ -1,5 +1,6 @@
 #pragma once
 
+#include "admission/client_quota.h"
 #include "calls/context.h"
 #include "calls/method.h"
 #include "truss/mvcc/cost.h"
@@ -10,6 +11,10 @@ namespace truss::api {
 /// etcdserverpb.KV. Source: server/etcdserver/api/v3rpc/key.go, server/etcdserver/v3_server.go.
 class KvService {
  public:
+  /// A physical compaction holds its write admission until it has finished. This many of them fit
+  /// into the smallest write budget, so one client's compactions never stall other writes.
+  static constexpr std::size_t kMaxPhysicalCompactions = 8;
+
   explicit KvService(Context& context) : context_(context) {}
   void register_methods(MethodTable& table);
 
@@ -86,6 +91,7 @@ class KvService {
   }
 
   Context& context_;
+  ClientQuota physical_compactions_{kMaxPhysicalCompactions};
 };
 
 /// Encodes the result of an applied proposal as its response message, or as a header alone if it

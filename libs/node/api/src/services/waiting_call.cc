@@ -11,13 +11,23 @@ namespace {
 namespace pb = etcdserverpb;
 
 constexpr std::int64_t kSessionSeconds = 60;
+/// A request of this size adds little to the memory of its call, so it is never rejected.
+constexpr std::size_t kSmallWaitingRequestBytes = 4U << 10;
 
 }  // namespace
 
 void WaitingCall::on_message(SharedBytes message) {
   context_.watches.post([self = shared_from_this(), message = std::move(message)] {
-    if (!std::exchange(self->begun_, true) && !self->over_) self->begin(message.view());
+    if (!std::exchange(self->begun_, true) && !self->over_) self->start(message.view());
   });
+}
+
+void WaitingCall::start(ByteView request) {
+  if (request.size() > kSmallWaitingRequestBytes) {
+    share_ = context_.waiting_requests.take(client_, request.size());
+    if (share_ == nullptr) return refuse(server::errors::too_many_requests());
+  }
+  begin(request);
 }
 
 void WaitingCall::on_half_close() {
@@ -95,6 +105,7 @@ void WaitingCall::if_queued(pb::RequestOp op, std::function<void(const pb::TxnRe
 }
 
 void WaitingCall::wait_in_line() {
+  value_.reset();  // the key has it now
   pb::RequestOp previous;
   *previous.mutable_request_range() = key_before(place_.name, place_.create_revision - 1);
   if_queued(std::move(previous), [this](const pb::TxnResponse& response) {

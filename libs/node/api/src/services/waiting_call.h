@@ -44,6 +44,7 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   WaitingCall(const Context& context, const MethodTable& methods, const CallInfo& info,
               std::shared_ptr<StreamPort> port, GrantedKeys& granted, const char* lost_message)
       : context_(context),
+        client_(client_key(info)),
         calls_(context, methods, info),
         port_(std::move(port)),
         granted_(granted),
@@ -76,6 +77,7 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   void if_queued(etcdserverpb::RequestOp op,
                  std::function<void(const etcdserverpb::TxnResponse&)> then);
 
+  void start(ByteView request);
   void put_key(std::int64_t lease);
   void queued(const etcdserverpb::TxnResponse& response);
   void wait_in_line();
@@ -86,6 +88,8 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   void withdraw();
 
   const Context& context_;
+  const std::string client_;
+  ClientQuota::Share share_;  ///< of Context::waiting_requests
   LocalCalls calls_;
   const std::shared_ptr<StreamPort> port_;
   GrantedKeys& granted_;

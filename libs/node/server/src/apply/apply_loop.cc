@@ -318,7 +318,10 @@ bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
 bool ApplyLoop::apply_to_data(const LogRequest& request) {
   if (const auto* compaction = std::get_if<CompactionRequest>(&request.op)) {
     p_.waiters.keep(request.id);
-    applier_.compact(*compaction, [&waiters = p_.waiters, id = request.id](Applier::Answer answer) {
+    // The store keeps the callback of a physical compaction, which only a waiting client needs.
+    CompactionRequest local = *compaction;
+    local.physical = local.physical && p_.waiters.waiting(request.id);
+    applier_.compact(local, [&waiters = p_.waiters, id = request.id](Applier::Answer answer) {
       waiters.answer(id, std::move(answer));
     });
     return true;

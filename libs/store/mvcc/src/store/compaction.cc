@@ -16,6 +16,7 @@ constexpr std::size_t kSliceBytes = std::size_t{1} << 20;  // bytes read between
 constexpr std::size_t kBytesOfLookup = 512;
 // Maximum slice size, as a multiple of `compaction_batch_limit`.
 constexpr std::uint64_t kMaxSliceGrowth = 32;
+constexpr std::size_t kMaxCompactionJobs = 16;
 constexpr Duration kPauseOnFullDisk = std::chrono::milliseconds(50);
 
 std::string compaction_mark(std::int64_t revision) {
@@ -49,7 +50,7 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
     return allowed;
   }
   backend->put(schema::BucketId::kMeta, schema::kScheduledCompactKey, compaction_mark(revision));
-  enqueue_compaction({revision, previous, false, {}, std::move(done)});
+  enqueue_compaction({revision, previous}, {{}, std::move(done)});
   return {};
 }
 
@@ -57,7 +58,7 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
 /// delivered only after the running compactions finish.
 void Store::Impl::refuse_compaction(bool past, const Result<>& why, CompactionCallback done) {
   if (!done) return;
-  past ? enqueue_compaction({-1, -1, false, why, std::move(done)}) : done(why);
+  past ? enqueue_compaction({-1, -1}, {why, std::move(done)}) : done(why);
 }
 
 Result<> Store::Impl::check_compaction(std::int64_t revision) const {
@@ -66,9 +67,16 @@ Result<> Store::Impl::check_compaction(std::int64_t revision) const {
   return {};
 }
 
-void Store::Impl::enqueue_compaction(CompactionJob job) {
+/// When the queue is full, the job is merged into the last one, which has not started. A compaction
+/// removes everything that an earlier one would have removed.
+void Store::Impl::enqueue_compaction(CompactionJob job, CompactionJob::Waiter waiter) {
   std::lock_guard lock(jobs_mutex);
-  jobs.push_back(std::move(job));
+  if (jobs.size() < kMaxCompactionJobs) {
+    jobs.push_back(std::move(job));
+  } else if (job.revision >= 0) {
+    jobs.back() = {job.revision, job.previous, true, std::move(jobs.back().waiters)};
+  }
+  if (waiter.done) jobs.back().waiters.push_back(std::move(waiter));
   if (jobs.size() > 1) return;
   background.post([impl = shared_from_this()] { impl->run_compaction(); });
 }
@@ -253,18 +261,18 @@ void Store::Impl::compaction_failed(Error error) {
   compaction_finished(Unexpected(std::move(error)));
 }
 
-/// Caches the hashes that a finished compaction computed. The HashKV of a resumed compaction is not
-/// cached, because it misses the records that were removed before the restart.
+/// Caches the hashes that a finished compaction computed. The HashKV of an irregular compaction is
+/// not cached, because other members may have hashed other records.
 void Store::Impl::keep_hashes(CompactionSlice slice) {
   std::lock_guard lock(jobs_mutex);
   const CompactionJob& job = jobs.front();
   if (job.revision < 0) return;
   if (slice.with_slots) kept_slots.keep(std::move(slice.slots));
-  if (!options.keep_hashes || job.resumed) return;
+  if (!options.keep_hashes || job.irregular) return;
   kept_hashes.keep({slice.hash.value(), job.revision, slice.hash.compacted(), job.revision});
 }
 
-void Store::Impl::compaction_finished(Result<> outcome) {
+void Store::Impl::compaction_finished(const Result<>& outcome) {
   CompactionJob job;
   {
     std::lock_guard lock(jobs_mutex);
@@ -272,7 +280,7 @@ void Store::Impl::compaction_finished(Result<> outcome) {
     jobs.pop_front();
     if (!jobs.empty()) background.post([impl = shared_from_this()] { impl->run_compaction(); });
   }
-  if (job.done) job.done(outcome ? std::move(job.outcome) : std::move(outcome));
+  for (auto& [refusal, done] : job.waiters) done(refusal ? outcome : refusal);
 }
 
 }  // namespace truss::mvcc

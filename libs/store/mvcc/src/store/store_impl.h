@@ -24,11 +24,16 @@ namespace truss::mvcc {
 
 /// One compaction asked for; they run one after the other.
 struct CompactionJob {
-  std::int64_t revision = 0;   ///< -1: nothing to do but to run `done`
+  std::int64_t revision = 0;   ///< -1: the job only notifies its waiters
   std::int64_t previous = -1;  ///< compacted before it was asked for
-  bool resumed = false;        ///< an earlier run has removed some of the records
-  Result<> outcome{};
-  Store::CompactionCallback done{};
+  /// The records differ from those that a finished compaction at `previous` leaves, because an
+  /// earlier run has removed some, or because that compaction was merged into this one.
+  bool irregular = false;
+  struct Waiter {
+    Result<> refusal;  ///< replaces the job's outcome if it is an error
+    Store::CompactionCallback done;
+  };
+  std::vector<Waiter> waiters{};
 };
 
 /// How far a compaction has read the records, and what it has found.
@@ -90,7 +95,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   // Compaction (compaction.cc).
   Result<> compact(std::int64_t revision, CompactionCallback done);
   void refuse_compaction(bool past, const Result<>& why, CompactionCallback done);
-  void enqueue_compaction(CompactionJob job);
+  void enqueue_compaction(CompactionJob job, CompactionJob::Waiter waiter = {});
   /// Needs the lock. Errors: compacted, future_revision.
   Result<> check_compaction(std::int64_t revision) const;
   std::int64_t running_compaction();
@@ -109,7 +114,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   void pace_compaction(Duration slice_took);
   void compaction_failed(Error error);
   void keep_hashes(CompactionSlice slice);
-  void compaction_finished(Result<> outcome = {});
+  void compaction_finished(const Result<>& outcome = {});
   /// The key of a record up to `at` that a compaction there keeps; nullopt: it removes the record.
   /// Takes the lock; needs the index compacted.
   Result<std::optional<ByteView>> survivor(std::int64_t at, const schema::DecodedRevision& record,
