@@ -73,6 +73,25 @@ TEST_CASE("a pause of the whole cluster does not count toward a TTL") {
   }
 }
 
+TEST_CASE("a lease that is renewed late in a series of pauses is credited with the next three") {
+  LeasedCluster cluster(1);
+  const auto pause_repeatedly = [&](int pauses) {
+    for (int pause = 0; pause < pauses; ++pause) {
+      cluster.pause_all(30s);
+      cluster.world.run_for(300ms);
+    }
+  };
+  for (int round = 0; round < 2; ++round) {
+    pause_repeatedly(3);
+    REQUIRE(cluster.renew(cluster.first) == 5);
+  }
+  pause_repeatedly(3);
+  cluster.world.run_for(3s);
+  CHECK(cluster.has(kRenewedLease));
+  CHECK(!cluster.has(kIdleLease));
+  CHECK(cluster.lifetime(kRenewedLease, cluster.world.clock().now()) < 3s);
+}
+
 TEST_CASE("leases expire on a leader that is permanently starved, unless they are renewed") {
   for (const auto& [stopped, rounds] : {std::pair{450ms, 12}, {900ms, 7}, {2000ms, 7}}) {
     const auto stopped_ms = stopped.count();

@@ -267,10 +267,10 @@ void Lessor::Impl::postpone(Lease& lease, Duration time) {
   if (lease.expiry < renewed) lease.expiry += std::min(time, renewed - lease.expiry);
 }
 
-void Lessor::credit(Duration time) {
+void Lessor::credit(Duration time, MonoTime renewed_since) {
   std::lock_guard lock(impl_->mutex);
   for (auto& [id, lease] : impl_->leases) {
-    if (!lease.revoking) impl_->postpone(lease, time);
+    if (!lease.revoking && lease.renewed_at >= renewed_since) impl_->postpone(lease, time);
   }
 }
 

@@ -68,7 +68,7 @@ bool LeaseHandover::was_planned(raft::Term next_term) const {
   const MonoTime now = member_.clock().now();
   const Duration timeout = member_.config.election_timeout;
   const MonoTime ticked{Duration(member_.status.ticked_at.load())};
-  const MonoTime stalled = member_.status.stalls.summary().last_ended;
+  const MonoTime stalled = member_.status.stalls.last().ended;
   return now - transfer_at_ <= 2 * timeout && now - ticked <= timeout &&
          (stalled == MonoTime{} || now - stalled > 2 * timeout);
 }

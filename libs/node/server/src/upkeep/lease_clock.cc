@@ -26,11 +26,12 @@ std::optional<MonoTime> LeaseClock::account_for_stalls() {
   const MonoTime now = p_.member.clock().now();
   const MonoTime ticked{Duration(p_.member.status.ticked_at.load())};
   if (now - ticked > config.heartbeat_interval + config.election_timeout) return std::nullopt;
-  const StallRecord::Summary stalls = p_.member.status.stalls.summary();
-  const Duration owed = stalls.credited - std::exchange(credited_, stalls.credited);
-  if (owed > Duration{} && p_.member.status.is_leader) p_.lessor.credit(owed);
+  const auto [last, credits] = p_.member.status.stalls.take_report();
+  if (p_.member.status.is_leader) {
+    for (const auto& [time, renewed_since] : credits) p_.lessor.credit(time, renewed_since);
+  }
   // After a stall, clients and peers get an election timeout to reconnect and to renew.
-  return now - stalls.last_ended < config.election_timeout ? stalls.last_began : now;
+  return now - last.ended < config.election_timeout ? last.began : now;
 }
 
 void LeaseClock::expire() {

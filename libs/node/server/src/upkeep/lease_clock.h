@@ -43,7 +43,6 @@ class LeaseClock {
 
   const Parts p_;
   std::uint64_t ticks_ = 0;
-  Duration credited_{};  // the part of the stalls that the leases have received
 };
 
 }  // namespace truss::server

@@ -108,7 +108,8 @@ class Lessor final : public mvcc::LeaseLinks {
   /// nothing if that would block or if renew() would fail.
   void note_renewal(LeaseId id);
   /// Gives every lease back `time` in which it could not be renewed, up to its full TTL from now.
-  void credit(Duration time);
+  /// Leases whose last grant or renewal was before `renewed_since` get nothing.
+  void credit(Duration time, MonoTime renewed_since = {});
   /// Runs `task` on the thread that revokes the lease or demotes the lessor; at once if neither is
   /// to come. `task` must only post.
   void when_gone(LeaseId id, Task task);
