@@ -158,3 +158,33 @@ TEST_CASE("bolt crash: each call failing in turn leaves the last state or the ne
     CHECK(outcome.runs > 20);
   }
 }
+
+TEST_CASE("bolt crash: a power failure follows a kill before the last sync of a commit") {
+  for (const bool unsynced : {true, false}) {
+    CAPTURE(unsynced);
+    truss::testing::SimFileSystem fs;
+    must(fs.make_dir("/d"));
+    must(fs.sync_dir("/"));
+    const Options options{.no_freelist_sync = unsynced, .page_size = 1024};
+    auto db = open_db(fs, "/d/db", options);
+    commit_one(*db, 1);
+    int syncs = 0;
+    fs.inject(truss::testing::skip_matching([&](const SimOp& op) {
+      return op.kind == truss::testing::OpKind::kSyncData && ++syncs == 2;
+    }));
+    commit_one(*db, 2);
+    db.reset();
+    truss::testing::CrashSweep crashes(
+        {.seed = 7, .copies_per_point = 32},
+        [&](truss::testing::SimFileSystem& disk) -> truss::testing::Verdict {
+          const auto state = state_of(disk, unsynced);
+          if (!state) return state.error();
+          if (*state < 1) return "the first commit is lost";
+          return {};
+        });
+    crashes.attach(fs);
+    db = open_db(fs, "/d/db", options);
+    commit_one(*db, 4);
+    CHECK_MESSAGE(crashes.failures() == 0, crashes.report());
+  }
+}

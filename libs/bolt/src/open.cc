@@ -180,6 +180,12 @@ Result<> Database::open() {
   TRUSS_TRY(await_file());
   TRUSS_TRY(load_state());
   if (options_.read_only) return {};
+  // A writer that was killed may not have synced the newest meta page. The previous root must then
+  // survive the next commit, but pages_of_older() protects it only if no freelist is stored.
+  const bool reuses_older =
+      older_ && state_.meta.txid > 1 &&
+      (state_.meta.freelist != kNoFreelist || older_->freelist != kNoFreelist);
+  if (reuses_older && !options_.no_sync) TRUSS_TRY(file_->sync_data());
   TRUSS_TRY(claim_space(fs_, path_, state_.meta.high_water * page_size_));
   writer_ = std::make_unique<Writer>(options_, page_size_, state_.meta.high_water);
   to_cut_ = options_.defragment_pages > 0;  // a crash may have come before it
