@@ -220,7 +220,9 @@ void add_fsck(tool::Command& root, Session& session) {
       .example("Get the verdict in a script:", "walctl fsck -o json DIR | jq -r .verdict")
       .run([&session, dir](tool::Console& console) {
         return session.run(console, [&]() -> Result<int> {
-          TRUSS_ASSIGN(const auto where, session.locate(*dir));
+          TRUSS_ASSIGN(const auto where, session.locate(*dir).map_error([&](const Error& error) {
+            return with_forecast(session, error);
+          }));
           session.report_lock_holder(where, console);
           TRUSS_ASSIGN(Evidence evidence, session.examine(*dir, console));
           const MemberStart member = forecast_member(session, where, evidence);
@@ -233,9 +235,10 @@ void add_fsck(tool::Command& root, Session& session) {
                 "the database is intact; to create a new cluster from its keys, run: " +
                 tool::command_line(restore));
           if (session.format() == tool::Format::kJson) {
-            write_json(console.out, evidence, judgement, member, next);
+            write_json(console.out, evidence, judgement, as_mounted(member, where), next);
           } else {
-            write_text(console.out, evidence, judgement, member, session.format());
+            write_text(console.out, evidence, judgement, as_mounted(member, where),
+                       session.format());
             print_next(console, next);
           }
           return waltool::verdict_exit_code(judgement.verdict);

@@ -1,10 +1,14 @@
 #include "member_start.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
+#include <cerrno>
 
 #include "truss/cluster/revision_bump.h"
 #include "truss/tool/lock_holder.h"
+#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/sync_record.h"
@@ -24,7 +28,7 @@ const OutcomeWords& words_for(Outcome outcome) {
   static constexpr std::array<OutcomeWords, 5> kWords = {{
       {"starts", "starts"},
       {"repairs", "repairs the directory without a loss, and starts"},
-      {"starts-incomplete", "starts without its last writes"},
+      {"starts-incomplete", "starts, but may lack its last writes"},
       {"needs-peers", "recovers from the other members"},
       {"refuses", "refuses to start"},
   }};
@@ -56,6 +60,15 @@ auto with_offline_member(FileSystem& files, Process& process, const Body& body) 
   server::Environment env{runtime, files, random, logger, process, transport};
   env.identify_file = identify_file;
   return body(env);
+}
+
+server::StartForecast forecast_of(Session& session, const server::Config& config,
+                                  bool undecodable) {
+  tool::UnlockedFiles files(session.files);
+  return with_offline_member(files, session.environment.process,
+                             [&](const server::Environment& env) {
+                               return server::forecast_start(config, env, undecodable);
+                             });
 }
 
 /// Whether the last membership in the WAL has more than one member.
@@ -109,11 +122,8 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
       !tool::held_by(evidence.segments.back().path).empty()) {
     return std::nullopt;
   }
-  tool::UnlockedFiles files(session.files);
   server::StartForecast forecast =
-      with_offline_member(files, session.environment.process, [&](const server::Environment& env) {
-        return server::forecast_start(*config, env, evidence.db_lost());
-      });
+      forecast_of(session, *config, evidence.db_lost() && !evidence.db_loads);
   // The forecast has no --initial-cluster, from which a real member takes its peers' addresses.
   if (forecast.outcome == Outcome::kRefuses && !evidence.db &&
       forecast.cases == std::vector<std::string>{"corrupt-database"} && wal_lists_peers(evidence)) {
@@ -127,6 +137,31 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
       forecast.outcome == Outcome::kRefuses || (needs_peers && !evidence.has_snap_dir);
   if (needs_peers || forecast.outcome == Outcome::kStartsIncomplete) evidence.lost_data = true;
   return forecast;
+}
+
+Error with_forecast(Session& session, Error error) {
+  const tool::MemberFiles own = tool::member_files(session.files, session.asked);
+  if (error.code != Code::kNotFound || own.db.empty() || !tool::next_after(error).empty())
+    return error;
+  // A member bootstraps on the empty database that a failed first start has left.
+  if (const auto db = waltool::read_db(session.files, own.db); db && db->meta.consistent_index == 0)
+    return error;
+  if (const auto config = config_of({session.wal_dir, own.snap, own.db, parent_path(own.snap)}))
+    error.message += "\n" + member_start_text(forecast_of(session, *config, false));
+  return error;
+}
+
+MemberStart as_mounted(MemberStart member, const waltool::DataDir& where) {
+  if (!member || member->outcome == Outcome::kRefuses) return member;
+  for (const std::string& dir : {where.wal, where.snap}) {
+    if (::access(dir.c_str(), W_OK) == 0 || errno != EROFS) continue;
+    return server::StartForecast{
+        Outcome::kRefuses,
+        {"unusable"},
+        dir + " is on a read-only file system; on a writable one, the member " +
+            words_for(member->outcome).sentence};
+  }
+  return member;
 }
 
 Result<> repair_as_member(Session& session, const waltool::DataDir& where,
@@ -183,24 +218,25 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
       return {"sh", "-c", replay};
   }
   // Only a start can replay the WAL and then raise the revision, which clients need after a loss.
-  if ((!evidence.has_db || evidence.db_empty) && may_discard_lost(member) &&
-      judgement.mismatches.empty() && !judgement.lost.empty()) {
+  const auto& state = evidence.db_before ? evidence.db_before : evidence.db;
+  const bool discards = may_discard_lost(member) && member->last_index > raft::Index();
+  const std::string first_lost = discards ? std::to_string(member->last_index.value() + 1) : "";
+  if (discards && (!state || state->meta.consistent_index == 0) && judgement.mismatches.empty()) {
     lines.push_back("restore a backup; without one, to keep every entry before entry " +
-                    std::to_string(judgement.lost.front().first.value()) +
+                    first_lost +
                     ", copy the directory and start a Truss member once with --force-new-cluster " +
-                    cluster::kRevisionBumpFlags + ". `" + tool::command_line(next) +
-                    "` lists the writes");
+                    cluster::kRevisionBumpFlags + ". `" +
+                    tool::command_line(session.command("log", dir)) + "` lists the writes");
     return {};
   }
   if (next[1] != "salvage") return next;
   // Salvage does not replay the entries between the database and a gap in the WAL.
-  if (may_discard_lost(member) && evidence.db && !evidence.db_lost() && !judgement.lost.empty() &&
-      judgement.lost.front().first.value() > evidence.db->meta.consistent_index + 1) {
-    lines.push_back(
-        "to keep every entry before entry " + std::to_string(judgement.lost.front().first.value()) +
-        ", run the next command, or copy the directory and start a Truss member once "
-        "with --force-new-cluster " +
-        cluster::kRevisionBumpFlags + ". That can keep more writes than boltctl salvage");
+  if (discards) {
+    lines.push_back("to keep every entry before entry " + first_lost +
+                    ", run the next command, or copy the directory and start a Truss member once "
+                    "with --force-new-cluster " +
+                    cluster::kRevisionBumpFlags +
+                    ". That can keep more writes than boltctl salvage");
     next = session.command("repair", dir);
     next.insert(next.end() - 1, "--discard-lost");
   } else if (!session.wal_dir.empty()) {

@@ -19,6 +19,13 @@ using MemberStart = std::optional<server::StartForecast>;
 MemberStart forecast_member(Session& session, const waltool::DataDir& where,
                             waltool::Evidence& evidence);
 
+/// Adds the forecast to an error of Session::locate(), if the directory has a database but no WAL.
+Error with_forecast(Session& session, Error error);
+
+/// Turns the forecast into a refusal if a file system is mounted read-only. The result is only for
+/// display, because the verdict and the advice concern the files, which may be a mounted backup.
+MemberStart as_mounted(MemberStart member, const waltool::DataDir& where);
+
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
 /// Invariant: forecast_member() has set `evidence.member_recovers`, or `discard_lost` is set and
 /// may_discard_lost() holds.

@@ -102,11 +102,22 @@ std::string damage(SimFileSystem& disk, Random& random) {
   return "flipped a bit of" + where;
 }
 
-/// Returns nullopt if the only member refuses to start, and otherwise whether it has all keys.
+/// Leaves out the empty segment that a member preallocates when it opens its WAL.
+std::map<std::string, std::string> data_of(FileSystem& disk) {
+  auto files = fingerprint(disk, "/data");
+  files.erase(join_path(kWalDir, "0.tmp"));
+  return files;
+}
+
+/// Returns whether the only member has all keys, or nullopt if it refuses and changes nothing.
 std::optional<bool> start_alone(SimFileSystem& disk) {
+  const auto before = data_of(disk);
   SimRuntime world(1);
   SimServer member(world, disk, small_config());
-  if (!member.started()) return std::nullopt;
+  if (!member.started()) {
+    CHECK_MESSAGE(data_of(disk) == before, member.error());
+    return std::nullopt;
+  }
   REQUIRE(member.run_until_ready());
   REQUIRE(member.read_index());
   return has_all_keys(member);

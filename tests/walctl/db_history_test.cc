@@ -9,6 +9,7 @@
 #include "truss/test_support/artefacts.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/waltool/judge.h"
+#include "walctl.h"
 
 using namespace truss;
 
@@ -38,6 +39,13 @@ struct PlainPuts {
     REQUIRE(tx.commit());
   }
 
+  void check_forecast() {
+    const std::string report = walctl_test::run({"fsck", temp / "m"}).out;
+    CAPTURE(report);
+    CHECK(report.find("A Truss member starts (intact)") != std::string::npos);
+    CHECK(report.find("etcd cannot start") == std::string::npos);
+  }
+
   waltool::Evidence examined() {
     const auto dir = waltool::locate(files, temp / "m").value();
     waltool::Evidence out = waltool::gather(files, dir).value();
@@ -61,11 +69,13 @@ TEST_CASE("fsck: detects missing revisions in a database whose pages are all val
     const auto evidence = member.examined();
     CHECK(evidence.db_error.starts_with("revisions 20 to 22 are missing"));
     CHECK(waltool::judge(evidence).verdict == waltool::Verdict::kSafeTrim);
+    member.check_forecast();
     member.mark_missing();
     CHECK(member.examined().db_error.empty());
   }
   SUBCASE("at the end, where only the WAL reveals the gap") {
     member.lose({70, 71});
+    member.check_forecast();
     CHECK(member.examined().db_error.starts_with(
         "the database has applied entry 74 but does not contain the value that the entry wrote"));
   }

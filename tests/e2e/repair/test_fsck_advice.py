@@ -72,18 +72,50 @@ def test_the_entries_before_a_lost_one_are_kept(lab, offline):
     assert member.start(*flags).count() == 5 and member.revision() > 1_000_000_000
 
 
-def test_without_a_database_the_entries_before_a_lost_one_are_kept(lab):
-    member = lab.member(TRUSS)
+@pytest.mark.parametrize("deleted", [True, False], ids=["deleted", "never-committed"])
+def test_without_a_database_the_entries_before_a_lost_one_are_kept(lab, deleted):
+    member = lab.member(TRUSS, "--backend-batch-interval=1h")
     put_keys(member, "key", 1, 5)
     member.put("lost", "needle-value")
     put_keys(member, "key", 7, 10)
-    member.stop()
-    member.db.unlink()
+    member.kill()
+    if deleted:
+        member.db.unlink()
     flip_every_copy(member.wal_files[-1], b"needle-value")
     fsck = walctl("fsck", member.data, code=12)
     assert not follow(lab, fsck)
     flags = re.search(r"start a Truss member once with (.*)\. `walctl log", fsck.out)[1].split()
     assert member.start(*flags).count() == 5 and member.revision() > 1_000_000_000
+
+
+def test_a_write_that_is_corrupt_in_both_files_costs_one_key(lab):
+    member = stopped_with_keys(lab, 100)
+    put_keys(member.start(), "key", 101, 110)
+    member.put("lost", "needle-value")
+    put_keys(member, "key", 111, 120)
+    member.stop()
+    flip_every_copy(member.db, b"needle-value")
+    flip_every_copy(member.wal_files[-1], b"needle-value")
+    before = member.db.read_bytes()
+    for flags in [], [f"--initial-cluster={member.name}={member.peer_url},removed=http://127.0.0.1:{lab.port()}"]:
+        assert member.launch(*flags).wait() == 1
+        assert "boltctl salvage" in member.last_line and member.db.read_bytes() == before
+    assert [command.split()[1] for command, _ in follow(lab, walctl("fsck", member.data, code=13))] == ["salvage", "restore"]
+    assert lab.member(TRUSS, data=member.data.with_name(member.data.name + ".restored")).count() == 120
+
+
+def test_a_repairable_database_is_not_salvaged_if_the_wal_reaches_further(lab):
+    member = stopped_with_keys(lab, 5)
+    put_keys(member.start(), "key", 6, 100)
+    member.stop()
+    put_keys(member.start("--backend-batch-interval=1h"), "key", 101, 110)
+    member.put("lost", "needle-value")
+    member.kill()
+    flip_every_copy(member.db, b"value 55")
+    flip_every_copy(member.wal_files[-1], b"needle-value")
+    assert member.launch().wait() == 1 and "--force-new-cluster" in member.last_line
+    assert [command.split()[1] for command, _ in follow(lab, walctl("fsck", member.data, code=13))] == ["repair", "remember"]
+    assert (member.start().count(), member.get("key55")) == (110, "value 55") and member.revision() > 1_000_000_000
 
 
 def test_snap_files_that_survive_a_rollback_are_no_loss(lab):

@@ -21,6 +21,7 @@ def test_a_member_recovers_a_deleted_wal_from_its_peers(lab):
             wal.mkdir()
         fsck = walctl("fsck", member.data, code=None)
         assert "start the member" in fsck.err and not next_command(fsck)
+        assert "recovers from the other members (lost-entries)" in fsck.err
         member.start().wait_for_log("has caught up after losing data")
         assert (member.count(), member.id) == (turn + 1, identity)
     cluster.assert_same_hashes()
@@ -52,7 +53,16 @@ def test_the_only_member_stops_until_its_lost_wal_is_given_up(lab):
     shutil.rmtree(member.data / "member/wal")
     assert member.launch().wait() == 1
     assert "--force-new-cluster" in member.last_line and not (member.data / "member/wal").exists()
+    assert "refuses to start (no-copy)" in walctl("fsck", member.data, code=3).err
     assert member.start("--force-new-cluster").get("key") == "value"
+
+
+def test_fsck_does_not_lead_to_a_restore_if_the_wal_may_be_elsewhere(lab):
+    member = lab.member(TRUSS, f"--wal-dir={lab.dir}/wal")
+    member.stop()
+    for flags in [], [f"--wal-dir={lab.dir}/typo"]:
+        fsck = walctl("fsck", *flags, member.data, code=3)
+        assert "refuses to start (unusable)" in fsck.err and "set --wal-dir" in fsck.err and not next_command(fsck)
 
 
 def assert_wal_is_not_replaced(member, *flags):

@@ -72,7 +72,6 @@ SITUATIONS = {
     "database is a directory": ("full", lambda d: replace_with_directory(d.db), {"walctl fsck {dir}": 5}),
     "segment is a directory": ("full", lambda d: replace_with_directory(d.wal), {"walctl repair {dir}": 5}),
     "empty database": ("full", lambda d: d.db.write_bytes(b""), {REMEMBER: 5}),
-    "no WAL": ("full", lambda d: shutil.rmtree(d.wal.parent), {"walctl fsck {dir}": 3}),
 }
 
 

@@ -104,6 +104,8 @@ def test_a_read_only_remount_stops_the_member_and_changes_nothing(lab, kind):
     configure(["mount", "-o", "remount,ro", disk.path])
     assert not member.launch().try_serving()
     assert "read-only file system" in member.log.lower() and "--rejoin" not in member.log
+    fsck = walctl("fsck", member.data, code=0).out
+    assert "refuses to start (unusable)" in fsck and "read-only file system" in fsck
     configure(["mount", "-o", "remount,rw", disk.path])
     assert member.start().get("key") == "value"
     assert not (member.data / "member/quarantine").exists()
@@ -128,6 +130,32 @@ def test_files_without_access_are_not_taken_for_corrupt(lab, kind, name):
     assert not (member.data / "member/quarantine").exists()
     if kind is TRUSS:  # etcd takes a WAL directory that it cannot list for an empty one.
         assert member.start().get("key") == "value"
+
+
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can change the owner of a file")
+def test_a_member_that_runs_as_root_keeps_the_owner_of_the_files(lab):
+    member = lab.member(TRUSS, *QUICK)
+    put_keys(member, "key", 1, 20)
+    member.stop()
+    flip_every_copy(member.db, b"value 11")
+    flip_every_copy(member.wal_files[-1], b"value 15")
+    run("chown", "-R", "65534:65533", member.data)
+    assert member.start().count() == 20
+    member.stop()
+    assert (member.data / "member/quarantine").exists()
+    assert [path for path in member.data.rglob("*") if (path.stat().st_uid, path.stat().st_gid) != (65534, 65533)] == []
+
+
+def test_fsck_does_not_claim_a_loss_if_only_the_wal_was_rolled_back(lab):
+    member = lab.member(TRUSS, *QUICK)
+    member.stop()
+    backup = back_up(lab, member)
+    put_keys(member.start(), "key", 1, 5)
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    shutil.copytree(backup / "member/wal", member.data / "member/wal")
+    assert "starts, but may lack its last writes" in walctl("fsck", member.data, code=11).out
+    assert member.start().count() == 5
 
 
 def test_fsck_finds_a_deleted_snap_directory_beside_a_separate_wal(lab):

@@ -29,8 +29,8 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
   return {};
 }
 
-/// Restoring the database of a member that has peers would split the cluster, so that is not the
-/// next command.
+/// A restore is never the next command. It would lose the last writes if the WAL is only in another
+/// place, and it would split the cluster if the member has peers.
 std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std::string& db) {
   const std::vector<std::string> restore =
       cluster::with_revision_bump({"snapctl", "restore", db, "--skip-hash-check", "--data-dir",
@@ -38,8 +38,8 @@ std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std
   const std::string elsewhere = "; if the WAL is in another directory, pass --wal-dir";
   const auto facts = read_db(fs, db);
   if (!facts || facts->membership.members.size() <= 1) {
-    return elsewhere + "; if it is lost, restore the database as a new cluster" +
-           tool::next_line(restore);
+    return elsewhere + "; if it is lost, restore the database as a new cluster with `" +
+           tool::command_line(restore) + "`";
   }
   return elsewhere +
          "; if it is lost, start the member with its usual flags: it recovers from the other "

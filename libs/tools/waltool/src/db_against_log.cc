@@ -165,7 +165,7 @@ struct LogComparison {
       const Alignment earlier(log.changes, db, true);
       if (db.revision > 1 && (earlier.most() == 0 || !accounts_for_all(log, earlier)))
         return LogFit{lacks + ", and the database contains other writes instead"};
-      return fail(Code::kCorruption, lacks + ": the changes after " + revision + " are missing");
+      return LogFit{.missing = lacks + ": the changes after " + revision + " are missing"};
     }
     if (!accounts_for_all(log, found))
       return LogFit{"the database is at " + revision + " after entry " + number(applied) +

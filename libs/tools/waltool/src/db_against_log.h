@@ -12,12 +12,13 @@ namespace truss::waltool {
 struct LogFit {
   std::string mismatch{};
   bool unproved = false;
+  std::string missing{};  ///< describes revisions that the database should have, but lacks
 };
 
 /// Compares the database's newest revisions with the last entries that it has applied. Normally
 /// reads only the segment that holds those entries. Reads the whole WAL if none of them created
 /// the newest revision.
-/// *Errors:* kCorruption if the database matches this WAL but lacks its last revisions; I/O.
+/// *Errors:* kCorruption; I/O.
 Result<LogFit> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                 bolt::Tx& tx);
 

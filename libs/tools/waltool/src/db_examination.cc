@@ -35,10 +35,11 @@ Result<LogFit> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evid
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_TRY(read_pages(tx, progress));
-  TRUSS_TRY(check_history(tx));
+  TRUSS_ASSIGN(const std::string gap, check_history(tx));
   TRUSS_TRY(schema::read_leases(tx));
   TRUSS_TRY(schema::read_alarms(tx));
   TRUSS_TRY(schema::read_membership(tx));
+  if (!gap.empty()) return LogFit{.missing = gap};
   return compare_with_log(fs, dir, evidence, tx);
 }
 
@@ -67,10 +68,12 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
     const auto fit = check_db(files, dir, evidence, progress);
     if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
-    if ((!fit || !fit->mismatch.empty()) && watch.moved_on()) continue;
+    if ((!fit || !fit->mismatch.empty() || !fit->missing.empty()) && watch.moved_on()) continue;
     if (fit) {
       evidence.db_mismatch = fit->mismatch;
       evidence.db_unproved = fit->unproved;
+      evidence.db_error = fit->missing;
+      evidence.db_loads = !fit->missing.empty();
     } else {
       evidence.db_error = schema::with_revisions(fit.error().message);
     }

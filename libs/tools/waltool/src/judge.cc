@@ -182,7 +182,11 @@ class Judge {
       out_.why.emplace_back(
           "this WAL uses etcd's format but belongs to another program, so only its records were "
           "checked");
-    if (e_.faults.empty() && !out_.refusal.empty())
+    if (e_.db_loads && e_.db_lost())
+      out_.why.push_back(e_.db_error +
+                         "; etcd and Truss do not notice that. Unless you deleted these records on "
+                         "purpose, for example with bbolt, the disk has lost a write");
+    else if (e_.faults.empty() && !out_.refusal.empty())
       out_.why.push_back("etcd cannot start on this directory: " + out_.refusal);
     if (e_.faults.empty() && e_.ends_before_sync)
       out_.why.push_back(

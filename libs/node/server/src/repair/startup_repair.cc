@@ -98,6 +98,8 @@ class StartupRepair {
     std::string text = "; the data directory was not changed";
     if (failure_->code == Code::kResourceExhausted) return text + "; free some disk space";
     if (offers.unreachable > 0) return text + "; start the other members, and then this one";
+    if (peers.members.empty() && env_.files.stat(dir_.db).value_or(FileInfo()).size > 0)
+      return text + "; " + salvage_advice(config_);
     if (offers.unsupported == 0 || peers.members.empty()) {
       return text + "; restore from a snapshot (see docs/guides/disaster-recovery.md)";
     }
@@ -309,6 +311,16 @@ Result<> repair_database(const DatabaseFault& fault, const Config& config, const
 Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
                                                const Environment& env, RepairDesk& desk) {
   return StartupRepair(fault, config, env, desk).rehearse();
+}
+
+std::string fsck_command(const Config& config) {
+  return "walctl fsck " + (config.wal_dir.empty() ? "" : "--wal-dir " + config.wal_dir + " ") +
+         config.data_dir;
+}
+
+std::string salvage_advice(const Config& config) {
+  return "restore a backup, or keep the intact records with `boltctl salvage " + config.data_dir +
+         " --to salvaged.db`; `" + fsck_command(config) + "` lists the steps";
 }
 
 }  // namespace truss::server

@@ -37,4 +37,9 @@ Result<> repair_database(const DatabaseFault& fault, const Config& config, const
 Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
                                                const Environment& env, RepairDesk& desk);
 
+/// Returns the `walctl fsck` command for the member's directory.
+std::string fsck_command(const Config& config);
+/// Says how to recover the only member if its corrupt database cannot be repaired.
+std::string salvage_advice(const Config& config);
+
 }  // namespace truss::server

@@ -127,9 +127,10 @@ class Inspector {
     facts_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
   }
 
-  void inspect_wal(const StartingDb& db) {
+  void inspect_wal(const StartingDb& db, raft::Index salvageable = {}) {
     const raft::Index applied(db.summary.meta.consistent_index);
     WalRepair::Remains remains{{}, db.summary, covered_snapshot(dir_, env_.files, applied)};
+    remains.salvageable = salvageable;
     // Another program may have moved the WAL, or given it a new identity, without recording that.
     const auto recorded = db.is_foreign() ? std::nullopt : recorded_identity(dir_, env_);
     const std::vector<Member>& members = db.summary.membership.members;
@@ -278,12 +279,18 @@ DirectoryFacts inspect_directory(const Config& config, const Environment& env, E
 DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
                                   const Config& config, const Environment& env) {
   const DatabaseFault& fault = *facts.database_fault;
-  StartingDb db{read_db_summary(env.files, DataDir(config).db).value_or(DbSummary())};
+  const std::string path = DataDir(config).db;
+  const auto corrupt = read_db_summary(env.files, path);
+  StartingDb db{corrupt.value_or(DbSummary())};
+  const bool unreadable = !corrupt && env.files.stat(path).value_or(FileInfo()).size > 0;
+  const raft::Index salvageable(unreadable ? UINT64_MAX : db.summary.meta.consistent_index);
   if (db.summary.meta.consistent_index != state.index) {
-    // Only the repaired file would show its member list, so the one in the WAL stands in for it.
-    db.summary = {};
     db.summary.meta.consistent_index = state.index;
     db.summary.meta.term = state.term;
+    db.summary.foreign = false;
+  }
+  if (db.summary.membership.members.empty()) {
+    // Only the repaired file would show its member list, so the one in the WAL stands in for it.
     db.summary.membership.members = fault.peers;
     db.summary.membership.members.push_back({.id = fault.wal.identity->node_id});
   }
@@ -291,7 +298,7 @@ DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseSta
   after.opening->identity = *fault.wal.identity;
   after.opening->db_exists = true;
   after.stale_record = facts.stale_record;
-  Inspector(config, env, {}, after).inspect_wal(db);
+  Inspector(config, env, {}, after).inspect_wal(db, salvageable);
   return after;
 }
 

@@ -6,6 +6,25 @@
 #include "truss/server/recovery.h"
 
 namespace truss::server {
+namespace {
+
+/// A repair can take the database back to an earlier state, which discards the only copy of later
+/// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
+Result<> check_start_after_repair(const DirectoryFacts& facts, const Config& config,
+                                  const Environment& env, RepairDesk& desk) {
+  const DatabaseFault& fault = *facts.database_fault;
+  if (fault.wal.intact) return {};
+  const auto state = rehearse_database_repair(fault, config, env, desk);
+  if (!state) return {};  // The repair then succeeds with the help of peers, or changes nothing.
+  const DirectoryFacts after = facts_after_repair(facts, *state, config, env);
+  const RecoveryCase& row = decide_recovery(after, config);
+  const bool no_copy =
+      after.wal_repair && after.wal_repair->obstacle() == WalRepair::Obstacle::kNoCopy;
+  if (row.action != RecoveryCase::Action::kRefuse || (!no_copy && !fault.peers.empty())) return {};
+  return Unexpected(row.refusal(after, config));
+}
+
+}  // namespace
 
 Result<Verdict> Recovery::run() {
   using enum RecoveryCase::Action;
@@ -20,6 +39,8 @@ Result<Verdict> Recovery::run() {
     } else if (row.action == kAcceptRollback) {
       progress_.cluster_rolled_back = true;
     } else if (row.action == kRepairDatabase) {
+      facts.wal_repair.reset();  // The rehearsal reads the entries again.
+      TRUSS_TRY(check_start_after_repair(facts, config_, env_, desk_));
       TRUSS_TRY(rebuild_database(facts));
     } else {
       TRUSS_TRY(facts.wal_repair->ask_peers(env_, desk_, facts.restored_backup));
@@ -113,8 +134,13 @@ StartForecast forecast_start(const Config& config, const Environment& env, bool 
   }
   if (row->action == kAcceptRollback)
     return conclude(kStartsIncomplete, facts.wal_repair->lost_text());
-  if (row->action == kRefuse) return conclude(kRefuses, row->refusal(facts, config).message);
-  if (const auto& repair = facts.wal_repair) {
+  const auto& repair = facts.wal_repair;
+  if (row->action == kRefuse) {
+    const bool discards = repair && !repair->salvage_keeps_more();
+    return {kRefuses, forecast.cases, row->refusal(facts, config).message,
+            discards ? repair->kept_end().index : raft::Index()};
+  }
+  if (repair) {
     if (repair->has_lost()) {
       return conclude(repair->gives_up() ? kStartsIncomplete : kNeedsPeers, repair->lost_text());
     }

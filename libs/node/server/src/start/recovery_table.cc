@@ -53,8 +53,9 @@ Error repair_off_error(Facts f, Flags flags) {
 }
 
 // The order matters in two places. A WAL is rewritten before the database is repaired only if an
-// intact state of the database exists. And the member refuses a WAL only after it has repaired the
-// database, because the repaired database may cover the entries that the WAL has lost.
+// intact state of the database exists. And the member refuses a WAL only after it has rehearsed the
+// repair of the database, because the repaired database may cover the entries that the WAL has
+// lost.
 constexpr auto kTable = std::to_array<RecoveryCase>({
     {"in-use", "Another process has locked the database or the WAL.", "Exits.", kRefuse,
      [](Facts f, Flags) { return f.in_use; }, in_use_error},

@@ -5,6 +5,7 @@
 #include "consensus/raft_position.h"
 #include "repair/entry_search.h"
 #include "repair/quarantine.h"
+#include "repair/startup_repair.h"
 #include "snapshots/database_membership.h"
 #include "start/bootstrap.h"
 #include "truss/raft/codec.h"
@@ -18,6 +19,7 @@ WalRepair::WalRepair(Remains remains, const Config& config)
     : config_(&config),
       db_(std::move(remains.db)),
       applied_(db_.meta.consistent_index),
+      salvageable_(remains.salvageable),
       log_(std::move(remains.log)),
       snapshot_(std::move(remains.snapshot)) {
   if (!diagnose()) {
@@ -37,7 +39,8 @@ WalRepair::WalRepair(Remains remains, const Config& config)
     split_entries();
     if (!has_lost() || !is_alone() || gives_up()) return;
     obstruct(Obstacle::kNoCopy,
-             lost_text() + ", and no other member has a copy; " + give_up_advice(config));
+             lost_text() + ", and no other member has a copy; " +
+                 (salvage_keeps_more() ? salvage_advice(config) : give_up_advice(config)));
   }
 }
 
@@ -301,12 +304,7 @@ void WalRepair::obstruct(Obstacle obstacle, std::string why) {
 }
 
 Error WalRepair::refusal(const std::string& why) const {
-  return {Code::kCorruption, log_.corruption + "; nothing was changed: " + why};
-}
-
-std::string fsck_command(const Config& config) {
-  return "walctl fsck " + (config.wal_dir.empty() ? "" : "--wal-dir " + config.wal_dir + " ") +
-         config.data_dir;
+  return {Code::kCorruption, log_.corruption + "; the WAL was not changed: " + why};
 }
 
 std::string replace_advice(const Config& config) {

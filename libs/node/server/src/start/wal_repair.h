@@ -23,6 +23,8 @@ class WalRepair {
     /// The sync record came from another file, and the WAL ends as a copy of a running member can.
     bool looks_copied = false;
     std::optional<wal::Identity> recorded_identity{};  ///< from `member/wal-location`
+    /// If `db` is to replace a corrupt database, the last entry that the corrupt one may contain.
+    raft::Index salvageable{};
   };
 
   /// What prevents the repair.
@@ -50,6 +52,8 @@ class WalRepair {
   bool is_copy() const { return is_copy_; }
   /// Whether the member may start without its lost entries.
   bool gives_up() const { return is_copy_ || config_->force_new_cluster; }
+  /// Whether the corrupt database has writes that giving up the lost entries would discard.
+  bool salvage_keeps_more() const { return kept_end().index < salvageable_; }
   /// Whether the new WAL lacks anything that the member may have acknowledged.
   bool has_lost() const { return !log_.end_known || wal::is_behind(kept_end(), log_.last); }
   std::string lost_text() const;
@@ -87,6 +91,7 @@ class WalRepair {
   const Config* config_;
   DbSummary db_;
   raft::Index applied_;
+  raft::Index salvageable_;
   wal::Salvage log_;
   raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
   bool snapshot_is_new_ = false;
@@ -98,8 +103,6 @@ class WalRepair {
   std::string why_;
 };
 
-/// Returns the `walctl fsck` command for the member's directory.
-std::string fsck_command(const Config& config);
 /// Says how to recover a member whose files cannot be repaired.
 std::string replace_advice(const Config& config);
 

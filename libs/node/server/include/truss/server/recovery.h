@@ -24,7 +24,9 @@ struct StartForecast {
   Outcome outcome = Outcome::kRefuses;
   std::vector<std::string> cases{};  ///< the rows of the recovery table that apply, in order
   std::string detail{};              ///< what is missing, or the member's error message
-  raft::Index last_index{};          ///< with kRepairs, the last entry of the repaired directory
+  /// With kRepairs, the last entry of the repaired directory. With the case `no-copy`, the last
+  /// entry that giving up the lost ones keeps, or 0 if a salvage of the database keeps more.
+  raft::Index last_index{};
 };
 
 /// Predicts the start on an existing directory, and changes nothing. It verifies the whole database

@@ -101,6 +101,8 @@ struct Evidence {
   /// The member may have acknowledged entries that it no longer has. gather() sets this for the
   /// marker `member/lost-data`, and the caller may know of further losses.
   bool lost_data = false;
+  /// `db_error` reports only missing revisions, which neither etcd nor Truss notices at startup.
+  bool db_loads = false;
 
   std::uint64_t bytes() const;
   /// There is a db, and a start can't use it.
