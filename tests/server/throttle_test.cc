@@ -167,8 +167,25 @@ TEST_CASE("throttle: an etcd leader gets a response to every heartbeat that wait
   c.read_for(400ms);
   CHECK(unanswered > 10);
   c[c.sick].hang_disk(false);
-  c.world.run_for(50ms);
+  c.world.run_for(150ms);
   CHECK(unanswered <= 1);  // A periodic heartbeat may be on its way.
+  c.wire.route = nullptr;
+}
+
+TEST_CASE("throttle: an etcd leader that has fallen silent gets no late response") {
+  MeteredCluster c(true);
+  c[c.sick].hang_disk(true);
+  c.write(1, 1000);
+  c.read_for(100ms);
+  int responses = 0;
+  c.wire.route = [&, sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
+    responses += message.from == sick && message.type == raft::MessageType::kHeartbeatResp ? 1 : 0;
+    return message.to == sick ? std::nullopt : std::optional<Duration>(1ms);
+  };
+  c.world.run_for(400ms);
+  c[c.sick].hang_disk(false);
+  c.world.run_for(100ms);
+  CHECK(responses == 0);
   c.wire.route = nullptr;
 }
 

@@ -73,14 +73,20 @@ bool RaftLoop::throttle(raft::Message& heartbeat_response) {
 /// would not store the entries stays silent. The leader needs a quorum for one and the same
 /// heartbeat, so only the heartbeats that queued up during a stall share one response.
 void RaftLoop::hold_response(raft::Message response) {
+  leader_silent_for_ = 0;
   if (resuming_ || held_responses_.size() == kMaxQueuedMessages) held_responses_.clear();
   if (!is_blocked()) held_responses_.push_back(std::move(response));
 }
 
+/// An etcd leader takes a response as a promise not to elect another member for an election
+/// timeout, and renews leases on that basis. If the election timer has advanced since the leader's
+/// last message, the responses therefore wait for its next one.
 void RaftLoop::release_held_responses() {
-  if (held_responses_.empty() || resuming_) return;
+  if (held_responses_.empty() || resuming_ || leader_silent_for_ > 0) return;
   std::vector<raft::Message> responses = std::exchange(held_responses_, {});
   if (throttle_.respond(clock_.now(), is_blocked()) == AppendThrottle::Response::kDecline) return;
+  const raft::Term term = node_->basic_status().hard_state.term;
+  std::erase_if(responses, [term](const raft::Message& m) { return m.term != term; });
   send(std::move(responses));
 }
 
