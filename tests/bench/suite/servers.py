@@ -1,8 +1,8 @@
 """Starts servers with tests/harness, but with production defaults instead of the settings that the harness adds for tests."""
 import dataclasses
 import functools
-import re
 import os
+import re
 import signal
 import sys
 import time
