@@ -6,7 +6,6 @@
 #include <thread>
 
 #include "early_peer_port.h"
-#include "kept_owner.h"
 #include "member_tls.h"
 #include "options.h"
 #include "profiles.h"
@@ -45,8 +44,7 @@ struct Member {
   ThreadRuntime runtime;
   PosixFileSystem files;
   recovery::GradualRemoval gradual_removal{files, runtime};
-  KeptOwner kept_owner{gradual_removal, join_path(options.server.data_dir, "member")};
-  recovery::PinnedDirectories pinned_directories{kept_owner};
+  recovery::PinnedDirectories pinned_directories{gradual_removal};
   recovery::PosixVolumes volumes;
   /// Only the WAL and the database use the disk reserve.
   recovery::ReservingFiles data_files{pinned_directories, volumes, [] {
