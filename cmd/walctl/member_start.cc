@@ -175,7 +175,7 @@ Result<> repair_as_member(Session& session, const waltool::DataDir& where,
   }
   const Result<> repaired = with_offline_member(
       session.files, session.environment.process, [&](const server::Environment& env) {
-        return server::repair_data_dir(config, env, evidence.db_lost());
+        return server::repair_data_dir(config, env, evidence.db_lost() && !evidence.db_loads);
       });
   for (const std::string& dir :
        {where.wal, join_path(member, "snap"), join_path(member, "quarantine")}) {
