@@ -83,6 +83,7 @@ void RaftLoop::hold_response(raft::Message response) {
 /// last message, the responses therefore wait for its next one.
 void RaftLoop::release_held_responses() {
   if (held_responses_.empty() || resuming_ || leader_silent_for_ > 0) return;
+  responses_due_ = false;
   std::vector<raft::Message> responses = std::exchange(held_responses_, {});
   if (throttle_.respond(clock_.now(), is_blocked()) == AppendThrottle::Response::kDecline) return;
   const raft::Term term = node_->basic_status().hard_state.term;

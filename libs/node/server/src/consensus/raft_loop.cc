@@ -30,6 +30,7 @@ void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
   }
   send(std::move(responses));
   // After the acknowledgements, which leave the leader nothing to repeat.
+  responses_due_ = !held_responses_.empty();
   release_held_responses();
 }
 
@@ -197,7 +198,7 @@ void RaftLoop::pump() {
     reads_.ask(*node_, clock_.now(), settled && soft_.leader != raft::kNoNode);
     if (!node_->has_ready()) break;
   }
-  if (unsynced_.empty()) release_held_responses();
+  if (unsynced_.empty() || responses_due_) release_held_responses();
   note_alone();
   pace_batches(appended_before);
   note_round();

@@ -270,6 +270,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   UnsyncedAppends unsynced_;
   AppendThrottle throttle_{tick_, election_timeout_};
   std::vector<raft::Message> held_responses_;  // to the heartbeats of an etcd leader
+  bool responses_due_ = false;                 // The sync for which they were held has ended.
   FaultDetector faults_;
   LinkWatch links_;
   Handover handover_;
