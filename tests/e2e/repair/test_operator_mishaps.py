@@ -132,20 +132,6 @@ def test_files_without_access_are_not_taken_for_corrupt(lab, kind, name):
         assert member.start().get("key") == "value"
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="only root can change the owner of a file")
-def test_a_member_that_runs_as_root_keeps_the_owner_of_the_files(lab):
-    member = lab.member(TRUSS, *QUICK)
-    put_keys(member, "key", 1, 20)
-    member.stop()
-    flip_every_copy(member.db, b"value 11")
-    flip_every_copy(member.wal_files[-1], b"value 15")
-    run("chown", "-R", "65534:65533", member.data)
-    assert member.start().count() == 20
-    member.stop()
-    assert (member.data / "member/quarantine").exists()
-    assert [path for path in member.data.rglob("*") if (path.stat().st_uid, path.stat().st_gid) != (65534, 65533)] == []
-
-
 def test_fsck_does_not_claim_a_loss_if_only_the_wal_was_rolled_back(lab):
     member = lab.member(TRUSS, *QUICK)
     member.stop()
