@@ -39,7 +39,7 @@ class StallRecord {
     if (previous == MonoTime{} || now - previous <= tick + election_timeout) return;
     const std::lock_guard lock(mutex_);
     if (previous - report_.last.ended >= election_timeout) series_ends_.clear();
-    Credit credit{.time = now - previous};
+    Credit credit{.time = now - previous, .renewed_since = {}};
     if (series_ends_.size() == kCreditedInSeries) {
       // After a stall, another thread can process a renewal just before the raft thread ticks.
       credit.renewed_since = series_ends_.front() - tick;
