@@ -6,6 +6,7 @@
 
 #include "sim_volume.h"
 #include "truss/common/testing/sim_runtime.h"
+#include "truss/wal/maintenance.h"
 #include "truss/wal/wal.h"
 
 using namespace truss;
@@ -214,6 +215,30 @@ TEST_CASE_FIXTURE(ReservedVolume, "a power failure during a cut leaves the WAL a
     write(*opened.wal, opened.contents.entries.size() + 1, 8192);
     CHECK(opened.wal->durable_index() == raft::Index(opened.contents.entries.size() + 1));
   }
+}
+
+TEST_CASE_FIXTURE(ReservedVolume, "the repair of a torn tail leaves the WAL its reserve") {
+  truss::testing::SimRuntime world(1);
+  truss::testing::SimMember member(world, "m");
+  const wal::Options options{.segment_bytes = 2 * kMiB, .limits = {}};
+  const auto open = [&] {
+    return wal::open_and_read(*files, member.process(), "/wal", {}, options).value();
+  };
+  files->hold(GrowingFile::kWal, "/", {kMiB, 0, kMiB});
+  REQUIRE(wal::Wal::create(*files, member.process(), "/wal", "metadata", options));
+  const auto tail = open().contents.report;
+  const std::string half_a_record("\0\x08\0\0\0\0\0\0\x08\x02\x10\x01", 12);
+  REQUIRE(create(tail.tail_path)->pwrite(half_a_record, tail.tail_offset));
+
+  REQUIRE(wal::repair(*files, "/wal"));
+  volume.fill(true);
+  start();
+  const auto opened = open();
+  CHECK_FALSE(opened.repaired);
+  const raft::Entry entry{raft::Term(1), raft::Index(1), raft::EntryType::kNormal,
+                          SharedBytes::copy(std::string(8192, 'x'))};
+  opened.wal->save({raft::Term(1), raft::kNoNode, entry.index}, {&entry, 1});
+  CHECK(opened.wal->durable_index() == entry.index);
 }
 
 TEST_CASE_FIXTURE(ReservedVolume, "the reserve never fills the disk itself") {

@@ -128,16 +128,24 @@ Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits) {
 
   File& file = *held.back().file;
   const std::string broken = held.back().path + ".broken";
-  if (auto copied = copy_sparse(fs, file, broken); !copied) {
+  const Result<> copied = copy_sparse(fs, file, broken);
+  if (copied) {
+    TRUSS_TRY(fs.sync_dir(dir));
+  } else {
     if (!is_out_of_space(copied.error())) return copied;
-    // On a full disk, the copy is optional and the segment must keep its blocks.
-    (void)fs.remove(broken);
-    TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(file, reader.end().offset));
-    TRUSS_TRY(write_zeros(file, reader.end().offset, used));
-    return file.sync();
+    (void)fs.remove(broken);  // On a full disk, the copy is optional.
   }
-  TRUSS_TRY(fs.sync_dir(dir));
-  TRUSS_TRY(file.truncate(reader.end().offset));
+  // A truncation frees the segment's disk reserve, which another program could then take.
+  const std::uint64_t end = reader.end().offset;
+  if (copied && dynamic_cast<SpaceClaims*>(&fs) == nullptr) {
+    TRUSS_TRY(file.truncate(end));
+  } else {
+    // The header goes first, so that no crash leads to a second repair that replaces the copy.
+    TRUSS_TRY(write_zeros(file, end, end + kFrameHeaderBytes));
+    TRUSS_TRY(file.sync());
+    TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(file, end));
+    TRUSS_TRY(write_zeros(file, end, used));
+  }
   return file.sync();
 }
 

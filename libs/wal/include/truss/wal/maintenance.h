@@ -48,7 +48,8 @@ Result<raft::HardState> verify(FileSystem& fs, const std::string& dir, raft::Sna
                                ReadLimits limits = {});
 
 /// Cuts the torn tail of the last segment, after copying that file to `NAME.wal.broken`. Nothing to
-/// do for an intact tail. The mended file is not preallocated again.
+/// do for an intact tail. The mended file is not preallocated again. On a full disk, or if `fs`
+/// keeps a disk reserve, the torn bytes are zeroed instead, so that the file keeps its blocks.
 /// *Errors:* kCorruption for damage other than a torn tail (nothing is changed); kUnavailable if
 /// locked; I/O. *Durability:* copy and cut are on disk. *Source:* etcd wal/repair.go.
 Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits = {});
