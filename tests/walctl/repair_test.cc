@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "recovery/sim_volume.h"
 #include "sim_member.h"
 #include "sim_names.h"
 #include "truss/common/testing/sweep.h"
@@ -143,6 +144,26 @@ TEST_CASE(
   REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
   CHECK(disk.stat(evidence.segments.back().path).value().size == size);
   CHECK(waltool::judge(waltool::gather(disk, dir).value()).verdict == waltool::Verdict::kClean);
+}
+
+TEST_CASE("repair: a database that is set aside keeps its contents, but not its disk reserve") {
+  SimFileSystem disk;
+  make_member(disk, plain_log().files, 3);
+  const auto dir = member_dir(disk);
+  const std::string garbage(16 << 10, 'x');
+  REQUIRE(disk.open(dir.db, {.write = true, .truncate = true}).value()->pwrite(garbage, 0));
+  SimVolume volume(1 << 30);
+  volume.recount(disk);
+  disk.inject([&](const SimOp& op) { return volume.account(disk, op); });
+  REQUIRE(volume.open_blocks(dir.db).value()->allocate(0, 20 << 20));
+
+  const auto evidence = waltool::gather(disk, dir).value();
+  SimNames names(disk);
+  SystemProcess process;
+  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  const std::string aside = dir.db + ".broken";
+  CHECK(disk.stat(aside).value().size == garbage.size());
+  CHECK(volume.open_blocks(aside).value()->allocated_bytes().value() == garbage.size());
 }
 
 TEST_CASE("repair: a rebuilt log does not get large segments if the old one had small ones") {

@@ -127,11 +127,20 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
   return kept;
 }
 
+/// Frees the disk reserve that a member has allocated past the end of its database. A truncation to
+/// the present size does that without changing the contents. A failure only wastes space.
+void release_reserve(FileSystem& fs, const std::string& db) {
+  const auto file = fs.open(db, {.write = true});
+  const auto size = file.and_then([](const auto& opened) { return opened->size(); });
+  if (size) (void)(*file)->truncate(*size);
+}
+
 /// Gives files of the snap folder names ending in `.broken`.
 Result<> put_aside(FileSystem& fs, const DataDir& dir, const std::vector<std::string>& names) {
   if (names.empty()) return {};
   for (const std::string& name : names) {
     const std::string path = join_path(dir.snap, name);
+    if (path == dir.db) release_reserve(fs, path);
     TRUSS_TRY(fs.rename(path, broken_name(fs, path)));
   }
   return fs.sync_dir(dir.snap);
