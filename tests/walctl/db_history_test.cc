@@ -80,3 +80,16 @@ TEST_CASE("fsck: detects missing revisions in a database whose pages are all val
         "the database has applied entry 74 but does not contain the value that the entry wrote"));
   }
 }
+
+TEST_CASE("fsck: does not promise a repair that would leave revisions missing") {
+  PlainPuts member;
+  member.lose({20, 21, 22});
+  const std::string segment = member.temp / "m/member/wal/0000000000000000-0000000000000000.wal";
+  REQUIRE(member.files.open(segment, {.write = true}).value()->pwrite("corrupt", 30 << 20));
+  const std::string report = walctl_test::run({"fsck", member.temp / "m"}).out;
+  CAPTURE(report);
+  CHECK(report.starts_with("UNKNOWN"));
+  CHECK(report.find("next: boltctl salvage") != std::string::npos);
+  CHECK(walctl_test::run({"repair", member.temp / "m"}).code != 0);
+  CHECK(member.files.stat(segment));
+}

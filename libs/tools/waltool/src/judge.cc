@@ -399,6 +399,8 @@ void accept_member_recovery(const Evidence& evidence, Judgement& out) {
       !evidence.packed_segment.empty()) {
     return;
   }
+  // A member does not notice missing revisions in valid pages, so it does not restore them.
+  if (evidence.db_lost() && evidence.db_loads) return;
   out.covered.insert(out.covered.end(), out.lost.begin(), out.lost.end());
   std::ranges::sort(out.covered, {}, &IndexRange::first);
   out.lost.clear();
