@@ -189,6 +189,31 @@ TEST_CASE("throttle: an etcd leader that has fallen silent gets no late response
   c.wire.route = nullptr;
 }
 
+TEST_CASE("throttle: a response to an etcd leader waits for one sync, and not for the next") {
+  MeteredCluster c(true);
+  c[c.sick].hang_disk(true);
+  c.write(1, 1000);
+  c.read_for(100ms);
+  int responses = 0;
+  bool passes_entries = false;
+  c.wire.route = [&, sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
+    responses += message.from == sick && message.type == raft::MessageType::kHeartbeatResp ? 1 : 0;
+    const bool passes = passes_entries && message.type == raft::MessageType::kApp;
+    return message.to == sick && !passes ? std::nullopt : std::optional<Duration>(1ms);
+  };
+  c.world.run_for(250ms);
+  c[c.sick].hang_disk(false);
+  c.world.run_for(10ms);
+  REQUIRE(responses == 0);
+  passes_entries = true;
+  c[c.sick].hang_disk(true);
+  c.write(1, 1000);
+  c.world.run_for(10ms);
+  CHECK(responses > 0);
+  c[c.sick].hang_disk(false);
+  c.wire.route = nullptr;
+}
+
 TEST_CASE("throttle: a member that cannot apply stops taking entries, and catches up later") {
   MeteredCluster c(false);
   c[c.sick].apply_thread().hang(true);
