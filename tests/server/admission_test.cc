@@ -187,6 +187,19 @@ TEST_CASE("admission: the write budget keeps the log busy and short at any speed
   }
 }
 
+TEST_CASE("admission: the write budget shrinks while more than a few writes in 100 are slow") {
+  const auto settled = [](int slow_every) {
+    WriteBudget budget;
+    for (int round = 1; round < 2000; ++round) {
+      const Duration latency = 1ms + budget.shared() + (round % slow_every == 0 ? 20ms : 0ms);
+      budget.observe(
+          {.latency = latency, .cost = 25us, .running = budget.shared(), .limited = true});
+    }
+    return budget.shared();
+  };
+  CHECK(settled(20) < settled(500) / 2);
+}
+
 TEST_CASE("admission: the census tells a light client from the members of a uniform load") {
   Census census;
   MonoTime now{1h};

@@ -50,10 +50,11 @@ void WriteAdmission::note(const Requester& requester, Duration cost, MonoTime no
   flows_.note(static_cast<std::uint64_t>(flow_of(requester, cost)), cost, now);
 }
 
-std::optional<WriteAdmission::Permit::Timing> WriteAdmission::try_timing(Duration cost) {
-  const MonoTime now = member_.clock().now();
+std::optional<WriteAdmission::Permit::Timing> WriteAdmission::try_timing(Duration cost,
+                                                                         MonoTime arrival) {
   Duration::rep next = next_timing_.load(std::memory_order_relaxed);
-  if (now.time_since_epoch().count() < next) return std::nullopt;
+  if (arrival.time_since_epoch().count() < next) return std::nullopt;
+  const MonoTime now = member_.clock().now();
   const MonoTime lost_at = now + member_.config.election_timeout;
   if (!next_timing_.compare_exchange_strong(next, lost_at.time_since_epoch().count()))
     return std::nullopt;

@@ -19,7 +19,7 @@ inline constexpr const char* kLightClientsTopic = "light-clients";
 
 /// Limits the client writes between proposal and apply, so that a light client finds the log short.
 ///
-/// The limit costs a heavy client about a third of its throughput. It is therefore lifted while no
+/// The limit costs a heavy client about half of its throughput. It is therefore lifted while no
 /// member serves a light client. A member that has a heavy writer asks its peers about that, and
 /// keeps the limit until all have responded.
 ///
@@ -58,9 +58,9 @@ class WriteAdmission {
     note(requester, cost, now);
     const bool started = queue_.admit(
         requester, cost, bytes,
-        [this, cost, start = std::move(start)](Result<AdmissionQueue::Ticket> ticket) mutable {
+        [this, cost, now, start = std::move(start)](Result<AdmissionQueue::Ticket> ticket) mutable {
           if (!ticket) return start(Result<Permit>(Unexpected(std::move(ticket).error())));
-          start(Result<Permit>(Permit(*this, *std::move(ticket), try_timing(cost))));
+          start(Result<Permit>(Permit(*this, *std::move(ticket), try_timing(cost, now))));
         });
     if (!started) begin_checks();
   }
@@ -88,7 +88,7 @@ class WriteAdmission {
   };
 
   void note(const Requester& requester, Duration cost, MonoTime now);
-  std::optional<Permit::Timing> try_timing(Duration cost);
+  std::optional<Permit::Timing> try_timing(Duration cost, MonoTime arrival);
   void observe(const WriteBudget::Sample& sample);
   void update_budget();
   void begin_checks();
