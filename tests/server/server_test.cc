@@ -172,6 +172,21 @@ TEST_CASE("snapshots, release and purge keep a member that starts again") {
   CHECK(server.get("k9") == std::string(2000, 'x'));
 }
 
+TEST_CASE("heavy writes purge the WAL before the interval has passed") {
+  SimRuntime world(5);
+  SimFileSystem disk;
+  Config config = small_config();
+  config.snapshot_count = 5;
+  config.max_wals = 2;
+  config.purge_interval = std::chrono::hours(1);
+  SimServer server(world, disk, config);
+  REQUIRE(server.started());
+  REQUIRE(server.run_until_ready());
+  for (int i = 0; i < 34; ++i) REQUIRE(server.put("key", std::string(1 << 20, 'x')).value());
+  world.run_for(std::chrono::seconds(3));
+  CHECK_FALSE(exists(disk, "/data/member/wal/0000000000000000-0000000000000000.wal"));
+}
+
 TEST_CASE("a compaction that is waited for may take longer than a request") {
   SimRuntime world(9);
   SimFileSystem disk;

@@ -13,6 +13,8 @@ constexpr Duration kDivergenceCheck = 2 * kVersionCheck;
 constexpr Duration kCompactByCount = std::chrono::minutes(5);
 constexpr Duration kLongestInterval = std::chrono::hours(1);
 constexpr Duration kAdvanceCheck = std::chrono::milliseconds(50);
+/// A start reads every WAL segment, so heavy writes must not pile them up for a whole interval.
+constexpr std::uint64_t kWalBytesPerPurge = 32 << 20;
 constexpr int kAdvanceTries = 100;
 constexpr int kChecksWithoutLeader = 3;
 
@@ -41,6 +43,7 @@ void Upkeep::start() {
   every(kSweep, [this] {
     expire_requests();
     lease_clock_.tick();
+    if (member_.status.wal_bytes >= wal_bytes_at_purge_ + kWalBytesPerPurge) purge();
   });
   every(member_.config.election_timeout, [this] { watch_leader(); });
   every(member_.config.request_timeout(), [this] { check_peer_urls(); });
@@ -51,7 +54,7 @@ void Upkeep::start() {
   // Between two version checks, the connections that those keep open are free.
   every(
       kDivergenceCheck, [this] { divergence_.check(); }, kVersionCheck / 2);
-  every(member_.config.purge_interval, [this] { purger_.purge(p_.snapshots.older_root()); });
+  every(member_.config.purge_interval, [this] { purge(); });
   if (member_.config.corrupt_check_time > Duration{}) {
     every(member_.config.corrupt_check_time, [this] { corruption_.check_data(); });
   }
@@ -59,6 +62,11 @@ void Upkeep::start() {
     every(member_.config.compact_hash_check_time, [this] { corruption_.check_compactions(); });
   }
   start_auto_compaction();
+}
+
+void Upkeep::purge() {
+  wal_bytes_at_purge_ = member_.status.wal_bytes;
+  purger_.purge(p_.snapshots.older_root());
 }
 
 void Upkeep::leads() {

@@ -65,6 +65,7 @@ class Upkeep final : public ApplyLoop::Listener {
   void advance_election(int tries);
   void watch_leader();
   void expire_requests();
+  void purge();
   void start_auto_compaction();
   void compact_by_age(std::size_t samples);
   void compact_by_count();
@@ -80,6 +81,7 @@ class Upkeep final : public ApplyLoop::Listener {
   LeaseClock lease_clock_;
   PeerUrlCheck peer_urls_;
   Purger purger_;
+  std::uint64_t wal_bytes_at_purge_ = 0;
   bool published_ = false;
   int checks_without_leader_ = 0;
   std::function<void()> leader_lost_;
