@@ -11,7 +11,7 @@ constexpr std::size_t kUrgentOutputBytes = 64 << 10;
 /// A slice takes as long as sending this many bytes, in addition to what it sends.
 constexpr std::size_t kSliceOverheadBytes = 1 << 10;
 /// A task ends after slices of this cost, so that streams that were added meanwhile are seen.
-constexpr std::size_t kRoundTaskBytes = 2 * DrainRound::kSliceBytes;
+constexpr std::size_t kRoundTaskBytes = 8 * DrainRound::kSliceBytes;
 /// So few streams run in order of arrival, which saves the allocations of the queue.
 constexpr std::size_t kFewStreams = 4;
 constexpr std::size_t kMaxEncodedFrames = 32;

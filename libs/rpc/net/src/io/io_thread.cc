@@ -61,13 +61,19 @@ void IoThread::Impl::release(Lock lock) {
 }
 
 /// An inline run only writes to sockets, which never blocks. It leaves input and timers to pollers.
+/// It also leaves a saturated loop to its poller, which writes the output in fewer, larger batches.
 void IoThread::Impl::run_inline() {
+  const MonoTime start = clock_.now();
   Lock lock(mutex_);
   if (is_running() || poller_woken_ || last_turn_ || !has_work()) return;
+  if (start < load_.saturated_until()) return wake_poller(std::move(lock));
   runner_ = std::this_thread::get_id();
   lock.unlock();
   for (int i = 0; i < kInlineRounds && run_queued(); ++i) flush_dirty();
-  release(Lock(mutex_));
+  const MonoTime end = clock_.now();
+  lock.lock();
+  load_.note_turn(start, end);
+  release(std::move(lock));
 }
 
 TimerId IoThread::Impl::post_at(MonoTime when, Task task) {
