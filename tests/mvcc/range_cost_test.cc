@@ -53,6 +53,17 @@ TEST_CASE("a page in key order examines one key more than it returns") {
   CHECK(f.get(f.all({.count_only = true})).keys_scanned == 0);
 }
 
+TEST_CASE("a quick estimate never hides a large value") {
+  ManyKeys f;
+  const auto bytes = [&](ByteView key) {
+    return estimate_cost_quickly(*f.store, {.key = key}).bytes_returned;
+  };
+  CHECK(bytes("k10000") >= kStoredValueBytes);
+  f.put("large", std::string(1 << 20, 'v'));
+  CHECK(bytes("large") >= 1 << 20);
+  CHECK(bytes("k10000") < 2 * kStoredValueBytes);
+}
+
 TEST_CASE("a keys-only read in key order is a key list, with one block for each slice") {
   ManyKeys f;
   const auto list = list_keys(*f.store, f.all({.keys_only = true}));

@@ -230,9 +230,8 @@ void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_range(*decoded, strict_sort()); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  const ReadOptions options{decoded->serializable,
-                            read_cost(mvcc::estimate_cost(context_.server.store(), *decoded)),
-                            request.size()};
+  const mvcc::Cost cost = mvcc::estimate_cost_quickly(context_.server.store(), *decoded);
+  const ReadOptions options{decoded->serializable, read_cost(cost), request.size()};
   if (!options.serializable && context_.is_learner()) {
     return done(Unexpected(learner_refusal(context_)));
   }

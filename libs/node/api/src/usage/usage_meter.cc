@@ -78,7 +78,7 @@ void UsageMeter::add(MonoTime now, const UsageClient& client, ByteView key, cons
   const ByteView prefix = usage_prefix(key);
   Usage for_prefix = usage;
   for_prefix.connections = 0;
-  period.prefixes.add(absl::HashOf(prefix), for_prefix,
+  period.prefixes.add(absl::HashOf(hashable(prefix)), for_prefix,
                       [prefix](std::string& name) { name = prefix; });
 }
 

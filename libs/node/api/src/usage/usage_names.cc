@@ -16,7 +16,8 @@ UsageClient::UsageClient(const Caller& caller, std::string_view user)
     : names_{user.substr(0, kMaxUsageNameBytes), caller.certificate.substr(0, kMaxUsageNameBytes),
              caller.host().substr(0, kMaxUsageNameBytes),
              caller.user_agent.substr(0, kMaxUsageNameBytes)},
-      hash_(absl::HashOf(names_[0], names_[1], names_[2], names_[3])) {}
+      hash_(absl::HashOf(hashable(names_[0]), hashable(names_[1]), hashable(names_[2]),
+                         hashable(names_[3]))) {}
 
 void UsageClient::encode(std::string& out) const {
   out.clear();

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <absl/strings/string_view.h>
+
 #include <array>
 #include <cstdint>
 #include <string>
@@ -11,6 +13,9 @@
 
 /// The names under which usage is counted. Their sizes are bounded.
 namespace truss::api {
+
+/// Abseil hashes its own view type inline, but calls the slower std::hash for the standard one.
+inline absl::string_view hashable(std::string_view name) { return {name.data(), name.size()}; }
 
 /// Identifies a client. It refers to the bytes of its arguments, and allocates nothing.
 class UsageClient {

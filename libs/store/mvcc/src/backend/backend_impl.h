@@ -102,7 +102,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
              const schema::Meta& meta);
   void post(Task task) { executor.post(std::move(task)); }
   std::shared_ptr<bolt::DB> current_db() const {
-    std::shared_lock lock(mutex);
+    const std::lock_guard lock(db_mutex);
     return db;
   }
 
@@ -118,8 +118,10 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   const BackendOptions options;
 
   mutable SharedMutex mutex;
-  std::shared_ptr<bolt::DB> db;               // replaced by replace()
-  DatabaseReaders readers;                    // of `db`
+  std::shared_ptr<bolt::DB> db;  // replaced by replace()
+  DatabaseReaders readers;       // of `db`
+  /// `db` changes under both mutexes, so that a quota check need not wait for the batch's writer.
+  mutable std::mutex db_mutex;
   std::mutex file_view_mutex;                 // taken after `mutex`
   std::shared_ptr<const FileView> file_view;  // of the last commit; null until somebody reads
   std::shared_ptr<Batch> open = std::make_shared<Batch>();

@@ -44,7 +44,10 @@ void Backend::Impl::adopt(std::shared_ptr<bolt::DB> fresh, DatabaseReaders fresh
   std::unique_lock lock(mutex);
   old.swap(file_view);
   TRUSS_CHECK(closed.empty() && !open->dirty(), "writes while the database is being replaced");
-  db = std::move(fresh);
+  {
+    const std::lock_guard db_lock(db_mutex);
+    db.swap(fresh);
+  }
   std::swap(readers, fresh_readers);  // The old file is closed after the lock is released.
   consistent_index = batched_index = committed_index = meta.consistent_index;
   term = meta.term;

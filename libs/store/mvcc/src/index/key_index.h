@@ -80,6 +80,8 @@ class KeyIndex {
   /// visits only the entries of a few leaves.
   RangeExtent measure(const KeyRange& range, std::int64_t at, std::size_t most = SIZE_MAX,
                       bool descending = false) const;
+  /// Returns an upper bound for the size of every record.
+  std::uint64_t largest_record() const { return tree_.summary().largest.bytes(); }
   /// The number of creations and deletions that count() goes through; nullopt if it fails.
   std::optional<std::size_t> changes_since(std::int64_t at) const { return log_.since(at); }
   /// How many keys of the range are live at `at`, told without a look at them; nullopt if so much

@@ -10,6 +10,7 @@ namespace truss::mvcc {
 namespace {
 
 constexpr std::int64_t kLatestRevision = INT64_MAX;
+constexpr std::int64_t kSmallRecordBytes = 16 << 10;
 
 std::int64_t as_signed(std::uint64_t number) { return static_cast<std::int64_t>(number); }
 
@@ -96,6 +97,17 @@ Cost estimate_cost(const Store& store, const RangeRequest& request) {
         Cost{.keys_returned = as_signed(extent.keys), .bytes_examined = as_signed(extent.bytes)};
   }
   return cost;
+}
+
+Cost estimate_cost_quickly(const Store& store, const RangeRequest& request) {
+  if (request.range_end.empty()) {
+    const Store::Impl& impl = Store::Impl::of(store);
+    const std::shared_lock lock(impl.mutex);
+    const std::int64_t largest = as_signed(impl.index.largest_record());
+    if (largest <= kSmallRecordBytes)
+      return {.keys_scanned = 1, .keys_returned = 1, .bytes_returned = largest};
+  }
+  return estimate_cost(store, request);
 }
 
 Cost estimate_cost(const Store& store, const PutRequest& request) {

@@ -30,6 +30,9 @@ struct Cost {
 };
 
 Cost estimate_cost(const Store& store, const RangeRequest& request);
+/// Like estimate_cost(), but a read of one key is charged for the largest record of the store if
+/// that is small. This saves a search, which would cost as much as the read itself.
+Cost estimate_cost_quickly(const Store& store, const RangeRequest& request);
 Cost estimate_cost(const Store& store, const PutRequest& request);
 Cost estimate_cost(const Store& store, const DeleteRangeRequest& request);
 /// Includes all compares and, for each field, the more expensive branch.
