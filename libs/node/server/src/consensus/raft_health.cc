@@ -71,10 +71,11 @@ bool RaftLoop::throttle(raft::Message& heartbeat_response) {
 /// An etcd leader ignores `reject`, and repeats its unacknowledged entries for every response. As
 /// in etcd, a response to it therefore waits for the sync that is under way, and a member that
 /// would not store the entries stays silent. The leader needs a quorum for one and the same
-/// heartbeat, so only the heartbeats that queued up during a stall share one response.
+/// heartbeat, so heartbeats share one response only after a stall or on a full disk.
 void RaftLoop::hold_response(raft::Message response) {
   leader_silent_for_ = 0;
-  if (resuming_ || held_responses_.size() == kMaxQueuedMessages) held_responses_.clear();
+  if (resuming_ || throttle_.lacks_space() || held_responses_.size() == kMaxQueuedMessages)
+    held_responses_.clear();
   if (!is_blocked()) held_responses_.push_back(std::move(response));
 }
 
