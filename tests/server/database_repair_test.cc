@@ -106,6 +106,27 @@ TEST_CASE("database repair: the peers have compacted further") {
   lab.check_intact();
 }
 
+TEST_CASE("database repair: an attempt that cannot record its snapshot leaves no database behind") {
+  Lab lab;
+  const std::string name = lab.follower();
+  lab.stop(name);
+  lab.write_padding(10);
+  lab.world.run_for(2s);
+  REQUIRE(lab.disk(name).remove(kDb));
+  lab.disk(name).inject(
+      [](const truss::testing::SimOp& op) -> std::optional<truss::testing::SimFault> {
+        if (op.kind != truss::testing::OpKind::kWrite || !op.path.ends_with(".snap"))
+          return std::nullopt;
+        return truss::testing::SimFault::error(EIO);
+      });
+  REQUIRE_FALSE(lab.start(name));
+  const auto files = lab.disk(name).list("/data/member/snap").value();
+  CHECK(std::ranges::none_of(files, [](const auto& file) { return file.ends_with(".snap.db"); }));
+  lab.disk(name).inject({});
+  lab.restart(name);
+  lab.check_intact();
+}
+
 TEST_CASE("database repair: the only reachable peer has not seen the last compaction") {
   Lab lab;
   lab.put("deleted", "<deleted value>");

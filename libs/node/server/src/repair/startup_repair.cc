@@ -248,9 +248,13 @@ class StartupRepair {
     if (snapshot) {
       // Once the WAL has the snapshot, this file must survive a crash.
       const std::string received = received_db_path(dir_.snap, snapshot->index);
+      const bool is_new = !exists(env_.files, received);
       TRUSS_TRY(env_.files.rename(std::exchange(path, received), received));
       TRUSS_TRY(env_.files.sync_dir(dir_.snap));
-      TRUSS_TRY(record_snapshot(*snapshot, path, wal_, config_, env_));
+      const Result<> recorded = record_snapshot(*snapshot, path, wal_, config_, env_);
+      // After an error, the WAL lacks the snapshot. Each round would otherwise leave a database.
+      if (!recorded && is_new) (void)env_.files.remove(received);
+      TRUSS_TRY(recorded);
     }
     // The record counts toward the limit of repairs, so an interrupted attempt must not leave one.
     const auto corrupt = open_corrupt({});
