@@ -202,11 +202,18 @@ class Simulation {
     return leader->name + " still leads although its disk hangs";
   }
 
+  /// A failing member serves for a moment, until it has compared itself with its peers.
+  static bool is_failing(const Host& host) {
+    return std::ranges::count(host.server()->maintenance().status().serving.faults,
+                              server::Condition::kFailing, &server::ActiveFault::condition) > 0;
+  }
+
   std::string find_member_that_does_not_serve() {
     for (Host* host : cluster_.active_hosts()) {
       const auto member = cluster_.member_on(*host);
       if (!member) return host->name + " is not a member of the cluster";
       if (!host->serving()) return host->name + " does not accept clients";
+      if (is_failing(*host)) return host->name + " still has a fault that turns clients away";
       if (member->is_learner && host->must_vote) return host->name + " is not a voter again";
       if (member->is_learner) continue;
       if (std::string error = probe(*host); !error.empty()) return error;

@@ -57,9 +57,9 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
 }
 
 TEST_CASE("the seeds that have found a bug pass") {
-  for (const std::uint64_t seed :
-       {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191, 880'265, 1'000'982,
-        2'004'034, 2'004'368, 2'016'042, 5'007'052, 6'013'082}) {
+  for (const std::uint64_t seed : {100'963, 101'307, 200'619, 201'290, 202'061, 230'087, 240'191,
+                                   880'265, 1'000'982, 2'004'034, 2'004'368, 2'016'042, 5'007'052,
+                                   6'013'082, 9'107'828, 9'211'114, 9'221'380, 9'228'909}) {
     check_seeds("default", seed, 1);
   }
   for (const std::uint64_t seed : {220'467, 220'489}) {
