@@ -25,6 +25,7 @@ PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "wal_syncs_per_s": "WAL syncs
                      "db_commits_per_s": "Database commits/s", "write_p50_ms": "Write p50 (ms)", "write_p99_ms": "Write p99 (ms)",
                      "read_p50_ms": "Read p50 (ms)", "read_p99_ms": "Read p99 (ms)", "anonymous_mb": "Anonymous memory (MB)"}
 DISK = {"device_kb_per_s": "KB/s", "flushes_per_s": "Flushes/s"}
+STALLS = {"write_p99_ms": "Write p99 (ms)", "write_p999_ms": "Write p99.9 (ms)", "slow_wal_syncs": "WAL syncs above 16 ms"}
 RESTART = {"seconds": "Seconds", "read_mb": "MB read"}
 SATURATION = {"ops_per_second": "operations per second", "server_cpu_us": "CPU time per operation (µs)", "p99_ms": "p99 latency (ms)"}
 MILLION = {"per_second": "Renewals per second", "cpu_us": "CPU time per renewal (µs)", "nodes_per_core": "Nodes that one core could serve",
@@ -180,7 +181,8 @@ def chart_ratio(production: Results, disk: Results, case: str, figure: str) -> f
 def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
     found = {name: Results.load(name)
-             for name in ("production", "disk", "slow-sync", "saturation", "ranges", "noisy", "million", "large-objects", "restart", "idle")}
+             for name in ("production", "disk", "slow-sync", "stalls", "saturation", "ranges", "noisy", "million", "large-objects", "restart",
+                          "idle")}
     production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
               "production_values": production_values(production),
@@ -188,7 +190,7 @@ def generate() -> dict[Path, str]:
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
               "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]),
               "disk": side_by_side(disk, DISK, lambda case: f"{case} ({load_text(disk, case).partition(', ')[0]})"),
-              "restart": side_by_side(found["restart"], RESTART),
+              "restart": side_by_side(found["restart"], RESTART), "stalls": comparison(found["stalls"], STALLS),
               "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
