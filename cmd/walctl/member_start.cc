@@ -133,6 +133,8 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
   if (forecast.outcome == Outcome::kStarts) disregard_leftover_snaps(evidence);
   const bool needs_peers = forecast.outcome == Outcome::kNeedsPeers;
   if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
+  if (forecast.outcome == Outcome::kRepairs && evidence.db_loads && !evidence.db_before)
+    forecast.detail = "the revisions that the database already lacks stay missing";
   evidence.member_refuses =
       forecast.outcome == Outcome::kRefuses || (needs_peers && !evidence.has_snap_dir);
   if (needs_peers || forecast.outcome == Outcome::kStartsIncomplete) evidence.lost_data = true;
@@ -231,6 +233,11 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
   }
   if (next[1] != "salvage") return next;
   // Salvage does not replay the entries between the database and a gap in the WAL.
+  if (evidence.member_recovers && evidence.db_loads) {
+    lines.push_back(
+        "to keep the newest writes, first start a Truss member once with its usual flags and stop "
+        "it; then run the next command");
+  }
   if (discards) {
     lines.push_back("to keep every entry before entry " + first_lost +
                     ", run the next command, or copy the directory and start a Truss member once "

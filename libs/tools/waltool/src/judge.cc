@@ -400,7 +400,7 @@ void accept_member_recovery(const Evidence& evidence, Judgement& out) {
     return;
   }
   // A member does not notice missing revisions in valid pages, so it does not restore them.
-  if (evidence.db_lost() && evidence.db_loads) return;
+  if (evidence.db_loads && !evidence.db_before) return;
   out.covered.insert(out.covered.end(), out.lost.begin(), out.lost.end());
   std::ranges::sort(out.covered, {}, &IndexRange::first);
   out.lost.clear();
