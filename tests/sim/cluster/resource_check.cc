@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/snap/snap_file.h"
+
 namespace truss::simulator {
 namespace {
 
@@ -23,6 +25,12 @@ std::optional<std::string> ResourceCheck::observe(const std::string& url, Sample
   const std::size_t databases = std::ranges::count_if(now.snap_files, is_received_database);
   if (databases > settings_.max_snapshots + kSpareDatabases) {
     return "keeps " + std::to_string(databases) + " received databases on its disk";
+  }
+  const std::size_t unused = std::ranges::count_if(now.snap_files, [&](const std::string& name) {
+    return snap::parse_snap_db_file_name(name).value_or(raft::Index()) > now.committed;
+  });
+  if (unused > kSpareDatabases) {
+    return "keeps " + std::to_string(unused) + " received databases that raft has not accepted";
   }
   const bool stuck = before.incarnation == now.incarnation && !before.leads && !now.leads &&
                      before.applied == now.applied && before.committed > before.applied;
