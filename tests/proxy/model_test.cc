@@ -158,7 +158,9 @@ class Scenario {
     request.set_key(key());
     request.set_serializable(!one_in(4));
     if (one_in(4)) request.set_revision(std::max<std::int64_t>(1, recent(0) / 8 * 8));
-    read(all_, *channel_, request, token());
+    const std::string user = token();
+    if (request.revision() > 0) last_past_read_ = {request, user};
+    read(all_, *channel_, request, user);
   }
 
   void write_through_proxy() {
@@ -183,7 +185,12 @@ class Scenario {
     } while (!one_in(3));
   }
 
-  void compact() { store_.current().compacted = std::max(store_.current().compacted, recent(4)); }
+  /// Also repeats a read that the proxy may have cached, although it must now fail.
+  void compact() {
+    store_.current().compacted = std::max(store_.current().compacted, recent(4));
+    const auto& [request, user] = last_past_read_;
+    if (request.revision() > 0) read(all_, *channel_, request, user);
+  }
 
   /// At most one member is frozen, and it stays frozen until the next fault.
   void inject_fault() {
@@ -209,6 +216,7 @@ class Scenario {
   std::unique_ptr<net::Channel> channel_;
   std::array<std::shared_ptr<Watches>, kWatchStreams> watches_;
   std::array<std::shared_ptr<Renewals>, kRenewalStreams> renewals_;
+  std::pair<pb::RangeRequest, std::string> last_past_read_;
   int values_ = 0;
 };
 

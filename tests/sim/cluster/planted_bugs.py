@@ -141,7 +141,8 @@ BUGS = [
         "const bool rejected = ", "const bool rejected = !BUG && ", test=PROXY_MODEL),
     Bug("proxy-stays-with-frozen-member", PROXY + "member_probes.cc", "  on_silence_();", "  if (!BUG) on_silence_();", test=PROXY_MODEL),
     Bug("campaign-succeeds-without-key", SERVICES + "waiting_call.cc", "*txn.add_success() = std::move(op);",
-        "if (BUG && value_ && op.has_request_range()) txn.clear_compare();\n*txn.add_success() = std::move(op);", test=ONE_HOLDER),
+        "if (BUG && *lost_message_ == 'e' && op.has_request_range()) txn.clear_compare();  // election\n"
+        "*txn.add_success() = std::move(op);", test=ONE_HOLDER),
     Bug("lock-succeeds-with-recreated-key", SERVICES + "waiting_call.cc", "*txn.add_success() = std::move(op);",
         "if (BUG && !value_) txn.mutable_compare(0)->set_result(pb::Compare::GREATER), txn.mutable_compare(0)->set_create_revision(0);\n"
         "*txn.add_success() = std::move(op);", test=ONE_HOLDER),
