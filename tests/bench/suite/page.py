@@ -130,7 +130,7 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
         return [f"{case}: {figures[figure]}" if len(results.cases) > 1 else figures[figure],
                 *(number(results.median(case, server, figure)) for server in servers), *map(ratio, ratios)]
     titles = ["Measurement", *(SERVERS[server] for server in servers), *(f"Truss ÷ {SERVERS[server]}" for server in servers[1:])]
-    return table(titles, (row(case, figure) for case in results.cases for figure in figures))
+    return table(titles, (row(case, figure) for case in results.cases for figure in figures)) if results.runs else ""
 
 
 def side_by_side(results: Results, figures: dict[str, str], label: Callable[[str], str] = str) -> str:
