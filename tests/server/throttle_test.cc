@@ -242,6 +242,19 @@ TEST_CASE("throttle: databases that raft never accepted do not pile up") {
   CHECK(c.run_until([&] { return c.same_hash(); }));
 }
 
+TEST_CASE("throttle: a start removes the superseded databases that a crash has left") {
+  MeteredCluster c(false);
+  for (std::uint64_t index = 1000; index < 1003; ++index) {
+    const auto receiver = c.transport(c.sick).receive_database().value();
+    REQUIRE(receiver->write("a database"));
+    REQUIRE(receiver->finish(raft::Index(index)));
+  }
+  c.kill(c.sick);
+  REQUIRE(c.start(c.sick));
+  CHECK(c.received_databases() == 1);
+  CHECK(exists(c.disk(c.sick), received_db_path("/data/member/snap", raft::Index(1002))));
+}
+
 TEST_CASE("throttle: databases that wait for their validation do not pile up") {
   MeteredCluster c(false);
   c[c.sick].snapshot_thread().hang(true);

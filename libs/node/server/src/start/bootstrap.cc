@@ -14,6 +14,7 @@
 #include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
+#include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"
 #include "truss/wal/log_reader.h"
@@ -235,12 +236,23 @@ Result<> found_again(const Config& config, ClusterInquiry& inquiry, Opened& open
   return {};
 }
 
+/// Returns the index of the newest received database, or zero if there is none.
+raft::Index newest_received(const DataDir& dir, FileSystem& files) {
+  raft::Index newest;
+  for (const std::string& name : files.list(dir.snap).value_or(std::vector<std::string>())) {
+    newest = std::max(newest, snap::parse_snap_db_file_name(name).value_or(raft::Index()));
+  }
+  return newest;
+}
+
 /// Renames unreadable snapshots away and removes what a broken-off run left.
 void tidy(const DataDir& dir, raft::Index from, FileSystem& files, Logger& logger) {
   snap::Snapshotter snapshotter(files, logger, dir.snap);
   (void)snapshotter.load_newest();
   auto done = snapshotter.remove_orphans();
-  if (done) done = snapshotter.release_databases(from);
+  // A crash can prevent or undo the removal of a database that a newer one has superseded. Raft
+  // needs none of them after a start, but the newest may be the cluster's last copy.
+  if (done) done = snapshotter.release_databases(std::max(from, newest_received(dir, files)));
   if (!done)
     logger.warn("failed to remove leftover snapshot files", {{"error", done.error().message}});
 }
