@@ -187,6 +187,26 @@ TEST_CASE("heavy writes purge the WAL before the interval has passed") {
   CHECK_FALSE(exists(disk, "/data/member/wal/0000000000000000-0000000000000000.wal"));
 }
 
+TEST_CASE("a start purges the WAL segments that the last run has left") {
+  SimRuntime world(5);
+  SimFileSystem disk;
+  Config config = small_config();
+  config.snapshot_count = 5;
+  config.purge_interval = std::chrono::hours(1);
+  for (const std::uint32_t max_wals : {0U, 2U}) {
+    config.max_wals = max_wals;
+    SimServer server(world, disk, config);
+    REQUIRE(server.started());
+    REQUIRE(server.run_until_ready());
+    for (int i = 0; max_wals == 0 && i < 20; ++i) {
+      REQUIRE(server.put("key", std::string(config.wal_segment_bytes / 2, 'x')).value());
+    }
+    world.run_for(std::chrono::seconds(3));
+    CHECK(exists(disk, "/data/member/wal/0000000000000000-0000000000000000.wal") ==
+          (max_wals == 0));
+  }
+}
+
 TEST_CASE("a compaction that is waited for may take longer than a request") {
   SimRuntime world(9);
   SimFileSystem disk;

@@ -43,7 +43,7 @@ void Upkeep::start() {
   every(kSweep, [this] {
     expire_requests();
     lease_clock_.tick();
-    if (member_.status.wal_bytes >= wal_bytes_at_purge_ + kWalBytesPerPurge) purge();
+    if (member_.status.wal_bytes >= next_purge_at_wal_bytes_) purge();
   });
   every(member_.config.election_timeout, [this] { watch_leader(); });
   every(member_.config.request_timeout(), [this] { check_peer_urls(); });
@@ -65,8 +65,11 @@ void Upkeep::start() {
 }
 
 void Upkeep::purge() {
-  wal_bytes_at_purge_ = member_.status.wal_bytes;
-  purger_.purge(p_.snapshots.older_root());
+  // The older root is unknown until the first commit of this run, so every file may be needed.
+  const raft::Index older_root = p_.snapshots.older_root();
+  if (older_root == raft::Index()) return;
+  next_purge_at_wal_bytes_ = member_.status.wal_bytes + kWalBytesPerPurge;
+  purger_.purge(older_root);
 }
 
 void Upkeep::leads() {

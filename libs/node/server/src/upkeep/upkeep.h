@@ -81,7 +81,7 @@ class Upkeep final : public ApplyLoop::Listener {
   LeaseClock lease_clock_;
   PeerUrlCheck peer_urls_;
   Purger purger_;
-  std::uint64_t wal_bytes_at_purge_ = 0;
+  std::uint64_t next_purge_at_wal_bytes_ = 0;  ///< The first purge is due at the start.
   bool published_ = false;
   int checks_without_leader_ = 0;
   std::function<void()> leader_lost_;
