@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstring>
+#include <map>
+#include <mutex>
 
 #include "truss/common/check.h"
 
@@ -13,13 +15,48 @@ namespace {
 constexpr std::uint64_t kPageBytes = 4096;
 constexpr std::uint64_t kSectorsPerPage = kPageBytes / kSectorBytes;
 
+/// The zeroed memory of small files that are gone. The page faults of new mappings would take a
+/// sixth of the simulator's time. Thread: any.
+class SpareRegions {
+ public:
+  static SpareRegions& instance() {
+    static auto* const spares = new SpareRegions;  // It must outlive every static file system.
+    return *spares;
+  }
+
+  /// Returns false if the caller must unmap the region.
+  bool keep(char* data, std::uint64_t size, std::uint64_t written) {
+    const std::lock_guard lock(mutex_);
+    if (written > kMaxWrittenBytes || by_size_.size() >= kMaxRegions) return false;
+    std::memset(data, 0, std::min(written, size));
+    by_size_.emplace_hint(by_size_.lower_bound(size), size, data);
+    return true;
+  }
+
+  /// Returns null if there is no region of this size.
+  char* take(std::uint64_t size) {
+    const std::lock_guard lock(mutex_);
+    const auto spare = by_size_.extract(size);
+    return spare ? spare.mapped() : nullptr;
+  }
+
+ private:
+  static constexpr std::uint64_t kMaxWrittenBytes = 1 << 20;
+  static constexpr std::size_t kMaxRegions = 128;
+
+  std::mutex mutex_;
+  std::multimap<std::uint64_t, char*> by_size_;
+};
+
 }  // namespace
 
 Region::~Region() {
-  if (data_) ::munmap(data_, max_bytes_);
+  if (data_ && !SpareRegions::instance().keep(data_, max_bytes_, written_))
+    ::munmap(data_, max_bytes_);
 }
 
 char* Region::data() {
+  if (!data_) data_ = SpareRegions::instance().take(max_bytes_);
   if (data_) return data_;
   void* p = ::mmap(nullptr, max_bytes_, PROT_READ | PROT_WRITE,
                    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -82,6 +119,7 @@ std::unique_ptr<FileData::Sector> FileData::copy_sector(std::uint64_t sector) co
 void FileData::touch(std::uint64_t page) {
   if (page >= touched_.size()) touched_.resize(page + 1);
   touched_[page] = true;
+  region_->note_written((page + 1) * kPageBytes);
 }
 
 void FileData::resize(std::uint64_t size, Sequence& sequence) {

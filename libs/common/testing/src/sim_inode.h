@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -47,9 +48,12 @@ class Region {
   Region& operator=(const Region&) = delete;
   char* data();
   std::uint64_t max_bytes() const { return max_bytes_; }
+  /// Every writer calls this, so that the memory can be zeroed and used for another file.
+  void note_written(std::uint64_t end) { written_ = std::max(written_, end); }
 
  private:
   std::uint64_t max_bytes_;
+  std::uint64_t written_ = 0;
   char* data_ = nullptr;
 };
 
