@@ -160,6 +160,14 @@ TEST_CASE("checkpoint: the leaves of a corrupt, truncated or missing segment are
   CHECK(f.segments().size() == 2);
 }
 
+TEST_CASE("checkpoint: one without an intact segment is reported as corrupt, not as absent") {
+  CheckpointedStore f;
+  f.kill_writer();
+  for (const auto number : f.segments())
+    f.flip(checkpoint_segment_path(kCheckpointDir, number), 100);
+  CHECK(f.load().error().code == Code::kCorruption);
+}
+
 TEST_CASE("checkpoint: it is not used for a database that is older or that etcd has written") {
   CheckpointedStore f;
   std::string replacement = read_file(f.disk, kCheckpointedDb).value();

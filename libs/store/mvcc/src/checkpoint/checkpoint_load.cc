@@ -56,7 +56,7 @@ class CheckpointLoader final : public bolt::LeafVisitor {
   Result<LoadedCheckpoint> load(FileSystem& fs, const std::string& dir, const std::string& db) {
     TRUSS_ASSIGN(const FileInfo database, fs.stat(db));
     TRUSS_TRY(read_segments(fs, dir, database.size));
-    if (segments_.empty()) return fail(Code::kNotFound, dir + ": there is no intact segment");
+    if (segments_.empty()) return fail(Code::kCorruption, dir + ": there is no intact segment");
     TRUSS_ASSIGN(bolt::SoundRoot root,
                  bolt::survey_file(fs, db, schema::bucket_name(schema::BucketId::kKey), *this));
     const auto is_newer = [&](const auto& segment) { return segment->txid() > root.meta.txid; };
