@@ -16,13 +16,19 @@ struct DataDir {
         snap(join_path(member, "snap")),
         db(join_path(snap, "db")),
         checkpoint(join_path(member, mvcc::kCheckpointDirName)),
-        wal(config.wal_dir.empty() ? join_path(member, "wal") : config.wal_dir) {}
+        wal_location(join_path(member, "wal-location")),
+        default_wal(join_path(member, "wal")),
+        wal(config.wal_dir.empty() ? default_wal : config.wal_dir) {}
+
+  bool has_separate_wal() const { return wal != default_wal; }
 
   std::string data;
   std::string member;
   std::string snap;
   std::string db;
   std::string checkpoint;
+  std::string wal_location;  ///< exists once a Truss member has run in this directory
+  std::string default_wal;
   std::string wal;
 };
 

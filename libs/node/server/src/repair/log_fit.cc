@@ -81,6 +81,42 @@ bool has_unexplained_keys(std::uint64_t index, const WalSurvey& wal, const DataD
   });
 }
 
+/// Whether the database is as a restore leaves it, and the WAL goes on without that restore's
+/// snapshot record. This also holds for a WAL that is corrupt or has lost its first entries.
+bool is_restored_without_wal(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+                             FileSystem& files) {
+  const raft::Index index(db.meta.consistent_index);
+  if (index == raft::Index() || index.value() != db.membership.members.size() || db.meta.term > 1 ||
+      std::max(wal.last, wal.hard_state.commit) <= index ||
+      std::ranges::count(wal.snapshots, index, &raft::SnapshotMark::index) > 0) {
+    return false;
+  }
+  const auto views = DatabaseView::of_file(files, dir.db);
+  if (views.empty()) return false;
+  const DatabaseState& newest = views.front()->state();
+  // A member that has run on the restored data may have lost all its later transactions, which a
+  // repair can bring back. Only a restore lowers the index from one transaction to the next.
+  return newest.index == index.value() && newest.revision > 1 &&
+         (!exists(files, dir.wal_location) || views.back()->state().index > newest.index);
+}
+
+/// Whether the WAL that a restore wrote for this database lies unused in the data directory, while
+/// `wal` has later writes. That also recognizes the WAL of an earlier restore.
+bool ignores_restored_wal(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+                          FileSystem& files) {
+  const raft::Index index(db.meta.consistent_index);
+  if (!dir.has_separate_wal() || exists(files, dir.wal_location) || wal.hard_state.commit <= index)
+    return false;
+  // etcd 3.4 can run on a copy of the restored WAL without raising the index, until a key changes.
+  // Each term after the first begins with an empty entry.
+  const bool has_writes =
+      wal.first != raft::Index(1) || wal.last.value() >= wal.subjects.size() + wal.terms.size();
+  if (!has_writes) return false;
+  const WalSurvey restored = survey_wal(files, dir.default_wal);
+  return restored.last == index &&
+         restored.snapshots == std::vector{raft::SnapshotMark{index, raft::Term(1)}};
+}
+
 }  // namespace
 
 LogFit::LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files) : wal_(wal) {
@@ -133,14 +169,20 @@ std::optional<raft::SnapshotMark> LogFit::snapshot_for(const DatabaseState& stat
 
 Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
                                 FileSystem& files) {
-  if (!wal.intact) return {};
-  const bool foreign = lists_only_strangers(db, wal, dir, files);
-  if (!foreign && !has_unexplained_keys(db.meta.consistent_index, wal, dir, files)) return {};
+  const bool foreign = wal.intact && lists_only_strangers(db, wal, dir, files);
+  if (!foreign && !has_unexplained_keys(db.meta.consistent_index, wal, dir, files) &&
+      !is_restored_without_wal(db, wal, dir, files) && !ignores_restored_wal(db, wal, dir, files)) {
+    return {};
+  }
   return fail(Code::kFailedPrecondition,
               dir.db + ": the database does not belong to this WAL, because " +
                   (foreign ? "it lists no member of this cluster"
                            : "it was restored from a backup, and the WAL was not") +
-                  "; put the original file back, or move this one aside so that the member "
+                  (dir.has_separate_wal()
+                       ? "; after a restore, --wal-dir must name the WAL that the restore "
+                         "wrote, which is member/wal by default; otherwise"
+                       : ";") +
+                  " put the original file back, or move this one aside so that the member "
                   "rebuilds its database. To restore a backup, see "
                   "docs/guides/disaster-recovery.md");
 }

@@ -34,8 +34,8 @@ class LogFit {
   raft::Index superseded_;           ///< the newest snapshot that has no entry in the WAL
 };
 
-/// Checks that `db`, a state of the file `dir.db`, can have resulted from the WAL. A corrupt WAL
-/// proves nothing. Errors: kFailedPrecondition if the database comes from another cluster or from a
+/// Checks that `db`, a state of the file `dir.db`, can have resulted from the WAL.
+/// Errors: kFailedPrecondition if the database comes from another cluster or from a
 /// restore that the WAL does not record.
 Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
                                 FileSystem& files);

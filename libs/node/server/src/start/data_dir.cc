@@ -170,8 +170,10 @@ Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResu
   const std::uint64_t applied = verdict.db.meta.consistent_index;
   const bool unlisted =
       !members.empty() && std::ranges::count(members, verdict.identity.node_id, &Member::id) == 0;
-  const bool at_bootstrap = !verdict.snapshot && applied > 0 && applied <= log.entries.size() &&
-                            log.entries[applied - 1].term == raft::Term{1};
+  const bool at_bootstrap =
+      verdict.snapshot ? verdict.start() == raft::SnapshotMark{raft::Index(applied), raft::Term{1}}
+                       : applied > 0 && applied <= log.entries.size() &&
+                             log.entries[applied - 1].term == raft::Term{1};
   if (!verdict.received_db.empty() || (!unlisted && !at_bootstrap)) return {};
   return check_database_belongs(verdict.db, survey_wal(files, dir.wal), dir, files);
 }

@@ -97,8 +97,8 @@ constexpr auto kTable = std::to_array<RecoveryCase>({
      [](Facts f, Flags) { return f.is_usable(); }},
 
     {"foreign-database",
-     "The WAL is intact, but the database comes from another cluster or from a restore.",
-     "Exits. Put the original back, or move the database aside.", kRefuse,
+     "The database comes from a restore, or from another cluster than the intact WAL.",
+     "Exits. Correct `--wal-dir`, put the original back, or move the database aside.", kRefuse,
      [](Facts f, Flags) { return !f.belongs; }, [](Facts f, Flags) { return f.belongs.error(); }},
     {"rolled-back",
      "The files are a backup that etcd wrote, `wal/last-sync` is ahead of them, and all other "
