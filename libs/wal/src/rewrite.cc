@@ -9,7 +9,6 @@
 namespace truss::wal {
 namespace {
 
-constexpr const char* kCorruptSuffix = ".corrupt";
 constexpr std::uint64_t kRewriteBatchBytes = 1 << 20;
 
 Result<std::vector<SegmentName>> segments_if_any(FileSystem& fs, const std::string& dir) {

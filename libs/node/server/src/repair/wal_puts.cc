@@ -1,7 +1,9 @@
 #include "repair/wal_puts.h"
 
+#include "repair/renamed_files.h"
 #include "requests/log_request.h"
 #include "truss/raft/codec.h"
+#include "truss/wal/salvage.h"
 #include "truss/wal/scan.h"
 
 namespace truss::server {
@@ -19,9 +21,8 @@ void visit_puts_of(const Op& op, const PutVisitor& visit) {
   for (const mvcc::RequestOp& nested : txn->failure) visit_puts_of(nested.op, visit);
 }
 
-}  // namespace
-
-void for_each_wal_put(FileSystem& files, const std::string& wal_dir, const PutVisitor& visit) {
+void visit_segments(FileSystem& files, const std::string& wal_dir,
+                    const std::vector<wal::SegmentName>& names, const PutVisitor& visit) {
   const auto on_record = [&](const wal::inspect::ScannedRecord& scanned) {
     if (scanned.record.type != wal::RecordType::kEntry) return;
     const auto entry = raft::decode_entry(scanned.record.data);
@@ -30,10 +31,22 @@ void for_each_wal_put(FileSystem& files, const std::string& wal_dir, const PutVi
       visit_puts_of(request->op, visit);
     }
   };
-  const auto names = wal::inspect::segments_of(files, wal_dir);
-  if (!names) return;
-  (void)wal::inspect::scan(files, wal_dir, *names,
+  (void)wal::inspect::scan(files, wal_dir, names,
                            {on_record, [](const wal::inspect::Fault&) {}, {}});
+}
+
+}  // namespace
+
+void for_each_wal_put(FileSystem& files, const std::string& wal_dir, const PutVisitor& visit) {
+  if (const auto names = wal::inspect::segments_of(files, wal_dir))
+    visit_segments(files, wal_dir, *names, visit);
+  for (const std::string& file : files.list(wal_dir).value_or(std::vector<std::string>())) {
+    const auto name = wal::parse_segment_name(file.substr(0, file.rfind('.')));
+    if (!name || !file.ends_with(wal::kCorruptSuffix)) continue;
+    RenamedFiles view(files, wal_dir);
+    view.show_as(file, name->file_name());
+    visit_segments(view, wal_dir, {*name}, visit);
+  }
 }
 
 }  // namespace truss::server

@@ -9,7 +9,8 @@
 namespace truss::server {
 
 /// Visits each put in the intact entries of a WAL that may be corrupt, whether or not it took
-/// effect. The views last for one call. Reading ends silently at an I/O error.
+/// effect. That includes the segments that a repair has set aside.
+/// The views last for one call. Reading ends silently at an I/O error.
 /// Thread: one that may block.
 void for_each_wal_put(FileSystem& files, const std::string& wal_dir,
                       const std::function<void(const mvcc::PutRequest&)>& visit);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "repair/renamed_files.h"
 #include "start/recovery_table.h"
 #include "truss/server/recovery.h"
 
@@ -22,6 +23,21 @@ Result<> check_start_after_repair(const DirectoryFacts& facts, const Config& con
       after.wal_repair && after.wal_repair->obstacle() == WalRepair::Obstacle::kNoCopy;
   if (row.action != RecoveryCase::Action::kRefuse || (!no_copy && !fault.peers.empty())) return {};
   return Unexpected(row.refusal(after, config));
+}
+
+/// Returns the forecast for the directory as wal::finish_rewrite() would leave it.
+StartForecast forecast_after_rewrite(const Config& config, const Environment& env,
+                                     bool undecodable) {
+  const std::string dir = DataDir(config).wal;
+  auto old = wal::list_segments(env.files, dir).value_or(std::vector<wal::SegmentName>());
+  old.resize(wal::count_superseded(old));
+  RenamedFiles files(env.files, dir);
+  for (const auto& name : old)
+    files.show_as(name.file_name(), name.file_name() + wal::kCorruptSuffix);
+  Environment after{env.runtime, files,         env.random, env.logger,
+                    env.process, env.transport, env.queries};
+  after.identify_file = env.identify_file;
+  return forecast_start(config, after, undecodable);
 }
 
 }  // namespace
@@ -122,6 +138,11 @@ StartForecast forecast_start(const Config& config, const Environment& env, bool 
   const auto conclude = [&](StartForecast::Outcome outcome, std::string detail) {
     return StartForecast{outcome, forecast.cases, std::move(detail)};
   };
+  if (row->action == kFinishRewrite) {
+    StartForecast after = forecast_after_rewrite(config, env, undecodable);
+    after.cases.insert(after.cases.begin(), row->name);
+    return after.outcome == kStarts ? forecast : after;
+  }
   if (row->action == kRepairDatabase) {
     const DatabaseFault& fault = *facts.database_fault;
     const auto state = rehearse_database_repair(fault, config, env, desk);

@@ -13,6 +13,9 @@
 /// Thread: any, while no writer has the WAL open.
 namespace truss::wal {
 
+/// rewrite() appends this to the names of the segments that it keeps.
+inline constexpr const char* kCorruptSuffix = ".corrupt";
+
 struct Salvage {
   /// The term of an entry that the log had, if the remains prove it.
   std::optional<raft::Term> term_at(raft::Index index) const;
