@@ -7,14 +7,19 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
+#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/size_option.h"
+#include "truss/wal/segment.h"
+#include "truss/waltool/evidence.h"
+#include "truss/waltool/newer_entries.h"
 
 namespace truss::boltctl {
 namespace {
 
 struct SalvageArguments {
   std::string file;
+  std::string wal_dir;
   OutputFile out;
   bool no_stale = false;
   std::uint64_t page_size = 0;
@@ -28,7 +33,15 @@ struct Salvaged {
 
   /// Returns true if the last revision of the original database cannot be determined.
   bool end_unknown() const {
-    return !refilled.why_not.empty() || (report.end_unknown && !refilled.has_log);
+    return !refilled.why_not.empty() || is_replay_in_doubt() ||
+           (report.end_unknown && !refilled.has_log);
+  }
+  /// Whether entries were applied to data that may lack records on which their results depend.
+  bool is_replay_in_doubt() const {
+    return refilled.unverified_after && (!report.whole() || !refilled.why_not.empty());
+  }
+  std::int64_t last_known() const {
+    return is_replay_in_doubt() ? *refilled.unverified_after : missing->last;
   }
 };
 
@@ -61,12 +74,18 @@ void add_history(tool::Record& record, const Salvaged& salvaged) {
     record.add("entries replayed from the WAL", "refilled",
                std::to_string(refilled.first_entry) + " to " + std::to_string(refilled.last_entry));
   if (!refilled.why_not.empty())
-    record.add("reason the WAL was not replayed", "notRefilled", refilled.why_not);
+    record.add(refilled.first_entry > 0 ? "reason other entries were not replayed"
+                                        : "reason the WAL was not replayed",
+               "notRefilled", refilled.why_not);
   std::string missing = revisions_text(salvaged.missing->revisions);
-  const std::int64_t last = salvaged.missing->last;
+  const std::int64_t last = salvaged.last_known();
   if (salvaged.end_unknown()) {
     if (salvaged.missing->revisions.empty()) missing += " in the recovered range";
-    missing += "; any revisions after " + std::to_string(last) + " are unknown";
+    missing +=
+        "; any revisions after " + std::to_string(last) +
+        (salvaged.is_replay_in_doubt() ? " may be missing or differ from the original ones, "
+                                         "because the WAL was replayed without the lost records"
+                                       : " are unknown");
     if (salvaged.report.named_revision > last)
       missing += " (the database reached at least revision " +
                  std::to_string(salvaged.report.named_revision) + ")";
@@ -84,7 +103,7 @@ void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
   for (const auto& [first, last] : salvaged.missing->revisions)
     json.begin_array().value(first).value(last).end_array();
   json.end_array();
-  if (salvaged.end_unknown()) json.field("unknownAfter", salvaged.missing->last);
+  if (salvaged.end_unknown()) json.field("unknownAfter", salvaged.last_known());
   json.key("keysLackingVersions").begin_array();
   for (const std::string& key : salvaged.missing->keys)
     json.begin_object().bytes("key", key).end_object();
@@ -213,19 +232,20 @@ Result<> mark_missing(FileSystem& fs, const std::string& path,
 }
 
 /// Replays the WAL into a salvaged etcd database and records which revisions are still missing.
-/// With `with_seal`, it also appends the hash that makes the file a snapshot.
-Result<> complete(Session& session, const std::string& source, bool with_seal, Replacement& result,
-                  Salvaged& salvaged) {
+/// For a new file, it also appends the hash that makes the file a snapshot.
+Result<> complete(Session& session, const std::string& source, const SalvageArguments& arguments,
+                  Replacement& result, Salvaged& salvaged) {
   TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
     if (!missing_of(session.temporaries, made)) return {};
-    auto refilled = refill(session.temporaries, source, made);
+    auto refilled =
+        refill(session.temporaries, source, arguments.wal_dir, made, arguments.out.in_place);
     salvaged.refilled =
         refilled ? *std::move(refilled) : Refilled{.why_not = refilled.error().message};
     salvaged.missing = missing_of(session.temporaries, made);
     return salvaged.missing ? mark_missing(session.temporaries, made, *salvaged.missing)
                             : Result<>();
   }));
-  return with_seal && salvaged.missing ? seal(result.file()) : Result<>();
+  return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
 }
 
 /// Returns the command to suggest after a salvage, or an empty list if there is none.
@@ -237,6 +257,8 @@ std::vector<std::string> next_of(Session& session, const SalvageArguments& argum
     if (rename_command(salvaged).empty()) return {};
     return {"boltctl", "buckets", made};
   }
+  if (arguments.out.in_place && !arguments.wal_dir.empty())
+    return {"walctl", "fsck", "--wal-dir", arguments.wal_dir, arguments.file};
   if (arguments.out.in_place) return {"walctl", "fsck", arguments.file};
   const auto source = session.files.stat(arguments.file);
   const std::string& near = source && source->directory ? arguments.file : made;
@@ -244,10 +266,24 @@ std::vector<std::string> next_of(Session& session, const SalvageArguments& argum
       {"snapctl", "restore", made, "--data-dir", tool::beside(near, ".restored")});
 }
 
+/// Warns if the member's WAL may hold writes that the result lacks.
+void warn_of_entries_left_out(Session& session, const SalvageArguments& arguments,
+                              const Salvaged& salvaged, tool::Console& console) {
+  const std::string db = tool::db_of(session.files, arguments.file).value_or("");
+  const auto result = waltool::read_db(session.files, salvaged.made);
+  if (db.empty() || !result || !arguments.wal_dir.empty()) return;
+  const std::string warning =
+      waltool::warning_of_newer_entries(session.files, db, result->meta.consistent_index);
+  if (warning.empty()) return;
+  console.err << "boltctl: " << salvaged.made << ": " << warning
+              << (salvaged.refilled.has_log ? "; `walctl log` lists them\n" : "; pass --wal-dir\n");
+}
+
 Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
                         tool::Console& console) {
   if (arguments.page_size != 0 && !bolt::readable_page_size(arguments.page_size))
     return fail(Code::kInvalidArgument, "--page-size must be a power of two from 1 KiB to 16 MiB");
+  if (!arguments.wal_dir.empty()) TRUSS_TRY(wal::list_segments(session.files, arguments.wal_dir));
   Salvaged salvaged;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     salvaged = {};
@@ -264,25 +300,22 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
       TRUSS_ASSIGN(salvaged.report, salvage(image, result.file(), result.path(), options));
       if (image.moved_on()) return Unexpected(moved_on(path));
     }
-    return complete(session, path, !arguments.out.in_place, result, salvaged);
+    return complete(session, path, arguments, result, salvaged);
   };
   if (arguments.out.dry_run) {
     TRUSS_TRY(write_scratch(session, console, arguments.file, arguments.out, write));
   } else {
     TRUSS_ASSIGN(const Written written,
                  write_output(session, console, arguments.file, arguments.out, write));
+    salvaged.made = written.path;
     console.err << "boltctl: wrote " << written.path << "\n";
-    if (const auto source = Image::open(session.files, arguments.file, {});
-        source && !arguments.out.in_place) {
-      warn_of_newer_entries(session.files, console, *source);
-    }
+    if (!arguments.out.in_place) warn_of_entries_left_out(session, arguments, salvaged, console);
     if (arguments.out.in_place && salvaged.missing && !salvaged.report.whole()) {
       console.err << "boltctl: if the salvage lost the newest revisions, a member on this file "
                      "reuses them. Replace the member if its cluster is healthy; otherwise start "
                      "it once with --force-new-cluster "
                   << cluster::kRevisionBumpFlags << "\n";
     }
-    salvaged.made = written.path;
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
   return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;
@@ -309,6 +342,9 @@ void add_salvage(tool::Command& root, Session& session) {
       .argument("FILE", "bolt file or data directory", &arguments->file, tool::Hint::kFile);
   arguments->out.add_to(command);
   command
+      .option("--wal-dir", "DIR",
+              "replay the WAL from this directory instead of member/wal in the data directory",
+              &arguments->wal_dir, tool::Hint::kFolder)
       .flag("--no-stale",
             "do not recover missing keys from unreferenced pages, which may hold outdated data",
             &arguments->no_stale)

@@ -2,19 +2,28 @@
 
 #include <algorithm>
 
+#include "truss/bolt/meta_pages.h"
 #include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
 #include "truss/waltool/refill.h"
 
 namespace truss::boltctl {
 
-Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::string& db) {
+Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::string& wal_dir,
+                        const std::string& db, bool in_place) {
   Refilled out;
   const auto own = tool::db_of(fs, source);
-  const auto where = waltool::locate(fs, source);
-  if (!own || !where || where->db != *own) return out;  // a nearby WAL does not belong to a copy
-  TRUSS_ASSIGN(waltool::Refill given, waltool::refill(fs, *where, db));
+  const auto where = waltool::locate(fs, source, wal_dir);
+  if (!own || !where || where->db != *own) {  // a nearby WAL does not belong to a copy
+    if (!wal_dir.empty())
+      out.why_not = "--wal-dir requires a database that is in its data directory";
+    return out;
+  }
+  using enum waltool::RefillTarget;
+  TRUSS_ASSIGN(waltool::Refill given,
+               waltool::refill(fs, *where, db, in_place ? kSameMember : kNewCluster));
   out.has_log = true;
+  out.unverified_after = given.unverified_after;
   out.first_entry = given.first.value();
   out.last_entry = given.last.value();
   out.why_not = std::move(given.why_not);
@@ -23,7 +32,10 @@ Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::st
 
 Result<> seal(File& image) {
   constexpr std::size_t kChunkBytes = 1 << 20;
-  TRUSS_ASSIGN(const std::uint64_t size, image.size());
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(image));
+  TRUSS_ASSIGN(const auto choice, bolt::choose_meta(head, "the salvaged file"));
+  const std::uint64_t size = choice.meta.high_water * choice.meta.page_size;
+  TRUSS_TRY(image.truncate(size));
   snap::ImageHasher hasher;
   std::string chunk(kChunkBytes, '\0');
   for (std::uint64_t at = 0; at < size;) {

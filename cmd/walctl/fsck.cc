@@ -234,11 +234,11 @@ void add_fsck(tool::Command& root, Session& session) {
             judgement.why.push_back(
                 "the database is intact; to create a new cluster from its keys, run: " +
                 tool::command_line(restore));
+          const MemberStart shown = require_writable(member, where, evidence);
           if (session.format() == tool::Format::kJson) {
-            write_json(console.out, evidence, judgement, as_mounted(member, where), next);
+            write_json(console.out, evidence, judgement, shown, next);
           } else {
-            write_text(console.out, evidence, judgement, as_mounted(member, where),
-                       session.format());
+            write_text(console.out, evidence, judgement, shown, session.format());
             print_next(console, next);
           }
           return waltool::verdict_exit_code(judgement.verdict);

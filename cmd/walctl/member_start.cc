@@ -1,5 +1,6 @@
 #include "member_start.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -130,6 +131,8 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
     forecast.outcome = Outcome::kNeedsPeers;
     forecast.detail = "it needs a copy of the database, and --initial-cluster must list them";
   }
+  if (forecast.cases.back() == "foreign-database" && waltool::mismatches_of(evidence).empty())
+    evidence.db_mismatch = "it comes from a restore or from another cluster";
   if (forecast.outcome == Outcome::kStarts) disregard_leftover_snaps(evidence);
   const bool needs_peers = forecast.outcome == Outcome::kNeedsPeers;
   if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
@@ -153,15 +156,23 @@ Error with_forecast(Session& session, Error error) {
   return error;
 }
 
-MemberStart as_mounted(MemberStart member, const waltool::DataDir& where) {
+MemberStart require_writable(MemberStart member, const waltool::DataDir& where,
+                             const waltool::Evidence& evidence) {
   if (!member || member->outcome == Outcome::kRefuses) return member;
-  for (const std::string& dir : {where.wal, where.snap}) {
-    if (::access(dir.c_str(), W_OK) == 0 || errno != EROFS) continue;
+  // The member's user is unknown, unless the owner of the directory runs this command.
+  struct stat directory {};
+  const bool is_owner =
+      ::stat(where.member.c_str(), &directory) == 0 && directory.st_uid == ::getuid();
+  for (const std::string& path : {where.wal, where.snap, where.db, evidence.segments.back().path}) {
+    const int error = ::access(path.c_str(), W_OK) == 0 ? 0 : errno;
+    if (error != EROFS && (error != EACCES || !is_owner)) continue;
     return server::StartForecast{
         Outcome::kRefuses,
         {"unusable"},
-        dir + " is on a read-only file system; on a writable one, the member " +
-            words_for(member->outcome).sentence};
+        path +
+            (error == EROFS ? " is on a read-only file system; on a writable one"
+                            : " is not writable; with the right owner and mode") +
+            ", the member " + words_for(member->outcome).sentence};
   }
   return member;
 }
@@ -231,14 +242,8 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
                     tool::command_line(session.command("log", dir)) + "` lists the writes");
     return {};
   }
-  if (next[1] != "salvage") return next;
-  // Salvage does not replay the entries between the database and a gap in the WAL.
-  if (evidence.member_recovers && evidence.db_loads) {
-    lines.push_back(
-        "to keep the newest writes, first start a Truss member once with its usual flags and stop "
-        "it; then run the next command");
-  }
-  if (discards) {
+  // Unlike salvage, a repair can also restore records by their checksums.
+  if (discards && next[1] == "salvage") {
     lines.push_back("to keep every entry before entry " + first_lost +
                     ", run the next command, or copy the directory and start a Truss member once "
                     "with --force-new-cluster " +
@@ -246,11 +251,11 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
                     ". That can keep more writes than boltctl salvage");
     next = session.command("repair", dir);
     next.insert(next.end() - 1, "--discard-lost");
-  } else if (!session.wal_dir.empty()) {
+  } else if (!session.wal_dir.empty() && (next[1] == "salvage" || next[1] == "restore")) {
     lines.push_back(
-        "boltctl salvage replays only a WAL that is inside the data directory; to keep the entries "
-        "in " +
-        where.wal + ", first copy that directory to " + join_path(where.member, "wal"));
+        "a restore writes a new WAL into the new data directory, so start the restored member "
+        "without --wal-dir " +
+        where.wal);
   }
   return next;
 }

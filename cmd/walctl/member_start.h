@@ -22,9 +22,10 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
 /// Adds the forecast to an error of Session::locate(), if the directory has a database but no WAL.
 Error with_forecast(Session& session, Error error);
 
-/// Turns the forecast into a refusal if a file system is mounted read-only. The result is only for
+/// Turns the forecast into a refusal if the member cannot write its files. The result is only for
 /// display, because the verdict and the advice concern the files, which may be a mounted backup.
-MemberStart as_mounted(MemberStart member, const waltool::DataDir& where);
+MemberStart require_writable(MemberStart member, const waltool::DataDir& where,
+                             const waltool::Evidence& evidence);
 
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
 /// Invariant: forecast_member() has set `evidence.member_recovers`, or `discard_lost` is set and

@@ -161,7 +161,10 @@ std::vector<std::string> next_after(Session& session, const std::string& dir,
   auto restore = restore_of(session, dir, evidence);
   if (!restore.empty() && evidence.entries.last().value() <= evidence.db->meta.consistent_index)
     return restore;
-  return {"boltctl", "salvage", dir, "--to", tool::beside(dir, ".salvaged")};
+  std::vector<std::string> salvage{"boltctl", "salvage", dir, "--to",
+                                   tool::beside(dir, ".salvaged")};
+  if (!session.wal_dir.empty()) salvage.insert(salvage.end(), {"--wal-dir", session.wal_dir});
+  return salvage;
 }
 
 void print_next(tool::Console& console, const std::vector<std::string>& next) {

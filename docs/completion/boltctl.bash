@@ -55,6 +55,7 @@ _boltctl() {
   --page-size) return ;;
   --fill) return ;;
   --freelist) COMPREPLY=($(compgen -W 'synced unsynced' -- "$word")); return ;;
+  --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --onto) return ;;
   --page) return ;;
   --first) return ;;
@@ -106,7 +107,7 @@ _boltctl() {
   'boltctl compact') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --page-size --fill --freelist --no-verify --help' -- "$word")) ;;
   'boltctl salvage') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --no-stale --page-size --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --wal-dir --no-stale --page-size --help' -- "$word")) ;;
   'boltctl surgery') COMPREPLY=($(compgen -W 'copy-page clear-elements clear-page revert-meta update-meta abandon-freelist rebuild-freelist rename-bucket remove-bucket --output --no-progress --help' -- "$word")) ;;
   'boltctl surgery copy-page') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --from --onto --help' -- "$word")) ;;

@@ -79,6 +79,7 @@ complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l force -d 'overwr
 complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l in-place -d 'replace the input file atomically, and keep the old one as FILE.original'
 complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l discard-original -d 'with --in-place, delete the old file instead of keeping it as FILE.original'
 complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l dry-run -d 'report what the command would do, without changing any file'
+complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l wal-dir -x -a '(__fish_complete_directories)' -d 'replay the WAL from this directory instead of member/wal in the data directory'
 complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l no-stale -d 'do not recover missing keys from unreferenced pages, which may hold outdated data'
 complete -c boltctl -n '__fish_seen_subcommand_from salvage' -l page-size -x -d 'page size, in bytes, to assume if both meta pages are corrupt; the default, 0, detects the page size from the file'
 complete -c boltctl -n '__fish_seen_subcommand_from salvage' -F

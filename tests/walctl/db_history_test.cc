@@ -90,7 +90,6 @@ TEST_CASE("fsck: does not promise a repair that would leave revisions missing") 
   CAPTURE(report);
   CHECK(report.starts_with("UNKNOWN"));
   CHECK(report.find("already lacks stay missing") != std::string::npos);
-  CHECK(report.find("first start a Truss member once") != std::string::npos);
   CHECK(report.find("next: boltctl salvage") != std::string::npos);
   CHECK(walctl_test::run({"repair", member.temp / "m"}).code != 0);
   CHECK(member.files.stat(segment));

@@ -36,7 +36,7 @@ def check_tools_warn(lab, member, warning):
                     ["history", member.data]):
         assert warning in snapctl(*command).err, command
     for command in (["keys", member.data, "key"], ["info", member.db], ["top", member.db],
-                    ["compact", member.data, "--to", lab.unique_path("compacted")], ["salvage", member.data, "--to", lab.unique_path("salvaged")]):
+                    ["compact", member.data, "--to", lab.unique_path("compacted")]):
         assert warning in boltctl(*command).err, command
 
 
@@ -44,12 +44,15 @@ def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     member, _ = killed_member(lab)
     shutil.move(member.data / "member/wal", lab.unique_path("wal-dir"))
     check_tools_warn(lab, member, "the database can lack the last five seconds")
+    assert "last five seconds" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged").err
 
 
 def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
     member, _ = killed_member(lab)
     check_tools_warn(lab, member, "the database lacks the last")
+    assert "lacks" not in boltctl("salvage", member.data, "--to", lab.dir / "salvaged").err  # It replays the WAL.
     member.start().stop()
+    assert boltctl("keys", lab.dir / "salvaged", "key").out == boltctl("keys", member.data, "key").out
     assert boltctl("keys", member.data, "key").err == ""
     assert "lacks" not in snapctl("cut", member.data, lab.unique_path("cut")).err
 

@@ -1,4 +1,5 @@
 """The verdict of `walctl fsck` agrees with what the member does, and its advice names the recovery that keeps the most keys."""
+import os
 import re
 import shutil
 
@@ -7,7 +8,7 @@ import pytest
 from e2e.repair.directories import DataDir, put_keys
 from e2e.repair.next_commands import follow
 from e2e.repair.test_no_false_alarm import flip_every_copy
-from harness import TRUSS, run, snapctl, walctl
+from harness import BIN, TRUSS, run, snapctl, walctl
 
 
 def stopped_with_keys(lab, count, *flags):
@@ -128,3 +129,12 @@ def test_snap_files_that_survive_a_rollback_are_no_loss(lab):
     assert member.start().count() == 7
     member.stop()
     walctl("fsck", member.data, code=0)
+
+
+@pytest.mark.parametrize("pattern", ["db", "*.wal"])
+def test_a_file_that_the_member_cannot_write_is_reported(lab, pattern):
+    member = stopped_with_keys(lab, 1)
+    member.wrapper = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.getuid() == 0 else []
+    next(member.data.rglob(pattern)).chmod(0o400)
+    assert "refuses to start (unusable)" in run(*member.wrapper, BIN / "walctl", "fsck", member.data).out
+    assert not member.launch().try_serving()

@@ -80,6 +80,9 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
                 dir + ": expected a data directory or WAL directory, but this is a file" +
                     tool::next_line({"snapctl", "verify", dir}));
   std::string what = dir + ": no write-ahead log found in this directory, in member/wal or in wal";
+  if (!wal_dir.empty())
+    what =
+        wal_dir + ": no write-ahead log found in this directory; check that its volume is mounted";
   const std::string inner = join_path(dir, "member");
   if (wal::has_wal(fs, join_path(inner, "member/wal")))
     return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +

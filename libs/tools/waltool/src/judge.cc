@@ -187,7 +187,9 @@ class Judge {
                          "; etcd and Truss do not notice that. Unless you deleted these records on "
                          "purpose, for example with bbolt, the disk has lost a write");
     else if (e_.faults.empty() && !out_.refusal.empty())
-      out_.why.push_back("etcd cannot start on this directory: " + out_.refusal);
+      out_.why.push_back(std::string("etcd cannot start on this directory") +
+                         (e_.db && e_.db_lost() ? ", or serves corrupt data: " : ": ") +
+                         out_.refusal);
     if (e_.faults.empty() && e_.ends_before_sync)
       out_.why.push_back(
           "the WAL is older than its sync record, as in a copy or a restored backup; "

@@ -19,8 +19,11 @@
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
+#include "truss/server/offline_apply.h"
+#include "truss/waltool/belonging.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
+#include "truss/waltool/repair.h"
 
 // The WAL stores no revision numbers. A put that appears in both the WAL and the database links an
 // entry to its revision. If database records are missing, replay starts at the last such link
@@ -38,7 +41,7 @@ std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
   return std::uint64_t{crc32c(key)} << 32 | low;
 }
 
-/// A summary of the WAL entries after the last gap, which are the only ones that can be replayed.
+/// A summary of one run of consecutive, readable WAL entries.
 struct LogSurvey {
   Index first{};
   Index last{};
@@ -53,7 +56,7 @@ struct LogSurvey {
   bool alarm_seen = false;
 
   void add(const LogEntry& entry) {
-    if (first == Index(0) || entry.index != last + 1) *this = LogSurvey{.first = entry.index};
+    if (first == Index(0)) first = entry.index;
     last = entry.index;
     if (entry.type != raft::EntryType::kNormal) return;
     for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
@@ -85,13 +88,18 @@ struct LogSurvey {
   }
 };
 
-Result<LogSurvey> survey_log(FileSystem& fs, const DataDir& dir) {
-  LogSurvey out;
+/// Returns the newest runs of the entries up to `limit`, in log order. There is at least one.
+Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, Index limit) {
+  constexpr std::size_t kMaxRuns = 8;  // Each run can cost a copy of the database.
+  std::vector<LogSurvey> runs(1);
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    out.add(entry);
+    if (entry.index > limit) return false;
+    if (runs.back().last > Index(0) && entry.index != runs.back().last + 1) runs.emplace_back();
+    if (runs.size() > kMaxRuns) runs.erase(runs.begin());
+    runs.back().add(entry);
     return true;
   }));
-  return out;
+  return runs;
 }
 
 /// Links an entry to the revision that it created.
@@ -231,7 +239,7 @@ Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, co
   Result<> done;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
     if (entry.index > base.index && entry.index >= log.first) done = replay.apply(entry);
-    return done.has_value();
+    return done.has_value() && entry.index < log.last;
   }));
   replay.finish();
   return done;
@@ -244,48 +252,126 @@ std::string why_no_base(const LogSurvey& log, const DbSurvey& db) {
   return gap + " is missing and predates the first WAL entry, " + number(log.first);
 }
 
+/// Each step replays into a copy of the database, so a failed step changes nothing.
+class Refiller {
+ public:
+  Refiller(FileSystem& fs, const DataDir& dir, const std::string& db)
+      : fs_(fs), dir_(dir), db_(db), copy_(db + ".refilled") {}
+  Refiller(const Refiller&) = delete;
+  Refiller& operator=(const Refiller&) = delete;
+  ~Refiller() { (void)fs_.remove(copy_); }
+
+  /// Takes missing records from a run that unreadable entries follow. Only a later record that the
+  /// run reproduces proves that its entries took effect.
+  Result<> fill_gaps(LogSurvey log) {
+    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log));
+    const auto base = choose_base(log, found);
+    if (!base || log.auth || found.auth || found.anchors.empty() || !found.first_missing) return {};
+    const Anchor end = found.anchors.front();
+    if (end.revision <= *found.first_missing) return {};
+    log.last = end.index;
+    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, *base));
+    if (difference && *difference <= end.revision) return {};
+    return take_records(std::max(base->revision, found.compacted) + 1, end.revision);
+  }
+
+  /// Replaces everything from the oldest gap on, if the last run reaches back that far.
+  Result<Refill> replay_last_run(const LogSurvey& log, const DbSurvey& found) {
+    const auto base = choose_base(log, found);
+    if (!base) return Refill{.why_not = why_no_base(log, found)};
+    if (base->index >= log.last) return Refill();
+    if (base->index + 1 < log.first) {
+      return Refill{.why_not = "the WAL lacks entry " + number(log.first - 1) +
+                               ", and the database ends at entry " + number(base->index)};
+    }
+    if (log.auth || found.auth) {
+      return Refill{.why_not =
+                        "authentication is in use, and boltctl cannot determine which of the "
+                        "older requests in the WAL were permitted"};
+    }
+    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, *base));
+    if (difference) {
+      return Refill{.why_not = "replaying the WAL does not reproduce the database's revision " +
+                               std::to_string(*difference)};
+    }
+    TRUSS_TRY(fs_.rename(copy_, db_));
+    return Refill{base->index + 1, log.last};
+  }
+
+  /// Applies the entries that follow the database, as a member would, and leaves any gaps open.
+  Result<> apply_newer(const Evidence& evidence, IndexRange range) {
+    TRUSS_ASSIGN(const auto entries, read_entries(fs_, dir_, evidence, range));
+    TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
+    ThreadRuntime runtime;
+    SystemProcess process;
+    NullLogger logger;
+    TRUSS_TRY(server::apply_offline({runtime, fs_, process, logger, copy_}, entries));
+    return fs_.rename(copy_, db_);
+  }
+
+ private:
+  /// Returns the first revision of the database that the replay has not reproduced.
+  Result<std::optional<std::int64_t>> replay_into_copy(const LogSurvey& log, const Anchor& base) {
+    TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
+    TRUSS_TRY(roll_back(fs_, copy_, base));
+    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, base));
+    return first_difference(fs_, db_, copy_, base.revision);
+  }
+
+  /// Adds the records of the revisions `first` to `last` that only the copy has.
+  Result<> take_records(std::int64_t first, std::int64_t last) {
+    TRUSS_ASSIGN(const auto copy, bolt::DB::open(fs_, copy_, {.read_only = true}));
+    TRUSS_ASSIGN(bolt::Tx from, copy->begin_read());
+    TRUSS_ASSIGN(const auto db, bolt::DB::open(fs_, db_, {.low_memory = true}));
+    TRUSS_ASSIGN(bolt::Tx to, db->begin_write());
+    TRUSS_ASSIGN(bolt::Bucket keys, to.create_bucket_if_absent(bucket_name(BucketId::kKey)));
+    TRUSS_TRY(each_record(from, first, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+      TRUSS_ASSIGN(const auto present, keys.get(pair.key));
+      return present || at.revision.main > last ? Result<>() : keys.put(pair.key, pair.value);
+    }));
+    return to.commit();
+  }
+
+  FileSystem& fs_;
+  const DataDir& dir_;
+  const std::string& db_;
+  const std::string copy_;
+};
+
 }  // namespace
 
-Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db) {
-  TRUSS_ASSIGN(LogSurvey log, survey_log(fs, dir));
-  TRUSS_ASSIGN(const Evidence evidence, gather(fs, dir));
-  log.founded = founded_through(evidence) > Index(0);
-  TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, log));
-  const auto base = choose_base(log, found);
-  Refill out;
-  if (!base) {
-    out.why_not = why_no_base(log, found);
+Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
+                      RefillTarget target) {
+  TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
+  // Corrupt records can differ from the WAL that they belong to.
+  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
+  evidence.db = read_db(fs, db).value_or(schema::Summary());
+  for (const Mismatch& mismatch : mismatches_of(evidence)) {
+    if (mismatch.snap.empty()) return Refill{.why_not = mismatch.why};
+  }
+  const Index applied(evidence.db->meta.consistent_index);
+  const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
+                                                        : Index(UINT64_MAX);
+  TRUSS_ASSIGN(std::vector<LogSurvey> runs, survey_log(fs, dir, end));
+  Refiller refiller(fs, dir, db);
+  for (LogSurvey& run : runs) {
+    run.founded = founded_through(evidence) > Index(0);
+    if (&run != &runs.back()) TRUSS_TRY(refiller.fill_gaps(std::move(run)));
+  }
+  TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back()));
+  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(runs.back(), found));
+
+  // An old record that stays missing must not cost the newest writes, which only the WAL has. A
+  // member applies them itself. The entries that a received snapshot has overtaken may never have
+  // been committed.
+  const IndexRange newer{applied + 1, evidence.entries.good_through(applied)};
+  if (out.why_not.empty() || target == RefillTarget::kSameMember || applied == Index(0) ||
+      newer.last <= applied || superseded_through(evidence) > applied) {
     return out;
   }
-  if (base->index >= log.last) return out;
-  if (base->index + 1 < log.first) {
-    out.why_not = "the WAL starts at entry " + number(log.first) +
-                  ", but the database ends at entry " + number(base->index);
-    return out;
-  }
-  if (log.auth || found.auth) {
-    out.why_not =
-        "authentication is in use, and boltctl cannot determine which of the requests in the WAL "
-        "were permitted";
-    return out;
-  }
-  const std::string work = db + ".refilled";
-  TRUSS_TRY(copy_and_sync(fs, db, work));
-  Result<> done = roll_back(fs, work, *base);
-  if (done) done = apply_log(fs, dir, work, log, *base);
-  auto difference = done ? first_difference(fs, db, work, base->revision)
-                         : Result<std::optional<std::int64_t>>(Unexpected(done.error()));
-  if (!difference || *difference) {
-    (void)fs.remove(work);
-    if (!difference) return Unexpected(difference.error());
-    out.why_not = "replaying the WAL does not reproduce the database's revision " +
-                  std::to_string(**difference);
-    return out;
-  }
-  TRUSS_TRY(fs.rename(work, db));
-  out.first = base->index + 1;
-  out.last = log.last;
-  return out;
+  TRUSS_TRY(refiller.apply_newer(evidence, newer));
+  const bool complete = !found.first_missing && newer.last == runs.back().last;
+  return Refill{newer.first, newer.last, complete ? "" : out.why_not, found.newest};
 }
 
 }  // namespace truss::waltool

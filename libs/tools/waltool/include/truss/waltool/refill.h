@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "truss/common/error.h"
@@ -14,15 +16,24 @@ struct Refill {
   raft::Index first{};  ///< the first entry that was replayed; 0 if none was
   raft::Index last{};
   std::string why_not{};  ///< if the WAL cannot restore the missing data, one line that says why
+  /// The newest salvaged revision, if the entries were applied on top of it without verification.
+  std::optional<std::int64_t> unverified_after{};
+};
+
+enum class RefillTarget {
+  kSameMember,  ///< gets only committed entries, because a leader may replace the others
+  kNewCluster,  ///< gets all entries, because any of them may be an acknowledged write
 };
 
 /// Replays a member's WAL into a database that was salvaged from the same member. Replay starts
 /// after the last entry whose changes are complete in the database. If records are missing, the
 /// database is first rolled back to before the gap. Replay must then reproduce every record that
-/// the database had after the gap; otherwise the database is left unchanged.
+/// the database had after the gap; otherwise the gap stays, and a new cluster gets only the
+/// entries after the database's consistent index. A WAL of another history is not replayed.
 /// \param db  a database file that no other process uses; the WAL is only read
 /// *Errors:* kCorruption if the database is corrupt; I/O.
 /// *Durability:* the file's contents are synced on return, but its directory entry is not.
-Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db);
+Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
+                      RefillTarget target);
 
 }  // namespace truss::waltool

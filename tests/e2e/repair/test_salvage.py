@@ -1,0 +1,136 @@
+"""The recovery of a single member loses only the writes of which no file has an intact copy."""
+import shutil
+
+import pytest
+
+from e2e.repair.directories import PAGE, put_keys
+from e2e.repair.next_commands import follow
+from e2e.repair.test_no_false_alarm import flip_every_copy
+from harness import ETCD, TRUSS, boltctl, snapctl, walctl
+from harness.faults import overwrite
+
+ONLY_IN_THE_WAL = "--backend-batch-interval=1h"
+
+
+def with_old_needle(lab, *flags):
+    """Returns a stopped member with 101 keys. Both transactions of its database share the key `old`."""
+    member = lab.member(TRUSS, *flags)
+    member.put("old", "needle-value")
+    put_keys(member, "key", 1, 90)
+    put_keys(member.restart(), "key", 91, 100)
+    member.restart().stop()
+    return member
+
+
+def recovered(lab, member, *flags, in_doubt=False):
+    steps = follow(lab, walctl("fsck", member.data, *flags, code=13))
+    assert [command.split()[1] for command, _ in steps] == ["salvage", "restore"]
+    assert "lacks the last" not in steps[0][1].err
+    assert ("may be missing or differ" in steps[0][1].out) == in_doubt
+    snapctl("verify", f"{member.data}.salvaged")
+    return lab.member(TRUSS, data=member.data.with_name(member.data.name + ".restored"))
+
+
+@pytest.mark.parametrize("setup", ["plain", "auth", "wal-dir"])
+def test_an_old_lost_record_does_not_cost_the_newest_writes(lab, setup):
+    flags = [f"--wal-dir={lab.dir / 'wal'}"] * (setup == "wal-dir")
+    member = with_old_needle(lab, *flags).start(ONLY_IN_THE_WAL)
+    if setup == "auth":
+        member.enable_auth()
+        assert member.http("/v3/kv/put", {"key": b"denied"}).status != 200
+    put_keys(member, "new", 1, 20)
+    member.kill()
+    for file in member.db, *lab.dir.rglob("*.wal"):
+        flip_every_copy(file, b"needle-value")
+    restored = recovered(lab, member, *flags, in_doubt=True)
+    if setup == "auth":
+        restored.log_in("root", "secret")
+    assert (restored.count(), restored.get("new20")) == (120, "value 20")
+
+
+def test_the_entries_before_a_corrupt_one_restore_a_lost_page(lab):
+    member = lab.member(TRUSS)
+    for number in range(30):
+        member.put(f"key{number}", f"<value {number}>" + "x" * 900)
+    expected = member.restart().restart().items()
+    member.stop()
+    while (offset := member.db.read_bytes().find(b"<value 8>")) >= 0:
+        overwrite(member.db, offset - offset % PAGE, bytes(PAGE))
+    flip_every_copy(member.wal_files[-1], b"<value 20>")
+    assert recovered(lab, member).items() == expected
+
+
+def test_a_salvage_in_place_applies_no_uncommitted_entry(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--election-timeout=2000"])
+    leader = cluster.leader()
+    leader.put("committed", "value")
+    for follower in cluster.followers():
+        follower.kill()
+    leader.ctl("put", "uncommitted", "needle-value", "--command-timeout=1s", code=1)
+    leader.kill()
+    boltctl("salvage", leader.data, "--in-place", "--discard-original", code=None)
+    assert b"needle-value" not in leader.db.read_bytes()
+
+
+@pytest.mark.parametrize("old_wal", ["intact", "corrupt", "repaired"])
+def test_a_restored_member_refuses_its_old_wal(lab, old_wal):
+    flag = f"--wal-dir={lab.dir / 'wal'}"
+    member = with_old_needle(lab, flag)
+    if old_wal != "intact":
+        flip_every_copy(next(lab.dir.rglob("*.wal")), b"needle-value")
+    if old_wal == "repaired":
+        member.start().stop()
+    source, member.data = member.db, lab.dir / "restored"
+    snapctl("restore", source, "--skip-hash-check", "--bump-revision=1000000", "--mark-compacted", *member.identity_flags)
+    assert "foreign-database" in walctl("fsck", member.data, flag, code=13).out
+    assert not member.launch().try_serving() and "--wal-dir must name" in member.last_line
+    member.flags.remove(flag)
+    assert member.start().count() == 101 and member.revision() > 1_000_000
+
+
+@pytest.mark.parametrize("value, starts", [(b"value 55", True), (b"needle-value", False)], ids=["copy in the old WAL", "no copy"])
+def test_a_second_corruption_during_the_repair_of_the_wal(lab, value, starts):
+    member = with_old_needle(lab)
+    segment = member.wal_files[-1]
+    flip_every_copy(segment, b"needle-value")
+    member.start().stop()
+    shutil.move(f"{segment}.corrupt", segment)  # The repair ends with the opposite rename.
+    flip_every_copy(member.db, value)
+    forecast = walctl("fsck", member.data, "-o", "json", code=None).json["member"]
+    assert (forecast["outcome"], forecast["cases"]) == ("repairs" if starts else "refuses", ["interrupted-repair", "corrupt-database"])
+    assert member.launch().try_serving() == starts
+    assert not starts or (member.count(), member.get("key55")) == (101, "value 55")
+
+
+def test_the_wal_of_another_cluster_is_not_replayed(lab):
+    member, other = lab.member(TRUSS), with_old_needle(lab).start()
+    member.put("key", "value")
+    other.call("kv/compaction", revision=other.revision())
+    for stopped in member, other:
+        stopped.stop()
+    report = boltctl("salvage", member.data, "--wal-dir", other.data / "member/wal", "--to", lab.dir / "salvaged", "-o", "json").json
+    assert "does not belong" in report["notRefilled"] and report["refilledFrom"] == 0
+
+
+def test_a_second_restore_refuses_the_wal_of_the_first(lab):
+    member, flag = with_old_needle(lab), f"--wal-dir={lab.dir / 'wal'}"
+    backup, member.data = member.db, lab.dir / "first"
+    snapctl("restore", backup, "--skip-hash-check", flag, *member.identity_flags)
+    member.start(flag).put("abandoned", "value")
+    member.stop()
+    member.data = lab.dir / "second"
+    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    assert not member.launch(flag).try_serving() and "--wal-dir must name" in member.last_line
+    assert member.start().count() == 101
+
+
+def test_a_copy_of_the_restored_wal_is_accepted_after_etcd_has_used_it(lab):
+    member = lab.member(ETCD)
+    member.put("key", "value")
+    member.stop()
+    backup, member.data = member.db, lab.dir / "restored"
+    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    member.flags.append(f"--wal-dir={shutil.copytree(member.data / 'member/wal', lab.dir / 'wal')}")
+    member.start().restart().stop()
+    member.kind = TRUSS
+    assert member.start().get("key") == "value"
