@@ -134,3 +134,29 @@ def test_a_copy_of_the_restored_wal_is_accepted_after_etcd_has_used_it(lab):
     member.start().restart().stop()
     member.kind = TRUSS
     assert member.start().get("key") == "value"
+
+
+def test_a_silently_corrupt_value_of_etcd_does_not_prevent_the_replay(lab):
+    member = lab.member(ETCD)
+    member.put("old", "needle-value")
+    put_keys(member, "key", 1, 5)
+    put_keys(member.restart(ONLY_IN_THE_WAL), "new", 1, 5)
+    member.kill()
+    flip_every_copy(member.db, b"needle-value")
+    follow(lab, boltctl("salvage", member.data, "--to", lab.dir / "salvaged"))
+    assert lab.member(TRUSS, data=f"{member.data}.restored").get("new5") == "value 5"
+
+
+def test_a_used_copy_of_the_restored_wal_is_accepted_without_the_original(lab):
+    member = with_old_needle(lab)
+    backup, member.data = member.db, lab.dir / "restored"
+    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    member.flags.append(f"--wal-dir={shutil.copytree(member.data / 'member/wal', lab.dir / 'wal')}")
+    restored = member.db.read_bytes()
+    member.start().put("new", "value")
+    member.kill()
+    member.db.write_bytes(restored)
+    (member.data / "member/wal-location").unlink()  # The directory is now as etcd leaves it when it is killed before its first commit.
+    assert not member.launch().try_serving() and "move member/wal aside" in member.last_line
+    (member.data / "member/wal").rename(lab.dir / "aside")
+    assert member.start().get("new") == "value"

@@ -343,11 +343,18 @@ class Refiller {
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                       RefillTarget target) {
   TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
-  // Corrupt records can differ from the WAL that they belong to.
-  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
+  // A corrupt database of etcd, which has no checksums, can look like one of another history. The
+  // WAL in the same data directory is therefore trusted, but a path that was typed is not.
+  const std::string own_wal = join_path(dir.member, "wal");
+  const bool separate = dir.wal != own_wal;
+  if (separate && (!examine_db(fs, dir, evidence) || evidence.db_lost()))
+    evidence.db_mismatch.clear();
   evidence.db = read_db(fs, db).value_or(schema::Summary());
-  for (const Mismatch& mismatch : mismatches_of(evidence)) {
-    if (mismatch.snap.empty()) return Refill{.why_not = mismatch.why};
+  const std::vector<Mismatch> mismatches = mismatches_of(evidence);
+  const bool foreign = !mismatches.empty() && mismatches.front().snap.empty();
+  if (foreign && separate) {
+    return Refill{.why_not = mismatches.front().why + "; to replay this WAL anyway, copy it to " +
+                             own_wal + " and omit --wal-dir"};
   }
   const Index applied(evidence.db->meta.consistent_index);
   const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
@@ -365,8 +372,8 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   // member applies them itself. The entries that a received snapshot has overtaken may never have
   // been committed.
   const IndexRange newer{applied + 1, evidence.entries.good_through(applied)};
-  if (out.why_not.empty() || target == RefillTarget::kSameMember || applied == Index(0) ||
-      newer.last <= applied || superseded_through(evidence) > applied) {
+  if (out.why_not.empty() || foreign || target == RefillTarget::kSameMember ||
+      applied == Index(0) || newer.last <= applied || superseded_through(evidence) > applied) {
     return out;
   }
   TRUSS_TRY(refiller.apply_newer(evidence, newer));

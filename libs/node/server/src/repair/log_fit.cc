@@ -174,17 +174,18 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
       !is_restored_without_wal(db, wal, dir, files) && !ignores_restored_wal(db, wal, dir, files)) {
     return {};
   }
-  return fail(Code::kFailedPrecondition,
-              dir.db + ": the database does not belong to this WAL, because " +
-                  (foreign ? "it lists no member of this cluster"
-                           : "it was restored from a backup, and the WAL was not") +
-                  (dir.has_separate_wal()
-                       ? "; after a restore, --wal-dir must name the WAL that the restore "
-                         "wrote, which is member/wal by default; otherwise"
-                       : ";") +
-                  " put the original file back, or move this one aside so that the member "
-                  "rebuilds its database. To restore a backup, see "
-                  "docs/guides/disaster-recovery.md");
+  return fail(
+      Code::kFailedPrecondition,
+      dir.db + ": the database does not belong to this WAL, because " +
+          (foreign ? "it lists no member of this cluster"
+                   : "it was restored from a backup, and the WAL was not") +
+          (dir.has_separate_wal() ? "; after a restore, --wal-dir must name the WAL that the "
+                                    "restore wrote, which is member/wal by default. If it names a "
+                                    "copy of that WAL, move member/wal aside. Otherwise,"
+                                  : ";") +
+          " put the original file back, or move this one aside so that the member "
+          "rebuilds its database. To restore a backup, see "
+          "docs/guides/disaster-recovery.md");
 }
 
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,

@@ -29,7 +29,8 @@ enum class RefillTarget {
 /// after the last entry whose changes are complete in the database. If records are missing, the
 /// database is first rolled back to before the gap. Replay must then reproduce every record that
 /// the database had after the gap; otherwise the gap stays, and a new cluster gets only the
-/// entries after the database's consistent index. A WAL of another history is not replayed.
+/// entries after the database's consistent index. A separate WAL of another history is not
+/// replayed.
 /// \param db  a database file that no other process uses; the WAL is only read
 /// *Errors:* kCorruption if the database is corrupt; I/O.
 /// *Durability:* the file's contents are synced on return, but its directory entry is not.
