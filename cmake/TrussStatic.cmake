@@ -32,3 +32,5 @@ find_library(TRUSS_CURL_LIBRARY curl REQUIRED)
 add_library(truss_static_curl INTERFACE)
 target_compile_definitions(truss_static_curl INTERFACE TRUSS_CURL_LINKED)
 target_link_libraries(truss_static_curl INTERFACE ${TRUSS_CURL_LIBRARY} OpenSSL::SSL)
+
+include(TrussProfile)

@@ -50,6 +50,13 @@ def build(targets: str) -> None:
         subprocess.run(["bash", "-c", script], check=True)
 
 
+def archive_member(build: bool) -> Path:
+    """Returns the `member` of the release archive, which has profile-guided optimization."""
+    if build:
+        subprocess.run([harness.SOURCE / "scripts/archive"], check=True, stdout=sys.stderr)
+    return harness.SOURCE / f"build/static-{'arm64' if os.uname().machine == 'aarch64' else 'amd64'}/bin/member"
+
+
 @functools.cache
 def go_client() -> Path:
     """Builds the program in tests/bench/client, and returns its path."""
