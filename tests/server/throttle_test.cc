@@ -120,6 +120,22 @@ TEST_CASE("throttle: an etcd leader repeats no entries while the follower syncs 
   CHECK(c.run_until([&] { return c.same_hash(); }));
 }
 
+TEST_CASE("throttle: a Truss leader repeats entries at most once while the follower syncs them") {
+  MeteredCluster c(false);
+  for (int occurrence = 1; occurrence <= 2; ++occurrence) {
+    c[c.sick].hang_disk(true);
+    c.write(1, 1000);
+    c.wire.break_off(PeerCluster::url(c.healthy), c.id(c.sick));
+    c.world.run_for(10ms);
+    c.received_bytes = 0;
+    c.read_for(500ms);  // too short for the WAL to count as hung
+    CHECK(c.received_bytes < 2000);
+    c[c.sick].hang_disk(false);
+    CHECK(c.run_until([&] { return c.same_hash(); }));
+    c.world.run_for(1s);
+  }
+}
+
 TEST_CASE("throttle: heartbeats that queued up during a pause cause one repeat") {
   for (const bool etcd : {false, true}) {
     CAPTURE(etcd);

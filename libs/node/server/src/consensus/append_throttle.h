@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 
 #include "truss/common/clock.h"
 
@@ -28,10 +29,14 @@ class AppendThrottle {
       : shortest_pause_(heartbeat_interval / 2), longest_pause_(2 * election_timeout) {}
 
   /// `blocked` says that the member cannot take any entry until its disk or its apply loop moves.
-  Response respond(MonoTime now, bool blocked) {
+  /// `syncing` identifies the append that the WAL is syncing, if any. No acknowledgment leaves
+  /// before that sync ends, so a second invitation would only bring the same entries again.
+  Response respond(MonoTime now, bool blocked, std::optional<std::uint64_t> syncing = {}) {
     if (blocked || now - invited_at_ < backoff_) return Response::kDecline;
     if (now - invited_at_ < shortest_pause_) return Response::kTooSoon;
+    if (syncing && syncing == invited_during_) return Response::kTooSoon;
     invited_at_ = now;
+    invited_during_ = syncing;
     backoff_ = std::min(2 * backoff_, longest_pause_);
     return Response::kInvite;
   }
@@ -47,6 +52,7 @@ class AppendThrottle {
   const Duration longest_pause_;
   Duration backoff_{};
   MonoTime invited_at_ = MonoTime{} - longest_pause_;
+  std::optional<std::uint64_t> invited_during_;
 };
 
 }  // namespace truss::server

@@ -64,7 +64,8 @@ bool RaftLoop::throttle(raft::Message& heartbeat_response) {
     hold_response(std::move(heartbeat_response));
     return false;
   }
-  heartbeat_response.reject = throttle_.respond(clock_.now(), is_blocked()) != kInvite;
+  const auto syncing = unsynced_.empty() ? std::nullopt : std::optional(unsynced_.finished());
+  heartbeat_response.reject = throttle_.respond(clock_.now(), is_blocked(), syncing) != kInvite;
   return true;
 }
 
