@@ -160,3 +160,13 @@ def test_a_used_copy_of_the_restored_wal_is_accepted_without_the_original(lab):
     assert not member.launch().try_serving() and "move member/wal aside" in member.last_line
     (member.data / "member/wal").rename(lab.dir / "aside")
     assert member.start().get("new") == "value"
+
+
+def test_a_restored_database_with_authentication_does_not_get_the_old_entries(lab):
+    member = with_old_needle(lab).start()
+    member.enable_auth()
+    member.stop()
+    old, member.data = member.data, lab.dir / "restored"
+    snapctl("restore", old, *member.identity_flags)
+    shutil.copy(member.db, old / "member/snap/db")
+    assert boltctl("salvage", old, "--to", lab.dir / "salvaged", "-o", "json").json["refilledFrom"] == 0

@@ -344,11 +344,10 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                       RefillTarget target) {
   TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
   // A corrupt database of etcd, which has no checksums, can look like one of another history. The
-  // WAL in the same data directory is therefore trusted, but a path that was typed is not.
+  // WAL in the same data directory is therefore still tried, but a path that was typed is not.
   const std::string own_wal = join_path(dir.member, "wal");
   const bool separate = dir.wal != own_wal;
-  if (separate && (!examine_db(fs, dir, evidence) || evidence.db_lost()))
-    evidence.db_mismatch.clear();
+  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
   evidence.db = read_db(fs, db).value_or(schema::Summary());
   const std::vector<Mismatch> mismatches = mismatches_of(evidence);
   const bool foreign = !mismatches.empty() && mismatches.front().snap.empty();

@@ -30,7 +30,7 @@ class AppendThrottle {
 
   /// `blocked` says that the member cannot take any entry until its disk or its apply loop moves.
   /// `syncing` identifies the append that the WAL is syncing, if any. No acknowledgment leaves
-  /// before that sync ends, so a second invitation would only bring the same entries again.
+  /// before that sync ends, so a second invitation would repeat the entries of the first.
   Response respond(MonoTime now, bool blocked, std::optional<std::uint64_t> syncing = {}) {
     if (blocked || now - invited_at_ < backoff_) return Response::kDecline;
     if (now - invited_at_ < shortest_pause_) return Response::kTooSoon;
