@@ -84,7 +84,7 @@ void RaftLoop::hold_response(raft::Message response) {
 /// timeout, and renews leases on that basis. If the election timer has advanced since the leader's
 /// last message, the responses therefore wait for its next one.
 void RaftLoop::release_held_responses() {
-  if (held_responses_.empty() || resuming_ || leader_silent_for_ > 0) return;
+  if (held_responses_.empty() || resuming_ || !election_timer_is_fresh_) return;
   responses_due_ = false;
   std::vector<raft::Message> responses = std::exchange(held_responses_, {});
   if (throttle_.respond(clock_.now(), is_blocked()) == AppendThrottle::Response::kDecline) return;

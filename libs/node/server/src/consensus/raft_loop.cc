@@ -103,6 +103,7 @@ void RaftLoop::tick() {
   note_tick(now);
   lost_data_.tick();
   node_->tick();
+  election_timer_is_fresh_ = false;
   stand_if_alone();
   reads_.tick(*node_, now);
   check_transfers();
@@ -154,6 +155,9 @@ void RaftLoop::step(raft::Message message) {
   const bool is_append = message.type == raft::MessageType::kApp;
   if (is_append ? !admit_append(message) : !space_gate_.admit_message(message, soft_.leader))
     return;
+  // A dropped append, or a message from an earlier term, does not reset raft's election timer.
+  if (is_append || message.type == raft::MessageType::kHeartbeat)
+    election_timer_is_fresh_ |= message.term >= node_->basic_status().hard_state.term;
   const auto taken = node_->step(std::move(message));
   if (taken) return;
   logger_.debug("rejected a raft message",

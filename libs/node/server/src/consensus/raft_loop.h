@@ -275,7 +275,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   LinkWatch links_;
   Handover handover_;
   Ticks leader_silent_for_ = 0;
-  raft::Index cluster_commit_;  // as the leader last mentioned it
+  bool election_timer_is_fresh_ = false;  ///< The leader has reset it since the last tick.
+  raft::Index cluster_commit_;            // as the leader last mentioned it
 
   SpaceGate space_gate_{clock_, election_timeout_};
   ProposalAdmission admission_{member_, space_gate_, waiters_, proposals_};
