@@ -194,13 +194,23 @@ TEST_CASE("throttle: an etcd leader that has fallen silent gets no late response
   c.write(1, 1000);
   c.read_for(100ms);
   int responses = 0;
+  bool silent = true;
   c.wire.route = [&, sick = c.id(c.sick)](auto&, auto&, const raft::Message& message) {
     responses += message.from == sick && message.type == raft::MessageType::kHeartbeatResp ? 1 : 0;
-    return message.to == sick ? std::nullopt : std::optional<Duration>(1ms);
+    return silent && message.to == sick ? std::nullopt : std::optional<Duration>(1ms);
   };
   c.world.run_for(400ms);
   c[c.sick].hang_disk(false);
   c.world.run_for(100ms);
+  CHECK(responses == 0);
+  // A delayed message from one of its earlier terms is no sign of life.
+  c.wire.change_message = [sick = c.id(c.sick)](const std::string&, raft::Message& message) {
+    if (message.to != sick) return;
+    message.type = raft::MessageType::kApp;
+    message.term = raft::Term(1);
+  };
+  silent = false;
+  c.world.run_for(150ms);
   CHECK(responses == 0);
   c.wire.route = nullptr;
 }
