@@ -156,9 +156,10 @@ void RaftLoop::step(raft::Message message) {
   if (is_append ? !admit_append(message) : !space_gate_.admit_message(message, soft_.leader))
     return;
   // A dropped append, or a message from an earlier term, does not reset raft's election timer.
-  if (is_append || message.type == raft::MessageType::kHeartbeat)
-    election_timer_is_fresh_ |= message.term >= node_->basic_status().hard_state.term;
+  const bool resets_timer = (is_append || message.type == raft::MessageType::kHeartbeat) &&
+                            message.term >= node_->basic_status().hard_state.term;
   const auto taken = node_->step(std::move(message));
+  if (taken && resets_timer) election_timer_is_fresh_ = true;
   if (taken) return;
   logger_.debug("rejected a raft message",
                 {{"reason", std::string_view(raft::reason(taken.error()))}});
