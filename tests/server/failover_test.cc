@@ -205,4 +205,35 @@ TEST_CASE("forwarded writes survive a leadership transfer") {
   for (const auto& answer : answers) CHECK(answer->value().has_value());
 }
 
+TEST_CASE("a restarted member accepts a transfer only if a heartbeat confirms its log") {
+  for (const bool on_older_copy : {false, true}) {
+    CAPTURE(on_older_copy);
+    FailoverCluster cluster;
+    const std::string target = cluster.others.front();
+    const raft::NodeId id = cluster.id(target);
+    auto copy = cluster.disk(target).clone();
+    REQUIRE(*cluster[cluster.first].put("key", "value"));
+    cluster.settle();
+    const raft::Index acknowledged = cluster[target]->maintenance().status().committed;
+    bool transfer_sent = false;
+    cluster.wire.route = [&](auto&, auto&, const raft::Message& message) {
+      using enum raft::MessageType;
+      if (message.type == kVote) CHECK(message.index >= acknowledged);
+      transfer_sent = transfer_sent || message.type == kTimeoutNow;
+      const bool involved = message.to == id || message.from == id;
+      return involved && !transfer_sent ? std::nullopt : std::optional<Duration>(1ms);
+    };
+    cluster.kill(target);
+    if (on_older_copy) cluster.replace_disk(target, std::move(copy));
+    cluster.world.run_for(10ms);
+    REQUIRE(cluster.start(target));
+    cluster[cluster.first]->cluster().move_leader(id, [](const Result<>&) {});
+    cluster.world.run_for(300ms);
+    CHECK(transfer_sent);
+    if (!on_older_copy) CHECK(cluster[target]->maintenance().status().is_leader);
+    CHECK(cluster.run_until([&] { return cluster.same_hash(); }));
+    cluster.wire.route = nullptr;
+  }
+}
+
 }  // namespace truss::server::testing

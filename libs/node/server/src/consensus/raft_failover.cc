@@ -79,6 +79,22 @@ bool RaftLoop::is_resuming() {
   return true;
 }
 
+/// A leader transfers its role to a member that has acknowledged its whole log. If that member has
+/// restarted on an older copy, only the commit index of a heartbeat reveals the loss. The campaign
+/// therefore waits for the first heartbeat of this run. Returns true if it has taken the message.
+bool RaftLoop::postpones_transfer(raft::Message& message) {
+  if (had_heartbeat_ || message.term < node_->basic_status().hard_state.term) return false;
+  if (message.type == raft::MessageType::kTimeoutNow) {
+    postponed_transfer_ = std::move(message);
+    return true;
+  }
+  had_heartbeat_ = message.type == raft::MessageType::kHeartbeat;
+  if (had_heartbeat_ && postponed_transfer_) {
+    run([this, transfer = *std::exchange(postponed_transfer_, {})] { step(transfer); });
+  }
+  return false;
+}
+
 /// Holds or drops a proposal from another member, or returns false if raft should get it now. The
 /// role comes from raft, because an earlier message of this turn may have changed it.
 bool RaftLoop::withholds_proposal(raft::Message& message) {

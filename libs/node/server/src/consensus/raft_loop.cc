@@ -147,7 +147,7 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 }
 
 void RaftLoop::step(raft::Message message) {
-  if (lost_data_.intercepts(message)) return;
+  if (postpones_transfer(message) || lost_data_.intercepts(message)) return;
   observe(message);
   if (message.type == raft::MessageType::kProp &&
       (withholds_proposal(message) || !admit_forwarded(message)))

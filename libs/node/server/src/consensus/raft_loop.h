@@ -216,6 +216,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void note_new_leader();
   void tick_failover(MonoTime now);
   bool is_resuming();
+  bool postpones_transfer(raft::Message& message);
   bool withholds_proposal(raft::Message& message);
   void step_forwarded();
 
@@ -274,6 +275,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   FaultDetector faults_;
   LinkWatch links_;
   Handover handover_;
+  bool had_heartbeat_ = false;
+  std::optional<raft::Message> postponed_transfer_;
   Ticks leader_silent_for_ = 0;
   bool election_timer_is_fresh_ = false;  ///< The leader has reset it since the last tick.
   raft::Index cluster_commit_;            // as the leader last mentioned it
