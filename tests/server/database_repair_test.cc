@@ -7,6 +7,7 @@
 #include "truss/schema/revision.h"
 #include "truss/server/lost_data.h"
 #include "truss/wal/maintenance.h"
+#include "truss/wal/segment.h"
 
 /// Starting members repair their corrupt databases from their peers and from their WALs.
 namespace database_repair_test {
@@ -103,6 +104,26 @@ TEST_CASE("database repair: the peers have compacted further") {
   lab.restart(name);
   CHECK(lab.counters(name).repair_fetched_bytes < most_bytes);
   CHECK(lab[name].get(key_of(1)) == std::nullopt);
+  lab.check_intact();
+}
+
+TEST_CASE("database repair: the WAL also has a record of an unknown type") {
+  Lab lab;
+  const std::string name = lab.follower(), dir = "/data/member/wal";
+  lab.stop(name);
+  lab.write_padding(10);
+  REQUIRE(lab.disk(name).remove(kDb));
+  const std::string path =
+      join_path(dir, wal::list_segments(lab.disk(name), dir).value().back().file_name());
+  {
+    const auto file = lab.disk(name).open(path, {.write = true}).value();
+    wal::LogReader reader({{path, file.get()}});
+    for (wal::Record record; record.type != wal::RecordType::kState;)
+      REQUIRE(reader.next(record).value());
+    REQUIRE(file->pwrite("C", reader.place().offset + wal::kFrameHeaderBytes + 1));
+  }
+  CHECK_FALSE(survey_wal(lab.disk(name), dir).intact);
+  lab.restart(name);
   lab.check_intact();
 }
 

@@ -78,6 +78,8 @@ Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
   } else if (record.type == wal::RecordType::kEntry) {
     TRUSS_ASSIGN(raft::Entry entry, raft::decode_entry(record.data));
     survey_entry(std::move(entry), survey);
+  } else if (record.type != wal::RecordType::kCrc) {
+    return fail(Code::kCorruption, "a record has an unknown type");
   }
   return {};
 }
