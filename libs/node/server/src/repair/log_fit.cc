@@ -183,7 +183,7 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
                                     "restore wrote, which is member/wal by default. If it names a "
                                     "copy of that WAL, move member/wal aside. Otherwise,"
                                   : ";") +
-          " put the original file back, or move this one aside so that the member "
+          " put the original database back, or move this database aside so that the member "
           "rebuilds its database. To restore a backup, see "
           "docs/guides/disaster-recovery.md");
 }
