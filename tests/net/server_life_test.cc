@@ -52,6 +52,53 @@ TEST_CASE("a graceful shutdown waits for the running call") {
   CHECK(answer->view() == "in time");
 }
 
+TEST_CASE("destroying a channel ends the calls that have not reached a connection") {
+  Service service;
+  SystemClock clock;
+  IoThread thread("caller", clock);
+  for (const std::string& address : {service.address, std::string("no port")}) {
+    const auto stream = std::make_shared<Collect>();
+    Counter unary;
+    Counter idle;
+    int ended_in_time = 0;
+    thread.post([&] {
+      {
+        Channel channel(thread, clock, address);
+        (void)channel.open(kStream, stream);
+        channel.unary(kHang, SharedBytes(), [&](const Result<SharedBytes>&) { unary.add(); });
+      }
+      ended_in_time = stream->done.count() + unary.count();
+      thread.post([&] { thread.post([&] { idle.add(); }); });
+    });
+    REQUIRE(idle.reaches(1));
+    CHECK(ended_in_time == 2);
+    CHECK(stream->done.count() + unary.count() == 2);
+    CHECK(stream->status.code == Code::kUnavailable);
+  }
+}
+
+TEST_CASE("destroying a channel ends the calls on a connection that the server is draining") {
+  Service service;
+  SystemClock clock;
+  IoThread thread("caller", clock);
+  auto channel = std::make_unique<Channel>(thread, clock, service.address);
+  const auto ended = std::make_shared<Counter>();
+  channel->unary(kHang, SharedBytes(), [ended](const Result<SharedBytes>&) { ended->add(); });
+  REQUIRE(service.hanging.reaches(1));
+  const std::jthread stopper([&] { service.server.shutdown(30s); });
+  // The first failure may have crossed the GOAWAY. The second one has left the old connection.
+  for (int failures = 0; failures < 2;) {
+    Counter done;
+    channel->unary(kEcho, SharedBytes(), [&](const Result<SharedBytes>& response) {
+      failures += response ? 0 : 1;
+      done.add();
+    });
+    REQUIRE(done.reaches(1));
+  }
+  channel.reset();
+  CHECK(ended->count() == 1);
+}
+
 TEST_CASE("a listener of one protocol closes on the other") {
   SystemClock clock;
   NullLogger logger;

@@ -1,7 +1,11 @@
 #include "truss/net/channel.h"
 
+#include <absl/container/flat_hash_set.h>
+
 #include <cstring>
+#include <mutex>
 #include <utility>
+#include <vector>
 
 #include "grpc/grpc_client_session.h"
 #include "io/connection.h"
@@ -27,9 +31,19 @@ bool has_host_name(const std::string& address) {
          !is_numeric_host(host);
 }
 
+/// Ends a call that no session has taken.
+void end_unstarted(ClientCall& call, const Error& error) {
+  call.over.store(true);
+  if (const auto handler = std::move(call.handler)) return handler->on_done(error, {});
+  std::exchange(call.done, nullptr)(Unexpected(error));
+}
+
 }  // namespace
 
-/// Lives on: the net thread, but for its construction.
+/// An unfinished call is on `connection`, on a `draining` connection or in `deferred`. close() ends
+/// all three kinds, so no callback runs after the channel is destroyed.
+///
+/// Lives on: the net thread, except for its construction and defer().
 struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   Impl(IoThread::Impl& loop, Clock& channel_clock, std::string where,
        ChannelOptions channel_options)
@@ -44,17 +58,37 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   void dialed(Result<int> fd);
   std::unique_ptr<ByteStream> stream_on(int fd) const;
   void start(const std::shared_ptr<ClientCall>& call, bool half_close);
+  /// Runs `step` for the call in a later task, unless close() ends the call first.
+  template <class Step>
+  void defer(const std::shared_ptr<ClientCall>& call, Step step);
   void close();
 
   IoThread::Impl& thread;
   Clock& clock;
   const std::string address;
   const ChannelOptions options;
-  std::shared_ptr<Connection> connection;  ///< the one that takes new calls
-  GrpcClientSession* session = nullptr;    ///< on `connection`
-  std::shared_ptr<Dialer> dialer;          ///< while `connection` has no socket
+  std::shared_ptr<Connection> connection;           ///< the one that takes new calls
+  GrpcClientSession* session = nullptr;             ///< on `connection`
+  std::shared_ptr<Dialer> dialer;                   ///< while `connection` has no socket
+  std::vector<std::weak_ptr<Connection>> draining;  ///< these end when their calls are done
   bool closed = false;
+  std::mutex deferred_mutex;
+  absl::flat_hash_set<std::shared_ptr<ClientCall>> deferred;
 };
+
+template <class Step>
+void Channel::Impl::defer(const std::shared_ptr<ClientCall>& call, Step step) {
+  {
+    const std::lock_guard lock(deferred_mutex);
+    deferred.insert(call);
+  }
+  thread.post([self = shared_from_this(), call, step = std::move(step)] {
+    std::unique_lock lock(self->deferred_mutex);
+    if (self->deferred.erase(call) == 0) return;
+    lock.unlock();
+    step(*self, call);
+  });
+}
 
 std::shared_ptr<ClientCall> Channel::Impl::make_call(std::string_view path,
                                                      const CallOptions& call_options) {
@@ -118,9 +152,9 @@ Result<void> Channel::Impl::connect() {
 
 void Channel::Impl::start(const std::shared_ptr<ClientCall>& call, bool half_close) {
   if (session != nullptr && session->draining()) {
-    // The old connection ends by itself when its calls are done.
     session = nullptr;
-    connection.reset();
+    std::erase_if(draining, [](const auto& old) { return old.expired(); });
+    draining.emplace_back(std::exchange(connection, nullptr));
   }
   Result<void> connected;
   if (closed) {
@@ -129,18 +163,25 @@ void Channel::Impl::start(const std::shared_ptr<ClientCall>& call, bool half_clo
     connected = connect();
   }
   if (connected) return session->start(call, half_close);
-  thread.post([call, error = connected.error()] {
-    call->over.store(true);
-    if (const auto handler = std::move(call->handler)) return handler->on_done(error, {});
-    call->done(Unexpected(error));
-  });
+  defer(call,
+        [error = connected.error()](Impl&, const auto& failed) { end_unstarted(*failed, error); });
 }
 
 void Channel::Impl::close() {
   closed = true;
   if (const auto pending = std::move(dialer)) pending->cancel();
   session = nullptr;
-  if (const auto last = std::move(connection)) last->close({Code::kUnavailable, "channel closed"});
+  const Error why{Code::kUnavailable, "channel to " + address + " is closed"};
+  if (const auto last = std::move(connection)) last->close(why);
+  for (const auto& old : std::exchange(draining, {})) {
+    if (const auto open = old.lock()) open->close(why);
+  }
+  // A callback may make another call, which is deferred too.
+  for (std::unique_lock lock(deferred_mutex); !deferred.empty(); lock.lock()) {
+    const auto calls = std::exchange(deferred, {});
+    lock.unlock();
+    for (const auto& call : calls) end_unstarted(*call, why);
+  }
 }
 
 Channel::Channel(IoThread& thread, Clock& clock, std::string address, ChannelOptions options)
@@ -159,7 +200,7 @@ ClientStream Channel::cancellable_unary(std::string_view path, SharedBytes reque
   if (impl_->thread.is_current()) {
     impl_->start(call, true);
   } else {
-    impl_->thread.post([impl = impl_, call] { impl->start(call, true); });
+    impl_->defer(call, [](Impl& impl, const auto& next) { impl.start(next, true); });
   }
   return ClientStream(std::move(call));
 }
@@ -168,7 +209,7 @@ ClientStream Channel::open(std::string_view path, std::shared_ptr<ClientStreamHa
                            const CallOptions& options) {
   auto call = impl_->make_call(path, options);
   call->handler = std::move(handler);
-  impl_->thread.post([impl = impl_, call] { impl->start(call, false); });
+  impl_->defer(call, [](Impl& impl, const auto& next) { impl.start(next, false); });
   return ClientStream(std::move(call));
 }
 
