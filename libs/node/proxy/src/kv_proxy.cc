@@ -212,7 +212,10 @@ bool KvProxy::change_leased(const net::CallContext& call, const Request& request
         transact(like, std::move(txn), std::move(answer));
       },
       [this](Duration pause, std::function<void()> then) {
-        thread_.post_at(clock_.now() + pause, std::move(then));
+        thread_.post_at(clock_.now() + pause,
+                        [alive = std::weak_ptr(alive_), then = std::move(then)] {
+                          if (!alive.expired()) then();
+                        });
       });
   write->start(std::move(op), [done = std::move(done)](Result<pb::ResponseOp> answer) mutable {
     if (!answer) return done(Unexpected(std::move(answer).error()));

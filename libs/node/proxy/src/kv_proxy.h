@@ -51,6 +51,8 @@ class KvProxy {
   std::int64_t highest_revision_ = 0;  ///< in any response so far
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
+  const std::shared_ptr<bool> alive_ =
+      std::make_shared<bool>();  ///< timers can outlive this object
 };
 
 }  // namespace truss::proxy
