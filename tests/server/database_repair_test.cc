@@ -107,24 +107,46 @@ TEST_CASE("database repair: the peers have compacted further") {
   lab.check_intact();
 }
 
-TEST_CASE("database repair: the WAL also has a record of an unknown type") {
-  Lab lab;
-  const std::string name = lab.follower(), dir = "/data/member/wal";
-  lab.stop(name);
-  lab.write_padding(10);
-  REQUIRE(lab.disk(name).remove(kDb));
-  const std::string path =
-      join_path(dir, wal::list_segments(lab.disk(name), dir).value().back().file_name());
-  {
-    const auto file = lab.disk(name).open(path, {.write = true}).value();
+/// Gives the `number`th record from the end of the WAL another type, which its CRC does not cover.
+/// Returns false if the WAL has fewer records.
+bool change_record_type(FileSystem& disk, std::size_t number, int flipped_bits) {
+  const std::string dir = "/data/member/wal";
+  auto names = wal::list_segments(disk, dir).value();
+  for (; !names.empty(); names.pop_back()) {
+    const std::string path = join_path(dir, names.back().file_name());
+    const auto file = disk.open(path, {.write = true}).value();
+    std::vector<std::pair<std::uint64_t, wal::RecordType>> records;
     wal::LogReader reader({{path, file.get()}});
-    for (wal::Record record; record.type != wal::RecordType::kState;)
-      REQUIRE(reader.next(record).value());
-    REQUIRE(file->pwrite("C", reader.place().offset + wal::kFrameHeaderBytes + 1));
+    for (wal::Record record; reader.next(record).value();)
+      records.emplace_back(reader.place().offset, record.type);
+    if (number < records.size()) {
+      const auto [offset, type] = records[records.size() - 1 - number];
+      const std::string changed(1, static_cast<char>(static_cast<int>(type) ^ flipped_bits));
+      REQUIRE(file->pwrite(changed, offset + wal::kFrameHeaderBytes + 1));
+      return true;
+    }
+    number -= records.size();
   }
-  CHECK_FALSE(survey_wal(lab.disk(name), dir).intact);
-  lab.restart(name);
-  lab.check_intact();
+  return false;
+}
+
+TEST_CASE("database repair: the WAL also has a record of the wrong type") {
+  for (std::size_t number = 0; number < 24; ++number) {
+    for (const int flipped_bits : {1, 2, 3, 4, 6, 7, 64}) {
+      CAPTURE(number);
+      CAPTURE(flipped_bits);
+      Lab lab;
+      const std::string name = lab.follower();
+      lab.write_padding(4);  // A start ignores the entries before the last snapshot.
+      lab.stop(name);
+      lab.write_padding(10);
+      REQUIRE(lab.disk(name).remove(kDb));
+      REQUIRE(change_record_type(lab.disk(name), number, flipped_bits));
+      CHECK_FALSE(survey_wal(lab.disk(name), "/data/member/wal").intact);
+      lab.restart(name);
+      lab.check_intact();
+    }
+  }
 }
 
 TEST_CASE("database repair: an attempt that cannot record its snapshot leaves no database behind") {

@@ -3,9 +3,9 @@
 #include <optional>
 #include <string>
 
-#include "sense.h"
 #include "truss/wal/frame.h"
 #include "truss/wal/scan.h"
+#include "truss/wal/sense.h"
 
 namespace truss::wal::inspect {
 

@@ -1,4 +1,4 @@
-#include "sense.h"
+#include "truss/wal/sense.h"
 
 #include <algorithm>
 

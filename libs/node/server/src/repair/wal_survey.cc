@@ -9,6 +9,7 @@
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
+#include "truss/wal/sense.h"
 
 namespace truss::server {
 namespace {
@@ -64,12 +65,7 @@ void survey_entry(raft::Entry entry, WalSurvey& survey) {
 
 Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
   if (record.type == wal::RecordType::kMetadata) {
-    TRUSS_ASSIGN(const wal::Identity identity, wal::decode_identity(record.data));
-    // The CRC does not cover the type of a record, so another record can be read as metadata.
-    if (survey.identity && survey.identity != identity) {
-      return fail(Code::kCorruption, "the metadata records differ");
-    }
-    survey.identity = identity;
+    TRUSS_ASSIGN(survey.identity, wal::decode_identity(record.data));
   } else if (record.type == wal::RecordType::kState) {
     TRUSS_ASSIGN(survey.hard_state, raft::decode_hard_state(record.data));
   } else if (record.type == wal::RecordType::kSnapshot) {
@@ -78,8 +74,6 @@ Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
   } else if (record.type == wal::RecordType::kEntry) {
     TRUSS_ASSIGN(raft::Entry entry, raft::decode_entry(record.data));
     survey_entry(std::move(entry), survey);
-  } else if (record.type != wal::RecordType::kCrc) {
-    return fail(Code::kCorruption, "a record has an unknown type");
   }
   return {};
 }
@@ -113,9 +107,15 @@ Result<> survey_segments(FileSystem& files, const std::string& wal_dir, WalSurve
     sources.push_back({path, opened.back().get()});
   }
   wal::LogReader reader(std::move(sources));
+  wal::inspect::Sense sense;
+  std::uint64_t position = 0;
   for (wal::Record record;;) {
     TRUSS_ASSIGN(const bool more, reader.next(record));
     if (!more) break;
+    // The CRC does not cover the type of a record, so only its meaning reveals a wrong type.
+    position = reader.place().offset == 0 ? 0 : position + 1;
+    if (std::string why = sense.take(record, position); !why.empty())
+      return fail(Code::kCorruption, std::move(why));
     TRUSS_TRY(survey_record(record, survey));
   }
   // The reader takes zeros at the start of the oldest segment for the end of an empty one.
