@@ -317,6 +317,12 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
                   << cluster::kRevisionBumpFlags << "\n";
     }
   }
+  if (salvaged.refilled.first_entry > 0 && !salvaged.refilled.mismatch.empty()) {
+    console.err << "boltctl: warning: " << salvaged.refilled.mismatch
+                << ". The WAL was replayed, because corruption can have the same effect. If the "
+                   "files come from different clusters, salvage a copy of the original database "
+                   "outside the data directory\n";
+  }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
   return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;
 }

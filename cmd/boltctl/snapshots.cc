@@ -23,6 +23,7 @@ Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::st
   TRUSS_ASSIGN(waltool::Refill given,
                waltool::refill(fs, *where, db, in_place ? kSameMember : kNewCluster));
   out.has_log = true;
+  out.mismatch = std::move(given.mismatch);
   out.unverified_after = given.unverified_after;
   out.first_entry = given.first.value();
   out.last_entry = given.last.value();

@@ -15,6 +15,7 @@ struct Refilled {
   std::string why_not{};  ///< why the WAL cannot restore the missing data, if so
   bool has_log = false;
   std::optional<std::int64_t> unverified_after{};  ///< as in waltool::Refill
+  std::string mismatch{};                          ///< as in waltool::Refill
 };
 
 /// Replays into `db`, which was salvaged from `source`, the entries that are still in the WAL of

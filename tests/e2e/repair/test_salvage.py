@@ -102,7 +102,7 @@ def test_a_second_corruption_during_the_repair_of_the_wal(lab, value, starts):
     assert not starts or (member.count(), member.get("key55")) == (101, "value 55")
 
 
-def test_the_wal_of_another_cluster_is_not_replayed(lab):
+def test_the_wal_of_another_cluster_is_not_replayed_silently(lab):
     member, other = lab.member(TRUSS), with_old_needle(lab).start()
     member.put("key", "value")
     other.call("kv/compaction", revision=other.revision())
@@ -110,6 +110,16 @@ def test_the_wal_of_another_cluster_is_not_replayed(lab):
         stopped.stop()
     report = boltctl("salvage", member.data, "--wal-dir", other.data / "member/wal", "--to", lab.dir / "salvaged", "-o", "json").json
     assert "does not belong" in report["notRefilled"] and report["refilledFrom"] == 0
+    shutil.rmtree(member.data / "member/wal")
+    shutil.copytree(other.data / "member/wal", member.data / "member/wal")
+    assert "does not belong" in boltctl("salvage", member.data, "--to", lab.dir / "mixed").err
+
+
+def test_an_empty_wal_directory_is_not_answered_with_the_flag_that_named_it(lab):
+    member = with_old_needle(lab)
+    (lab.dir / "empty").mkdir()
+    message = walctl("fsck", member.data, "--wal-dir", lab.dir / "empty", code=None).err
+    assert "volume is mounted" in message and "pass --wal-dir" not in message
 
 
 def test_a_second_restore_refuses_the_wal_of_the_first(lab):

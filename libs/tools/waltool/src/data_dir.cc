@@ -35,14 +35,12 @@ std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std
   const std::vector<std::string> restore =
       cluster::with_revision_bump({"snapctl", "restore", db, "--skip-hash-check", "--data-dir",
                                    tool::beside(dir, ".restored")});
-  const std::string elsewhere = "; if the WAL is in another directory, pass --wal-dir";
   const auto facts = read_db(fs, db);
   if (!facts || facts->membership.members.size() <= 1) {
-    return elsewhere + "; if it is lost, restore the database as a new cluster with `" +
+    return "; if the WAL is lost, restore the database as a new cluster with `" +
            tool::command_line(restore) + "`";
   }
-  return elsewhere +
-         "; if it is lost, start the member with its usual flags: it recovers from the other "
+  return "; if the WAL is lost, start the member with its usual flags: it recovers from the other "
          "members, or prints the commands that make it rejoin them. Only if no other member has "
          "the data, run `" +
          tool::command_line(restore) + "`";
@@ -87,7 +85,10 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   if (wal::has_wal(fs, join_path(inner, "member/wal")))
     return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +
                                      tool::next_line({"walctl", "fsck", inner}));
-  if (!out.db.empty()) what += advice_without_wal(fs, dir, out.db);
+  if (!out.db.empty()) {
+    if (wal_dir.empty()) what += "; if the WAL is in another directory, pass --wal-dir";
+    what += advice_without_wal(fs, dir, out.db);
+  }
   return fail(Code::kNotFound, std::move(what));
 }
 

@@ -366,6 +366,7 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   }
   TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back()));
   TRUSS_ASSIGN(Refill out, refiller.replay_last_run(runs.back(), found));
+  if (foreign) out.mismatch = mismatches.front().why;
 
   // An old record that stays missing must not cost the newest writes, which only the WAL has. A
   // member applies them itself. The entries that a received snapshot has overtaken may never have

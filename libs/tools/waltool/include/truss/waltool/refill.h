@@ -18,6 +18,7 @@ struct Refill {
   std::string why_not{};  ///< if the WAL cannot restore the missing data, one line that says why
   /// The newest salvaged revision, if the entries were applied on top of it without verification.
   std::optional<std::int64_t> unverified_after{};
+  std::string mismatch{};  ///< why the WAL seems to have another history, if it was tried anyway
 };
 
 enum class RefillTarget {
