@@ -138,6 +138,20 @@ TEST_CASE("records that stay cost a compaction no commit") {
   CHECK(f.store->metrics().slices.sample().counts[0] == 0);  // but for the last one
 }
 
+TEST_CASE("a compaction limits the bytes that one commit rewrites") {
+  const std::string large(1 << 20, 'v');
+  for (const bool deletes_large : {true, false}) {
+    Fixture f;
+    for (int i = 0; i < 40; ++i) {
+      f.put("kept" + std::to_string(i), deletes_large ? "v" : large);
+      f.put("overwritten", deletes_large ? large : "v");
+    }
+    f.compact(81);
+    CHECK(f.store->metrics().compacted_records == 39);
+    CHECK(f.store->metrics().slices.sample().counts[0] == 1);  // The last commit is not counted.
+  }
+}
+
 TEST_CASE("a compaction deletes faster than clients write") {
   Fixture f({.compaction_batch_limit = 10});
   for (int i = 0; i < 1000; ++i) f.put("k", "v");

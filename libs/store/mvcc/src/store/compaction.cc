@@ -147,7 +147,7 @@ void Store::Impl::compact_records() {
   const MonoTime start = clock.now();
   if (compaction_slice.next == Revision{}) compaction_started = start;
   if (Result<> read = find_doomed(at); !read) return compaction_failed(std::move(read).error());
-  if (!compaction_slice.finished && compaction_slice.doomed.size() < compaction_slice.limit) {
+  if (!compaction_slice.finished && !compaction_slice.is_full()) {
     return continue_compaction(compaction_overdue() ? Duration{} : clock.now() - start);
   }
   commit_doomed(start);
@@ -192,7 +192,7 @@ Result<> Store::Impl::find_doomed(std::int64_t at) {
   std::size_t bytes = 0;
   slice.finished = true;
   return records.scan(slice.next, {at, INT64_MAX}, [&](const ReadView::Record& r) -> Result<bool> {
-    slice.finished = bytes < kSliceBytes && slice.doomed.size() < slice.limit;
+    slice.finished = bytes < kSliceBytes && !slice.is_full();
     if (!slice.finished) return false;
     slice.next = {r.revision.main, r.revision.sub + 1};
     bytes += kBytesOfLookup + r.value.size();
@@ -200,7 +200,11 @@ Result<> Store::Impl::find_doomed(std::int64_t at) {
     TRUSS_ASSIGN(const auto kept, survivor(at, record, r.value));
     if (options.keep_hashes) slice.hash.add(record, r.key, r.value, kept.has_value());
     if (slice.with_slots && kept && !r.tombstone) add_record(slice.slots, *kept, r.key, r.value);
-    if (!kept) slice.doomed.push_back(record);
+    if (!kept) {
+      slice.doomed.push_back(record);
+      slice.affected_bytes += slice.neighbor_bytes + r.value.size();
+    }
+    slice.neighbor_bytes = kept ? r.value.size() : 0;
     return true;
   });
 }
@@ -231,6 +235,7 @@ void Store::Impl::doomed_removed(MonoTime slice_started) {
                      slice.doomed.begin() + static_cast<std::ptrdiff_t>(count));
   if (slice.fitting == count) slice.fitting += count / 4 + 1;
   if (!slice.doomed.empty()) return commit_doomed(slice_started);
+  slice.affected_bytes = 0;
   if (!slice.finished) return pace_compaction(clock.now() - slice_started);
   const Duration took = clock.now() - compaction_started;
   metrics.compactions.add(took);

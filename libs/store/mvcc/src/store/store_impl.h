@@ -47,6 +47,13 @@ struct CompactionSlice {
   std::uint64_t limit = 0;                      ///< of `doomed` in one commit
   std::size_t fitting = SIZE_MAX;  ///< a lower limit, after a commit did not fit on the disk
   std::uint64_t puts_before = 0;   ///< of the store, at the last commit
+  /// The size of the doomed records and of the surviving record before each of them. This estimates
+  /// the memory that the commit needs to rewrite their pages.
+  std::size_t affected_bytes = 0;
+  std::size_t neighbor_bytes = 0;  ///< the size of the last record read, if it survives
+
+  static constexpr std::size_t kMaxAffectedBytes = std::size_t{32} << 20;
+  bool is_full() const { return doomed.size() >= limit || affected_bytes >= kMaxAffectedBytes; }
 };
 
 struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl> {
