@@ -1,4 +1,5 @@
 #include "fake_cluster.h"
+#include "member_probes.h"
 
 namespace truss::proxy::testing {
 namespace {
@@ -123,6 +124,22 @@ TEST_CASE("a stream ends with the learner's error if every endpoint is a learner
     stream.send(SharedBytes());
     CHECK(heard->done.get_future().get().code == Code::kFailedPrecondition);
   }
+}
+
+TEST_CASE("a canceled search has closed its channels when the next task runs") {
+  SystemClock clock;
+  NullLogger logger;
+  FakeMember member(clock);
+  std::promise<bool> closed;
+  net::IoThread thread("proxy", clock);
+  thread.post([&] {
+    const auto link = std::make_shared<net::Channel>(thread, clock, member.address());
+    const std::vector<MemberSearch::Candidate> candidates{{{member.address()}, link}};
+    std::make_shared<MemberSearch>(candidates, MemberSearch::Timing(), thread, clock, logger)
+        ->cancel();
+    thread.post([&closed, weak = std::weak_ptr(link)] { closed.set_value(weak.expired()); });
+  });
+  CHECK(closed.get_future().get());
 }
 
 TEST_CASE("an unreachable member is skipped, and the proxy reports when none is left") {

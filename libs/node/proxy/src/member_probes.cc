@@ -29,6 +29,11 @@ bool is_transport_error(const Error& error) {
   return error.code == Code::kUnavailable && !error.message.starts_with("etcdserver: ");
 }
 
+void release_later(net::IoThread& thread, std::shared_ptr<void> owner) {
+  // The thread destroys tasks in batches, so the task itself must drop the reference.
+  thread.post([owner = std::move(owner)]() mutable { owner.reset(); });
+}
+
 MemberSearch::MemberSearch(std::vector<Candidate> candidates, Timing timing, net::IoThread& thread,
                            Clock& clock, Logger& logger)
     : candidates_(std::move(candidates)),
@@ -45,7 +50,7 @@ void MemberSearch::start(Found found) {
 void MemberSearch::cancel() {
   found_ = nullptr;
   thread_.cancel(timer_);
-  thread_.post([self = shared_from_this()] {});  // a channel must not be closed in its own callback
+  release_later(thread_, shared_from_this());
 }
 
 void MemberSearch::probe_next() {
@@ -107,7 +112,7 @@ void Heartbeat::start() {
 void Heartbeat::stop() {
   stopped_ = true;
   thread_.cancel(timer_);
-  thread_.post([self = shared_from_this()] {});  // a channel must not be closed in its own callback
+  release_later(thread_, shared_from_this());
 }
 
 void Heartbeat::overdue() {

@@ -16,6 +16,10 @@ namespace truss::proxy {
 
 using Link = std::shared_ptr<net::Channel>;
 
+/// Drops a reference to a channel or its owner before any task that is posted later. A channel must
+/// not be closed in its own callback.
+void release_later(net::IoThread& thread, std::shared_ptr<void> owner);
+
 /// Whether the connection failed, or may have failed.
 bool is_transport_error(const Error& error);
 

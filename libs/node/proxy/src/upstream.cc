@@ -251,15 +251,13 @@ void Upstream::stop_probes() {
 
 void Upstream::retire_link() {
   if (link_ == nullptr) return;
-  thread_.post([older = std::exchange(retired_, std::exchange(link_, nullptr))] {});
+  release_later(thread_, std::exchange(retired_, std::exchange(link_, nullptr)));
   thread_.cancel(retirement_);
   retirement_ = thread_.post_at(clock_.now() + kMinSwitchInterval,
                                 [this] { std::exchange(retired_, nullptr).reset(); });
 }
 
-void Upstream::close_link() {
-  thread_.post([old = std::exchange(link_, nullptr)] {});
-}
+void Upstream::close_link() { release_later(thread_, std::exchange(link_, nullptr)); }
 
 void Upstream::when_ready(std::size_t bytes, Ready ready) {
   if (stopped_) return ready(fail(Code::kUnavailable, "the proxy is stopping"));

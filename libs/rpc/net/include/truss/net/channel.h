@@ -41,7 +41,7 @@ struct CallOptions {
 /// The answer side of a client's streaming call.
 ///
 /// Thread: callbacks come on the channel's net thread, never inside a method of Channel or
-/// ClientStream.
+/// ClientStream, except for the channel's destructor.
 class ClientStreamHandler {
  public:
   virtual ~ClientStreamHandler() = default;
