@@ -149,6 +149,33 @@ TEST_CASE("database repair: the WAL also has a record of the wrong type") {
   }
 }
 
+TEST_CASE("WAL survey: an unusual order is intact, and a wrong type hides no later record") {
+  using raft::Index;
+  using raft::Term;
+  const std::string dir = "/data/member/wal";
+  truss::testing::SimFileSystem disk;
+  truss::testing::SimProcess process;
+  REQUIRE(disk.make_dir("/data"));
+  REQUIRE(disk.make_dir("/data/member"));
+  wal::Options options;
+  options.segment_bytes = 64 << 10;
+  const auto log =
+      wal::Wal::create(disk, process, dir, wal::encode_identity({raft::NodeId(7), 9}), options)
+          .value();
+  const auto append = [&](std::uint64_t index, raft::EntryType type) {
+    log->save({}, std::vector{raft::Entry{Term(1), Index(index), type, SharedBytes::copy("x")}});
+  };
+  append(1, raft::EntryType::kConfChange);
+  log->save({Term(2), raft::kNoNode, Index(50)}, {});  // Early etcd 3.4 saves this first.
+  log->save_snapshot({Index(50), Term(1)}, nullptr);
+  append(51, raft::EntryType::kNormal);
+  log->close();
+  CHECK(survey_wal(disk, dir).intact);
+  REQUIRE(change_record_type(disk, 3, 1));
+  CHECK_FALSE(survey_wal(disk, dir).intact);
+  CHECK(survey_wal(disk, dir).last == Index(51));
+}
+
 TEST_CASE("database repair: an attempt that cannot record its snapshot leaves no database behind") {
   Lab lab;
   const std::string name = lab.follower();

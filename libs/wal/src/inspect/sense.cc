@@ -69,6 +69,8 @@ std::string Sense::take_state(ByteView data) {
   if (!hole_ && state->term == state_.term && state_.vote != raft::kNoNode &&
       state->vote != state_.vote)
     return "a hard state records a second, different vote in term " + number(state->term);
+  if (const auto entry = peek_entry(data); entry && !entry->data.empty())
+    return "a hard state has the payload of an entry";
   state_ = *state;
   return {};
 }
@@ -88,7 +90,7 @@ std::string Sense::take_snapshot(ByteView data) {
   if (!snapshot) return "a snapshot record cannot be decoded";
   if (snapshot->mark.term > kMaxSaneTerm)
     return "a snapshot record has the impossible term " + number(snapshot->mark.term);
-  if (snapshot->mark.index > last_) {
+  if (snapshot->mark.index >= last_) {
     last_ = snapshot->mark.index;
     last_term_ = snapshot->mark.term;
   }

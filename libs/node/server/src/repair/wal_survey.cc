@@ -1,6 +1,7 @@
 #include "repair/wal_survey.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "requests/log_request.h"
 #include "truss/cluster/membership.h"
@@ -78,6 +79,31 @@ Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
   return {};
 }
 
+/// The CRC does not cover the type of a record, so only its meaning reveals a wrong type. Such a
+/// record makes the WAL corrupt, but the records after it are still valid.
+Result<> survey_records(wal::LogReader& reader, WalSurvey& survey) {
+  wal::inspect::Sense sense;
+  Result<> outcome;
+  bool may_lack_entry = false;
+  std::uint64_t position = 0;
+  for (wal::Record record;;) {
+    const Result<bool> more = reader.next(record);
+    if (!more && outcome) return Unexpected(more.error());
+    if (!more || !*more) return outcome;
+    position = reader.place().offset == 0 ? 0 : position + 1;
+    // The order is not checked, because early etcd 3.4 commits a snapshot before recording it.
+    sense.hole();
+    if (std::string why = sense.take(record, position); !why.empty()) {
+      outcome = fail(Code::kCorruption, std::move(why));
+      may_lack_entry = true;
+      continue;
+    }
+    if (record.type == wal::RecordType::kEntry && std::exchange(may_lack_entry, false))
+      survey.terms.clear();
+    TRUSS_TRY(survey_record(record, survey));
+  }
+}
+
 bool lacks_synced(const WalSurvey& survey, const wal::SyncRecord& synced) {
   raft::SnapshotMark last{survey.last, survey.term_of(survey.last).value_or(raft::Term())};
   for (const raft::SnapshotMark& mark : survey.snapshots) {
@@ -107,17 +133,7 @@ Result<> survey_segments(FileSystem& files, const std::string& wal_dir, WalSurve
     sources.push_back({path, opened.back().get()});
   }
   wal::LogReader reader(std::move(sources));
-  wal::inspect::Sense sense;
-  std::uint64_t position = 0;
-  for (wal::Record record;;) {
-    TRUSS_ASSIGN(const bool more, reader.next(record));
-    if (!more) break;
-    // The CRC does not cover the type of a record, so only its meaning reveals a wrong type.
-    position = reader.place().offset == 0 ? 0 : position + 1;
-    if (std::string why = sense.take(record, position); !why.empty())
-      return fail(Code::kCorruption, std::move(why));
-    TRUSS_TRY(survey_record(record, survey));
-  }
+  TRUSS_TRY(survey_records(reader, survey));
   // The reader takes zeros at the start of the oldest segment for the end of an empty one.
   std::string head(8, '\0');
   TRUSS_TRY(opened.front()->pread(head, 0));
