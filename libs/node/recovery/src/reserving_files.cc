@@ -42,7 +42,8 @@ auto ReservingFiles::retry(Kind kind, Operation operation) {
     if (outcome || !is_out_of_space(outcome.error()) || kind == Kind::kExpendable) return outcome;
     if (kind == Kind::kSegment && small_wal_files_->release()) continue;
     if (small_files_->release()) continue;
-    if (kind == Kind::kSmall || !wait_for_space()) return outcome;
+    if (kind == Kind::kSmall || !may_wait_ || !pause_) return outcome;
+    pause_();
   }
 }
 
@@ -143,12 +144,6 @@ void ReservingFiles::hold(server::GrowingFile file, const std::string& dir,
   (wal ? small_wal_files_ : small_files_)
       ->hold(dir, target.small_file_bytes, target.leave_free_bytes / 2);
   (wal ? wal_ : database_)->hold(target);
-}
-
-bool ReservingFiles::wait_for_space() {
-  if (!may_wait_ || !pause_) return false;
-  pause_();
-  return true;
 }
 
 }  // namespace truss::recovery

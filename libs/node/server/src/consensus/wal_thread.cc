@@ -6,7 +6,6 @@
 
 #include "consensus/unsynced_appends.h"
 #include "truss/common/space_claims.h"
-#include "truss/server/disk_reserve.h"
 #include "truss/snap/snap_file.h"
 #include "truss/wal/maintenance.h"
 
@@ -14,6 +13,7 @@ namespace truss::server {
 namespace {
 
 constexpr Duration kSlowSync = std::chrono::seconds(1);
+constexpr Duration kPauseOnFullDisk = std::chrono::milliseconds(50);
 
 /// Startup loads all entries after the last snapshot into memory, so their size must be bounded as
 /// well as their number. The result is a quarter of the memory limit, between 8 MiB and 128 MiB.
@@ -120,16 +120,28 @@ void WalThread::turn() {
   }
   bool must_sync = false;
   write_noted(noted);
-  for (Job& job : jobs) {
-    must_sync |= needs_sync(job);
-    write(job);
+  auto job = jobs.begin();
+  for (; job != jobs.end(); ++job) {
+    const Result<> written = write(*job);
+    if (!written && owner_.config.disk_reserve_bytes == 0) process_.fatal(written.error().message);
+    if (!written) break;
+    must_sync |= needs_sync(*job);
+  }
+  // Raft has already accepted a received snapshot, so it and all later jobs must wait for space.
+  const bool lacks_space = job != jobs.end();
+  if (lacks_space) {
+    const std::lock_guard lock(mutex_);
+    jobs_.insert(jobs_.begin(), std::make_move_iterator(job), std::make_move_iterator(jobs.end()));
+    jobs.erase(job, jobs.end());
+    if (!std::exchange(scheduled_, true) || has_more)
+      executor_.post_at(clock_.now() + kPauseOnFullDisk, [this] { turn(); });
   }
   if (must_sync) sync();
   if (!jobs.empty()) listener_->appended(std::move(jobs));
   note_counts();
   // In a separate task, so that finished jobs don't wait for a sync that only a gate needs.
   if (!gates_.empty()) executor_.post([this] { open_gates(); });
-  if (has_more) schedule();
+  if (has_more && !lacks_space) schedule();
 }
 
 void WalThread::sync() {
@@ -145,9 +157,9 @@ void WalThread::sync() {
                 {"suppressed", *suppressed}});
 }
 
-void WalThread::write(Job& job) {
+Result<> WalThread::write(Job& job) {
   if (!job.snapshot.empty()) {
-    write_snapshot(job.snapshot);
+    TRUSS_TRY(try_write_snapshot(job.snapshot));
     // A start ignores a snapshot that no hard state has committed. If a power failure kept later
     // entries but not their hard state, those entries would follow a gap.
     if (!job.state.empty()) {
@@ -157,6 +169,7 @@ void WalThread::write(Job& job) {
   }
   const ScopedTime timed(clock_, status_.wal_write_durations);
   wal_->append(job.state, job.entries);
+  return {};
 }
 
 void WalThread::write_noted(const raft::HardState& state) {
@@ -193,14 +206,6 @@ void WalThread::open_gates() {
   for (Gate& gate : ready) gate.done();
 }
 
-/// Raft has already accepted a received snapshot, so its file has to wait for space.
-void WalThread::write_snapshot(const raft::Snapshot& snapshot) {
-  DiskReserve* const reserve = owner_.env.reserve;
-  for (Result<> written; !(written = try_write_snapshot(snapshot));) {
-    if (reserve == nullptr || !reserve->wait_for_space()) process_.fatal(written.error().message);
-  }
-}
-
 Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
   const raft::SnapshotMetadata& meta = snapshot.metadata;
   const raft::SnapshotMark mark{meta.index, meta.term};
@@ -231,7 +236,10 @@ void WalThread::finish() {
     std::lock_guard lock(mutex_);
     finished_ = true;
     write_noted(std::exchange(noted_, {}));
-    for (Job& job : jobs_) write(job);
+    for (Job& job : jobs_) {
+      // Opening the gates would let the database get ahead of the WAL.
+      if (const Result<> written = write(job); !written) process_.fatal(written.error().message);
+    }
     jobs_.clear();
     for (Gate& gate : new_gates_) open.push_back(std::move(gate));
     new_gates_.clear();

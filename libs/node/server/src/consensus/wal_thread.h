@@ -78,12 +78,12 @@ class WalThread final : public mvcc::WalGate {
   void schedule();
   void turn();
   void sync();
-  void write(Job& job);
+  /// Returns an error, and writes nothing, if the disk has no space for the job's snapshot.
+  Result<> write(Job& job);
   void write_noted(const raft::HardState& state);
   bool needs_sync(const Job& job);
   bool entries_are_queued();
   void open_gates();
-  void write_snapshot(const raft::Snapshot& snapshot);
   /// Returns an error, and leaves no file behind, only if the disk is full.
   Result<> try_write_snapshot(const raft::Snapshot& snapshot);
   void note_counts();

@@ -46,7 +46,6 @@ class ReservingFiles final : public FileSystem,
   void hold(server::GrowingFile file, const std::string& dir,
             const server::ReserveTarget& target) override;
   void allow_waiting(bool allowed) override { may_wait_ = allowed; }
-  bool wait_for_space() override;
 
  private:
   class ReservingFile;

@@ -45,8 +45,6 @@ class DiskReserve {
   /// While this is on, a write of the database or the WAL that fits nowhere waits instead of
   /// failing. Does not block.
   virtual void allow_waiting(bool allowed) = 0;
-  /// Pauses before another attempt at a write. Returns false at once if waiting is not allowed.
-  virtual bool wait_for_space() = 0;
 };
 
 }  // namespace truss::server
