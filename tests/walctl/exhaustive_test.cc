@@ -1,6 +1,9 @@
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "corpus.h"
+#include "truss/common/testing/sim_file_system.h"
 #include "truss/test_support/soak.h"
 
 using namespace truss;
@@ -17,10 +20,33 @@ const ModelLog& small_log() {
   return log;
 }
 
+/// Returns the type and the data of each record that a scan trusts.
+auto good_records(const Files& files) {
+  truss::testing::SimFileSystem fs;
+  REQUIRE(fs.make_dir("/wal"));
+  for (const auto& [name, bytes] : files)
+    REQUIRE(fs.open("/wal/" + name, {.write = true, .create = true}).value()->pwrite(bytes, 0));
+  std::vector<std::pair<wal::RecordType, std::string>> records;
+  const auto add = [&](const wal::inspect::ScannedRecord& scanned) {
+    if (scanned.trust == wal::inspect::Trust::kGood)
+      records.emplace_back(scanned.record.type, scanned.record.data);
+  };
+  const auto names = wal::inspect::segments_of(fs, "/wal").value();
+  REQUIRE(wal::inspect::scan(fs, "/wal", names, {add, [](const auto&) {}, {}}));
+  return records;
+}
+
 /// What a verdict may never do, and the verdict where the rules leave no choice.
 void check(const Files& files, const Beside& beside, const std::string& what) {
   const Truth truth = truth_of(small_log(), files, beside);
-  const auto judgement = waltool::judge(evidence_of(files, beside));
+  const auto evidence = evidence_of(files, beside);
+  const auto judgement = waltool::judge(evidence);
+  // The model counts a record of the wrong type as lost. A correction must yield the original log.
+  if (std::ranges::any_of(evidence.faults, &waltool::Fault::corrected)) {
+    CHECK_MESSAGE((good_records(files) == good_records(small_log().files)), what);
+    CHECK_MESSAGE(judgement.verdict != waltool::Verdict::kClean, what);
+    return;
+  }
   const bool admits = judgement.verdict == waltool::Verdict::kLost ||
                       judgement.verdict == waltool::Verdict::kUnknown;
   if (truth.verdict == "LOST" && !admits) {

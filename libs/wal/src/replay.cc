@@ -5,6 +5,7 @@
 #include "truss/common/large_pages.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"
+#include "truss/wal/sense.h"
 
 namespace truss::wal {
 namespace {
@@ -97,6 +98,10 @@ Result<> Replay::add_entry(const LogReader& reader, ByteView data) {
   if (!entry) return bad_payload(reader, entry.error());
   last_index_ = entry->index;
   check_name(reader, *entry);
+  if (entry->term > inspect::kMaxSaneTerm) {  // A hard state with the wrong type looks like this.
+    note(reader, reader.place(),
+         "entry " + number(entry->index) + " has the impossible term " + number(entry->term));
+  }
   if (entry->index <= from_.index) return {};
   const std::uint64_t position = entry->index - from_.index - 1;
   auto& entries = result_.entries;

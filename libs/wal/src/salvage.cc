@@ -59,11 +59,13 @@ class Salvager {
     if (out_.corrupt_segments.empty() || out_.corrupt_segments.back() != name) {
       out_.corrupt_segments.push_back(name);
     }
-    if (fault.kind == FaultKind::kUnreadable || (tearable && !fault.resumed)) return;
+    if (fault.kind == FaultKind::kUnreadable || fault.corrected || (tearable && !fault.resumed))
+      return;
     // A segment that is all zeros does not show how far it was filled.
     const bool blank = fault.kind == FaultKind::kZeroFill && fault.begin == 0 && !fault.resumed;
     fault_end_ = {name.sequence, blank ? 0 : fault.end};
     state_in_doubt_ = true;
+    lacks_one_record_ = fault.kind == FaultKind::kBitFlip && fault.resumed && !run_ended_;
     if (!fault.no_entries) entries_in_doubt_ = run_ended_ = true;
   }
 
@@ -151,6 +153,12 @@ class Salvager {
     if (!run_ended_ && !runs_.empty())
       runs_.back().commit = std::max(runs_.back().commit, state.commit);
     state_in_doubt_ = false;
+    // If the state commits one more entry than was read, the single lost record was that entry.
+    if (!entries_in_doubt_ || !lacks_one_record_ || runs_.empty()) return;
+    const raft::Entry& last = runs_.back().entries.back();
+    if (state.commit != last.index + 1 || state.term != last.term) return;
+    out_.last = {state.commit, state.term};
+    entries_in_doubt_ = false;
   }
 
   void merge_state(const raft::HardState& state) {
@@ -169,7 +177,8 @@ class Salvager {
   }
 
   void find_last() {
-    if (!runs_.empty()) out_.last = mark_of(runs_.back().entries.back());
+    if (!runs_.empty() && runs_.back().entries.back().index >= out_.last.index)
+      out_.last = mark_of(runs_.back().entries.back());
     for (const raft::SnapshotMark& mark : out_.snapshots) {
       if (mark.index <= out_.state.commit && is_behind(out_.last, mark)) out_.last = mark;
     }
@@ -220,6 +229,7 @@ class Salvager {
   bool run_ended_ = false;
   bool entries_in_doubt_ = false;  ///< no entry has followed the last lost record
   bool state_in_doubt_ = false;    ///< no hard state has followed it
+  bool lacks_one_record_ = false;  ///< the last run was ended by a fault that holds one record
   Position fault_end_;
   Tail tail_ = Tail::kNewRecord;
 };

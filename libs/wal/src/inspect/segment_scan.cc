@@ -115,6 +115,15 @@ void SegmentScan::take(const Frame& frame) {
     Fault fault{.kind = FaultKind::kBadType, .begin = frame.offset, .end = frame.end};
     fault.detail = wrong + ", although the record's CRC is valid";
     fault.resumed = true;
+    Frame corrected = frame;
+    corrected.record.type =
+        type_by_payload(frame.record.data, position_).value_or(frame.record.type);
+    if (Sense(sense_).take(corrected.record, position_).empty()) {
+      fault.detail += "; its data shows that its type must be " + type_name(corrected.record.type);
+      fault.corrected = fault.no_entries = true;
+      report(std::move(fault));
+      return take(corrected);
+    }
     add_suspect(frame.record, fault);
     sense_.hole();
     report(std::move(fault));

@@ -2,19 +2,40 @@
 
 #include <algorithm>
 
+#include "truss/common/coding.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/frame.h"
 
 namespace truss::wal::inspect {
 namespace {
 
-// Terms count elections; ids, which a hard state has in the place of an entry's term, are random
-// numbers of 64 bits.
-constexpr raft::Term kMaxSaneTerm{std::uint64_t{1} << 48};
-
 std::string number(auto strong) { return std::to_string(strong.value()); }
 
 }  // namespace
+
+/// The payloads are an entry (type, term, index, data), a hard state (term, vote, commit index),
+/// metadata (member ID, cluster ID) and a snapshot record (index, term, membership).
+std::optional<RecordType> type_by_payload(ByteView data, std::uint64_t position) {
+  std::uint64_t first = 0;
+  std::uint64_t second = 0;
+  bool has_index = false;
+  bool has_entry_data = false;
+  PbReader in(data);
+  while (in.next()) {
+    if (in.field() == 1) first = in.varint();
+    if (in.field() == 2) second = in.varint();
+    has_index |= in.field() == 3 && in.type() == WireType::kVarint;
+    has_entry_data |= in.field() == 4;
+  }
+  if (data.empty() || !in.ok()) return std::nullopt;
+  const bool second_is_id = second > kMaxSaneTerm.value();
+  if (has_index && (first == 0 || has_entry_data)) return RecordType::kEntry;
+  if (has_index && (second == 0 || second_is_id)) return RecordType::kState;
+  if (!has_index && position == 1 && second_is_id) return RecordType::kMetadata;
+  if (!has_index && position > 1 && !second_is_id && (second > 0 || first == 0))
+    return RecordType::kSnapshot;
+  return std::nullopt;
+}
 
 std::string Sense::take(const wal::Record& record, std::uint64_t position) {
   using wal::RecordType;

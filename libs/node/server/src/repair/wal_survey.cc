@@ -1,7 +1,6 @@
 #include "repair/wal_survey.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "requests/log_request.h"
 #include "truss/cluster/membership.h"
@@ -80,11 +79,10 @@ Result<> survey_record(const wal::Record& record, WalSurvey& survey) {
 }
 
 /// The CRC does not cover the type of a record, so only its meaning reveals a wrong type. Such a
-/// record makes the WAL corrupt, but the records after it are still valid.
+/// record makes the WAL corrupt, but the survey continues if it can restore the type.
 Result<> survey_records(wal::LogReader& reader, WalSurvey& survey) {
   wal::inspect::Sense sense;
   Result<> outcome;
-  bool may_lack_entry = false;
   std::uint64_t position = 0;
   for (wal::Record record;;) {
     const Result<bool> more = reader.next(record);
@@ -95,11 +93,9 @@ Result<> survey_records(wal::LogReader& reader, WalSurvey& survey) {
     sense.hole();
     if (std::string why = sense.take(record, position); !why.empty()) {
       outcome = fail(Code::kCorruption, std::move(why));
-      may_lack_entry = true;
-      continue;
+      record.type = wal::inspect::type_by_payload(record.data, position).value_or(record.type);
+      if (!sense.take(record, position).empty()) return outcome;
     }
-    if (record.type == wal::RecordType::kEntry && std::exchange(may_lack_entry, false))
-      survey.terms.clear();
     TRUSS_TRY(survey_record(record, survey));
   }
 }

@@ -122,7 +122,8 @@ constexpr auto kTable = std::to_array<RecoveryCase>({
      repair_off_error},
 
     {"covered-wal",
-     "The WAL or its `.snap` files are corrupt. The database is intact, and covers every corrupt "
+     "The WAL or its `.snap` files are corrupt. The database is intact, and covers every "
+     "unreadable "
      "entry.",
      "Writes a new WAL. Nothing is lost.", kRewriteWal,
      [](Facts f, Flags flags) { return can_rewrite(f, flags) && !f.wal_repair->has_lost(); }},

@@ -55,6 +55,8 @@ struct Fault {
   bool gave_up = false;
   /// The entry that it damaged, or the readable one right behind that no CRC vouches for.
   std::vector<Suspect> suspects{};
+  /// True if the scan has restored the record, and reports it next as a good one.
+  bool corrected = false;
 };
 
 /// How far a record can be believed.

@@ -8,6 +8,14 @@
 
 namespace truss::wal::inspect {
 
+// Terms count elections; ids, which a hard state has in the place of an entry's term, are random
+// numbers of 64 bits.
+inline constexpr raft::Term kMaxSaneTerm{std::uint64_t{1} << 48};
+
+/// Returns the only record type that can have this payload, or nullopt if that is ambiguous.
+/// `position` is the number of the record in its segment.
+std::optional<RecordType> type_by_payload(ByteView data, std::uint64_t position);
+
 /// Judges records by what they mean: a record's type is not covered by its CRC, so a flipped type
 /// shows only as a contradiction. Follows the log record by record.
 class Sense {
