@@ -4,6 +4,7 @@
 #include "repair/quarantine.h"
 #include "repair/unreadable_pages.h"
 #include "truss/bolt/walk.h"
+#include "truss/server/disk_reserve.h"
 
 /// Repairs avoid bad sectors, and are limited in number and in the space that they keep.
 namespace database_repair_test {
@@ -20,6 +21,42 @@ TEST_CASE("database repair: a failing disk is reported instead of repaired forev
   CHECK(lab.error(name).find("disk or memory is probably failing") != std::string::npos);
   REQUIRE(remove_all(lab.disk(name), "/data/member/quarantine"));
   lab.restart(name);
+  lab.check_intact();
+}
+
+TEST_CASE("a received snapshot waits until the disk has space for its .snap file") {
+  struct EmptyReserve final : DiskReserve {
+    Result<DiskUsage> usage(GrowingFile, const std::string&) override {
+      return fail(Code::kUnimplemented, "no size");
+    }
+    void hold(GrowingFile, const std::string&, const ReserveTarget&) override {}
+    void allow_waiting(bool) override {}
+  } reserve;
+  int refusals = 0;
+  Lab lab(3, [](Config& config) {
+    purge_wal(config);
+    config.snapshot_catchup_entries = 5;
+  });
+  const std::string name = lab.follower();
+  lab.stop(name);
+  lab.write_padding(60);
+  lab.reserve = &reserve;
+  lab.disk(name).inject(
+      [&](const truss::testing::SimOp& op) -> std::optional<truss::testing::SimFault> {
+        if (op.kind != truss::testing::OpKind::kWrite || !op.path.ends_with(".snap"))
+          return std::nullopt;
+        ++refusals;
+        return truss::testing::SimFault::error(ENOSPC);
+      });
+  lab.restart(name);
+  REQUIRE(lab.run_until([&] { return refusals > 20; }));
+  lab.write_padding(5);
+  SUBCASE("without a restart") {}
+  SUBCASE("with a power failure") {
+    lab.power_off(name);
+    lab.restart(name);
+  }
+  lab.disk(name).inject({});
   lab.check_intact();
 }
 

@@ -35,7 +35,7 @@ bool PeerCluster::start(const std::string& name) {
       [&](FileSystem& files) {
         slot.transport->set_disk(files, slot.config.data_dir + "/member/snap");
       },
-      *slot.queries);
+      *slot.queries, nullptr, reserve);
   slot.error = server->error();
   if (!server->started()) return false;
   slot.server = std::move(server);

@@ -67,6 +67,7 @@ class PeerCluster {
 
   SimRuntime world;
   Wire wire{world};
+  DiskReserve* reserve = nullptr;  ///< for the members that start from now on
 
  private:
   struct Slot {

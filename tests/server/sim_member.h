@@ -99,13 +99,15 @@ class SimServer {
   /// `mounted` hears of the member's own view of the disk before it starts.
   SimServer(SimRuntime& world, SimFileSystem& disk, Config config, Transport& transport,
             const std::string& name, const std::function<void(FileSystem&)>& mounted = {},
-            PeerQueries& queries = NullPeerQueries::instance(), IdentifyFile identify = nullptr)
+            PeerQueries& queries = NullPeerQueries::instance(), IdentifyFile identify = nullptr,
+            DiskReserve* reserve = nullptr)
       : world_(world), mount_(disk.mount()), member_(world, name), random_(world.random(name)) {
     if (mounted) mounted(*mount_);
     Environment env{runtime_,          *mount_,   random_, logger_,
                     member_.process(), transport, queries, *tokens_};
     env.repair_port = dynamic_cast<cluster::RepairPort*>(&transport);
     env.identify_file = std::move(identify);
+    env.reserve = reserve;
     member_.call([&] {
       auto started = Server::start(std::move(config), env);
       if (started) {
