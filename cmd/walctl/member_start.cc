@@ -217,6 +217,16 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
         tool::command_line(next) + "`");
     return {};
   }
+  // A crash before the first commit on a restored database looks like a database that was replaced.
+  if (next[1] == "restore" && member && member->outcome == Outcome::kStarts &&
+      evidence.db_unproved &&
+      evidence.db->meta.consistent_index == waltool::founded_through(evidence).value()) {
+    lines.push_back(
+        "unless you have replaced the database since the member last ran, start the member with "
+        "its usual flags, which keeps the writes in the WAL; otherwise run `" +
+        tool::command_line(next) + "`");
+    return {};
+  }
   if (next[1] == "restore" && !judgement.mismatches.empty() && holds_whole_history(evidence)) {
     const std::string replay =
         tool::command_line(
@@ -227,7 +237,12 @@ std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
     // A restore resets the consistent index, so only the revision shows how much the database
     // holds.
     const auto revision = static_cast<std::uint64_t>(evidence.db->revision);
-    if (evidence.entries.last().value() > std::max(evidence.db->meta.consistent_index, revision))
+    const std::uint64_t last = evidence.entries.last().value();
+    const std::uint64_t applied = evidence.db->meta.consistent_index;
+    const bool forced = std::ranges::any_of(evidence.conf_changes, waltool::is_forced,
+                                            &waltool::ConfChangeAt::change);
+    if (forced) lines.emplace_back("the WAL may lack the last writes before --force-new-cluster");
+    if ((last > applied || (last == applied && !forced)) && last > revision)
       return {"sh", "-c", replay};
   }
   // Only a start can replay the WAL and then raise the revision, which clients need after a loss.

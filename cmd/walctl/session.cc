@@ -147,6 +147,8 @@ std::vector<std::string> next_after(Session& session, const std::string& dir,
   if (!evidence.has_db || evidence.db_empty || evidence.db_other)
     return session.command("log", dir);
   auto members = evidence.db.value_or(schema::Summary()).membership.members;
+  std::erase_if(members,
+                [&](const auto& m) { return judgement.former_members.contains(m.id.value()); });
   std::ranges::sort(members, {}, &cluster::Member::id);
   const std::uint64_t self = evidence.identity ? evidence.identity->node_id.value() : 0;
   // The other members still have the data that this member lost, so replace this member.

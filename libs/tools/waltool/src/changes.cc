@@ -5,9 +5,11 @@
 
 #include "request.h"
 #include "truss/common/crc32c.h"
+#include "truss/raft/codec.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/revision.h"
+#include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
 namespace {
@@ -80,6 +82,7 @@ Result<std::optional<StoredWrite>> first_write_of(const bolt::Bucket& keys, std:
 }
 
 bool LoggedChange::may_have_made(const StoredWrite& write) const {
+  if (discarded) return true;
   if (!write.tombstone) {
     return std::ranges::any_of(puts, [&](const Put& put) {
       return put.value_sum.value_or(write.value_sum) == write.value_sum && put.key == write.key;
@@ -113,6 +116,7 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
   // etcd 3.4 stores the removal of an alarm without advancing the consistent index, so entries
   // after `through` must be examined too.
   constexpr std::uint64_t kLookAhead = 1024;
+  constexpr std::size_t kMaxDiscarded = 64;
   LoggedChanges out{after, after};
   raft::Index last{}, last_rules{};
   const auto read = Follower(fs, dir, start).poll([&](const LogEntry& entry) {
@@ -122,6 +126,11 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
     last = entry.index;
     if (entry.index <= through) out.through = entry.index;
     if (entry.index <= after || entry.index > through + kLookAhead) return true;
+    if (entry.type == raft::EntryType::kConfChange && entry.index <= through &&
+        raft::decode_conf_change(entry.data).map(is_forced).value_or(false)) {
+      out.changes.insert(out.changes.end(), kMaxDiscarded,
+                         {.index = entry.index, .discarded = true});
+    }
     LoggedChange change = logged_change(entry);
     if (change.sets_rules) last_rules = std::max(last_rules, entry.index);
     if (change.writes() && entry.index <= through) out.changes.push_back(std::move(change));

@@ -55,6 +55,7 @@ struct LoggedChange {
   bool sure = false;         ///< the entry creates a revision, unless an alarm or auth rejects it
   bool revokes = false;      ///< the entry revokes a lease, so it may delete any key
   bool sets_rules = false;   ///< the entry changes alarms, users or roles
+  bool discarded = false;    ///< the entry is no longer in the WAL, so it may have written anything
 
   bool writes() const { return !puts.empty() || !deletes.empty() || revokes; }
   bool may_have_made(const StoredWrite& write) const;

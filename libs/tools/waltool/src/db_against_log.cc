@@ -51,6 +51,7 @@ struct Alignment {
     std::vector<std::size_t> next;
     for (auto change = changes.rbegin(); change != changes.rend() && !made.empty(); ++change) {
       if (made.back() == count && !db.all()) return;  // older revisions were not read
+      if (any_end && change->discarded) continue;     // It would match the end of any database.
       next.clear();
       for (const std::size_t n : made) {
         const bool idle = !change->sure || (any_end && n == 0);
@@ -144,9 +145,12 @@ struct LogComparison {
           number(applied) + ", so the member would apply them a second time"};
     if (later.changes.empty() || has_served()) return LogFit{.unproved = !later.changes.empty()};
     return LogFit{
-        "the database is freshly restored but the WAL already has writes. The member would apply "
-        "those writes to the wrong data, unless it wrote them itself during its first start on "
-        "this database"};
+        .mismatch =
+            "the database is freshly restored but the WAL already has writes. The member would "
+            "apply "
+            "those writes to the wrong data, unless it wrote them itself during its first start on "
+            "this database",
+        .unproved = true};
   }
 
   /// Returns false if the cluster started empty but has revisions that its entries cannot explain.

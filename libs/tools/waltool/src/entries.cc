@@ -4,6 +4,7 @@
 
 #include "truss/raft/codec.h"
 #include "truss/wal/frame.h"
+#include "truss/wal/sense.h"
 #include "truss/waltool/scan.h"
 
 namespace truss::waltool {
@@ -135,7 +136,7 @@ bool Follower::take(const wal::Record& record, const Visit& visit) {
   }
   if (record.type != wal::RecordType::kEntry) return true;
   const auto entry = peek_entry(record.data);
-  if (!entry) return true;
+  if (!entry || entry->head.term > wal::inspect::kMaxSaneTerm) return true;
   const EntryHead& head = entry->head;
   return visit({head.index, head.term, head.type, entry->data, head.index <= commit_});
 }

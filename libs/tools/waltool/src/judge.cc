@@ -18,6 +18,16 @@ std::string text(const IndexRange& range) {
                                    : "entries " + number(range.first) + " to " + number(range.last);
 }
 
+/// One flipped bit cannot hide both the type of an entry and the address in it.
+bool may_hide_addition(const Fault& fault, const cluster::Member& member) {
+  if (fault.no_entries) return false;
+  if (fault.kind != FaultKind::kBitFlip || fault.suspects.size() != 1) return true;
+  const Suspect& entry = fault.suspects.front();
+  return entry.conf_change || std::ranges::any_of(member.peer_urls, [&](const std::string& url) {
+           return entry.data.find(url) != std::string::npos;
+         });
+}
+
 class Judge {
  public:
   explicit Judge(const Evidence& evidence) : e_(evidence) {}
@@ -31,6 +41,7 @@ class Judge {
     choose_snapshot();
     find_committed();
     out_.needed = std::max(out_.committed, e_.synced_through);
+    find_former_members();
     sort_missing();
     out_.mismatches = mismatches_of(e_);
     decide();
@@ -91,11 +102,35 @@ class Judge {
     return out;
   }
 
+  /// Returns the members that only the database lists. A restore by etcd 3.4 leaves those of the
+  /// old cluster there, and a repair that adopted them would lose the quorum.
+  MemberIds unconfirmed_members() const {
+    if (!has_state() || !snap_ || !e_.db->foreign || e_.db->meta.conf_state) return {};
+    MemberIds listed = member_ids(e_.db->membership.members);
+    for (const auto& [id, learner] : expected_members()) listed.erase(id);
+    return listed;
+  }
+
+  /// An unconfirmed member is a former one if no unreadable entry can have added it.
+  void find_former_members() {
+    if (snapshot_index() < std::max(purged(), superseded_through(e_)) ||
+        e_.entries.last() < applied_)
+      return;
+    for (const auto& listed : unconfirmed_members()) {
+      const auto hides = [&](const Fault& f) {
+        return may_hide_addition(f, *e_.db->find_member(listed.first));
+      };
+      if (std::ranges::none_of(e_.faults, hides)) out_.former_members.insert(listed);
+    }
+  }
+
   /// The db has the members as of what it has applied: from 3.5 on always; before, it may lack some
   /// after a restore.
   bool knows_members() const {
     if (!has_state() || e_.db->membership.members.empty()) return false;
     if (e_.db->meta.conf_state) return true;
+    if (!out_.former_members.empty()) return false;
+    if (founded_through(e_) > Index(0) && !unconfirmed_members().empty()) return false;
     return std::ranges::all_of(expected_members(), [&](const auto& member) {
       return e_.db->find_member(member.first) != nullptr || e_.db->has_removed(member.first);
     });
@@ -132,7 +167,7 @@ class Judge {
     if (lost.first <= applied_ && has_state() && !members_known) {
       out_.why.push_back(text({lost.first, std::min(lost.last, applied_)}) +
                          ": the database contains these changes, but the cluster membership cannot "
-                         "be recovered, because the database's member list is incomplete and no "
+                         "be recovered, because the database's member list may be wrong and no "
                          ".snap file covers these entries");
     }
   }

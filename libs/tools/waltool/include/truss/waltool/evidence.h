@@ -120,6 +120,12 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
 /// membership changes from entry 1 on, and a SNAPSHOT record right behind them. 0: it began empty.
 raft::Index founded_through(const Evidence& evidence);
 
+/// Whether --force-new-cluster has appended this change, which then has no request ID. etcd first
+/// discards the end of its WAL, even if the database has applied it.
+inline bool is_forced(const raft::ConfChange& change) {
+  return change.type == raft::ConfChangeType::kRemoveNode && change.id == 0;
+}
+
 /// Reads the db as a start does: every page of its tree, every record of its buckets. The first
 /// fault goes to `db_error`, and what there is to go back to to `db_before`.
 /// \param progress  told of the share done; may be empty

@@ -64,6 +64,7 @@ struct Judgement {
   /// What the db has applied last, if the term of that entry can be told.
   std::optional<raft::SnapshotMark> applied;
   std::vector<Mismatch> mismatches{};  ///< files of another history: the verdict is UNKNOWN then
+  MemberIds former_members{};  ///< the database lists them, but they belong to an earlier cluster
 };
 
 Judgement judge(const Evidence& evidence);
