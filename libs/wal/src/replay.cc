@@ -98,7 +98,8 @@ Result<> Replay::add_entry(const LogReader& reader, ByteView data) {
   if (!entry) return bad_payload(reader, entry.error());
   last_index_ = entry->index;
   check_name(reader, *entry);
-  if (entry->term > inspect::kMaxSaneTerm) {  // A hard state with the wrong type looks like this.
+  // A hard state with the wrong type looks like an entry whose term is the vote.
+  if (entry->term == raft::Term(0) || entry->term > inspect::kMaxSaneTerm) {
     note(reader, reader.place(),
          "entry " + number(entry->index) + " has the impossible term " + number(entry->term));
   }

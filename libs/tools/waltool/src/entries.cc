@@ -136,7 +136,8 @@ bool Follower::take(const wal::Record& record, const Visit& visit) {
   }
   if (record.type != wal::RecordType::kEntry) return true;
   const auto entry = peek_entry(record.data);
-  if (!entry || entry->head.term > wal::inspect::kMaxSaneTerm) return true;
+  if (!entry || entry->head.term == raft::Term(0) || entry->head.term > wal::inspect::kMaxSaneTerm)
+    return true;
   const EntryHead& head = entry->head;
   return visit({head.index, head.term, head.type, entry->data, head.index <= commit_});
 }
