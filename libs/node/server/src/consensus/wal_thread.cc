@@ -186,10 +186,13 @@ bool WalThread::needs_sync(const Job& job) {
   return moved || !job.entries.empty() || !job.snapshot.empty();
 }
 
-/// The next turn then syncs anyway, and a sync for the gates alone would only delay it.
+/// The next turn then syncs anyway, and a sync for the gates alone would only delay it. Entries
+/// behind a snapshot do not count, because the snapshot may have to wait for disk space.
 bool WalThread::entries_are_queued() {
   const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(jobs_, [](const Job& job) { return !job.entries.empty(); });
+  const auto snapshot =
+      std::ranges::find(jobs_, false, [](const Job& job) { return job.snapshot.empty(); });
+  return std::any_of(jobs_.begin(), snapshot, [](const Job& job) { return !job.entries.empty(); });
 }
 
 void WalThread::open_gates() {
