@@ -180,3 +180,84 @@ def test_a_restored_database_with_authentication_does_not_get_the_old_entries(la
     snapctl("restore", old, *member.identity_flags)
     shutil.copy(member.db, old / "member/snap/db")
     assert boltctl("salvage", old, "--to", lab.dir / "salvaged", "-o", "json").json["refilledFrom"] == 0
+
+
+def set_alarm(member, action):
+    member.call("maintenance/alarm", action=action, memberID=str(member.id), alarm="NOSPACE")
+
+
+def purge_first_entries(member):
+    """Replaces the WAL of a stopped member with one that starts at the database's last entry, as a purge can."""
+    flip_every_copy(member.wal_files[-1], b"needle-value")
+    walctl("repair", member.data)
+
+
+@pytest.mark.parametrize("disarmed", [True, False], ids=["disarmed", "active"])
+def test_a_replay_starts_with_the_alarms_of_the_database(lab, disarmed):
+    member = with_old_needle(lab).start()
+    set_alarm(member, "ACTIVATE")
+    member.stop()
+    purge_first_entries(member)
+    if disarmed:
+        set_alarm(member.start(), "DEACTIVATE")
+        member.put("between", "value")
+        member.stop()
+    assert (member.start(ONLY_IN_THE_WAL).http("/v3/kv/put", {"key": b"new", "value": b"needle-of-new"}).status == 200) == disarmed
+    member.kill()
+    boltctl("salvage", member.data, "--to", lab.dir / "salvaged")
+    assert (b"needle-of-new" in (lab.dir / "salvaged").read_bytes()) == disarmed
+
+
+def test_a_replay_does_not_bring_back_a_revoked_lease(lab):
+    member = with_old_needle(lab).start()
+    member.call("lease/grant", ID="7", TTL="600")
+    member.stop()
+    purge_first_entries(member)
+    member.start().call("lease/revoke", ID="7")
+    member.restart(ONLY_IN_THE_WAL).put("new", "value")
+    member.kill()
+    follow(lab, boltctl("salvage", member.data, "--to", lab.dir / "salvaged"))
+    restored = lab.member(TRUSS, data=f"{member.data}.restored")
+    assert restored.get("new") == "value" and not restored.call("lease/leases").get("leases")
+
+
+def test_a_salvage_in_place_leaves_the_newer_entries_to_the_member(lab):
+    member = with_old_needle(lab).start(ONLY_IN_THE_WAL)
+    member.put("new", "value")
+    set_alarm(member, "ACTIVATE")
+    member.kill()
+    boltctl("salvage", member.data, "--in-place", "--discard-original")
+    assert member.start().get("new") == "value" and "NOSPACE" in member.ctl("alarm", "list").out
+
+
+def test_a_salvage_in_place_does_not_fit_a_restored_database_to_its_old_wal(lab):
+    member = with_old_needle(lab)
+    old, member.data = member.data, lab.dir / "restored"
+    snapctl("restore", old, *member.identity_flags)
+    restored, member.data = member.db, old
+    shutil.copy(restored, member.db)
+    assert boltctl("salvage", old, "--in-place", "-o", "json").json["refilledFrom"] == 0
+    assert not member.launch().try_serving()
+
+
+def test_a_salvage_replays_no_entry_that_a_snapshot_has_overtaken(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--snapshot-count=30", "--snapshot-catchup-entries=5", "--election-timeout=2000"])
+    leader, followers = cluster.leader(), cluster.followers()
+    leader.put("committed", "value")
+    leader.call("maintenance/hash")  # This commits the database.
+    for follower in followers:
+        follower.kill()
+    leader.ctl("put", "uncommitted", "needle-value", "--command-timeout=500ms", code=1)
+    leader.kill()
+    outdated = leader.db.read_bytes()
+    for follower in followers:
+        follower.launch()
+    put_keys(followers[0].wait_serving(), "key", 1, 50)
+    leader.start().stop()
+    # The member then looks as if it had crashed between recording the snapshot and installing it.
+    records = [words for line in walctl("dump", "--raw", leader.data).lines if (words := line.split())[2:3] in (["entry"], ["snapshot"])]
+    received = next(at for at, words in enumerate(records) if at > 0 and words[2] == "snapshot")
+    overwrite(leader.wal_files[-1], next(int(words[1]) for words in records[received:] if words[2] == "entry"), bytes(1 << 20))
+    leader.db.write_bytes(outdated)
+    report = boltctl("salvage", leader.data, "--to", lab.dir / "salvaged", "-o", "json").json
+    assert "received a snapshot" in report["notRefilled"] and b"needle-value" not in (lab.dir / "salvaged").read_bytes()

@@ -51,9 +51,6 @@ struct LogSurvey {
   /// Maps the checksum of each put to its entry's index, or to 0 if two puts are identical.
   std::unordered_map<std::uint64_t, Index> puts{};
   std::vector<Index> sure{};  ///< the entries that are plain puts; each created a revision
-  ReplayPreconditions before{};
-  std::set<std::int64_t> granted{};  ///< the leases granted in these entries or before them
-  bool alarm_seen = false;
 
   void add(const LogEntry& entry) {
     if (first == Index(0)) first = entry.index;
@@ -63,24 +60,12 @@ struct LogSurvey {
       if (touch.kind != OperationKind::kPut) continue;
       const auto [it, fresh] = puts.emplace(put_sum(touch.key, touch.value, touch.lease), last);
       if (!fresh) it->second = Index(0);
-      need_lease(touch.lease);
     }
     const LoggedRequest request = decode_request(entry.data);
     if (std::holds_alternative<mvcc::PutRequest>(request)) sure.push_back(last);
     auth |= std::holds_alternative<auth::Request>(request);
-    if (const auto* grant = std::get_if<server::LeaseGrantRequest>(&request))
-      granted.insert(grant->id);
-    if (const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request))
-      need_lease(revoke->id);
-    if (const auto* alarm = std::get_if<server::AlarmRequest>(&request)) {
-      before.no_space |= !alarm_seen && alarm->action == server::AlarmAction::kDeactivate;
-      alarm_seen = true;
-    }
   }
 
-  void need_lease(std::int64_t id) {
-    if (id != 0 && granted.insert(id).second) before.leases.push_back(id);
-  }
   /// Returns true if an entry in (from, to] is a plain put.
   bool puts_within(Index from, Index to) const {
     const auto next = std::ranges::upper_bound(sure, from);
@@ -188,6 +173,14 @@ std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db) {
   return std::nullopt;
 }
 
+/// Returns the last entry that the database has applied, or the maximum if it has lost its index.
+/// That index can come from an outdated page, so a later record counts too if a replay verifies it.
+Index last_applied(const DbSurvey& db) {
+  if (db.consistent_index == 0) return Index(UINT64_MAX);
+  const bool verified = db.first_missing && !db.anchors.empty();
+  return std::max(Index(db.consistent_index), verified ? db.anchors.front().index : Index(0));
+}
+
 /// Removes all revisions after `base` from the database and resets its consistent index.
 Result<> roll_back(FileSystem& fs, const std::string& path, const Anchor& base) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
@@ -231,10 +224,40 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
   return out;
 }
 
+/// Returns the leases that the entries after `base` use or revoke, and that must have existed at
+/// `base`. The database may have lost them, or have applied their revocation.
+Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir,
+                                            const LogSurvey& log, Index base) {
+  std::vector<std::int64_t> existing;
+  if (base == Index(0)) return existing;
+  std::set<std::int64_t> decided;  // These leases did not exist at `base`, or are listed.
+  const auto need = [&](std::int64_t id) {
+    if (decided.insert(id).second) existing.push_back(id);
+  };
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    if (entry.type != raft::EntryType::kNormal) return entry.index < log.last;
+    const LoggedRequest request = decode_request(entry.data);
+    const auto* grant = std::get_if<server::LeaseGrantRequest>(&request);
+    const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
+    if (entry.index <= base) {
+      if (grant) decided.erase(grant->id);
+      if (revoke) decided.insert(revoke->id);
+    } else {
+      if (grant) decided.insert(grant->id);
+      if (revoke) need(revoke->id);
+      for (const Touch& touch : decode_operation(entry.type, entry.data).touches)
+        if (touch.kind == OperationKind::kPut && touch.lease != 0) need(touch.lease);
+    }
+    return entry.index < log.last;
+  }));
+  return existing;
+}
+
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const LogSurvey& log,
-                   const Anchor& base) {
-  ReplayPreconditions before = log.before;
-  if (base.index == Index(0)) before = {};
+                   const Anchor& base, Index applied) {
+  // Any other base is the start of the log or a put that took effect, so no alarm was active there.
+  ReplayPreconditions before{.keeps_alarms = applied > Index(0) && base.index == applied};
+  TRUSS_ASSIGN(before.leases, leases_at(fs, dir, log, base.index));
   TRUSS_ASSIGN(Replay replay, Replay::begin(fs, db, before));
   Result<> done;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
@@ -270,13 +293,14 @@ class Refiller {
     const Anchor end = found.anchors.front();
     if (end.revision <= *found.first_missing) return {};
     log.last = end.index;
-    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, *base));
+    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *base));
     if (difference && *difference <= end.revision) return {};
     return take_records(std::max(base->revision, found.compacted) + 1, end.revision);
   }
 
-  /// Replaces everything from the oldest gap on, if the last run reaches back that far.
-  Result<Refill> replay_last_run(const LogSurvey& log, const DbSurvey& found) {
+  /// Replaces everything from the oldest gap up to the entry `limit`, if the last run reaches back
+  /// that far.
+  Result<Refill> replay_last_run(LogSurvey log, const DbSurvey& found, Index limit) {
     const auto base = choose_base(log, found);
     if (!base) return Refill{.why_not = why_no_base(log, found)};
     if (base->index >= log.last) return Refill();
@@ -284,12 +308,14 @@ class Refiller {
       return Refill{.why_not = "the WAL lacks entry " + number(log.first - 1) +
                                ", and the database ends at entry " + number(base->index)};
     }
+    log.last = std::min(log.last, limit);
+    if (base->index >= log.last) return Refill();
     if (log.auth || found.auth) {
       return Refill{.why_not =
                         "authentication is in use, and boltctl cannot determine which of the "
                         "older requests in the WAL were permitted"};
     }
-    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, *base));
+    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *base));
     if (difference) {
       return Refill{.why_not = "replaying the WAL does not reproduce the database's revision " +
                                std::to_string(*difference)};
@@ -311,10 +337,11 @@ class Refiller {
 
  private:
   /// Returns the first revision of the database that the replay has not reproduced.
-  Result<std::optional<std::int64_t>> replay_into_copy(const LogSurvey& log, const Anchor& base) {
+  Result<std::optional<std::int64_t>> replay_into_copy(const LogSurvey& log, const DbSurvey& found,
+                                                       const Anchor& base) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(roll_back(fs_, copy_, base));
-    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, base));
+    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, base, Index(found.consistent_index)));
     return first_difference(fs_, db_, copy_, base.revision);
   }
 
@@ -365,19 +392,30 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
     if (&run != &runs.back()) TRUSS_TRY(refiller.fill_gaps(std::move(run)));
   }
   TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back()));
-  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(runs.back(), found));
+  // The entries that a received snapshot has overtaken may never have been committed.
+  const Index superseded = superseded_through(evidence);
+  const bool overtaken = superseded > last_applied(found) && runs.back().first <= superseded;
+  // A member applies the newer entries itself, including the membership changes, alarms and users
+  // that a replay skips. It also checks first that they belong to its database.
+  const bool only_gaps = overtaken || target == RefillTarget::kSameMember;
+  const Index last_entry = runs.back().last;
+  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(std::move(runs.back()), found,
+                                                    only_gaps ? last_applied(found) : last_entry));
   if (foreign) out.mismatch = mismatches.front().why;
+  if (overtaken && out.why_not.empty()) {
+    out.why_not = "the database ends at entry " + number(applied) +
+                  ", and the member has received a snapshot at entry " + number(superseded) +
+                  "; if member/snap has a .snap.db file, salvage that file instead";
+  }
 
-  // An old record that stays missing must not cost the newest writes, which only the WAL has. A
-  // member applies them itself. The entries that a received snapshot has overtaken may never have
-  // been committed.
+  // An old record that stays missing must not cost the newest writes, which only the WAL has.
   const IndexRange newer{applied + 1, evidence.entries.good_through(applied)};
-  if (out.why_not.empty() || foreign || target == RefillTarget::kSameMember ||
-      applied == Index(0) || newer.last <= applied || superseded_through(evidence) > applied) {
+  if (out.why_not.empty() || foreign || only_gaps || applied == Index(0) || newer.last <= applied ||
+      superseded > applied) {
     return out;
   }
   TRUSS_TRY(refiller.apply_newer(evidence, newer));
-  const bool complete = !found.first_missing && newer.last == runs.back().last;
+  const bool complete = !found.first_missing && newer.last == last_entry;
   return Refill{newer.first, newer.last, complete ? "" : out.why_not, found.newest};
 }
 

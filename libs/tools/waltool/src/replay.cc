@@ -10,6 +10,7 @@
 #include "truss/mvcc/backend.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/txn.h"
+#include "truss/schema/records.h"
 
 namespace truss::waltool {
 namespace {
@@ -28,8 +29,7 @@ struct Replay::Impl {
   std::unique_ptr<mvcc::Backend> backend;
   std::unique_ptr<lease::Lessor> lessor;
   std::unique_ptr<mvcc::Store> store;
-  std::set<raft::NodeId>
-      without_space;  ///< the members with a NOSPACE alarm; 0 is an unknown member
+  std::set<raft::NodeId> without_space;  ///< the members with a NOSPACE alarm
 
   ~Impl() { close(); }
 
@@ -53,8 +53,13 @@ struct Replay::Impl {
     for (const std::int64_t id : before.leases)
       if (!lessor->contains(lease::LeaseId{id})) (void)lessor->grant(lease::LeaseId{id}, kLostTtl);
     store->set_lease_links(lessor.get());
-    if (before.no_space) without_space.insert(raft::kNoNode);
-    return {};
+    if (!before.keeps_alarms) return {};
+    return backend->for_each(schema::BucketId::kAlarm, [this](ByteView key, ByteView) {
+      const auto alarm = schema::decode_alarm(key);
+      if (alarm && alarm->type == schema::AlarmType::kNoSpace)
+        without_space.insert(raft::NodeId(alarm->member_id));
+      return Result<>();
+    });
   }
 
   /// Drops every error except corruption. A rejected request changed nothing when the member
@@ -89,9 +94,7 @@ struct Replay::Impl {
   Result<> run(const server::AlarmRequest& change) {
     if (change.alarm.alarm != server::AlarmType::kNoSpace) return {};
     if (change.action == server::AlarmAction::kActivate) without_space.insert(change.alarm.member);
-    if (change.action != server::AlarmAction::kDeactivate) return {};
-    without_space.erase(change.alarm.member);
-    without_space.erase(raft::kNoNode);
+    if (change.action == server::AlarmAction::kDeactivate) without_space.erase(change.alarm.member);
     return {};
   }
 };

@@ -13,11 +13,11 @@ namespace truss::waltool {
 
 /// The state that must exist before the first replayed entry.
 struct ReplayPreconditions {
-  std::vector<std::int64_t> leases;  ///< leases that the entries use or revoke but do not grant
-  bool no_space = false;             ///< the NOSPACE alarm, which rejects puts, was active
+  std::vector<std::int64_t> leases{};  ///< leases that the entries use or revoke but do not grant
+  bool keeps_alarms = false;  ///< the database's NOSPACE alarms, which reject puts, were active
 };
 
-/// Applies WAL entries to a database's keys, leases and alarms, as a member does. *Thread:* one.
+/// Applies WAL entries to a database's keys and leases, as a member does. *Thread:* one.
 class Replay {
  public:
   /// Opens the database at `db` for replay. *Errors:* those of opening the database.

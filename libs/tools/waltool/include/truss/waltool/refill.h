@@ -22,7 +22,7 @@ struct Refill {
 };
 
 enum class RefillTarget {
-  kSameMember,  ///< gets only committed entries, because a leader may replace the others
+  kSameMember,  ///< gets only the entries that it had applied, and applies the others itself
   kNewCluster,  ///< gets all entries, because any of them may be an acknowledged write
 };
 
