@@ -97,7 +97,8 @@ constexpr auto kTable = std::to_array<RecoveryCase>({
      [](Facts f, Flags) { return f.is_usable(); }},
 
     {"foreign-database",
-     "The database comes from a restore, or from another cluster than the intact WAL.",
+     "The database comes from a restore, or from another cluster than the intact WAL, or it has "
+     "keys but no consistent index.",
      "Exits. Correct `--wal-dir`, put the original back, or move the database aside.", kRefuse,
      [](Facts f, Flags) { return !f.belongs; }, [](Facts f, Flags) { return f.belongs.error(); }},
     {"rolled-back",
