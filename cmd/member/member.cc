@@ -1,6 +1,10 @@
 #include "member.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "descriptors.h"
@@ -82,6 +86,17 @@ Result<> check_database_fits(FileSystem& files, recovery::Volumes& volumes,
               "the cluster's database needs " + std::to_string(bytes) + " bytes, but " + data_dir +
                   " has only " + std::to_string(space->free_bytes) +
                   " bytes of free disk space; free some space or use a larger disk");
+}
+
+/// A member can start on existing files in a directory that it may not write, but it would exit
+/// when it needs its next WAL segment or snapshot. etcd checks this too. `dir` need not exist.
+Result<> check_writable(const std::string& dir) {
+  if (::faccessat(AT_FDCWD, dir.c_str(), R_OK | W_OK | X_OK, AT_EACCESS) == 0 || errno != EACCES)
+    return {};
+  return fail(Code::kPermissionDenied,
+              dir +
+                  ": permission denied; make the member's user the owner of this directory and "
+                  "its files, with permission to read and write them");
 }
 
 }  // namespace
@@ -183,17 +198,17 @@ Result<> Member::start_server() {
     discards_database = true;
     raise_stop_signal();
   };
+  const std::string member_dir = join_path(options.server.data_dir, "member");
+  const std::string snap_dir = join_path(member_dir, "snap");
+  const std::string wal_dir =
+      options.server.wal_dir.empty() ? join_path(member_dir, "wal") : options.server.wal_dir;
+  for (const std::string& dir : {snap_dir, wal_dir}) TRUSS_TRY(check_writable(dir));
   TRUSS_ASSIGN(server,
                server::Server::start(
                    options.server, {runtime, data_files, random, logger, process, peers, queries,
                                     *tokens, &data_files, free_bytes_in, &early_peer_port, download,
                                     discard_database, identify_file}));
-  const std::string member_dir = join_path(options.server.data_dir, "member");
-  const std::string& wal_dir = options.server.wal_dir;
-  for (const std::string& dir : {member_dir, join_path(member_dir, "snap"),
-                                 wal_dir.empty() ? join_path(member_dir, "wal") : wal_dir}) {
-    pinned_directories.pin(dir);
-  }
+  for (const std::string& dir : {member_dir, snap_dir, wal_dir}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

@@ -96,12 +96,14 @@ bool holds_whole_history(const waltool::Evidence& evidence) {
 
 /// Copying a backup over a data directory leaves the later `.snap` files in place, and so does a
 /// crash before a received snapshot is recorded in the WAL. Such a file is no proof of a loss,
-/// because the member and etcd start only from snapshots that the WAL records.
-void disregard_leftover_snaps(waltool::Evidence& evidence) {
-  if (!evidence.faults.empty() || !evidence.db || evidence.db_lost() ||
-      !waltool::mismatches_of(evidence).empty()) {
+/// because the member and etcd start only from snapshots that the WAL records. If the WAL has a
+/// fault, only the sync record can show that the fault hides no later entries.
+void disregard_leftover_snaps(waltool::Evidence& evidence,
+                              const std::optional<wal::SyncRecord>& synced) {
+  const bool end_known =
+      evidence.faults.empty() || (synced && synced->log.last_index <= evidence.entries.last());
+  if (!end_known || !evidence.db || evidence.db_lost() || !waltool::mismatches_of(evidence).empty())
     return;
-  }
   raft::Index reached = std::max({evidence.entries.last(), evidence.state.commit,
                                   raft::Index(evidence.db->meta.consistent_index)});
   for (const raft::SnapshotMark& mark : evidence.marks) reached = std::max(reached, mark.index);
@@ -131,9 +133,13 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
     forecast.outcome = Outcome::kNeedsPeers;
     forecast.detail = "it needs a copy of the database, and --initial-cluster must list them";
   }
-  if (forecast.cases.back() == "foreign-database" && waltool::mismatches_of(evidence).empty())
-    evidence.db_mismatch = "it comes from a restore or from another cluster";
-  if (forecast.outcome == Outcome::kStarts) disregard_leftover_snaps(evidence);
+  if (forecast.cases.back() == "foreign-database" && waltool::mismatches_of(evidence).empty()) {
+    evidence.db_mismatch = evidence.db && evidence.db->meta.consistent_index == 0
+                               ? "it has keys but no consistent index"
+                               : "it comes from a restore or from another cluster";
+  }
+  if (forecast.outcome == Outcome::kStarts || forecast.outcome == Outcome::kRepairs)
+    disregard_leftover_snaps(evidence, wal::read_sync_record(session.files, where.wal));
   const bool needs_peers = forecast.outcome == Outcome::kNeedsPeers;
   if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
   if (forecast.outcome == Outcome::kRepairs && evidence.db_loads && !evidence.db_before)

@@ -344,6 +344,15 @@ TEST_CASE("suspicious but readable logs are reported, not refused") {
   CHECK(contents.report.findings[2].find("back to commit 1 from 9") != std::string::npos);
 }
 
+TEST_CASE("an entry of term 0, which a hard state without a vote resembles, is reported") {
+  TestLog log;
+  log.create();
+  log.save(entries(1, 1, 10, 0), hard_state(1, 1, 1));
+  const auto contents = log.reopen();
+  REQUIRE(contents.report.findings.size() == 1);
+  CHECK(contents.report.findings[0].find("impossible term 0") != std::string::npos);
+}
+
 TEST_CASE("a commit past the last entry is reported") {
   TestLog log;
   log.create();

@@ -4,14 +4,15 @@ import shutil
 
 import pytest
 
-from e2e.repair.directories import QUICK, DataDir, put_keys
+from e2e.repair.directories import PAGE, QUICK, DataDir, put_keys
 from e2e.repair.next_commands import follow
 from e2e.repair.test_no_false_alarm import AND_CONTROL, TRUSS, flip_every_copy, start_as
 from harness import ETCD, etcdctl, run, walctl
-from harness.faults import SmallDisk, bind_mount
+from harness.faults import SmallDisk, bind_mount, overwrite
 from harness.namespaces import configure
 
 WITHOUT_TEMPORARY_FILES = shutil.ignore_patterns("*.tmp")
+UNPRIVILEGED = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.getuid() == 0 else []
 
 
 def back_up(lab, member):
@@ -111,17 +112,16 @@ def test_a_read_only_remount_stops_the_member_and_changes_nothing(lab, kind):
     assert not (member.data / "member/quarantine").exists()
 
 
-@pytest.mark.parametrize("name", ["snap/db", "wal"])
+@pytest.mark.parametrize("name, permissions", [("snap/db", 0), ("snap", 0), ("wal", 0), ("wal", 0o500)])
 @AND_CONTROL
-def test_files_without_access_are_not_taken_for_corrupt(lab, kind, name):
+def test_files_without_access_are_not_taken_for_corrupt(lab, kind, name, permissions):
     """A file of another owner and a file without permissions fail in the same way."""
-    wrapper = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.getuid() == 0 else []
-    member = lab.member(kind, *QUICK, wrapper=wrapper)
+    member = lab.member(kind, *QUICK, "--snapshot-count=1", wrapper=UNPRIVILEGED)
     member.put("key", "value")
     member.stop()
     path = member.data / "member" / name
     mode = path.stat().st_mode
-    path.chmod(0)
+    path.chmod(permissions)
     try:
         assert not member.launch().try_serving()
     finally:
@@ -130,6 +130,31 @@ def test_files_without_access_are_not_taken_for_corrupt(lab, kind, name):
     assert not (member.data / "member/quarantine").exists()
     if kind is TRUSS:  # etcd takes a WAL directory that it cannot list for an empty one.
         assert member.start().get("key") == "value"
+
+
+@AND_CONTROL
+def test_unreadable_snap_files_do_not_prevent_a_start(lab, kind):
+    member = lab.member(kind, *QUICK, "--snapshot-count=5", wrapper=UNPRIVILEGED)
+    put_keys(member, "key", 1, 12)
+    member.stop()
+    for snap in DataDir(member.data).snaps:
+        snap.chmod(0)
+    assert member.start().count() == 12
+
+
+def test_fsck_takes_no_leftover_snap_file_for_a_loss_after_a_rollback(lab):
+    """A copy of a running member can hold a sync record that is one sync ahead of its WAL."""
+    member = lab.member(TRUSS, *QUICK, "--snapshot-count=5")
+    put_keys(member, "key", 1, 12)
+    member.stop()
+    backup = DataDir(back_up(lab, member))
+    last_record = int([line.split() for line in walctl("dump", "--raw", backup.path).lines if line.split()[2:3] == ["state"]][-1][1])
+    overwrite(backup.wal, last_record, bytes(PAGE))
+    put_keys(member.start(), "trial", 1, 12)
+    member.stop()
+    run("cp", "-r", backup.path / "member", member.data)
+    assert [command.split()[:2] for command, _ in follow(lab, walctl("fsck", member.data, code=10))] == [["walctl", "repair"]]
+    assert member.start().count() == 12
 
 
 def test_fsck_does_not_claim_a_loss_if_only_the_wal_was_rolled_back(lab):

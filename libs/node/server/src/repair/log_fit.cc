@@ -74,7 +74,8 @@ bool lists_only_strangers(const DbSummary& db, const WalSurvey& wal, const DataD
 /// Whether the database has keys, although it has applied nothing but membership changes.
 bool has_unexplained_keys(std::uint64_t index, const WalSurvey& wal, const DataDir& dir,
                           FileSystem& files) {
-  if (!cluster::has_only_changes_through(wal.conf_changes, raft::Index(index))) return false;
+  if (index > 0 && !cluster::has_only_changes_through(wal.conf_changes, raft::Index(index)))
+    return false;
   if (!wal.is_complete()) return false;
   return std::ranges::any_of(DatabaseView::of_file(files, dir.db), [index](const auto& view) {
     return view->state().index == index && view->state().revision > 1;
@@ -173,6 +174,13 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
   if (!foreign && !has_unexplained_keys(db.meta.consistent_index, wal, dir, files) &&
       !is_restored_without_wal(db, wal, dir, files) && !ignores_restored_wal(db, wal, dir, files)) {
     return {};
+  }
+  if (!foreign && db.meta.consistent_index == 0) {
+    return fail(Code::kFailedPrecondition,
+                dir.db +
+                    ": the database has keys but no consistent index, so the member would apply "
+                    "its WAL a second time; put the original database back, or move this database "
+                    "aside so that the member rebuilds its database");
   }
   return fail(
       Code::kFailedPrecondition,

@@ -1,6 +1,7 @@
 #include "start/data_dir.h"
 
 #include <algorithm>
+#include <cerrno>
 
 #include "repair/log_fit.h"
 #include "requests/log_request.h"
@@ -44,15 +45,17 @@ Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, 
   return {};
 }
 
-/// Returns the snapshot of `record` from its `.snap` file. If that file is missing, is corrupt or
-/// has no v2 data, the result has no data, provided that `db` can supply the membership.
+/// Returns the snapshot of `record` from its `.snap` file. If that file is missing, is corrupt,
+/// belongs to another user or has no v2 data, the result has no data, provided that `db` can supply
+/// the membership.
 Result<std::optional<raft::Snapshot>> recorded_snapshot(const DataDir& dir, FileSystem& files,
                                                         const wal::SnapshotRecord& record,
                                                         const DbSummary& db) {
   const std::string path = join_path(dir.snap, snap::snap_file_name(record.mark));
   if (exists(files, path)) {
-    TRUSS_ASSIGN(const std::string bytes, read_file(files, path, kMaxSnapBytes));
-    auto snapshot = snap::decode_snap_file(bytes);
+    const auto bytes = read_file(files, path, kMaxSnapBytes);
+    if (!bytes && bytes.error().sys_errno != EACCES) return Unexpected(bytes.error());
+    auto snapshot = snap::decode_snap_file(bytes ? ByteView(*bytes) : ByteView());
     if (snapshot && !snapshot->data.empty()) return std::optional(*std::move(snapshot));
   }
   if (!replaces_snap_file(db, record)) return std::optional<raft::Snapshot>();
@@ -174,7 +177,8 @@ Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResu
       verdict.snapshot ? verdict.start() == raft::SnapshotMark{raft::Index(applied), raft::Term{1}}
                        : applied > 0 && applied <= log.entries.size() &&
                              log.entries[applied - 1].term == raft::Term{1};
-  if (!verdict.received_db.empty() || (!unlisted && !at_bootstrap)) return {};
+  const bool lacks_index = verdict.db_exists && applied == 0;
+  if (!verdict.received_db.empty() || (!unlisted && !at_bootstrap && !lacks_index)) return {};
   return check_database_belongs(verdict.db, survey_wal(files, dir.wal), dir, files);
 }
 
