@@ -9,7 +9,7 @@ export CCACHE_BASEDIR=$TRUSS_ROOT CCACHE_NOHASHDIR=1
 
 # Every source as it is at this commit has passed the linter, every header compiled alone. What has not changed since is left out by
 # scripts/check and looked at by `scripts/soak lint`. Move it on to a commit at which either has passed.
-TRUSS_LINTED=6b2cfdf7
+TRUSS_LINTED=1ddbb572
 
 say() { printf '%s\n' "truss: $*" >&2; }
 
