@@ -70,12 +70,13 @@ std::string keys_text(const schema::MissingHistory& missing) {
 void add_history(tool::Record& record, const Salvaged& salvaged) {
   if (!salvaged.missing) return;
   const Refilled& refilled = salvaged.refilled;
-  if (refilled.first_entry > 0)
-    record.add("entries replayed from the WAL", "refilled",
-               std::to_string(refilled.first_entry) + " to " + std::to_string(refilled.last_entry));
+  if (refilled.first.value() > 0)
+    record.add(
+        "entries replayed from the WAL", "refilled",
+        std::to_string(refilled.first.value()) + " to " + std::to_string(refilled.last.value()));
   if (!refilled.why_not.empty())
-    record.add(refilled.first_entry > 0 ? "reason other entries were not replayed"
-                                        : "reason the WAL was not replayed",
+    record.add(refilled.first.value() > 0 ? "reason other entries were not replayed"
+                                          : "reason the WAL was not replayed",
                "notRefilled", refilled.why_not);
   std::string missing = revisions_text(salvaged.missing->revisions);
   const std::int64_t last = salvaged.last_known();
@@ -96,8 +97,8 @@ void add_history(tool::Record& record, const Salvaged& salvaged) {
 
 void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
   if (!salvaged.missing) return;
-  json.field("refilledFrom", salvaged.refilled.first_entry)
-      .field("refilledThrough", salvaged.refilled.last_entry)
+  json.field("refilledFrom", salvaged.refilled.first.value())
+      .field("refilledThrough", salvaged.refilled.last.value())
       .field("notRefilled", salvaged.refilled.why_not);
   json.key("missingRevisions").begin_array();
   for (const auto& [first, last] : salvaged.missing->revisions)
@@ -231,19 +232,41 @@ Result<> mark_missing(FileSystem& fs, const std::string& path,
   return tx.commit();
 }
 
+/// Adds the losses that the remaining records do not reveal: those among compacted revisions, and
+/// those inside a revision.
+void add_losses(std::vector<schema::RevisionRange> ranges, schema::MissingHistory& missing) {
+  ranges.insert(ranges.end(), missing.revisions.begin(), missing.revisions.end());
+  std::ranges::sort(ranges, {}, &schema::RevisionRange::first);
+  std::vector<schema::RevisionRange>& merged = missing.revisions;
+  merged.clear();
+  for (const schema::RevisionRange& range : ranges) {
+    // Revision 1 has no records, and the report treats the end of the history separately.
+    const std::int64_t first = std::max<std::int64_t>(range.first, 2);
+    const std::int64_t last = std::min(range.last, missing.last);
+    if (first > last) continue;
+    if (merged.empty() || first > merged.back().last + 1) merged.push_back({first, last});
+    merged.back().last = std::max(merged.back().last, last);
+  }
+}
+
 /// Replays the WAL into a salvaged etcd database and records which revisions are still missing.
 /// For a new file, it also appends the hash that makes the file a snapshot.
 Result<> complete(Session& session, const std::string& source, const SalvageArguments& arguments,
                   Replacement& result, Salvaged& salvaged) {
   TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
     if (!missing_of(session.temporaries, made)) return {};
-    auto refilled =
-        refill(session.temporaries, source, arguments.wal_dir, made, arguments.out.in_place);
+    waltool::SalvageLosses losses{.any = !salvaged.report.whole()};
+    for (const auto& [first, last] : salvaged.report.lost_revisions)
+      losses.revisions.push_back({first, last});
+    auto refilled = refill(session.temporaries, source, arguments.wal_dir, made,
+                           arguments.out.in_place, losses);
     salvaged.refilled =
-        refilled ? *std::move(refilled) : Refilled{.why_not = refilled.error().message};
+        refilled ? *std::move(refilled) : Refilled{{.why_not = refilled.error().message}};
     salvaged.missing = missing_of(session.temporaries, made);
-    return salvaged.missing ? mark_missing(session.temporaries, made, *salvaged.missing)
-                            : Result<>();
+    if (!salvaged.missing) return {};
+    Result<> marked = mark_missing(session.temporaries, made, *salvaged.missing);
+    add_losses(losses.revisions, *salvaged.missing);
+    return marked;
   }));
   return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
 }
@@ -317,11 +340,16 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
                   << cluster::kRevisionBumpFlags << "\n";
     }
   }
-  if (salvaged.refilled.first_entry > 0 && !salvaged.refilled.mismatch.empty()) {
+  if (salvaged.refilled.first.value() > 0 && !salvaged.refilled.mismatch.empty()) {
     console.err << "boltctl: warning: " << salvaged.refilled.mismatch
                 << ". The WAL was replayed, because corruption can have the same effect. If the "
                    "files come from different clusters, salvage a copy of the original database "
                    "outside the data directory\n";
+  }
+  if (salvaged.refilled.keys_in_doubt > 0) {
+    console.err << "boltctl: warning: the WAL has supplied " << salvaged.refilled.keys_in_doubt
+                << " keys of the missing revisions. If an unreadable WAL entry deleted one of them "
+                   "before the last compaction, that key exists again\n";
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
   return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;

@@ -38,7 +38,11 @@ void add_state_option(tool::Command& command, std::int64_t* slot) {
 std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path) {
   const std::string db = db_path(fs, path);
   const tool::MemberFiles member = tool::member_files(fs, path);
-  if (!member.wal.empty() && member.db == db) return {"walctl", "fsck", path};
+  // A member that keeps its WAL elsewhere can repair its database too, and walctl asks for the
+  // path.
+  const bool has_wal =
+      !member.wal.empty() || exists(fs, join_path(parent_path(member.snap), "wal-location"));
+  if (member.db == db && has_wal) return {"walctl", "fsck", path};
   return {"boltctl", "salvage", db, "--to", tool::beside(db, ".salvaged")};
 }
 

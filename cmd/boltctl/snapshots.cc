@@ -5,12 +5,11 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
-#include "truss/waltool/refill.h"
 
 namespace truss::boltctl {
 
 Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::string& wal_dir,
-                        const std::string& db, bool in_place) {
+                        const std::string& db, bool in_place, waltool::SalvageLosses& losses) {
   Refilled out;
   const auto own = tool::db_of(fs, source);
   const auto where = waltool::locate(fs, source, wal_dir);
@@ -21,14 +20,8 @@ Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::st
   }
   using enum waltool::RefillTarget;
   TRUSS_ASSIGN(waltool::Refill given,
-               waltool::refill(fs, *where, db, in_place ? kSameMember : kNewCluster));
-  out.has_log = true;
-  out.mismatch = std::move(given.mismatch);
-  out.unverified_after = given.unverified_after;
-  out.first_entry = given.first.value();
-  out.last_entry = given.last.value();
-  out.why_not = std::move(given.why_not);
-  return out;
+               waltool::refill(fs, *where, db, in_place ? kSameMember : kNewCluster, losses));
+  return Refilled{std::move(given), true};
 }
 
 Result<> seal(File& image) {

@@ -32,5 +32,6 @@ truss_library(waltool
     src/newer_entries.cc
     src/bumped_db.cc
     src/output_path.cc
+    src/refill_survey.cc
   PUBLIC common raft cluster schema snap tool wal
   PRIVATE auth bolt mvcc lease proto server)

@@ -223,11 +223,10 @@ def test_a_replay_does_not_bring_back_a_revoked_lease(lab):
 
 def test_a_salvage_in_place_leaves_the_newer_entries_to_the_member(lab):
     member = with_old_needle(lab).start(ONLY_IN_THE_WAL)
-    member.put("new", "value")
-    set_alarm(member, "ACTIVATE")
+    put_keys(member, "new", 1, 2)
     member.kill()
-    boltctl("salvage", member.data, "--in-place", "--discard-original")
-    assert member.start().get("new") == "value" and "NOSPACE" in member.ctl("alarm", "list").out
+    assert boltctl("salvage", member.data, "--in-place", "-o", "json").json["refilledFrom"] == 0
+    assert member.start().get("new2") == "value 2"
 
 
 def test_a_salvage_in_place_does_not_fit_a_restored_database_to_its_old_wal(lab):

@@ -138,6 +138,7 @@ Result<> Salvager::element(const bolt::KeyValue& kv, std::uint64_t page) {
          "pair " + truss::quoted(kv.key.substr(0, 64)) + " is outside any bucket and was skipped");
     return {};
   }
+  note_lost_revisions(kv.key);
   last_.back() = kv.key;
   ++report_.pairs;
   return builder_.put(kv.key, kv.value);
@@ -145,6 +146,7 @@ Result<> Salvager::element(const bolt::KeyValue& kv, std::uint64_t page) {
 
 Result<> Salvager::enter(ByteView name, std::uint64_t sequence) {
   TRUSS_TRY(builder_.begin_bucket(name, sequence));
+  note_lost_revisions({});
   if (names_.empty()) {
     top_names_.insert(name);
     if (report_.homeless && !in_lost_found_) report_.guessed.emplace_back(name);
@@ -158,6 +160,7 @@ Result<> Salvager::enter(ByteView name, std::uint64_t sequence) {
 }
 
 Result<> Salvager::leave() {
+  note_lost_revisions({});
   last_.pop_back();
   names_.pop_back();
   return builder_.end_bucket();

@@ -64,8 +64,28 @@ bool Salvager::is_misplaced(std::uint64_t id, const Place& place) const {
 void Salvager::note_end(const Place& place) {
   if (place.kind != LeafKind::kRevisions) return;
   report_.end_unknown |= !place.bounds.has_high;
-  if (const auto named = schema::decode_revision(place.first))
-    report_.named_revision = std::max(report_.named_revision, named->revision.main);
+  const auto named = schema::decode_revision(place.first);
+  if (!named) return;
+  report_.named_revision = std::max(report_.named_revision, named->revision.main);
+  if (gap_revision_ == 0) gap_revision_ = named->revision.main;
+}
+
+/// Records the revisions between the last written key and `next_key`, if something was lost there.
+/// The result alone would not show a loss among compacted revisions, or inside one revision.
+void Salvager::note_lost_revisions(ByteView next_key) {
+  const std::uint64_t losses = report_.open_gaps + report_.lost_elements;
+  const std::int64_t named = std::exchange(gap_revision_, 0);
+  if (std::exchange(noted_losses_, losses) == losses || expected_kind() != LeafKind::kRevisions)
+    return;
+  const auto before = schema::decode_revision(last_.back());
+  const auto after = schema::decode_revision(next_key);
+  const std::int64_t previous = before ? before->revision.main : 1;
+  const std::int64_t last =
+      after ? after->revision.main - (after->revision.sub == 0 ? 1 : 0) : INT64_MAX;
+  const std::int64_t first = std::min(named >= previous ? named : previous + 1, last);
+  auto& lost = report_.lost_revisions;
+  if (lost.size() < SalvageReport::kMaxNotes) lost.emplace_back(first, last);
+  lost.back().second = last;
 }
 
 Orphans::Gathered Salvager::proved_for(const Place& place) {

@@ -1,33 +1,25 @@
 #include "truss/waltool/refill.h"
 
 #include <algorithm>
-#include <functional>
+#include <map>
 #include <optional>
 #include <set>
-#include <unordered_map>
 
 #include "file_copy.h"
 #include "number.h"
+#include "refill_survey.h"
 #include "replay.h"
 #include "request.h"
-#include "truss/bolt/bolt.h"
-#include "truss/common/crc32c.h"
-#include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
-#include "truss/schema/history.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
-#include "truss/schema/revision.h"
 #include "truss/server/offline_apply.h"
 #include "truss/waltool/belonging.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
 
-// The WAL stores no revision numbers. A put that appears in both the WAL and the database links an
-// entry to its revision. If database records are missing, replay starts at the last such link
-// before the gap. The records that the database had after the gap then verify the result.
 namespace truss::waltool {
 namespace {
 
@@ -35,151 +27,6 @@ using raft::Index;
 using schema::bucket_name;
 using schema::BucketId;
 using schema::RevisionKey;
-
-std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
-  const std::uint64_t low = crc32c(value, static_cast<std::uint32_t>(lease));
-  return std::uint64_t{crc32c(key)} << 32 | low;
-}
-
-/// A summary of one run of consecutive, readable WAL entries.
-struct LogSurvey {
-  Index first{};
-  Index last{};
-  bool founded =
-      false;  ///< the cluster was restored from a snapshot, whose keys are not in the WAL
-  bool auth = false;
-  /// Maps the checksum of each put to its entry's index, or to 0 if two puts are identical.
-  std::unordered_map<std::uint64_t, Index> puts{};
-  std::vector<Index> sure{};  ///< the entries that are plain puts; each created a revision
-
-  void add(const LogEntry& entry) {
-    if (first == Index(0)) first = entry.index;
-    last = entry.index;
-    if (entry.type != raft::EntryType::kNormal) return;
-    for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
-      if (touch.kind != OperationKind::kPut) continue;
-      const auto [it, fresh] = puts.emplace(put_sum(touch.key, touch.value, touch.lease), last);
-      if (!fresh) it->second = Index(0);
-    }
-    const LoggedRequest request = decode_request(entry.data);
-    if (std::holds_alternative<mvcc::PutRequest>(request)) sure.push_back(last);
-    auth |= std::holds_alternative<auth::Request>(request);
-  }
-
-  /// Returns true if an entry in (from, to] is a plain put.
-  bool puts_within(Index from, Index to) const {
-    const auto next = std::ranges::upper_bound(sure, from);
-    return next != sure.end() && *next <= to;
-  }
-};
-
-/// Returns the newest runs of the entries up to `limit`, in log order. There is at least one.
-Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, Index limit) {
-  constexpr std::size_t kMaxRuns = 8;  // Each run can cost a copy of the database.
-  std::vector<LogSurvey> runs(1);
-  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index > limit) return false;
-    if (runs.back().last > Index(0) && entry.index != runs.back().last + 1) runs.emplace_back();
-    if (runs.size() > kMaxRuns) runs.erase(runs.begin());
-    runs.back().add(entry);
-    return true;
-  }));
-  return runs;
-}
-
-/// Links an entry to the revision that it created.
-struct Anchor {
-  Index index{};
-  std::int64_t revision = 0;
-};
-
-/// A summary of the database, with the points at which it matches the WAL.
-struct DbSurvey {
-  std::uint64_t consistent_index = 0;
-  std::int64_t newest = 0;
-  std::int64_t compacted = 0;
-  bool auth = false;
-  std::optional<std::int64_t> first_missing;
-  std::vector<Anchor> anchors;  ///< newest first
-};
-
-using Visit = std::function<Result<>(const schema::DecodedRevision&, const bolt::KeyValue&)>;
-
-/// Calls `visit` for each record whose revision is `from` or later.
-Result<> each_record(bolt::Tx& tx, std::int64_t from, const Visit& visit) {
-  TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
-  if (!keys) return {};
-  bolt::Cursor cursor = keys->cursor();
-  TRUSS_ASSIGN(auto pair, cursor.seek(RevisionKey({from, 0}).view()));
-  while (pair) {
-    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
-    TRUSS_TRY(visit(at, *pair));
-    TRUSS_ASSIGN(pair, cursor.next());
-  }
-  return {};
-}
-
-/// Returns the anchors whose order agrees with the WAL, newest first. `found` is sorted by
-/// revision.
-std::vector<Anchor> in_order(const std::vector<Anchor>& found) {
-  std::vector<Anchor> out;
-  for (auto it = found.rbegin(); it != found.rend(); ++it)
-    if (it->index > Index(0) && (out.empty() || it->index < out.back().index)) out.push_back(*it);
-  return out;
-}
-
-Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  DbSurvey out;
-  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
-  out.consistent_index = meta.consistent_index;
-  out.compacted = std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
-  TRUSS_ASSIGN(out.auth, schema::read_auth_enabled(tx));
-  TRUSS_ASSIGN(const schema::MissingHistory missing, schema::missing_history(tx));
-  if (!missing.revisions.empty()) out.first_missing = missing.revisions.front().first;
-  std::vector<Anchor> found;
-  std::unordered_map<std::uint64_t, std::size_t> met;
-  TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
-    out.newest = at.revision.main;
-    if (at.tombstone || pair.value.empty()) return {};
-    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
-    const std::uint64_t sum = put_sum(kv.key, kv.value, kv.lease);
-    const auto put = log.puts.find(sum);
-    if (put == log.puts.end() || put->second == Index(0)) return {};
-    const auto [it, fresh] = met.emplace(sum, found.size());
-    if (!fresh) found[it->second].index = Index(0);  // ambiguous: one of the two predates the WAL
-    found.push_back({fresh ? put->second : Index(0), at.revision.main});
-    return {};
-  }));
-  out.anchors = in_order(found);
-  // Only the WAL can reveal that records are missing after the newest one.
-  const Index newest = out.anchors.empty() ? Index(0) : out.anchors.front().index;
-  if (!out.first_missing && log.puts_within(newest, Index(out.consistent_index)))
-    out.first_missing = out.newest + 1;
-  return out;
-}
-
-/// Chooses where replay starts: the database is complete up to and including the returned anchor.
-std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db) {
-  if (!db.first_missing && db.consistent_index > 0)
-    return Anchor{Index(db.consistent_index), db.newest};
-  if (log.first == Index(1) && !log.founded) return Anchor{Index(0), 1};
-  for (const Anchor& anchor : db.anchors) {
-    const bool before_gap = !db.first_missing || anchor.revision < *db.first_missing;
-    if (before_gap && anchor.revision >= db.compacted && anchor.index + 1 >= log.first)
-      return anchor;
-  }
-  return std::nullopt;
-}
-
-/// Returns the last entry that the database has applied, or the maximum if it has lost its index.
-/// That index can come from an outdated page, so a later record counts too if a replay verifies it.
-Index last_applied(const DbSurvey& db) {
-  if (db.consistent_index == 0) return Index(UINT64_MAX);
-  const bool verified = db.first_missing && !db.anchors.empty();
-  return std::max(Index(db.consistent_index), verified ? db.anchors.front().index : Index(0));
-}
 
 /// Removes all revisions after `base` from the database and resets its consistent index.
 Result<> roll_back(FileSystem& fs, const std::string& path, const Anchor& base) {
@@ -199,6 +46,15 @@ Result<> roll_back(FileSystem& fs, const std::string& path, const Anchor& base) 
     TRUSS_TRY(meta->remove(schema::kScheduledCompactKey));
     TRUSS_TRY(meta->remove(schema::kFinishedCompactKey));
   }
+  return tx.commit();
+}
+
+Result<> clear_buckets(FileSystem& fs, const std::string& path) {
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+  TRUSS_TRY(schema::create_buckets(tx));
+  for (const ByteView name : schema::kBucketNames) TRUSS_TRY(tx.remove_bucket(name));
+  TRUSS_TRY(schema::create_buckets(tx));
   return tx.commit();
 }
 
@@ -268,34 +124,114 @@ Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, co
   return done;
 }
 
-std::string why_no_base(const LogSurvey& log, const DbSurvey& db) {
-  const std::string gap = "revision " + std::to_string(db.first_missing.value_or(db.newest + 1));
-  if (db.first_missing && *db.first_missing <= db.compacted)
-    return gap + " is missing and predates the last compaction";
-  return gap + " is missing and predates the first WAL entry, " + number(log.first);
+/// A record of the bucket `key`.
+struct StoredPut {
+  std::string revision;
+  std::string value;
+  std::int64_t lease = 0;
+};
+using PutsByKey = std::map<std::string, StoredPut, std::less<>>;
+
+/// Returns the records of the revisions `lost` that a compaction at `compacted` keeps.
+Result<PutsByKey> kept_by_compaction(FileSystem& fs, const std::string& path,
+                                     const std::vector<schema::RevisionRange>& lost,
+                                     std::int64_t compacted) {
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  PutsByKey kept;
+  TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+    if (at.revision.main > compacted) return {};
+    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
+    kept.erase(std::string(kv.key));
+    const auto range =
+        std::ranges::lower_bound(lost, at.revision.main, {}, &schema::RevisionRange::last);
+    if (at.tombstone || range == lost.end() || range->first > at.revision.main) return {};
+    kept.emplace(kv.key, StoredPut{std::string(pair.key), std::string(pair.value), kv.lease});
+    return {};
+  }));
+  return kept;
+}
+
+/// Removes the keys that `entry` may have deleted.
+void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
+  if (entry.type != raft::EntryType::kNormal) return;
+  const LoggedRequest request = decode_request(entry.data);
+  if (const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
+      revoke && revoke->id != 0)
+    std::erase_if(puts, [&](const auto& put) { return put.second.lease == revoke->id; });
+  for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
+    if (touch.kind != OperationKind::kDeleteRange) continue;
+    const auto is_deleted = [&](ByteView key) {
+      if (touch.range_end.empty()) return key == touch.key;
+      return touch.range_end == ByteView("\0", 1) || key < touch.range_end;
+    };
+    for (auto put = puts.lower_bound(touch.key); put != puts.end() && is_deleted(put->first);)
+      put = puts.erase(put);
+  }
 }
 
 /// Each step replays into a copy of the database, so a failed step changes nothing.
 class Refiller {
  public:
-  Refiller(FileSystem& fs, const DataDir& dir, const std::string& db)
-      : fs_(fs), dir_(dir), db_(db), copy_(db + ".refilled") {}
+  Refiller(FileSystem& fs, const DataDir& dir, const std::string& db,
+           std::vector<schema::RevisionRange>& lost)
+      : fs_(fs), dir_(dir), db_(db), copy_(db + ".refilled"), lost_(lost) {}
   Refiller(const Refiller&) = delete;
   Refiller& operator=(const Refiller&) = delete;
   ~Refiller() { (void)fs_.remove(copy_); }
 
+  /// Replaces all of etcd's buckets with the result of the entries 1 to `last`, if that result has
+  /// every record of the database. Returns whether it has done so.
+  Result<bool> rebuild(const Evidence& evidence, const DbSurvey& found, Index last) {
+    if (!apply_from_start(evidence, last)) return false;
+    TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
+    TRUSS_ASSIGN(const DbSurvey rebuilt, survey_db(fs_, copy_, {}, {}));
+    // A raised revision leaves no entry, and a compaction can have removed its record.
+    if (difference || std::max(rebuilt.newest, rebuilt.compacted) < found.compacted) return false;
+    TRUSS_TRY(fs_.rename(copy_, db_));
+    lost_.clear();
+    return true;
+  }
+
+  /// Takes the missing keys of compacted revisions from a run that starts the history and that
+  /// unreadable entries follow. Returns the number of those keys.
+  Result<std::uint64_t> fill_compacted(const Evidence& evidence, const LogSurvey& log) {
+    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, lost_));
+    if (found.anchors.empty() || lost_.empty() || lost_.front().first > found.compacted) return 0;
+    const Anchor end = found.anchors.front();
+    if (!apply_from_start(evidence, end.index)) return 0;
+    TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
+    if (difference && *difference <= end.revision) return 0;
+    TRUSS_ASSIGN(PutsByKey puts, kept_by_compaction(fs_, copy_, lost_, found.compacted));
+    // A compaction leaves no trace of a deletion.
+    TRUSS_TRY(each_entry(fs_, dir_, [&](const LogEntry& entry) {
+      if (entry.index > end.index) drop_deleted(entry, puts);
+      return entry.index < last_applied(found);
+    }));
+    TRUSS_ASSIGN(const auto db, bolt::DB::open(fs_, db_, {.low_memory = true}));
+    TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+    TRUSS_ASSIGN(bolt::Bucket keys, tx.create_bucket_if_absent(bucket_name(BucketId::kKey)));
+    for (const auto& [key, put] : puts) TRUSS_TRY(keys.put(put.revision, put.value));
+    TRUSS_TRY(tx.commit());
+    return puts.size();
+  }
+
   /// Takes missing records from a run that unreadable entries follow. Only a later record that the
   /// run reproduces proves that its entries took effect.
   Result<> fill_gaps(LogSurvey log) {
-    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log));
+    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, lost_));
     const auto base = choose_base(log, found);
-    if (!base || log.auth || found.auth || found.anchors.empty() || !found.first_missing) return {};
+    if (!base || needs_authentication(log, found) || found.anchors.empty() || !found.first_missing)
+      return {};
     const Anchor end = found.anchors.front();
     if (end.revision <= *found.first_missing) return {};
     log.last = end.index;
     TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *base));
     if (difference && *difference <= end.revision) return {};
-    return take_records(std::max(base->revision, found.compacted) + 1, end.revision);
+    const std::int64_t first = std::max(base->revision, found.compacted) + 1;
+    TRUSS_TRY(take_records(first, end.revision));
+    note_complete({first, end.revision});
+    return {};
   }
 
   /// Replaces everything from the oldest gap up to the entry `limit`, if the last run reaches back
@@ -310,7 +246,7 @@ class Refiller {
     }
     log.last = std::min(log.last, limit);
     if (base->index >= log.last) return Refill();
-    if (log.auth || found.auth) {
+    if (needs_authentication(log, found)) {
       return Refill{.why_not =
                         "authentication is in use, and boltctl cannot determine which of the "
                         "older requests in the WAL were permitted"};
@@ -321,21 +257,45 @@ class Refiller {
                                std::to_string(*difference)};
     }
     TRUSS_TRY(fs_.rename(copy_, db_));
+    // Without a gap, the replay has only added entries, and a lost end of the history stays lost.
+    if (found.first_missing) note_complete({base->revision + 1, INT64_MAX});
     return Refill{base->index + 1, log.last};
   }
 
   /// Applies the entries that follow the database, as a member would, and leaves any gaps open.
   Result<> apply_newer(const Evidence& evidence, IndexRange range) {
-    TRUSS_ASSIGN(const auto entries, read_entries(fs_, dir_, evidence, range));
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
-    ThreadRuntime runtime;
-    SystemProcess process;
-    NullLogger logger;
-    TRUSS_TRY(server::apply_offline({runtime, fs_, process, logger, copy_}, entries));
+    TRUSS_TRY(apply_to_copy(evidence, range));
     return fs_.rename(copy_, db_);
   }
 
  private:
+  Result<> apply_to_copy(const Evidence& evidence, IndexRange range) {
+    TRUSS_ASSIGN(const auto entries, read_entries(fs_, dir_, evidence, range));
+    ThreadRuntime runtime;
+    SystemProcess process;
+    NullLogger logger;
+    return server::apply_offline({runtime, fs_, process, logger, copy_}, entries);
+  }
+
+  /// Applies the entries 1 to `last`, as a member would, to a copy without etcd's buckets.
+  Result<> apply_from_start(const Evidence& evidence, Index last) {
+    constexpr std::uint64_t kMaxWalBytes = std::uint64_t{1}
+                                           << 30;  // The entries are held in memory.
+    std::uint64_t bytes = 0;
+    for (const auto& segment : evidence.segments) bytes += segment.used_bytes;
+    if (bytes > kMaxWalBytes) return fail(Code::kResourceExhausted, "the WAL is too large");
+    TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
+    TRUSS_TRY(clear_buckets(fs_, copy_));
+    return apply_to_copy(evidence, {Index(1), last});
+  }
+
+  void note_complete(schema::RevisionRange complete) {
+    for (schema::RevisionRange& range : lost_)
+      if (range.last <= complete.last) range.last = std::min(range.last, complete.first - 1);
+    std::erase_if(lost_, [](const auto& range) { return range.last < range.first; });
+  }
+
   /// Returns the first revision of the database that the replay has not reproduced.
   Result<std::optional<std::int64_t>> replay_into_copy(const LogSurvey& log, const DbSurvey& found,
                                                        const Anchor& base) {
@@ -363,12 +323,13 @@ class Refiller {
   const DataDir& dir_;
   const std::string& db_;
   const std::string copy_;
+  std::vector<schema::RevisionRange>& lost_;
 };
 
 }  // namespace
 
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
-                      RefillTarget target) {
+                      RefillTarget target, SalvageLosses& losses) {
   TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
   // A corrupt database of etcd, which has no checksums, can look like one of another history. The
   // WAL in the same data directory is therefore still tried, but a path that was typed is not.
@@ -386,12 +347,17 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
                                                         : Index(UINT64_MAX);
   TRUSS_ASSIGN(std::vector<LogSurvey> runs, survey_log(fs, dir, end));
-  Refiller refiller(fs, dir, db);
+  Refiller refiller(fs, dir, db, losses.revisions);
+  std::uint64_t keys_in_doubt = 0;
   for (LogSurvey& run : runs) {
     run.founded = founded_through(evidence) > Index(0);
+    if (&run == &runs.back() && run.last >= applied) break;
+    if (run.starts_history()) {
+      TRUSS_ASSIGN(keys_in_doubt, refiller.fill_compacted(evidence, run));
+    }
     if (&run != &runs.back()) TRUSS_TRY(refiller.fill_gaps(std::move(run)));
   }
-  TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back()));
+  TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back(), losses.revisions));
   // The entries that a received snapshot has overtaken may never have been committed.
   const Index superseded = superseded_through(evidence);
   const bool overtaken = superseded > last_applied(found) && runs.back().first <= superseded;
@@ -399,8 +365,14 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   // that a replay skips. It also checks first that they belong to its database.
   const bool only_gaps = overtaken || target == RefillTarget::kSameMember;
   const Index last_entry = runs.back().last;
-  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(std::move(runs.back()), found,
-                                                    only_gaps ? last_applied(found) : last_entry));
+  const Index limit = only_gaps ? std::min(last_applied(found), last_entry) : last_entry;
+  if (losses.any && runs.back().starts_history() && last_entry >= applied && !foreign &&
+      superseded == Index(0)) {
+    TRUSS_ASSIGN(const bool rebuilt, refiller.rebuild(evidence, found, limit));
+    if (rebuilt) return Refill{Index(1), limit};
+  }
+  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(std::move(runs.back()), found, limit));
+  out.keys_in_doubt = keys_in_doubt;
   if (foreign) out.mismatch = mismatches.front().why;
   if (overtaken && out.why_not.empty()) {
     out.why_not = "the database ends at entry " + number(applied) +
@@ -416,7 +388,8 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   }
   TRUSS_TRY(refiller.apply_newer(evidence, newer));
   const bool complete = !found.first_missing && newer.last == last_entry;
-  return Refill{newer.first, newer.last, complete ? "" : out.why_not, found.newest};
+  return Refill{newer.first,  newer.last, complete ? "" : out.why_not,
+                found.newest, {},         keys_in_doubt};
 }
 
 }  // namespace truss::waltool

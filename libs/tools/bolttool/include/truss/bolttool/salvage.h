@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "truss/bolttool/image.h"
@@ -47,6 +48,10 @@ struct SalvageReport {
   std::vector<Apart> apart{};
   bool end_unknown = false;  ///< the newest revisions of an etcd db may be gone without a trace
   std::int64_t named_revision = 0;  ///< the highest with which a lost page is known to have begun
+
+  /// The first and last revision of each place where the bucket `key` has lost records, in order.
+  /// A loss at the end of the bucket reaches INT64_MAX. There are at most kMaxNotes.
+  std::vector<std::pair<std::int64_t, std::int64_t>> lost_revisions{};
 
   bool whole() const { return notes.empty() && notes_left_out == 0; }
 };

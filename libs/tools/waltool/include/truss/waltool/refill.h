@@ -3,13 +3,21 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "truss/common/error.h"
 #include "truss/common/file_system.h"
 #include "truss/raft/types.h"
+#include "truss/schema/history.h"
 #include "truss/waltool/data_dir.h"
 
 namespace truss::waltool {
+
+/// What a salvage knows about its own losses.
+struct SalvageLosses {
+  bool any = false;                                ///< the original file was corrupt
+  std::vector<schema::RevisionRange> revisions{};  ///< these lack records; in ascending order
+};
 
 /// The result of replaying a member's WAL into a salvaged database.
 struct Refill {
@@ -19,6 +27,9 @@ struct Refill {
   /// The newest salvaged revision, if the entries were applied on top of it without verification.
   std::optional<std::int64_t> unverified_after{};
   std::string mismatch{};  ///< why the WAL seems to have another history, if it was tried anyway
+  /// The number of keys that were restored to compacted revisions, although an unreadable entry may
+  /// have deleted them.
+  std::uint64_t keys_in_doubt = 0;
 };
 
 enum class RefillTarget {
@@ -26,16 +37,18 @@ enum class RefillTarget {
   kNewCluster,  ///< gets all entries, because any of them may be an acknowledged write
 };
 
-/// Replays a member's WAL into a database that was salvaged from the same member. Replay starts
+/// Replays a member's WAL into a database that was salvaged from the same member. A WAL that
+/// holds the whole history replaces all buckets of a corrupt database. Otherwise, replay starts
 /// after the last entry whose changes are complete in the database. If records are missing, the
 /// database is first rolled back to before the gap. Replay must then reproduce every record that
 /// the database had after the gap; otherwise the gap stays, and a new cluster gets only the
 /// entries after the database's consistent index. A separate WAL of another history is not
 /// replayed.
 /// \param db  a database file that no other process uses; the WAL is only read
+/// \param losses  on return, it no longer lists the revisions that were restored completely
 /// *Errors:* kCorruption if the database is corrupt; I/O.
 /// *Durability:* the file's contents are synced on return, but its directory entry is not.
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
-                      RefillTarget target);
+                      RefillTarget target, SalvageLosses& losses);
 
 }  // namespace truss::waltool

@@ -1,0 +1,155 @@
+#include "refill_survey.h"
+
+#include <algorithm>
+
+#include "number.h"
+#include "request.h"
+#include "truss/common/crc32c.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/key_value.h"
+#include "truss/schema/meta.h"
+#include "truss/schema/records.h"
+#include "truss/waltool/operation.h"
+
+namespace truss::waltool {
+namespace {
+
+using raft::Index;
+using schema::bucket_name;
+using schema::BucketId;
+using schema::RevisionKey;
+
+std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
+  const std::uint64_t low = crc32c(value, static_cast<std::uint32_t>(lease));
+  return std::uint64_t{crc32c(key)} << 32 | low;
+}
+
+/// Returns the anchors whose order agrees with the WAL, newest first. `found` is sorted by
+/// revision.
+std::vector<Anchor> in_order(const std::vector<Anchor>& found) {
+  std::vector<Anchor> out;
+  for (auto it = found.rbegin(); it != found.rend(); ++it)
+    if (it->index > Index(0) && (out.empty() || it->index < out.back().index)) out.push_back(*it);
+  return out;
+}
+
+}  // namespace
+
+void LogSurvey::add(const LogEntry& entry) {
+  if (first == Index(0)) first = entry.index;
+  last = entry.index;
+  if (entry.type != raft::EntryType::kNormal) return;
+  for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
+    if (touch.kind != OperationKind::kPut) continue;
+    const auto [it, fresh] = puts.emplace(put_sum(touch.key, touch.value, touch.lease), last);
+    if (!fresh) it->second = Index(0);
+  }
+  const LoggedRequest request = decode_request(entry.data);
+  if (std::holds_alternative<mvcc::PutRequest>(request)) sure.push_back(last);
+  if (const auto* change = std::get_if<auth::Request>(&request)) {
+    last_auth = last;
+    auth_used |= std::holds_alternative<auth::EnableRequest>(*change) ||
+                 std::holds_alternative<auth::DisableRequest>(*change) ||
+                 std::holds_alternative<auth::AuthenticateRequest>(*change);
+  }
+}
+
+bool LogSurvey::puts_within(Index from, Index to) const {
+  const auto next = std::ranges::upper_bound(sure, from);
+  return next != sure.end() && *next <= to;
+}
+
+Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) {
+  TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
+  if (!keys) return {};
+  bolt::Cursor cursor = keys->cursor();
+  TRUSS_ASSIGN(auto pair, cursor.seek(RevisionKey({from, 0}).view()));
+  while (pair) {
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
+    TRUSS_TRY(visit(at, *pair));
+    TRUSS_ASSIGN(pair, cursor.next());
+  }
+  return {};
+}
+
+Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, Index limit) {
+  constexpr std::size_t kMaxRuns = 8;  // Each run can cost a copy of the database.
+  std::vector<LogSurvey> runs(1);
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    if (entry.index > limit) return false;
+    if (runs.back().last > Index(0) && entry.index != runs.back().last + 1) runs.emplace_back();
+    if (runs.size() > kMaxRuns) runs.erase(runs.begin());
+    runs.back().add(entry);
+    return true;
+  }));
+  return runs;
+}
+
+Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log,
+                           const std::vector<schema::RevisionRange>& lost) {
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  DbSurvey out;
+  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
+  out.consistent_index = meta.consistent_index;
+  out.compacted = std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
+  TRUSS_ASSIGN(out.auth, schema::read_auth_enabled(tx));
+  TRUSS_ASSIGN(const schema::MissingHistory missing, schema::missing_history(tx));
+  if (!missing.revisions.empty()) out.first_missing = missing.revisions.front().first;
+  std::vector<Anchor> found;
+  std::unordered_map<std::uint64_t, std::size_t> met;
+  TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+    out.newest = at.revision.main;
+    if (at.tombstone || pair.value.empty()) return {};
+    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
+    const std::uint64_t sum = put_sum(kv.key, kv.value, kv.lease);
+    const auto put = log.puts.find(sum);
+    if (put == log.puts.end() || put->second == Index(0)) return {};
+    const auto [it, fresh] = met.emplace(sum, found.size());
+    if (!fresh) found[it->second].index = Index(0);  // ambiguous: one of the two predates the WAL
+    found.push_back({fresh ? put->second : Index(0), at.revision.main});
+    return {};
+  }));
+  out.anchors = in_order(found);
+  for (const auto& [first, last] : lost) {
+    const std::int64_t from = std::max(first, out.compacted + 1);
+    if (from <= std::min(last, out.newest))
+      out.first_missing = std::min(from, out.first_missing.value_or(from));
+  }
+  // Only the WAL can reveal that records are missing after the newest one.
+  const Index newest = out.anchors.empty() ? Index(0) : out.anchors.front().index;
+  if (!out.first_missing && log.puts_within(newest, Index(out.consistent_index)))
+    out.first_missing = out.newest + 1;
+  return out;
+}
+
+std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db) {
+  if (!db.first_missing && db.consistent_index > 0)
+    return Anchor{Index(db.consistent_index), db.newest};
+  if (log.starts_history()) return Anchor{Index(0), 1};
+  for (const Anchor& anchor : db.anchors) {
+    const bool before_gap = !db.first_missing || anchor.revision < *db.first_missing;
+    if (before_gap && anchor.revision >= db.compacted && anchor.index + 1 >= log.first)
+      return anchor;
+  }
+  return std::nullopt;
+}
+
+std::string why_no_base(const LogSurvey& log, const DbSurvey& db) {
+  const std::string gap = "revision " + std::to_string(db.first_missing.value_or(db.newest + 1));
+  if (db.first_missing && *db.first_missing <= db.compacted)
+    return gap + " is missing and predates the last compaction";
+  return gap + " is missing and predates the first WAL entry, " + number(log.first);
+}
+
+Index last_applied(const DbSurvey& db) {
+  if (db.consistent_index == 0) return Index(UINT64_MAX);
+  const bool verified = db.first_missing && !db.anchors.empty();
+  return std::max(Index(db.consistent_index), verified ? db.anchors.front().index : Index(0));
+}
+
+bool needs_authentication(const LogSurvey& log, const DbSurvey& db) {
+  return db.auth || log.auth_used || log.last_auth > Index(db.consistent_index);
+}
+
+}  // namespace truss::waltool

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "truss/bolt/bolt.h"
+#include "truss/schema/history.h"
+#include "truss/schema/revision.h"
+#include "truss/waltool/entries.h"
+
+/// Matches a salvaged database with its WAL, for refill(). The WAL stores no revision numbers. A
+/// put that appears in both the WAL and the database links an entry to its revision. If database
+/// records are missing, replay starts at the last such link before the gap. The records that the
+/// database had after the gap then verify the result.
+namespace truss::waltool {
+
+/// A summary of one run of consecutive, readable WAL entries.
+struct LogSurvey {
+  raft::Index first{};
+  raft::Index last{};
+  bool founded =
+      false;  ///< the cluster was restored from a snapshot, whose keys are not in the WAL
+  bool auth_used = false;   ///< an entry switches authentication on or off, or logs a user in
+  raft::Index last_auth{};  ///< the last entry that concerns users or roles
+  /// Maps the checksum of each put to its entry's index, or to 0 if two puts are identical.
+  std::unordered_map<std::uint64_t, raft::Index> puts{};
+  std::vector<raft::Index> sure{};  ///< the entries that are plain puts; each created a revision
+
+  void add(const LogEntry& entry);
+  /// Returns true if an entry in (from, to] is a plain put.
+  bool puts_within(raft::Index from, raft::Index to) const;
+  /// Whether the run can be applied to an empty database.
+  bool starts_history() const { return first == raft::Index(1) && !founded; }
+};
+
+/// Links an entry to the revision that it created.
+struct Anchor {
+  raft::Index index{};
+  std::int64_t revision = 0;
+};
+
+/// A summary of the database, with the points at which it matches one run of the WAL.
+struct DbSurvey {
+  std::uint64_t consistent_index = 0;
+  std::int64_t newest = 0;
+  std::int64_t compacted = 0;
+  bool auth = false;
+  std::optional<std::int64_t>
+      first_missing;            ///< the first incomplete revision that is not compacted
+  std::vector<Anchor> anchors;  ///< newest first
+};
+
+using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const bolt::KeyValue&)>;
+
+/// Calls `visit` for each record whose revision is `from` or later.
+Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
+
+/// Returns the newest runs of the entries up to `limit`, in log order. There is at least one.
+Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, raft::Index limit);
+
+/// \param lost  the revisions that are known to lack records, in ascending order
+Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log,
+                           const std::vector<schema::RevisionRange>& lost);
+
+/// Chooses where replay starts: the database is complete up to and including the returned anchor.
+std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db);
+
+/// Explains why choose_base() has found no base.
+std::string why_no_base(const LogSurvey& log, const DbSurvey& db);
+
+/// Returns the last entry that the database has applied, or the maximum if it has lost its index.
+/// That index can come from an outdated page, so a later record counts too if a replay verifies it.
+raft::Index last_applied(const DbSurvey& db);
+
+/// Whether a replay, which checks no permissions and skips users and roles, could be wrong.
+bool needs_authentication(const LogSurvey& log, const DbSurvey& db);
+
+}  // namespace truss::waltool

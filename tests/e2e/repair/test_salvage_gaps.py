@@ -1,0 +1,123 @@
+"""A salvage takes from the WAL what a lost page held, or reports the revisions that stay missing."""
+import shutil
+
+import pytest
+
+from e2e.repair.directories import PAGE, QUICK
+from e2e.repair.next_commands import follow
+from e2e.repair.test_no_false_alarm import AND_CONTROL, TRUSS, flip_every_copy
+from harness import ETCD, boltctl, walctl
+from harness.faults import overwrite
+
+
+def put_objects(member):
+    """Writes 30 keys, of which a page holds at most four."""
+    for number in range(30):
+        member.put(f"key{number:02}", f"<value {number}>" + "x" * 900)
+
+
+def compact(member):
+    member.call("kv/compaction", revision=member.revision(), physical=True)
+
+
+def lose_page(member, text):
+    while (offset := member.db.read_bytes().find(text)) >= 0:
+        overwrite(member.db, offset - offset % PAGE, bytes(PAGE))
+
+
+def lose_root_pages(member):
+    metas = member.db.read_bytes()[:2 * PAGE]
+    for at in 0, PAGE:
+        overwrite(member.db, PAGE * int.from_bytes(metas[at + 32:at + 40], "little"), bytes(PAGE))
+
+
+def restored(lab, member):
+    follow(lab, boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1))
+    return lab.member(TRUSS, data=f"{member.data}.restored")
+
+
+@pytest.mark.parametrize("place", ["compacted revisions", "one revision"])
+def test_a_loss_that_leaves_no_gap_in_the_history_is_found(lab, place):
+    member = lab.member(TRUSS, *QUICK)
+    if place == "one revision":
+        member.call("kv/txn", success=[{"request_put": {"key": b"key%d" % n, "value": b"<value %d>" % n + b"x" * 900}} for n in range(30)])
+    else:
+        put_objects(member)
+        compact(member)
+    expected = member.items()
+    member.stop()
+    lose_page(member, b"<value 8>")
+    alone = shutil.copy(member.db, lab.dir / "without-wal")
+    lost_revision = 2 if place == "one revision" else 10
+    [(first, last)] = boltctl("salvage", alone, "--dry-run", "--to", lab.dir / "unused", "-o", "json", code=1).json["missingRevisions"]
+    assert lost_revision - 4 < first <= lost_revision <= last < lost_revision + 4
+    assert restored(lab, member).items() == expected
+
+
+def test_compacted_keys_come_from_the_entries_before_a_corrupt_one(lab):
+    member = lab.member(TRUSS, *QUICK)
+    put_objects(member)
+    member.put("other", "needle-value")
+    member.put("last", "value")
+    member.call("kv/deleterange", key=b"key09")
+    member.put("later", "value")
+    compact(member)
+    expected = member.items()
+    member.restart().restart().stop()
+    for text in b"<value 8>", b"<value 9>", b"<value 10>":
+        lose_page(member, text)
+    flip_every_copy(member.wal_files[-1], b"needle-value")
+    steps = follow(lab, walctl("fsck", member.data, code=13))
+    assert "that key exists again" in steps[0][1].err
+    assert lab.member(TRUSS, data=f"{member.data}.restored").items() == expected
+
+
+@AND_CONTROL
+def test_a_complete_wal_restores_all_buckets(lab, kind):
+    member = lab.member(kind, *QUICK)
+    member.call("auth/role/add", name="reader")
+    member.call("lease/grant", ID="7", TTL="600")
+    member.call("kv/txn", compare=[{"key": b"lock", "target": "CREATE", "create_revision": 0}],
+                success=[{"request_put": {"key": b"lock", "lease": "7"}}], failure=[{"request_put": {"key": b"never-written"}}])
+    put_objects(member)
+    expected = member.items(), member.revision()
+    member.stop()
+    lose_root_pages(member)
+    follow(lab, boltctl("salvage", member.data, "--in-place", code=1))
+    assert (member.start().items(), member.revision()) == expected
+    assert member.call("auth/role/list")["roles"] == ["reader"] and member.call("lease/leases")["leases"] == [{"ID": "7"}]
+
+
+def test_a_database_with_keys_but_no_consistent_index_is_rejected(lab):
+    member = lab.member(TRUSS, *QUICK)
+    put_objects(member)
+    revision = member.revision()
+    member.stop()
+    boltctl("surgery", "remove-bucket", member.db, "--bucket", "meta", "--in-place")
+    assert not member.launch().try_serving() and "no consistent index" in member.last_line
+    follow(lab, walctl("fsck", member.data, code=13))
+    assert member.start().revision() == revision
+
+
+def test_a_role_without_authentication_does_not_prevent_a_replay(lab):
+    member = lab.member(ETCD, *QUICK)
+    member.put("old", "needle-value")
+    member.put("next", "value")
+    member.restart().stop()
+    flip_every_copy(member.wal_files[-1], b"needle-value")
+    walctl("repair", member.data)  # The WAL no longer starts at entry 1.
+    member.start().call("auth/role/add", name="reader")
+    put_objects(member)
+    expected = member.items()
+    member.stop()
+    lose_page(member, b"<value 20>")
+    assert restored(lab, member).items() == expected
+
+
+def test_check_does_not_advise_a_salvage_if_the_wal_is_elsewhere(lab):
+    member = lab.member(TRUSS, *QUICK, f"--wal-dir={lab.dir / 'wal'}")
+    put_objects(member)
+    member.stop()
+    lose_page(member, b"<value 8>")
+    assert boltctl("check", member.data, "-o", "json", code=1).json["next"] == f"walctl fsck {member.data}"
+    assert "pass --wal-dir" in walctl("fsck", member.data, code=None).err
