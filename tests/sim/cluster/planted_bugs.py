@@ -8,6 +8,7 @@ while that bug is active.
 """
 
 import argparse
+import functools
 import os
 import re
 import subprocess
@@ -218,12 +219,18 @@ def hunt(program, bug, options):
     return False
 
 
+@functools.cache
+def test_result(directory, test, bug_name):
+    """The cache runs a test without a bug only once for all the bugs that name it."""
+    program, cases = test
+    return subprocess.run([directory / program, f"--test-case={cases}", "--abort-after=1"], env=os.environ | {"TRUSS_PLANTED_BUG": bug_name},
+                          capture_output=True, text=True, errors="replace")
+
+
 def run_test(directory, bug):
     """Prints whether the bug's test found it, which means that the test fails with the bug and passes without it."""
-    program, cases = bug.test
-    with_bug, without_bug = (
-        subprocess.run([directory / program, f"--test-case={cases}", "--abort-after=1"], env=os.environ | {"TRUSS_PLANTED_BUG": name},
-                       capture_output=True, text=True, errors="replace") for name in (bug.name, ""))
+    program = bug.test[0]
+    with_bug, without_bug = (test_result(directory, bug.test, name) for name in (bug.name, ""))
     if without_bug.returncode != 0:
         sys.exit(f"{program} fails without a planted bug:\n{without_bug.stdout[-4000:]}")
     found = with_bug.returncode != 0
