@@ -232,6 +232,17 @@ Result<> mark_missing(FileSystem& fs, const std::string& path,
   return tx.commit();
 }
 
+waltool::SalvageLosses losses_of(const SalvageReport& report) {
+  const auto is_beyond_keys = [](const SalvageReport::Note& note) {
+    return note.bucket != schema::bucket_name(schema::BucketId::kKey);
+  };
+  waltool::SalvageLosses losses{.any = !report.whole(),
+                                .beyond_keys = report.notes_left_out > 0 ||
+                                               std::ranges::any_of(report.notes, is_beyond_keys)};
+  for (const auto& [first, last] : report.lost_revisions) losses.revisions.push_back({first, last});
+  return losses;
+}
+
 /// Adds the losses that the remaining records do not reveal: those among compacted revisions, and
 /// those inside a revision.
 void add_losses(std::vector<schema::RevisionRange> ranges, schema::MissingHistory& missing) {
@@ -255,9 +266,7 @@ Result<> complete(Session& session, const std::string& source, const SalvageArgu
                   Replacement& result, Salvaged& salvaged) {
   TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
     if (!missing_of(session.temporaries, made)) return {};
-    waltool::SalvageLosses losses{.any = !salvaged.report.whole()};
-    for (const auto& [first, last] : salvaged.report.lost_revisions)
-      losses.revisions.push_back({first, last});
+    waltool::SalvageLosses losses = losses_of(salvaged.report);
     auto refilled = refill(session.temporaries, source, arguments.wal_dir, made,
                            arguments.out.in_place, losses);
     salvaged.refilled =

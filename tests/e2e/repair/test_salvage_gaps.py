@@ -3,11 +3,12 @@ import shutil
 
 import pytest
 
-from e2e.repair.directories import PAGE, QUICK
+from e2e.repair.directories import PAGE, QUICK, DataDir
 from e2e.repair.next_commands import follow
 from e2e.repair.test_no_false_alarm import AND_CONTROL, TRUSS, flip_every_copy
+from e2e.repair.test_salvage import ONLY_IN_THE_WAL, purge_first_entries, with_old_needle
 from harness import ETCD, boltctl, walctl
-from harness.faults import overwrite
+from harness.faults import flip_bit, overwrite
 
 
 def put_objects(member):
@@ -60,6 +61,9 @@ def test_compacted_keys_come_from_the_entries_before_a_corrupt_one(lab):
     member.put("other", "needle-value")
     member.put("last", "value")
     member.call("kv/deleterange", key=b"key09")
+    member.call("lease/grant", ID="7", TTL="600")
+    member.put("key10", "leased", lease="7")
+    member.call("lease/revoke", ID="7")
     member.put("later", "value")
     compact(member)
     expected = member.items()
@@ -70,6 +74,55 @@ def test_compacted_keys_come_from_the_entries_before_a_corrupt_one(lab):
     steps = follow(lab, walctl("fsck", member.data, code=13))
     assert "that key exists again" in steps[0][1].err
     assert lab.member(TRUSS, data=f"{member.data}.restored").items() == expected
+
+
+def test_a_loss_inside_a_leaf_is_reported_at_its_place(lab):
+    member = lab.member(TRUSS, *QUICK)
+    put_objects(member)
+    compact(member)
+    member.stop()
+    alone = shutil.copy(member.db, lab.dir / "without-wal")
+    leaf = next(page for page in DataDir(member.data).leaves() if b"<value 8>" in alone.read_bytes()[page * PAGE:][:PAGE])
+    flip_bit(alone, leaf * PAGE + 16 + 16 + 14, 0x40)  # This is the size of the second value.
+    [(first, last)] = boltctl("salvage", alone, "--to", lab.dir / "salvaged", "-o", "json", code=1).json["missingRevisions"]
+    lost = [number + 2 for number in range(30) if b"<value %d>" % number not in (lab.dir / "salvaged").read_bytes()]
+    assert lost[0] - 1 <= first <= lost[0] and last == lost[-1]
+
+
+def test_the_lost_end_of_a_transaction_is_replayed(lab):
+    member = with_old_needle(lab)
+    purge_first_entries(member)
+    member.start().put("before", "value")
+    member.call("kv/txn", success=[{"request_put": {"key": b"first"}}, {"request_put": {"key": b"second", "value": b"<lost>"}}])
+    member.put("next", "<lost>")
+    member.put("after", "value")
+    expected = member.items()
+    member.stop()
+    flip_every_copy(member.db, b"<lost>")
+    assert restored(lab, member).items() == expected
+
+
+def test_a_put_that_was_rejected_for_its_lease_stays_rejected(lab):
+    member = with_old_needle(lab).start(ONLY_IN_THE_WAL)
+    assert member.http("/v3/kv/put", {"key": b"rejected", "lease": "999"}).status != 200
+    member.kill()
+    follow(lab, boltctl("salvage", member.data, "--to", lab.dir / "salvaged"))
+    assert "rejected" not in lab.member(TRUSS, data=f"{member.data}.restored").items()
+
+
+def test_intact_buckets_keep_what_the_wal_lacks(lab):
+    """etcd does not sync its commit index, so --force-new-cluster drops the last applied entry."""
+    cluster = lab.cluster(ETCD, ETCD)
+    member = cluster.leader()
+    put_objects(member)
+    member.call("auth/role/add", name="late")
+    member.call("maintenance/hash")  # This commits the database.
+    cluster.kill()
+    member.start("--force-new-cluster").put("after", "value")
+    member.stop()
+    lose_page(member, b"<value 8>")
+    recovered = restored(lab, member)
+    assert recovered.call("auth/role/list")["roles"] == ["late"] and recovered.count() == 31
 
 
 @AND_CONTROL

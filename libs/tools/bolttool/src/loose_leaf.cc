@@ -117,6 +117,12 @@ std::optional<LooseLeaf> read_loosely(const Image& image, std::uint64_t id, bool
   leaf.pairs = ascending(found);
   if (leaf.pairs.empty()) return std::nullopt;
   leaf.lost_elements = static_cast<std::uint32_t>(page.count - leaf.pairs.size());
+  const auto is_element = [&](std::uint32_t i, ByteView key) {
+    bolt::KeyValue kv;
+    return page.pair(i, kv) && kv.key.data() == key.data();
+  };
+  leaf.lacks_first = !is_element(0, leaf.first());
+  leaf.lacks_last = !is_element(page.count - 1, leaf.last());
   leaf.pages = std::max<std::uint64_t>(1, (end + image.page_size() - 1) / image.page_size());
   return leaf;
 }

@@ -117,6 +117,7 @@ Result<> Salvager::leaf(const bolt::PageRef& page) {
     // The pages of a bucket are judged by their own checksums.
     if (suspect && root_of(kv) == 0 && !page.record_matches(i, kv)) {
       ++report_.lost_elements;
+      begin_loss(kv.key);
       note(page.id(),
            "key " + truss::quoted(kv.key.substr(0, 64)) + " may be corrupt and was skipped");
       continue;
@@ -138,7 +139,7 @@ Result<> Salvager::element(const bolt::KeyValue& kv, std::uint64_t page) {
          "pair " + truss::quoted(kv.key.substr(0, 64)) + " is outside any bucket and was skipped");
     return {};
   }
-  note_lost_revisions(kv.key);
+  end_loss(kv.key);
   last_.back() = kv.key;
   ++report_.pairs;
   return builder_.put(kv.key, kv.value);
@@ -146,7 +147,7 @@ Result<> Salvager::element(const bolt::KeyValue& kv, std::uint64_t page) {
 
 Result<> Salvager::enter(ByteView name, std::uint64_t sequence) {
   TRUSS_TRY(builder_.begin_bucket(name, sequence));
-  note_lost_revisions({});
+  end_loss({});
   if (names_.empty()) {
     top_names_.insert(name);
     if (report_.homeless && !in_lost_found_) report_.guessed.emplace_back(name);
@@ -160,7 +161,7 @@ Result<> Salvager::enter(ByteView name, std::uint64_t sequence) {
 }
 
 Result<> Salvager::leave() {
-  note_lost_revisions({});
+  end_loss({});
   last_.pop_back();
   names_.pop_back();
   return builder_.end_bucket();
@@ -200,12 +201,14 @@ Result<> Salvager::inside(const bolt::KeyValue& kv, std::uint64_t page) {
   if (!bolt::View::load_inline(kv.value, inlined)) {
     note(page, "an inline bucket is unreadable");
     ++report_.open_gaps;
+    begin_loss({});
     return {};
   }
   for (std::uint32_t i = 0; i < inlined.count; ++i) {
     bolt::KeyValue pair;
     if (!inlined.pair(i, pair) || pair.key.empty() || pair.key.size() > bolt::kMaxKeyBytes) {
       ++report_.lost_elements;
+      begin_loss({});
       note(page, "element " + std::to_string(i) + " of an inline bucket is unreadable");
       continue;
     }
@@ -232,7 +235,14 @@ Result<> Salvager::damaged(std::uint64_t id, const Place& place) {
                " " + std::to_string(loose->pairs.size()) + " pairs read, " +
                std::to_string(loose->lost_elements) + " lost");
   note_end(place);
-  for (const bolt::KeyValue& kv : loose->pairs) TRUSS_TRY(element(kv, id));
+  if (loose->lacks_first) begin_loss(place.first);
+  const char* next = loose->first().data();  // The data of adjacent elements is adjacent too.
+  for (const bolt::KeyValue& kv : loose->pairs) {
+    if (kv.key.data() != next) begin_loss({});
+    next = kv.value.data() + kv.value.size();
+    TRUSS_TRY(element(kv, id));
+  }
+  if (loose->lacks_last) begin_loss({});
   return {};
 }
 

@@ -64,25 +64,29 @@ bool Salvager::is_misplaced(std::uint64_t id, const Place& place) const {
 void Salvager::note_end(const Place& place) {
   if (place.kind != LeafKind::kRevisions) return;
   report_.end_unknown |= !place.bounds.has_high;
-  const auto named = schema::decode_revision(place.first);
-  if (!named) return;
-  report_.named_revision = std::max(report_.named_revision, named->revision.main);
-  if (gap_revision_ == 0) gap_revision_ = named->revision.main;
+  if (const auto named = schema::decode_revision(place.first))
+    report_.named_revision = std::max(report_.named_revision, named->revision.main);
 }
 
-/// Records the revisions between the last written key and `next_key`, if something was lost there.
-/// The result alone would not show a loss among compacted revisions, or inside one revision.
-void Salvager::note_lost_revisions(ByteView next_key) {
-  const std::uint64_t losses = report_.open_gaps + report_.lost_elements;
-  const std::int64_t named = std::exchange(gap_revision_, 0);
-  if (std::exchange(noted_losses_, losses) == losses || expected_kind() != LeafKind::kRevisions)
-    return;
+/// Notes that records are lost after the last written key. `first_key` is empty if it is unknown.
+void Salvager::begin_loss(ByteView first_key) {
+  if (!loss_) loss_ = first_key;
+}
+
+/// Records the revisions that have lost records before `next_key`, which is empty at the end of a
+/// bucket. The result alone would not show a loss among compacted revisions, or inside one
+/// revision.
+void Salvager::end_loss(ByteView next_key) {
+  const std::optional<ByteView> first_key = std::exchange(loss_, std::nullopt);
+  if (!first_key || expected_kind() != LeafKind::kRevisions) return;
   const auto before = schema::decode_revision(last_.back());
   const auto after = schema::decode_revision(next_key);
-  const std::int64_t previous = before ? before->revision.main : 1;
   const std::int64_t last =
       after ? after->revision.main - (after->revision.sub == 0 ? 1 : 0) : INT64_MAX;
-  const std::int64_t first = std::min(named >= previous ? named : previous + 1, last);
+  // Unless a plausible key says otherwise, the loss can include the end of the previous revision.
+  std::int64_t first = std::min(before ? before->revision.main : 0, last);
+  if (const auto named = schema::decode_revision(*first_key); named && named->revision.main <= last)
+    first = std::max(first, named->revision.main);
   auto& lost = report_.lost_revisions;
   if (lost.size() < SalvageReport::kMaxNotes) lost.emplace_back(first, last);
   lost.back().second = last;
@@ -110,6 +114,7 @@ Result<> Salvager::gap(std::uint64_t id, const Place& place) {
   const auto found = options_.stale ? proved_for(place) : Orphans::Gathered();
   if (found.pairs.empty()) {
     ++report_.open_gaps;
+    begin_loss(place.first);
     if (options_.stale)
       note(id,
            "the keys of this page were not recovered, because no unreferenced page could be "

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <deque>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -55,7 +56,8 @@ class Salvager {
   Orphans::Gathered proved_for(const Place& place);
   Result<> fill(const Orphans::Gathered& found, std::uint64_t page);
   void note_end(const Place& place);
-  void note_lost_revisions(ByteView next_key);
+  void begin_loss(ByteView first_key);
+  void end_loss(ByteView next_key);
   Result<> later_revisions();
   Result<> rootless_revisions();
   Pages unplaced(bool with_buckets);
@@ -84,9 +86,9 @@ class Salvager {
       open_ranges_;  ///< key ranges of the gaps that may still be missing pages
   /// True if entire buckets may be lost, so that any page may be needed.
   bool buckets_lost_ = false;
-  bool in_lost_found_ = false;      ///< true while writing the lost+found buckets
-  std::uint64_t noted_losses_ = 0;  ///< the gaps and lost elements before the last written key
-  std::int64_t gap_revision_ = 0;   ///< with which a lost page after that key began, or 0
+  bool in_lost_found_ = false;  ///< true while writing the lost+found buckets
+  /// Set if records were lost after the last written key: the first of their keys, or an empty one.
+  std::optional<ByteView> loss_;
   SalvageReport report_;
 };
 

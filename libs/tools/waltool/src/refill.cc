@@ -58,6 +58,27 @@ Result<> clear_buckets(FileSystem& fs, const std::string& path) {
   return tx.commit();
 }
 
+/// Replaces all of etcd's buckets except `key` in the database `path` with those of `source`.
+Result<> copy_other_buckets(FileSystem& fs, const std::string& source, const std::string& path) {
+  TRUSS_ASSIGN(const auto source_db, bolt::DB::open(fs, source, {.read_only = true}));
+  TRUSS_ASSIGN(bolt::Tx from, source_db->begin_read());
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx to, db->begin_write());
+  for (const ByteView name : schema::kBucketNames) {
+    TRUSS_ASSIGN(const auto original, from.bucket(name));
+    if (!original || name == bucket_name(BucketId::kKey)) continue;
+    TRUSS_TRY(to.remove_bucket(name));
+    TRUSS_ASSIGN(bolt::Bucket bucket, to.create_bucket(name));
+    bolt::Cursor cursor = original->cursor();
+    TRUSS_ASSIGN(auto pair, cursor.next());
+    while (pair) {
+      TRUSS_TRY(bucket.put(pair->key, pair->value));
+      TRUSS_ASSIGN(pair, cursor.next());
+    }
+  }
+  return to.commit();
+}
+
 /// Returns the first revision after `revision` at which a record of the database `old` is missing
 /// or different in the database `path`. Ignores records that compaction may have removed.
 Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::string& old,
@@ -81,17 +102,18 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
 }
 
 /// Returns the leases that the entries after `base` use or revoke, and that must have existed at
-/// `base`. The database may have lost them, or have applied their revocation.
-Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir,
-                                            const LogSurvey& log, Index base) {
+/// `base`. The database may have lost them, or have applied their revocation. After the entry
+/// `until`, a lease that the database lacks does not exist.
+Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, Index base,
+                                            Index until) {
   std::vector<std::int64_t> existing;
-  if (base == Index(0)) return existing;
+  if (base == Index(0) || until <= base) return existing;
   std::set<std::int64_t> decided;  // These leases did not exist at `base`, or are listed.
   const auto need = [&](std::int64_t id) {
     if (decided.insert(id).second) existing.push_back(id);
   };
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.type != raft::EntryType::kNormal) return entry.index < log.last;
+    if (entry.type != raft::EntryType::kNormal) return entry.index < until;
     const LoggedRequest request = decode_request(entry.data);
     const auto* grant = std::get_if<server::LeaseGrantRequest>(&request);
     const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
@@ -104,16 +126,17 @@ Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir,
       for (const Touch& touch : decode_operation(entry.type, entry.data).touches)
         if (touch.kind == OperationKind::kPut && touch.lease != 0) need(touch.lease);
     }
-    return entry.index < log.last;
+    return entry.index < until;
   }));
   return existing;
 }
 
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const LogSurvey& log,
-                   const Anchor& base, Index applied) {
+                   const Anchor& base, Index applied, bool lacks_leases) {
   // Any other base is the start of the log or a put that took effect, so no alarm was active there.
   ReplayPreconditions before{.keeps_alarms = applied > Index(0) && base.index == applied};
-  TRUSS_ASSIGN(before.leases, leases_at(fs, dir, log, base.index));
+  const Index until = lacks_leases ? log.last : std::min(log.last, applied);
+  TRUSS_ASSIGN(before.leases, leases_at(fs, dir, base.index, until));
   TRUSS_ASSIGN(Replay replay, Replay::begin(fs, db, before));
   Result<> done;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
@@ -128,7 +151,7 @@ Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, co
 struct StoredPut {
   std::string revision;
   std::string value;
-  std::int64_t lease = 0;
+  std::set<std::int64_t> leases;  ///< its own, and those of later puts of the key
 };
 using PutsByKey = std::map<std::string, StoredPut, std::less<>>;
 
@@ -146,7 +169,7 @@ Result<PutsByKey> kept_by_compaction(FileSystem& fs, const std::string& path,
     const auto range =
         std::ranges::lower_bound(lost, at.revision.main, {}, &schema::RevisionRange::last);
     if (at.tombstone || range == lost.end() || range->first > at.revision.main) return {};
-    kept.emplace(kv.key, StoredPut{std::string(pair.key), std::string(pair.value), kv.lease});
+    kept.emplace(kv.key, StoredPut{std::string(pair.key), std::string(pair.value), {kv.lease}});
     return {};
   }));
   return kept;
@@ -158,8 +181,10 @@ void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
   const LoggedRequest request = decode_request(entry.data);
   if (const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
       revoke && revoke->id != 0)
-    std::erase_if(puts, [&](const auto& put) { return put.second.lease == revoke->id; });
+    std::erase_if(puts, [&](const auto& put) { return put.second.leases.contains(revoke->id); });
   for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
+    const auto rewritten = touch.kind == OperationKind::kPut ? puts.find(touch.key) : puts.end();
+    if (rewritten != puts.end()) rewritten->second.leases.insert(touch.lease);
     if (touch.kind != OperationKind::kDeleteRange) continue;
     const auto is_deleted = [&](ByteView key) {
       if (touch.range_end.empty()) return key == touch.key;
@@ -173,21 +198,29 @@ void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
 /// Each step replays into a copy of the database, so a failed step changes nothing.
 class Refiller {
  public:
-  Refiller(FileSystem& fs, const DataDir& dir, const std::string& db,
-           std::vector<schema::RevisionRange>& lost)
-      : fs_(fs), dir_(dir), db_(db), copy_(db + ".refilled"), lost_(lost) {}
+  Refiller(FileSystem& fs, const DataDir& dir, const std::string& db, SalvageLosses& losses)
+      : fs_(fs),
+        dir_(dir),
+        db_(db),
+        copy_(db + ".refilled"),
+        beyond_keys_(losses.beyond_keys),
+        lost_(losses.revisions) {}
   Refiller(const Refiller&) = delete;
   Refiller& operator=(const Refiller&) = delete;
   ~Refiller() { (void)fs_.remove(copy_); }
 
-  /// Replaces all of etcd's buckets with the result of the entries 1 to `last`, if that result has
+  /// Replaces the corrupt buckets with the result of the entries 1 to `last`, if that result has
   /// every record of the database. Returns whether it has done so.
   Result<bool> rebuild(const Evidence& evidence, const DbSurvey& found, Index last) {
-    if (!apply_from_start(evidence, last)) return false;
+    const Index applied = std::min(last_applied(found), last);
+    if (!apply_from_start(evidence, applied)) return false;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
     TRUSS_ASSIGN(const DbSurvey rebuilt, survey_db(fs_, copy_, {}, {}));
     // A raised revision leaves no entry, and a compaction can have removed its record.
     if (difference || std::max(rebuilt.newest, rebuilt.compacted) < found.compacted) return false;
+    // etcd's --force-new-cluster can remove applied entries, whose effects only these buckets have.
+    if (!beyond_keys_) TRUSS_TRY(copy_other_buckets(fs_, db_, copy_));
+    if (applied < last && !apply_to_copy(evidence, {applied + 1, last})) return false;
     TRUSS_TRY(fs_.rename(copy_, db_));
     lost_.clear();
     return true;
@@ -301,7 +334,7 @@ class Refiller {
                                                        const Anchor& base) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(roll_back(fs_, copy_, base));
-    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, base, Index(found.consistent_index)));
+    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, base, Index(found.consistent_index), beyond_keys_));
     return first_difference(fs_, db_, copy_, base.revision);
   }
 
@@ -323,6 +356,7 @@ class Refiller {
   const DataDir& dir_;
   const std::string& db_;
   const std::string copy_;
+  const bool beyond_keys_;
   std::vector<schema::RevisionRange>& lost_;
 };
 
@@ -347,7 +381,7 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
                                                         : Index(UINT64_MAX);
   TRUSS_ASSIGN(std::vector<LogSurvey> runs, survey_log(fs, dir, end));
-  Refiller refiller(fs, dir, db, losses.revisions);
+  Refiller refiller(fs, dir, db, losses);
   std::uint64_t keys_in_doubt = 0;
   for (LogSurvey& run : runs) {
     run.founded = founded_through(evidence) > Index(0);

@@ -15,6 +15,8 @@ struct LooseLeaf {
   std::vector<bolt::KeyValue> pairs;  ///< keys strictly ascending, none empty
   std::uint32_t lost_elements = 0;    ///< that its header counts, but nothing can be read of
   std::string repair;                 ///< what had to be disbelieved; empty: nothing
+  bool lacks_first = false;           ///< the page's first element is among the lost ones
+  bool lacks_last = false;            ///< the page's last element is among the lost ones
 
   ByteView first() const { return pairs.front().key; }
   ByteView last() const { return pairs.back().key; }

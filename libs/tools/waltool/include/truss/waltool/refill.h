@@ -15,7 +15,8 @@ namespace truss::waltool {
 
 /// What a salvage knows about its own losses.
 struct SalvageLosses {
-  bool any = false;                                ///< the original file was corrupt
+  bool any = false;          ///< the original file was corrupt
+  bool beyond_keys = false;  ///< the corruption is not confined to the bucket `key`
   std::vector<schema::RevisionRange> revisions{};  ///< these lack records; in ascending order
 };
 
@@ -38,7 +39,7 @@ enum class RefillTarget {
 };
 
 /// Replays a member's WAL into a database that was salvaged from the same member. A WAL that
-/// holds the whole history replaces all buckets of a corrupt database. Otherwise, replay starts
+/// holds the whole history replaces the buckets of a corrupt database. Otherwise, replay starts
 /// after the last entry whose changes are complete in the database. If records are missing, the
 /// database is first rolled back to before the gap. Replay must then reproduce every record that
 /// the database had after the gap; otherwise the gap stays, and a new cluster gets only the
