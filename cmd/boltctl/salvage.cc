@@ -232,32 +232,37 @@ Result<> mark_missing(FileSystem& fs, const std::string& path,
   return tx.commit();
 }
 
-waltool::SalvageLosses losses_of(const SalvageReport& report) {
+/// Returns the revisions from 2 to `newest` that are in `ranges`, as ascending, separate ranges.
+std::vector<schema::RevisionRange> merged(std::vector<schema::RevisionRange> ranges,
+                                          std::int64_t newest) {
+  std::ranges::sort(ranges, {}, &schema::RevisionRange::first);
+  std::vector<schema::RevisionRange> out;
+  for (const schema::RevisionRange& range : ranges) {
+    const std::int64_t first =
+        std::max<std::int64_t>(range.first, 2);  // Revision 1 has no records.
+    const std::int64_t last = std::min(range.last, newest);
+    if (first > last) continue;
+    if (out.empty() || first - 1 > out.back().last) out.push_back({first, last});
+    out.back().last = std::max(out.back().last, last);
+  }
+  return out;
+}
+
+waltool::SalvageLosses losses_of(const SalvageReport& report, const schema::Meta& meta) {
   const auto is_beyond_keys = [](const SalvageReport::Note& note) {
     return note.bucket != schema::bucket_name(schema::BucketId::kKey);
   };
-  waltool::SalvageLosses losses{.any = !report.whole(),
-                                .beyond_keys = report.notes_left_out > 0 ||
-                                               std::ranges::any_of(report.notes, is_beyond_keys)};
-  for (const auto& [first, last] : report.lost_revisions) losses.revisions.push_back({first, last});
-  return losses;
-}
-
-/// Adds the losses that the remaining records do not reveal: those among compacted revisions, and
-/// those inside a revision.
-void add_losses(std::vector<schema::RevisionRange> ranges, schema::MissingHistory& missing) {
-  ranges.insert(ranges.end(), missing.revisions.begin(), missing.revisions.end());
-  std::ranges::sort(ranges, {}, &schema::RevisionRange::first);
-  std::vector<schema::RevisionRange>& merged = missing.revisions;
-  merged.clear();
-  for (const schema::RevisionRange& range : ranges) {
-    // Revision 1 has no records, and the report treats the end of the history separately.
-    const std::int64_t first = std::max<std::int64_t>(range.first, 2);
-    const std::int64_t last = std::min(range.last, missing.last);
-    if (first > last) continue;
-    if (merged.empty() || first > merged.back().last + 1) merged.push_back({first, last});
-    merged.back().last = std::max(merged.back().last, last);
-  }
+  std::vector<schema::RevisionRange> ranges;
+  ranges.reserve(report.lost_revisions.size() + report.orphan_revisions.size());
+  for (const auto& [first, last] : report.lost_revisions) ranges.push_back({first, last});
+  // After the last compaction, the records themselves show whether an orphan page was incomplete.
+  for (const auto& [first, last] : report.orphan_revisions)
+    ranges.push_back({first, std::min(last, meta.scheduled_compact.value_or(0))});
+  return {
+      .any = !report.whole(),
+      .beyond_keys = report.notes_left_out > 0 || std::ranges::any_of(report.notes, is_beyond_keys),
+      .guessed_root = report.homeless,
+      .revisions = merged(std::move(ranges), INT64_MAX)};
 }
 
 /// Replays the WAL into a salvaged etcd database and records which revisions are still missing.
@@ -266,7 +271,9 @@ Result<> complete(Session& session, const std::string& source, const SalvageArgu
                   Replacement& result, Salvaged& salvaged) {
   TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
     if (!missing_of(session.temporaries, made)) return {};
-    waltool::SalvageLosses losses = losses_of(salvaged.report);
+    const auto facts = waltool::read_db(session.temporaries, made);
+    waltool::SalvageLosses losses =
+        losses_of(salvaged.report, facts ? facts->meta : schema::Meta());
     auto refilled = refill(session.temporaries, source, arguments.wal_dir, made,
                            arguments.out.in_place, losses);
     salvaged.refilled =
@@ -274,7 +281,10 @@ Result<> complete(Session& session, const std::string& source, const SalvageArgu
     salvaged.missing = missing_of(session.temporaries, made);
     if (!salvaged.missing) return {};
     Result<> marked = mark_missing(session.temporaries, made, *salvaged.missing);
-    add_losses(losses.revisions, *salvaged.missing);
+    // The remaining records reveal no loss among compacted revisions or inside a revision.
+    std::vector<schema::RevisionRange>& revisions = salvaged.missing->revisions;
+    revisions.insert(revisions.end(), losses.revisions.begin(), losses.revisions.end());
+    revisions = merged(revisions, salvaged.missing->last);
     return marked;
   }));
   return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
@@ -356,9 +366,10 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
                    "outside the data directory\n";
   }
   if (salvaged.refilled.keys_in_doubt > 0) {
-    console.err << "boltctl: warning: the WAL has supplied " << salvaged.refilled.keys_in_doubt
-                << " keys of the missing revisions. If an unreadable WAL entry deleted one of them "
-                   "before the last compaction, that key exists again\n";
+    console.err
+        << "boltctl: warning: the WAL has supplied " << salvaged.refilled.keys_in_doubt
+        << " keys of the missing revisions. If one of them was deleted before the last compaction, "
+           "for example by an unreadable entry, that key may exist again\n";
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
   return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;

@@ -252,7 +252,8 @@ def test_a_salvage_replays_no_entry_that_a_snapshot_has_overtaken(lab):
     for follower in followers:
         follower.launch()
     put_keys(followers[0].wait_serving(), "key", 1, 50)
-    leader.start().stop()
+    leader.start().put("after", "value")
+    leader.stop()
     # The member then looks as if it had crashed between recording the snapshot and installing it.
     records = [words for line in walctl("dump", "--raw", leader.data).lines if (words := line.split())[2:3] in (["entry"], ["snapshot"])]
     received = next(at for at, words in enumerate(records) if at > 0 and words[2] == "snapshot")

@@ -39,7 +39,7 @@ def restored(lab, member):
 
 @pytest.mark.parametrize("place", ["compacted revisions", "one revision"])
 def test_a_loss_that_leaves_no_gap_in_the_history_is_found(lab, place):
-    member = lab.member(TRUSS, *QUICK)
+    member = lab.member(TRUSS, *QUICK, ONLY_IN_THE_WAL)
     if place == "one revision":
         member.call("kv/txn", success=[{"request_put": {"key": b"key%d" % n, "value": b"<value %d>" % n + b"x" * 900}} for n in range(30)])
     else:
@@ -56,13 +56,15 @@ def test_a_loss_that_leaves_no_gap_in_the_history_is_found(lab, place):
 
 
 def test_compacted_keys_come_from_the_entries_before_a_corrupt_one(lab):
-    member = lab.member(TRUSS, *QUICK)
+    member = lab.member(TRUSS, *QUICK, ONLY_IN_THE_WAL)
     put_objects(member)
     member.put("other", "needle-value")
     member.put("last", "value")
     member.call("kv/deleterange", key=b"key09")
     member.call("lease/grant", ID="7", TTL="600")
     member.put("key10", "leased", lease="7")
+    member.call("kv/txn", compare=[{"key": b"key08", "target": "CREATE", "create_revision": 0}],
+                success=[{"request_put": {"key": b"key08", "lease": "7"}}])
     member.call("lease/revoke", ID="7")
     member.put("later", "value")
     compact(member)
@@ -72,18 +74,23 @@ def test_compacted_keys_come_from_the_entries_before_a_corrupt_one(lab):
         lose_page(member, text)
     flip_every_copy(member.wal_files[-1], b"needle-value")
     steps = follow(lab, walctl("fsck", member.data, code=13))
-    assert "that key exists again" in steps[0][1].err
+    assert "that key may exist again" in steps[0][1].err
     assert lab.member(TRUSS, data=f"{member.data}.restored").items() == expected
 
 
-def test_a_loss_inside_a_leaf_is_reported_at_its_place(lab):
-    member = lab.member(TRUSS, *QUICK)
+@pytest.mark.parametrize("part", ["size of a value", "first key"])
+def test_a_loss_inside_a_leaf_is_reported_at_its_place(lab, part):
+    member = lab.member(TRUSS, *QUICK, ONLY_IN_THE_WAL)
     put_objects(member)
     compact(member)
     member.stop()
     alone = shutil.copy(member.db, lab.dir / "without-wal")
     leaf = next(page for page in DataDir(member.data).leaves() if b"<value 8>" in alone.read_bytes()[page * PAGE:][:PAGE])
-    flip_bit(alone, leaf * PAGE + 16 + 16 + 14, 0x40)  # This is the size of the second value.
+    elements = leaf * PAGE + 16
+    if part == "first key":
+        overwrite(alone, elements + int.from_bytes(alone.read_bytes()[elements + 4:elements + 8], "little"), bytes(8))
+    else:
+        flip_bit(alone, elements + 16 + 14, 0x40)
     [(first, last)] = boltctl("salvage", alone, "--to", lab.dir / "salvaged", "-o", "json", code=1).json["missingRevisions"]
     lost = [number + 2 for number in range(30) if b"<value %d>" % number not in (lab.dir / "salvaged").read_bytes()]
     assert lost[0] - 1 <= first <= lost[0] and last == lost[-1]
@@ -125,13 +132,17 @@ def test_intact_buckets_keep_what_the_wal_lacks(lab):
     assert recovered.call("auth/role/list")["roles"] == ["late"] and recovered.count() == 31
 
 
+@pytest.mark.parametrize("commits", [0, 3], ids=["no older root", "older root"])
 @AND_CONTROL
-def test_a_complete_wal_restores_all_buckets(lab, kind):
+def test_a_complete_wal_restores_all_buckets(lab, kind, commits):
     member = lab.member(kind, *QUICK)
     member.call("auth/role/add", name="reader")
     member.call("lease/grant", ID="7", TTL="600")
     member.call("kv/txn", compare=[{"key": b"lock", "target": "CREATE", "create_revision": 0}],
                 success=[{"request_put": {"key": b"lock", "lease": "7"}}], failure=[{"request_put": {"key": b"never-written"}}])
+    for _ in range(commits):
+        put_objects(member)
+        member.call("maintenance/hash")  # This commits the database.
     put_objects(member)
     expected = member.items(), member.revision()
     member.stop()

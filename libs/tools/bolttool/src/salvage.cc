@@ -117,7 +117,7 @@ Result<> Salvager::leaf(const bolt::PageRef& page) {
     // The pages of a bucket are judged by their own checksums.
     if (suspect && root_of(kv) == 0 && !page.record_matches(i, kv)) {
       ++report_.lost_elements;
-      begin_loss(kv.key);
+      begin_loss({});  // The key may be the corrupt part.
       note(page.id(),
            "key " + truss::quoted(kv.key.substr(0, 64)) + " may be corrupt and was skipped");
       continue;
@@ -131,6 +131,7 @@ Result<> Salvager::element(const bolt::KeyValue& kv, std::uint64_t page) {
   const bool top = names_.empty();
   if (top ? top_names_.contains(kv.key) : kv.key <= last_.back()) {
     note(page, "key " + truss::quoted(kv.key.substr(0, 64)) + " is out of order and was skipped");
+    begin_loss({});
     return {};
   }
   if (kv.is_bucket) return bucket(kv, page);
@@ -223,6 +224,8 @@ Result<> Salvager::damaged(std::uint64_t id, const Place& place) {
   if (pages_.as_branch(id, branch)) return damaged_branch(id, branch, place);
   auto loose = read_loosely(image_, id, true);
   if (loose) {
+    loose->lacks_first |= !in_bounds(loose->first(), place.outer);
+    loose->lacks_last |= !in_bounds(loose->last(), place.outer);
     std::erase_if(loose->pairs, [&](const auto& kv) { return !in_bounds(kv.key, place.outer); });
   }
   if (!loose || loose->pairs.empty() || !written_.insert({id, 1})) {

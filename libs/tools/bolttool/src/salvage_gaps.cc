@@ -7,6 +7,13 @@
 namespace truss::bolttool {
 namespace {
 
+/// Returns the last revision that can have a record before `key`, or INT64_MAX without a valid key.
+std::int64_t last_revision_before(ByteView key) {
+  const auto at = schema::decode_revision(key);
+  if (!at) return INT64_MAX;
+  return at->revision.sub == 0 && at->revision.main > 0 ? at->revision.main - 1 : at->revision.main;
+}
+
 bool one_bit_apart(ByteView a, ByteView b) {
   // A flipped bit in the length.
   if (a.size() != b.size()) return a.starts_with(b) || b.starts_with(a);
@@ -80,9 +87,7 @@ void Salvager::end_loss(ByteView next_key) {
   const std::optional<ByteView> first_key = std::exchange(loss_, std::nullopt);
   if (!first_key || expected_kind() != LeafKind::kRevisions) return;
   const auto before = schema::decode_revision(last_.back());
-  const auto after = schema::decode_revision(next_key);
-  const std::int64_t last =
-      after ? after->revision.main - (after->revision.sub == 0 ? 1 : 0) : INT64_MAX;
+  const std::int64_t last = last_revision_before(next_key);
   // Unless a plausible key says otherwise, the loss can include the end of the previous revision.
   std::int64_t first = std::min(before ? before->revision.main : 0, last);
   if (const auto named = schema::decode_revision(*first_key); named && named->revision.main <= last)
@@ -125,6 +130,12 @@ Result<> Salvager::gap(std::uint64_t id, const Place& place) {
                " key-value pairs from " + std::to_string(found.pages) +
                " unreferenced pages of this bucket; " + std::to_string(found.conflicts) +
                " keys had conflicting values");
+  if (place.kind == LeafKind::kRevisions &&
+      report_.orphan_revisions.size() < SalvageReport::kMaxNotes) {
+    const auto first = schema::decode_revision(place.first);
+    report_.orphan_revisions.emplace_back(first ? first->revision.main : 0,
+                                          last_revision_before(place.bounds.high));
+  }
   return fill(found, id);
 }
 

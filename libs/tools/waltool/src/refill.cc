@@ -182,8 +182,11 @@ void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
   if (const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
       revoke && revoke->id != 0)
     std::erase_if(puts, [&](const auto& put) { return put.second.leases.contains(revoke->id); });
-  for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
-    const auto rewritten = touch.kind == OperationKind::kPut ? puts.find(touch.key) : puts.end();
+  const Operation operation = decode_operation(entry.type, entry.data);
+  for (const Touch& touch : operation.touches) {
+    // A put in a transaction is often a failed attempt to take a lock, so its lease does not count.
+    const auto rewritten =
+        operation.kind == OperationKind::kPut ? puts.find(touch.key) : puts.end();
     if (rewritten != puts.end()) rewritten->second.leases.insert(touch.lease);
     if (touch.kind != OperationKind::kDeleteRange) continue;
     const auto is_deleted = [&](ByteView key) {
@@ -199,12 +202,7 @@ void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
 class Refiller {
  public:
   Refiller(FileSystem& fs, const DataDir& dir, const std::string& db, SalvageLosses& losses)
-      : fs_(fs),
-        dir_(dir),
-        db_(db),
-        copy_(db + ".refilled"),
-        beyond_keys_(losses.beyond_keys),
-        lost_(losses.revisions) {}
+      : fs_(fs), dir_(dir), db_(db), copy_(db + ".refilled"), losses_(losses) {}
   Refiller(const Refiller&) = delete;
   Refiller& operator=(const Refiller&) = delete;
   ~Refiller() { (void)fs_.remove(copy_); }
@@ -219,23 +217,26 @@ class Refiller {
     // A raised revision leaves no entry, and a compaction can have removed its record.
     if (difference || std::max(rebuilt.newest, rebuilt.compacted) < found.compacted) return false;
     // etcd's --force-new-cluster can remove applied entries, whose effects only these buckets have.
-    if (!beyond_keys_) TRUSS_TRY(copy_other_buckets(fs_, db_, copy_));
+    if (!losses_.beyond_keys) TRUSS_TRY(copy_other_buckets(fs_, db_, copy_));
     if (applied < last && !apply_to_copy(evidence, {applied + 1, last})) return false;
     TRUSS_TRY(fs_.rename(copy_, db_));
-    lost_.clear();
+    losses_.revisions.clear();
     return true;
   }
 
   /// Takes the missing keys of compacted revisions from a run that starts the history and that
   /// unreadable entries follow. Returns the number of those keys.
   Result<std::uint64_t> fill_compacted(const Evidence& evidence, const LogSurvey& log) {
-    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, lost_));
-    if (found.anchors.empty() || lost_.empty() || lost_.front().first > found.compacted) return 0;
+    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, losses_));
+    if (found.anchors.empty() || losses_.revisions.empty() ||
+        losses_.revisions.front().first > found.compacted)
+      return 0;
     const Anchor end = found.anchors.front();
     if (!apply_from_start(evidence, end.index)) return 0;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
     if (difference && *difference <= end.revision) return 0;
-    TRUSS_ASSIGN(PutsByKey puts, kept_by_compaction(fs_, copy_, lost_, found.compacted));
+    TRUSS_ASSIGN(PutsByKey puts,
+                 kept_by_compaction(fs_, copy_, losses_.revisions, found.compacted));
     // A compaction leaves no trace of a deletion.
     TRUSS_TRY(each_entry(fs_, dir_, [&](const LogEntry& entry) {
       if (entry.index > end.index) drop_deleted(entry, puts);
@@ -252,7 +253,7 @@ class Refiller {
   /// Takes missing records from a run that unreadable entries follow. Only a later record that the
   /// run reproduces proves that its entries took effect.
   Result<> fill_gaps(LogSurvey log) {
-    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, lost_));
+    TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, losses_));
     const auto base = choose_base(log, found);
     if (!base || needs_authentication(log, found) || found.anchors.empty() || !found.first_missing)
       return {};
@@ -324,9 +325,9 @@ class Refiller {
   }
 
   void note_complete(schema::RevisionRange complete) {
-    for (schema::RevisionRange& range : lost_)
+    for (schema::RevisionRange& range : losses_.revisions)
       if (range.last <= complete.last) range.last = std::min(range.last, complete.first - 1);
-    std::erase_if(lost_, [](const auto& range) { return range.last < range.first; });
+    std::erase_if(losses_.revisions, [](const auto& range) { return range.last < range.first; });
   }
 
   /// Returns the first revision of the database that the replay has not reproduced.
@@ -334,7 +335,8 @@ class Refiller {
                                                        const Anchor& base) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(roll_back(fs_, copy_, base));
-    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, base, Index(found.consistent_index), beyond_keys_));
+    TRUSS_TRY(
+        apply_log(fs_, dir_, copy_, log, base, Index(found.consistent_index), losses_.beyond_keys));
     return first_difference(fs_, db_, copy_, base.revision);
   }
 
@@ -356,8 +358,7 @@ class Refiller {
   const DataDir& dir_;
   const std::string& db_;
   const std::string copy_;
-  const bool beyond_keys_;
-  std::vector<schema::RevisionRange>& lost_;
+  SalvageLosses& losses_;
 };
 
 }  // namespace
@@ -391,7 +392,7 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
     }
     if (&run != &runs.back()) TRUSS_TRY(refiller.fill_gaps(std::move(run)));
   }
-  TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back(), losses.revisions));
+  TRUSS_ASSIGN(const DbSurvey found, survey_db(fs, db, runs.back(), losses));
   // The entries that a received snapshot has overtaken may never have been committed.
   const Index superseded = superseded_through(evidence);
   const bool overtaken = superseded > last_applied(found) && runs.back().first <= superseded;
@@ -416,8 +417,8 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
 
   // An old record that stays missing must not cost the newest writes, which only the WAL has.
   const IndexRange newer{applied + 1, evidence.entries.good_through(applied)};
-  if (out.why_not.empty() || foreign || only_gaps || applied == Index(0) || newer.last <= applied ||
-      superseded > applied) {
+  if (out.why_not.empty() || foreign || only_gaps || found.consistent_index == 0 ||
+      newer.last <= applied || superseded > applied) {
     return out;
   }
   TRUSS_TRY(refiller.apply_newer(evidence, newer));

@@ -86,7 +86,7 @@ Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, In
 }
 
 Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log,
-                           const std::vector<schema::RevisionRange>& lost) {
+                           const SalvageLosses& losses) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
   DbSurvey out;
@@ -111,7 +111,7 @@ Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSur
     return {};
   }));
   out.anchors = in_order(found);
-  for (const auto& [first, last] : lost) {
+  for (const auto& [first, last] : losses.revisions) {
     const std::int64_t from = std::max(first, out.compacted + 1);
     if (from <= std::min(last, out.newest))
       out.first_missing = std::min(from, out.first_missing.value_or(from));
@@ -120,6 +120,9 @@ Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSur
   const Index newest = out.anchors.empty() ? Index(0) : out.anchors.front().index;
   if (!out.first_missing && log.puts_within(newest, Index(out.consistent_index)))
     out.first_missing = out.newest + 1;
+  // A replay from an outdated index would apply entries a second time.
+  if (losses.guessed_root && (log.starts_history() || newest > Index(out.consistent_index)))
+    out.consistent_index = 0;
   return out;
 }
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "truss/bolt/bolt.h"
-#include "truss/schema/history.h"
 #include "truss/schema/revision.h"
 #include "truss/waltool/entries.h"
+#include "truss/waltool/refill.h"
 
 /// Matches a salvaged database with its WAL, for refill(). The WAL stores no revision numbers. A
 /// put that appears in both the WAL and the database links an entry to its revision. If database
@@ -45,7 +45,7 @@ struct Anchor {
 
 /// A summary of the database, with the points at which it matches one run of the WAL.
 struct DbSurvey {
-  std::uint64_t consistent_index = 0;
+  std::uint64_t consistent_index = 0;  ///< 0 if it is lost, or if a replay must replace it
   std::int64_t newest = 0;
   std::int64_t compacted = 0;
   bool auth = false;
@@ -62,9 +62,8 @@ Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
 /// Returns the newest runs of the entries up to `limit`, in log order. There is at least one.
 Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, raft::Index limit);
 
-/// \param lost  the revisions that are known to lack records, in ascending order
 Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log,
-                           const std::vector<schema::RevisionRange>& lost);
+                           const SalvageLosses& losses);
 
 /// Chooses where replay starts: the database is complete up to and including the returned anchor.
 std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db);

@@ -52,6 +52,8 @@ struct SalvageReport {
   /// The first and last revision of each place where the bucket `key` has lost records, in order.
   /// A loss at the end of the bucket reaches INT64_MAX. There are at most kMaxNotes.
   std::vector<std::pair<std::int64_t, std::int64_t>> lost_revisions{};
+  /// The same for the places that were filled from orphan pages, which may predate a compaction.
+  std::vector<std::pair<std::int64_t, std::int64_t>> orphan_revisions{};
 
   bool whole() const { return notes.empty() && notes_left_out == 0; }
 };

@@ -15,8 +15,9 @@ namespace truss::waltool {
 
 /// What a salvage knows about its own losses.
 struct SalvageLosses {
-  bool any = false;          ///< the original file was corrupt
-  bool beyond_keys = false;  ///< the corruption is not confined to the bucket `key`
+  bool any = false;           ///< the original file was corrupt
+  bool beyond_keys = false;   ///< the corruption is not confined to the bucket `key`
+  bool guessed_root = false;  ///< the consistent index may be older than the keys
   std::vector<schema::RevisionRange> revisions{};  ///< these lack records; in ascending order
 };
 
@@ -28,7 +29,7 @@ struct Refill {
   /// The newest salvaged revision, if the entries were applied on top of it without verification.
   std::optional<std::int64_t> unverified_after{};
   std::string mismatch{};  ///< why the WAL seems to have another history, if it was tried anyway
-  /// The number of keys that were restored to compacted revisions, although an unreadable entry may
+  /// The number of keys that were restored to compacted revisions, although a later entry may
   /// have deleted them.
   std::uint64_t keys_in_doubt = 0;
 };
