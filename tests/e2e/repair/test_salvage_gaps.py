@@ -7,14 +7,16 @@ from e2e.repair.directories import PAGE, QUICK, DataDir
 from e2e.repair.next_commands import follow
 from e2e.repair.test_no_false_alarm import AND_CONTROL, TRUSS, flip_every_copy
 from e2e.repair.test_salvage import ONLY_IN_THE_WAL, purge_first_entries, with_old_needle
-from harness import ETCD, boltctl, walctl
+from harness import ETCD, boltctl, truss, walctl
 from harness.faults import flip_bit, overwrite
 
 
-def put_objects(member):
-    """Writes 30 keys, of which a page holds at most four."""
+def put_objects(member, commits=()):
+    """Writes 30 keys, of which a page holds at most four. The database commits after the keys whose numbers are in `commits`."""
     for number in range(30):
         member.put(f"key{number:02}", f"<value {number}>" + "x" * 900)
+        if number in commits:
+            member.call("maintenance/hash")
 
 
 def compact(member):
@@ -132,17 +134,13 @@ def test_intact_buckets_keep_what_the_wal_lacks(lab):
     assert recovered.call("auth/role/list")["roles"] == ["late"] and recovered.count() == 31
 
 
-@pytest.mark.parametrize("commits", [0, 3], ids=["no older root", "older root"])
 @AND_CONTROL
-def test_a_complete_wal_restores_all_buckets(lab, kind, commits):
-    member = lab.member(kind, *QUICK)
+def test_a_complete_wal_restores_all_buckets(lab, kind):
+    member = lab.member(kind, *QUICK, ONLY_IN_THE_WAL)
     member.call("auth/role/add", name="reader")
     member.call("lease/grant", ID="7", TTL="600")
     member.call("kv/txn", compare=[{"key": b"lock", "target": "CREATE", "create_revision": 0}],
                 success=[{"request_put": {"key": b"lock", "lease": "7"}}], failure=[{"request_put": {"key": b"never-written"}}])
-    for _ in range(commits):
-        put_objects(member)
-        member.call("maintenance/hash")  # This commits the database.
     put_objects(member)
     expected = member.items(), member.revision()
     member.stop()
@@ -150,6 +148,18 @@ def test_a_complete_wal_restores_all_buckets(lab, kind, commits):
     follow(lab, boltctl("salvage", member.data, "--in-place", code=1))
     assert (member.start().items(), member.revision()) == expected
     assert member.call("auth/role/list")["roles"] == ["reader"] and member.call("lease/leases")["leases"] == [{"ID": "7"}]
+
+
+def test_an_older_root_does_not_make_entries_apply_twice(lab):
+    member = lab.member(truss(None), *QUICK, ONLY_IN_THE_WAL)
+    put_objects(member, commits=(10, 20))
+    member.call("kv/txn", compare=[{"key": b"lock", "target": "CREATE", "create_revision": 0}],
+                success=[{"request_put": {"key": b"lock"}}], failure=[{"request_put": {"key": b"never-written"}}])
+    expected = member.items(), member.revision()
+    member.stop()
+    lose_root_pages(member)
+    boltctl("salvage", member.data, "--in-place", code=1)
+    assert (member.start().items(), member.revision()) == expected
 
 
 def test_a_database_with_keys_but_no_consistent_index_is_rejected(lab):
