@@ -2,6 +2,7 @@
 #include "tls/tls_stream.h"
 
 #include <doctest/doctest.h>
+#include <openssl/err.h>
 
 #include <utility>
 
@@ -188,6 +189,33 @@ TEST_CASE(
     got += how.bytes;
   }
   CHECK(got == all.size());
+}
+
+TEST_CASE("two reads return all records, wherever the input is split") {
+  const Identity identity("DNS:member.example");
+  TlsPair pair(identity, trusting(identity));
+  REQUIRE(pair.open().kind == IoOutcome::Kind::kDone);
+  std::string buffer(1u << 16, '\0');
+  for (std::size_t split = 0, size = 1; split < size; ++split) {
+    std::string input;
+    for (const char* record : {"one", "two", "three"}) {
+      pair.server.to_say = record;
+      pair.server.turn();
+      input += std::exchange(pair.pipes.to_client, {});
+    }
+    size = input.size();
+    std::string received;
+    for (const std::string& part : {input.substr(0, split), input.substr(split)}) {
+      pair.pipes.to_client = part;
+      // Another connection on the same thread may have left an error in OpenSSL's queue.
+      ERR_raise(ERR_LIB_SSL, SSL_R_BAD_LENGTH);
+      const IoOutcome how = pair.client.read(buffer);
+      REQUIRE(how.kind == (how.bytes > 0 ? IoOutcome::Kind::kDone : IoOutcome::Kind::kWouldBlock));
+      CHECK_FALSE(pair.client.has_more());
+      received += buffer.substr(0, how.bytes);
+    }
+    CHECK(received == "onetwothree");
+  }
 }
 
 TEST_CASE("a connection that is cut off is not taken for one that ended") {

@@ -38,6 +38,11 @@ bool is_address(const std::string& host) {
 
 TlsStream& stream_of(SSL* ssl) { return *static_cast<TlsStream*>(SSL_get_ex_data(ssl, 0)); }
 
+/// SSL_get_error() needs an empty error queue. Clearing visits every slot, even of an empty queue.
+void clear_pending_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 /// What a BIO returns for it.
 int settle(BIO* bio, const IoOutcome& how, int direction) {
   BIO_clear_flags(bio, BIO_FLAGS_RWS | BIO_FLAGS_SHOULD_RETRY);
@@ -227,7 +232,8 @@ IoOutcome TlsStream::read(std::span<char> into) {
     // What OpenSSL has read ahead still finds room. The rest waits in the socket, which then tells
     // of it, and others have their turn first.
     if (done > 0 && into.size() - done < kRoomToAsk) below_.drained = true;
-    ERR_clear_error();
+    if (below_.drained && SSL_has_pending(ssl_.get()) == 0) return {.bytes = done};
+    clear_pending_errors();
     const int got = SSL_read(ssl_.get(), into.data() + done, static_cast<int>(into.size() - done));
     if (got > 0) {
       done += static_cast<std::size_t>(got);
@@ -276,7 +282,7 @@ IoOutcome TlsStream::encrypt(ByteView bytes) {
   std::size_t done = 0;
   while (done < bytes.size()) {
     const ByteView rest = bytes.substr(done, kMost);
-    ERR_clear_error();
+    clear_pending_errors();
     const int put = SSL_write(ssl_.get(), rest.data(), static_cast<int>(rest.size()));
     if (put > 0) {
       done += static_cast<std::size_t>(put);
