@@ -37,3 +37,9 @@ truss_test(mvcc_threads
   SOURCES threads_test.cc
   LINK lease mvcc schema bolt common test_support
   LABELS threads)
+
+truss_test(mvcc_lease_keys
+  SOURCES lease_keys_test.cc ../support/heap_count.cc
+  LINK mvcc schema bolt common test_support)
+target_include_directories(tests-mvcc_lease_keys PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src ${PROJECT_SOURCE_DIR}/libs/store/mvcc/lease)
+target_link_libraries(tests-mvcc_lease_keys PRIVATE absl::btree absl::inlined_vector)

@@ -1,13 +1,12 @@
 #include "truss/lease/lessor.h"
 
-#include <absl/container/btree_set.h>
-
 #include <algorithm>
 #include <atomic>
 #include <map>
 #include <mutex>
 #include <utility>
 
+#include "lease_keys.h"
 #include "lease_queue.h"
 #include "truss/schema/records.h"
 
@@ -28,24 +27,16 @@ Duration seconds(std::int64_t count) { return std::chrono::seconds(std::min(coun
 std::int64_t floor_seconds(Duration d) { return d / kSecond; }
 std::int64_t ceil_seconds(Duration d) { return (d + kSecond - Duration(1)) / kSecond; }
 
-struct KeyOrder {
-  using is_transparent = void;
-  static ByteView bytes(ByteView key) { return key; }
-  static ByteView bytes(mvcc::IndexedKey key) { return key.view(); }
-  bool operator()(const auto& a, const auto& b) const { return bytes(a) < bytes(b); }
-};
-
-using LeaseKeys = absl::btree_set<mvcc::IndexedKey, KeyOrder>;
-
 struct Lease {
   std::int64_t ttl = 0;            // seconds, as granted
   std::int64_t remaining_ttl = 0;  // seconds, of the last checkpoint, 0 if none
   MonoTime expiry = kNever;
-  MonoTime renewed_at;         // when this member last granted, loaded or renewed it
+  MonoTime renewed_at;  // when this member last granted, loaded or renewed it
+  // The two flags fit into the padding of `keys`, which keeps a lease in 128 bytes of memory.
+  [[no_unique_address]] LeaseKeys keys;
   bool revoking = false;       // take_expired() has returned it, so it can no longer be renewed
   bool checkpointing = false;  // due_checkpoints() has returned it, and that may still be applied
-  LeaseKeys keys;
-  std::vector<Task> gone;  // waiting for its revoke
+  std::vector<Task> gone;      // waiting for its revoke
 
   /// Whether a successor could give the lease less than its TTL, unless a renewal clears that.
   bool has_checkpoint() const { return remaining_ttl > 0 || checkpointing; }
@@ -181,10 +172,9 @@ Result<> Lessor::Impl::append_keys(LeaseId id, std::vector<std::string>& keys) {
     std::unique_lock lock(mutex);
     const Lease* lease = find(id);
     if (lease == nullptr) return Unexpected(mvcc::errors::lease_not_found());
-    auto it = keys.empty() ? lease->keys.begin() : lease->keys.upper_bound(ByteView(keys.back()));
-    for (; it != lease->keys.end() && ends.size() < kListSlice; ++it) {
-      ends.push_back(bytes.append(it->view()).size());
-    }
+    const auto after = keys.empty() ? std::nullopt : std::optional<ByteView>(keys.back());
+    lease->keys.for_each(after, kListSlice,
+                         [&](ByteView key) { ends.push_back(bytes.append(key).size()); });
     lock.unlock();
     for (std::size_t begin = 0; const std::size_t end : ends) {
       keys.emplace_back(bytes, begin, end - begin);
@@ -200,7 +190,7 @@ Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
     std::lock_guard lock(impl_->mutex);
     Lease* lease = impl_->find(id);
     if (!lease) return Unexpected(mvcc::errors::lease_not_found());
-    attached.swap(lease->keys);
+    attached = std::exchange(lease->keys, {});
     ++impl_->counters.revoked;
   }
   {
@@ -209,7 +199,7 @@ Result<> Lessor::revoke(LeaseId id, mvcc::Store& store) {
     mvcc::WriteTxn txn = store.write();
     std::vector<ByteView> keys;
     keys.reserve(attached.size());
-    for (const mvcc::IndexedKey key : attached) keys.push_back(key.view());
+    attached.for_each(std::nullopt, attached.size(), [&](ByteView key) { keys.push_back(key); });
     txn.delete_keys(keys);
     txn.end();
     impl_->backend->remove(schema::BucketId::kLease,
@@ -444,9 +434,8 @@ Result<LeaseInfo> Lessor::time_to_live(LeaseId id, bool with_keys) const {
 std::optional<KeySpan> Lessor::key_span(LeaseId id) const {
   std::lock_guard lock(impl_->mutex);
   const Lease* lease = impl_->find(id);
-  if (lease == nullptr || lease->keys.empty()) return std::nullopt;
-  return KeySpan{std::string(lease->keys.begin()->view()),
-                 std::string(lease->keys.rbegin()->view()) + '\0'};
+  if (lease == nullptr || lease->keys.size() == 0) return std::nullopt;
+  return KeySpan{std::string(lease->keys.first()), std::string(lease->keys.last()) + '\0'};
 }
 
 std::size_t Lessor::lease_count() const {
@@ -504,10 +493,10 @@ void Lessor::detach(LeaseId lease, mvcc::IndexedKey key) {
 std::vector<mvcc::LeasedKey> Lessor::replace_keys(std::span<const mvcc::LeasedKey> keys) {
   std::vector<mvcc::LeasedKey> orphans;
   std::lock_guard lock(impl_->mutex);
-  for (auto& [id, lease] : impl_->leases) lease.keys.clear();
+  for (auto& [id, lease] : impl_->leases) lease.keys = {};
   for (const mvcc::LeasedKey& leased : keys) {
     if (Lease* found = impl_->find(leased.lease)) {
-      found->keys.insert(found->keys.end(), leased.key);  // The keys are usually in order.
+      found->keys.insert(leased.key);
     } else {
       orphans.push_back(leased);
     }
