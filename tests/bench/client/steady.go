@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,14 +27,24 @@ type arrivals struct {
 	failed    atomic.Int64
 }
 
+// schedule returns the times of the requests from the start of the run. Sorted uniform times are a Poisson process with a
+// fixed number of arrivals, so every server gets the same number of requests.
+func (a *arrivals) schedule() []time.Duration {
+	times := make([]time.Duration, int(a.perSecond*duration.Seconds()))
+	for n := range times {
+		times[n] = rand.N(*duration)
+	}
+	slices.Sort(times)
+	return times
+}
+
 // run returns when the duration has passed and all responses have arrived.
 func (a *arrivals) run() {
 	var pending sync.WaitGroup
-	due, end := time.Now(), time.Now().Add(*duration)
-	for n := 0; a.perSecond > 0; n++ {
-		if due = due.Add(time.Duration(rand.ExpFloat64() / a.perSecond * 1e9)); due.After(end) {
-			break
-		}
+	times := a.schedule()
+	start := time.Now()
+	for n, offset := range times {
+		due := start.Add(offset)
 		time.Sleep(time.Until(due))
 		pending.Add(1)
 		go func(due time.Time) {
@@ -45,7 +56,7 @@ func (a *arrivals) run() {
 			}
 		}(due)
 	}
-	time.Sleep(time.Until(end))
+	time.Sleep(time.Until(start.Add(*duration)))
 	pending.Wait()
 }
 

@@ -30,7 +30,7 @@ def sync_figures(before: dict[float, float], after: dict[float, float]) -> Run:
             "slowest_wal_sync_bound_ms": 1000 * min(bound for bound, count in counts.items() if count == total)}
 
 
-def stalls(programs: dict[str, Program], seconds: float) -> Iterator[Run]:
+def measure(programs: dict[str, Program], seconds: float) -> Iterator[Run]:
     with Lab() as lab, contextlib.ExitStack() as loads:
         clusters = {server: production.start_cluster(lab, program) for server, program in programs.items()}
         clients = {server: production.prepare_client(lab, cluster, production.LOADS["medium"]) for server, cluster in clusters.items()}
@@ -38,3 +38,8 @@ def stalls(programs: dict[str, Program], seconds: float) -> Iterator[Run]:
         finishes = {server: loads.enter_context(production.steady(client, seconds)) for server, client in clients.items()}
         for server, finish in finishes.items():
             yield {"case": "medium", "server": server} | finish() | sync_figures(before[server], sync_histogram(clusters[server]))
+
+
+def stalls(programs: dict[str, Program], rounds: int, seconds: float) -> Iterator[Run]:
+    for _ in range(rounds):
+        yield from measure(programs, seconds)
