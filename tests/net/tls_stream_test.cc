@@ -231,8 +231,10 @@ TEST_CASE("a connection that is cut off is not taken for one that ended") {
     const IoOutcome words = pair.client.read(buffer);
     REQUIRE(words.kind == IoOutcome::Kind::kDone);
     CHECK(buffer.substr(0, words.bytes) == "last words");
+    CHECK(pair.client.has_more() == polite);  // The alert has arrived with the data.
     CHECK(pair.client.read(buffer).kind ==
           (polite ? IoOutcome::Kind::kEnd : IoOutcome::Kind::kBroken));
+    CHECK_FALSE(pair.client.has_more());
   }
 }
 

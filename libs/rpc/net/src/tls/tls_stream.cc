@@ -224,9 +224,9 @@ std::string TlsStream::certificate_name() const {
 }
 
 IoOutcome TlsStream::read(std::span<char> into) {
+  more_ = false;
   if (end_) return *end_;
   below_.drained = false;
-  more_ = false;
   std::size_t done = 0;
   do {
     // What OpenSSL has read ahead still finds room. The rest waits in the socket, which then tells
@@ -242,6 +242,7 @@ IoOutcome TlsStream::read(std::span<char> into) {
     const IoOutcome how = outcome(got);
     if (how.kind != IoOutcome::Kind::kWouldBlock) end_ = how;
     if (done == 0) return how;
+    more_ = end_.has_value();  // The socket does not report an alert that came with these bytes.
     return {.bytes = done};
   } while (into.size() - done >= kRecordBytes);
   more_ = true;
