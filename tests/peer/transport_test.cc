@@ -126,13 +126,15 @@ TEST_CASE("who was refused before it was known is there as soon as the other dia
   CHECK(eventually([&] { return streams_up(a, 2) && streams_up(b, 2); }));
 }
 
-TEST_CASE("large forwarded proposals leave the message stream alone") {
+TEST_CASE("a burst of large forwarded proposals arrives whole, and an acknowledgement passes it") {
   Pair pair;
   raft::Message proposal = message(MessageType::kProp, 1, 2, 0);
-  proposal.entries.push_back({.data = SharedBytes::copy(std::string(1u << 20, 'p'))});
-  pair.a.transport.send({proposal});
-  REQUIRE(eventually([&] { return pair.b.sink.size() == 1; }));
-  CHECK(pair.b.sink.messages()[0] == proposal);
+  proposal.entries.emplace_back().data = SharedBytes::copy(std::string(70'000, 'p'));
+  std::vector burst(200, proposal);
+  burst.push_back(message(MessageType::kAppResp, 1, 2));
+  pair.a.transport.send(burst);
+  REQUIRE(eventually([&] { return pair.b.sink.size() == burst.size(); }));
+  CHECK(pair.b.sink.messages().back() == proposal);
 }
 
 TEST_CASE("a member that is gone is reported, and found again when it is back") {

@@ -52,9 +52,6 @@ bool Peer::push(raft::Message message) {
     context_->report_snapshot(id_, false);
     return false;
   }
-  const bool bulky = message.type == raft::MessageType::kProp &&
-                     payload_bytes(message) > context_->options.large_proposal_bytes;
-  if (bulky) return pipeline_->push(std::move(message));
   if (is_plain_append(message) && appends_->attached()) return appends_->push(std::move(message));
   if (messages_->attached()) return messages_->push(std::move(message));
   return pipeline_->push(std::move(message));

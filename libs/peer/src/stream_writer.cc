@@ -8,9 +8,9 @@
 namespace truss::peer {
 namespace {
 
+/// Commits, reads and elections must not wait behind a backlog of forwarded writes.
 bool is_urgent(const raft::Message& message) {
-  return message.type == raft::MessageType::kHeartbeat ||
-         message.type == raft::MessageType::kHeartbeatResp;
+  return message.type != raft::MessageType::kProp && message.type != raft::MessageType::kApp;
 }
 
 const char* kind_name(StreamKind kind) {

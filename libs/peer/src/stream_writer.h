@@ -48,7 +48,7 @@ class StreamWriter final : public std::enable_shared_from_this<StreamWriter> {
   std::uint64_t connection_ = 0;  ///< counts attachments, so that late callbacks know they are late
   bool attached_ = false;
   MsgAppWriter appends_{raft::MessageForm::k36};
-  std::deque<raft::Message> urgent_;  ///< heartbeats and their answers
+  std::deque<raft::Message> urgent_;  ///< all messages but proposals and appends
   std::deque<raft::Message> queue_;
   std::size_t queued_bytes_ = 0;
   std::string out_;

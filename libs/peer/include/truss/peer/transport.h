@@ -37,8 +37,6 @@ struct Options {
   std::size_t queue_bytes = 64u << 20;
   /// Encoded bytes of a stream that may wait for the kernel: what a heartbeat may stand behind.
   std::size_t unsent_bytes = 64u << 10;
-  /// Larger forwarded proposals go by POST /raft.
-  std::size_t large_proposal_bytes = 64u << 10;
   std::uint64_t max_message_bytes = 512u << 20;  ///< on a stream
   std::uint64_t max_post_bytes = 128u << 20;     ///< on POST /raft
   std::uint64_t max_snapshot_envelope_bytes = 64u << 20;
