@@ -49,7 +49,7 @@ truss_test(server
     commit_timing_test.cc
     lone_wal_repair_test.cc
     sole_voter_test.cc
-    batch_pace_test.cc
+    batching_test.cc
     throttle_test.cc
     health_policy_test.cc
     admission_test.cc

@@ -37,15 +37,27 @@ void ProposalQueue::propose(raft::RawNode& node) {
   std::erase_if(fresh_, [&](const Proposal& p) {
     return fail_if_abandoned(p.id, p.requester) || fail_if_deposed(p, node);
   });
-  if (fresh_.empty()) return;
-  std::vector<SharedBytes> batch;
-  batch.reserve(fresh_.size());
-  for (const Proposal& p : fresh_) batch.push_back(p.data);
-  const auto taken = node.propose(batch);
-  for (Proposal& p : fresh_) {
+  for (std::span rest(fresh_); !rest.empty();) rest = rest.subspan(propose_part(node, rest));
+  fresh_.clear();
+}
+
+/// Raft sends one message for each call. A leader would send the rest of a larger part only after
+/// an acknowledgement, and a follower's heartbeat responses would wait behind it.
+std::size_t ProposalQueue::propose_part(raft::RawNode& node, std::span<Proposal> proposals) {
+  constexpr std::size_t kMaxPartBytes = 256 << 10;
+  std::vector<SharedBytes> part;
+  part.reserve(proposals.size());
+  std::size_t bytes = 0;
+  for (const Proposal& p : proposals) {
+    bytes += p.data.size();
+    if (bytes > kMaxPartBytes && !part.empty()) break;
+    part.push_back(p.data);
+  }
+  const auto taken = node.propose(part);
+  for (Proposal& p : proposals.first(part.size())) {
     if (!taken && !fail_if_permanent(p.id, taken.error())) parked_.push_back(std::move(p));
   }
-  fresh_.clear();
+  return part.size();
 }
 
 void ProposalQueue::propose_changes(raft::RawNode& node) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <deque>
 #include <set>
+#include <span>
 #include <vector>
 
 #include "requests/waiters.h"
@@ -50,6 +51,8 @@ class ProposalQueue {
     Requester requester;
   };
 
+  /// Proposes the first of `proposals` that fit into one message, and returns their number.
+  std::size_t propose_part(raft::RawNode& node, std::span<Proposal> proposals);
   /// Each of these fails the request and returns true if it must not be proposed any more.
   bool fail_if_abandoned(std::uint64_t id, const Requester& requester);
   bool fail_if_deposed(const Proposal& proposal, const raft::RawNode& node);

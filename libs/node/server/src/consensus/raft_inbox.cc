@@ -28,9 +28,7 @@ void RaftLoop::schedule(Hurry hurry) {
 /// Proposals wait for the previous batch, so that they share their messages and syncs. That batch
 /// is done when this member has synced it or when it is committed, so a slow disk delays no client.
 /// The caller holds the mailbox's lock.
-bool RaftLoop::round_is_open() const {
-  return collecting_ || (appends_out_ > 0 && has_uncommitted_);
-}
+bool RaftLoop::round_is_open() const { return appends_out_ > 0 && has_uncommitted_; }
 
 void RaftLoop::note_round() {
   const bool uncommitted = last_appended_ > status_.committed_index();
@@ -42,31 +40,9 @@ void RaftLoop::note_round() {
   schedule(Hurry::kYes);
 }
 
-/// Keeps further proposals in the mailbox for as long as BatchPace says. A cluster of one sends no
-/// messages, and has its own rule in propose_entries().
-void RaftLoop::pace_batches(raft::Index appended_before) {
-  if (pace_.ends_timed_batch(status_.committed_index())) pace_.note_commit(clock_.now());
-  if (last_appended_ <= appended_before || !status_.is_leader || status_.alone) return;
-  const MonoTime now = clock_.now();
-  const Duration interval = pace_.note_batch(now, last_appended_ - appended_before, last_appended_);
-  if (interval == Duration{}) return;
-  {
-    const std::lock_guard lock(mutex_);
-    if (std::exchange(collecting_, true)) return;
-  }
-  executor_.post_at(now + interval, [this] {
-    {
-      const std::lock_guard lock(mutex_);
-      collecting_ = false;
-    }
-    if (has_waiting_work()) turn();
-  });
-}
-
 RaftLoop::Inbox RaftLoop::take_inbox() {
   const std::lock_guard lock(mutex_);
   Inbox in = std::exchange(inbox_, {});
-  if (collecting_) std::swap(in.batch, inbox_.batch);
   scheduled_ = false;
   return in;
 }

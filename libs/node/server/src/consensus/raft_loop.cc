@@ -194,7 +194,6 @@ void RaftLoop::propose_changes() {
 }
 
 void RaftLoop::pump() {
-  const raft::Index appended_before = last_appended_;
   restrict_early_apply();
   for (;;) {
     while (node_->has_ready()) handle(node_->ready());
@@ -205,7 +204,6 @@ void RaftLoop::pump() {
   }
   if (unsynced_.empty() || responses_due_) release_held_responses();
   note_alone();
-  pace_batches(appended_before);
   note_round();
 }
 

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "consensus/append_throttle.h"
-#include "consensus/batch_pace.h"
 #include "consensus/explainer.h"
 #include "consensus/fault_detector.h"
 #include "consensus/forwarded_proposals.h"
@@ -164,7 +163,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   static void queue(Inbox& in, raft::Message message);
   bool round_is_open() const;
   void note_round();
-  void pace_batches(raft::Index appended_before);
   Inbox take_inbox();
   void schedule(Hurry hurry);
   bool has_waiting_work();
@@ -245,7 +243,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   raft::SoftState soft_;
   RepeatedAcks repeated_acks_;
-  BatchPace pace_;
   std::map<raft::NodeId, MonoTime> heartbeats_;  // the last one sent to each, while leading
   raft::ConfState conf_;
   raft::Index replayed_;       // committed at start: conf changes up to here may be missing
@@ -289,7 +286,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   Inbox inbox_;
   int appends_out_ = 0;           // jobs that the WAL thread will bring back
   bool has_uncommitted_ = false;  // among the entries of those jobs
-  bool collecting_ = false;       // the next batch must not start yet
   bool scheduled_ = false;
   bool shut_ = false;
 };

@@ -10,7 +10,7 @@ namespace {
 constexpr std::uint64_t kMaxUncommittedBytes = std::uint64_t{512} << 20;
 /// The limit on unacknowledged appends to one peer. It is smaller than the transport's queue, which
 /// drops the excess; otherwise raft would read and resend the same entries after each response.
-constexpr std::uint64_t kMaxInflightBytes = 8 << 20;
+constexpr std::uint64_t kMaxInflightBytes = 32 << 20;
 /// A follower with a slow disk acknowledges a second late, and must keep receiving meanwhile. With
 /// the empty appends that announce commits, this still fits into the transport's queue.
 constexpr std::uint64_t kMaxInflightMessages = 2048;

@@ -1,5 +1,3 @@
-#include "consensus/batch_pace.h"
-
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -18,8 +16,8 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Three members whose messages take 500 µs, so that a commit takes 1 ms.
-struct PacedCluster : PeerCluster {
-  PacedCluster() : first(leader()), other(follower()) {
+struct BatchingCluster : PeerCluster {
+  BatchingCluster() : first(leader()), other(follower()) {
     settle();
     wire.route = [](const std::string&, const std::string&, const raft::Message&) {
       return std::optional<Duration>(500us);
@@ -42,7 +40,6 @@ struct PacedCluster : PeerCluster {
       world.run_for(1ms);
     }
   }
-  std::uint64_t syncs() { return (*this)[first]->maintenance().counters().wal_syncs; }
 
   const std::string first;
   const std::string other;
@@ -50,46 +47,37 @@ struct PacedCluster : PeerCluster {
   Duration slowest{};
 };
 
-/// Returns the interval after many equal batches.
-Duration steady_interval(BatchPace& pace, MonoTime& now, std::uint64_t entries, Duration latency) {
-  Duration interval{};
-  for (std::uint64_t i = 1; i <= 200; ++i) {
-    interval = pace.note_batch(now, entries, raft::Index(i));
-    now += latency;
-    REQUIRE(pace.ends_timed_batch(raft::Index(i)));
-    pace.note_commit(now);
-  }
-  return interval;
-}
-
 }  // namespace
 
-TEST_CASE("batches are paced only while they are of medium size and follow each other closely") {
-  BatchPace pace;
-  MonoTime now = MonoTime{} + 1h;
-  CHECK(steady_interval(pace, now, 1, 1ms) == Duration{});
-  CHECK(steady_interval(pace, now, 64, 1ms) == Duration{});
-  CHECK(steady_interval(pace, now, 4, 20ms) == Duration{});
-  CHECK(steady_interval(pace, now, 4, 4ms) == BatchPace::kLongestInterval);
-  const Duration interval = steady_interval(pace, now, 4, 1ms);
-  CHECK(interval > 1990us);
-  CHECK(interval < 2010us);
-  CHECK(pace.note_batch(now + 1s, 4, raft::Index(1000)) == Duration{});
+TEST_CASE("at a high write rate, a write takes only its round trips") {
+  BatchingCluster cluster;
+  cluster.load(200);
+  cluster.world.run_for(10ms);
+  CHECK(cluster.acknowledged == 1200);
+  CHECK(cluster.slowest < 2100us);
 }
 
-TEST_CASE("at a high write rate, the leader syncs once in two commit latencies") {
-  PacedCluster cluster;
-  cluster.load(200);
-  const std::uint64_t before = cluster.syncs();
-  cluster.load(200);
-  CHECK(cluster.syncs() - before <= 110);
-  cluster.world.run_for(10ms);
-  CHECK(cluster.acknowledged == 2400);
-  CHECK(cluster.slowest < 4500us);
+TEST_CASE("a burst of large writes to a distant quorum takes no more round trips than one write") {
+  BatchingCluster cluster;
+  cluster.wire.route = [](auto&, auto&, auto&) { return std::optional<Duration>(75ms); };
+  const std::string body = SimServer::put_body("k", std::string(100'000, 'v'));
+  for (const auto& [member, time] : {std::pair(cluster.first, 160ms), {cluster.other, 310ms}}) {
+    cluster.acknowledged = 0;
+    for (int i = 0; i < 100; ++i) {
+      cluster[member]->kv().propose(Op::kPut, body, {},
+                                    [&cluster](const Result<ApplyResponse>& result) {
+                                      cluster.acknowledged += result ? 1 : 0;
+                                    },
+                                    {.client = 1, .connection = 1});
+    }
+    cluster.world.run_for(time);
+    CHECK(cluster.acknowledged == 100);
+    cluster.world.run_for(10s);
+  }
 }
 
 TEST_CASE("a single client does not wait for a batch, even after a period of high load") {
-  PacedCluster cluster;
+  BatchingCluster cluster;
   cluster.load(100);
   bool writing = true;
   std::function<void()> next = [&] {
@@ -105,7 +93,7 @@ TEST_CASE("a single client does not wait for a batch, even after a period of hig
 }
 
 TEST_CASE("writes that wait for a batch survive a leadership transfer") {
-  PacedCluster cluster;
+  BatchingCluster cluster;
   cluster.load(100);
   cluster[cluster.first]->cluster().move_leader(cluster.id(cluster.other), [](const Result<>&) {});
   cluster.load(100);
