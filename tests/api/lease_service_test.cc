@@ -89,31 +89,31 @@ TEST_CASE("lease: a renewal that waits delays the responses behind it, but not t
   REQUIRE(grant(api, 100, 60));
   auto port = std::make_shared<FakePort>();
   const auto handler = api.open("/etcdserverpb.Lease/LeaseKeepAlive", port);
-  api.server.upkeep_thread().hang(true);
+  api.server.raft_thread().hang(true);
   for (int i = 0; i <= 100; ++i) handler->on_message(keep_alive(i == 0 ? 5 : 100));
   api.settle();
   CHECK(api.server->lessor().counters().renewed == 100);
   CHECK(port->sent.empty());
-  api.server.upkeep_thread().hang(false);
+  api.server.raft_thread().hang(false);
   api.settle();
   REQUIRE(port->sent.size() == 101);
   CHECK(port->take<pb::LeaseKeepAliveResponse>()->id() == 5);
 }
 
-TEST_CASE("lease: a stream runs only a few renewals of one lease at a time") {
-  for (const int retries : {3, 100}) {
+TEST_CASE("lease: neither repeated nor thousands of waiting renewals hold up a stream's others") {
+  for (const bool repeated : {true, false}) {
     SimApi api;
     REQUIRE(grant(api, 100, 60));
     auto port = std::make_shared<FakePort>();
     const auto handler = api.open("/etcdserverpb.Lease/LeaseKeepAlive", port);
-    api.server.upkeep_thread().hang(true);
-    for (int i = 0; i <= retries; ++i) handler->on_message(keep_alive(5));
+    api.server.raft_thread().hang(true);
+    for (int i = 0; i < 15'000; ++i) handler->on_message(keep_alive(repeated ? 5 : 1000 + i));
     handler->on_message(keep_alive(100));
     api.settle();
-    CHECK(api.server->lessor().counters().renewed == (retries == 3 ? 1 : 0));
-    api.server.upkeep_thread().hang(false);
+    CHECK(api.server->lessor().counters().renewed == 1);
+    api.server.raft_thread().hang(false);
     api.settle();
-    CHECK(port->sent.size() == static_cast<std::size_t>(retries) + 2);
+    CHECK(port->sent.size() == 15'001);
   }
 }
 

@@ -3,7 +3,6 @@
 #include <list>
 #include <map>
 
-#include "admission/census.h"
 #include "admission/write_budget.h"
 #include "truss/server/admission_queue.h"
 #include "truss/server/errors.h"
@@ -167,69 +166,56 @@ TEST_CASE("admission: a paused flow holds up nobody else") {
   CHECK(bench.finish_one() == 1);
 }
 
-TEST_CASE("admission: the write budget keeps the log busy and short at any speed") {
-  for (const Duration idle :
-       {Duration(200us), Duration(2ms), Duration(3700us), Duration(10ms), Duration(150ms)}) {
-    for (const double slowness : {0.25, 1.0, 2.0}) {
-      CAPTURE(idle.count());
+/// A log whose latency is a fixed time plus the time for the work in flight.
+struct LogModel {
+  /// Keeps up to `demand` in flight for `time`. Returns the share of the throughput without a
+  /// limit.
+  double run(Duration demand, Duration time) {
+    const MonoTime start = now;
+    Duration done{};
+    while (now < start + time) {
+      const Duration in_flight = std::min(demand, budget.limit());
+      const MonoTime admitted = std::exchange(now, now + latency(in_flight));
+      budget.observe({admitted, now, in_flight});
+      done += in_flight;
+    }
+    return (1.0 * done / (now - start)) / (1.0 * demand / latency(demand));
+  }
+  Duration latency(Duration in_flight) const {
+    return fixed + std::chrono::duration_cast<Duration>(in_flight * slowness);
+  }
+
+  Duration fixed;
+  double slowness;
+  WriteBudget budget{};
+  MonoTime now{1h};
+};
+
+TEST_CASE("admission: the write budget keeps the log busy and short at any distance and speed") {
+  for (const Duration fixed : {1ms, 10ms, 30ms, 160ms, 300ms}) {
+    for (const double slowness : {0.1, 1.0, 6.0}) {
+      CAPTURE(fixed.count());
       CAPTURE(slowness);
-      WriteBudget budget;
-      Duration latency{0};
-      for (int round = 0; round < 2000; ++round) {
-        latency = idle + std::chrono::duration_cast<Duration>(budget.shared() * slowness);
-        budget.observe(
-            {.latency = latency, .cost = 25us, .running = budget.shared(), .limited = true});
-      }
-      CHECK(latency <= std::max<Duration>(3 * idle, WriteBudget::kLeastTarget) * 11 / 10);
-      CHECK(latency > idle);
-      if (idle <= 10ms) CHECK(latency >= 2 * idle);  // at least half of the peak throughput
+      LogModel log{fixed, slowness};
+      log.run(25us, 1s);
+      CHECK(log.budget.limit() == WriteBudget::kOpen);
+      CHECK(log.run(WriteBudget::kOpen, 1min) > 0.75);
+      CHECK(log.latency(log.budget.limit()) < 5 * log.latency(WriteBudget::kLeast) + 60ms);
     }
   }
 }
 
-TEST_CASE("admission: the write budget shrinks while more than a few writes in 100 are slow") {
-  const auto settled = [](int slow_every) {
-    WriteBudget budget;
-    for (int round = 1; round < 2000; ++round) {
-      const Duration latency = 1ms + budget.shared() + (round % slow_every == 0 ? 20ms : 0ms);
-      budget.observe(
-          {.latency = latency, .cost = 25us, .running = budget.shared(), .limited = true});
-    }
-    return budget.shared();
-  };
-  CHECK(settled(20) < settled(500) / 2);
-}
-
-TEST_CASE("admission: the census tells a light client from the members of a uniform load") {
-  Census census;
-  MonoTime now{1h};
-  const auto is_uneven = [&] {
-    const Census::Extremes found = census.extremes(now);
-    return found.lightest <= found.heaviest / Census::kLightRatio;
-  };
-  const auto flood = [&](Duration time) {
-    for (const MonoTime end = now + time; now < end; now += 10ms) {
-      for (std::uint64_t key = 0; key < 100; ++key) census.note(key, 100us, now);
-    }
-  };
-  flood(1s);
-  CHECK_FALSE(is_uneven());
-
-  census.note(1000, 25us, now);
-  CHECK(is_uneven());
-  flood(3s);
-  CHECK_FALSE(is_uneven());  // It was a single command.
-
-  flood(5s);
-  census.note(1000, 25us, now);
-  flood(10s);
-  CHECK(is_uneven());  // It calls rarely, but regularly.
-  flood(6s);
-  CHECK_FALSE(is_uneven());
-
-  for (std::uint64_t key = 0; key < 2 * Census::kMaxAccounts; ++key)
-    census.note(2000 + key, 3ms, now);
-  CHECK(is_uneven());  // Those that it has no room for may be light.
+TEST_CASE("admission: the write budget does not mistake distance or slow syncs for a queue") {
+  LogModel log{300ms, 0.5};
+  SUBCASE("from the first write on") {}
+  SUBCASE("after the quorum has moved away") {
+    log.fixed = 2ms;
+    log.run(50ms, 1s);
+    log.fixed = 300ms;
+    log.run(50ms, 2s);
+  }
+  CHECK(log.run(50ms, 10s) == doctest::Approx(1));
+  CHECK(log.budget.limit() == WriteBudget::kOpen);
 }
 
 }  // namespace

@@ -67,6 +67,7 @@ HealthFacts policy_facts(const FaultRow& row, const std::vector<PeerKind>& peers
   facts.faults.at(static_cast<std::size_t>(row.fault)) = row.condition;
   facts.disk_full = row.fault == Fault::kDiskFull && row.condition == Condition::kFailing;
   facts.delay = 1s;
+  facts.request_timeout = facts.read_wait = 7s;
   facts.voters = peers.size() + 1;
   for (const PeerKind& peer : peers) {
     facts.peers.push_back(peer.health);
@@ -126,6 +127,23 @@ TEST_CASE("health policy: clients are away only while a majority can do better")
     CHECK(verdict.turn_away == (failing && a.serves && b.serves));
     CHECK(verdict.wait == (failing ? 2s : 0s));
   });
+}
+
+TEST_CASE("health policy: a delay turns clients away only when their requests time out") {
+  for (const FaultRow& row : kFaultRows) {
+    for (const auto& [delay, read_wait, times_out] : {std::tuple(60s, 300ms, false),
+                                                      {6s, 6000ms, false},
+                                                      {7s, 500ms, true},
+                                                      {0s, 7000ms, true}}) {
+      HealthFacts facts = policy_facts(row, {kPeerKinds[0], kPeerKinds[0]});
+      facts.present_delay = delay;
+      facts.read_wait = read_wait;
+      CHECK(decide_health(facts).clients.turn_away ==
+            (row.condition == Condition::kFailing && (times_out || !is_delay_fault(row.fault))));
+      facts.may_turn_away = false;
+      CHECK_FALSE(decide_health(facts).clients.turn_away);
+    }
+  }
 }
 
 TEST_CASE("health policy: only a cluster without a quorum that has space gets an alarm") {

@@ -50,6 +50,71 @@ TEST_CASE("a lease is renewed through any member, and not found through any") {
   }
 }
 
+TEST_CASE("thousands of renewals share their round trips to a distant leader") {
+  using namespace std::chrono_literals;
+  constexpr std::int64_t kLeases = 5000;
+  std::int64_t correct = 0;
+  PeerCluster cluster;
+  const std::string leader = cluster.leader();
+  const std::string follower = cluster.follower();
+  const auto ttl_of = [](std::int64_t id) { return id > kLeases ? 0 : 60 + id % 7; };
+  for (std::int64_t id = 1; id <= kLeases; ++id) {
+    cluster[leader]->leases().grant(id, ttl_of(id), [](const auto&) {});
+  }
+  cluster.settle();
+  cluster.wire.route = [](auto&, auto&, auto&) { return std::optional<Duration>(75ms); };
+  const auto renew_all = [&](const std::string& at) {
+    for (std::int64_t id = 1; id <= kLeases + 1; ++id) {
+      cluster[at]->leases().renew(id, [&correct, expected = ttl_of(id)](Result<std::int64_t> ttl) {
+        correct += ttl == expected ? 1 : 0;
+      });
+    }
+  };
+  const std::uint64_t questions = cluster.wire.questions;
+  SUBCASE("through a follower") {
+    renew_all(follower);
+    cluster.world.run_for(500ms);
+  }
+  SUBCASE("the leader is lost meanwhile") {
+    renew_all(follower);
+    cluster.world.run_for(50ms);
+    cluster.wire.isolate(PeerCluster::url(leader));
+    cluster.world.run_for(6s);
+  }
+  SUBCASE("their member hands leadership over meanwhile") {
+    cluster[leader]->cluster().move_leader(cluster.id(follower), [](const Result<>&) {});
+    cluster.world.run_for(100ms);
+    renew_all(leader);
+    cluster.world.run_for(2s);
+  }
+  SUBCASE("the unknown lease waits for the leader's apply loop") {
+    cluster[leader].apply_thread().hang(true);
+    REQUIRE(*cluster[follower].put("k", "v"));
+    renew_all(follower);
+    cluster.world.run_for(900ms);
+    CHECK(correct == kLeases);
+    cluster[leader].apply_thread().hang(false);
+    cluster.world.run_for(500ms);
+  }
+  CHECK(correct == kLeases + 1);
+  CHECK(cluster.wire.questions - questions < 100);
+}
+
+TEST_CASE("every forwarded renewal fails if the leader has no quorum or the member stops") {
+  using namespace std::chrono_literals;
+  int failed = 0;
+  PeerCluster cluster;
+  const std::string follower = cluster.follower();
+  grant(cluster, follower, 7, 60);
+  cluster.wire.route = [](auto&, auto&, auto&) { return std::optional<Duration>(); };
+  for (int i = 0; i < 200; ++i, cluster.world.run_for(10ms)) {
+    cluster[follower]->leases().renew(7, [&](Result<std::int64_t> ttl) { failed += ttl ? 0 : 1; });
+  }
+  SUBCASE("timeout") { cluster.world.run_for(15s); }
+  SUBCASE("stop") { cluster.stop(follower); }
+  CHECK(failed == 200);
+}
+
 TEST_CASE("time to live is the leader's, whoever is asked") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());

@@ -47,7 +47,15 @@ struct ServingRig {
   void set_peer(std::uint64_t id, Condition condition, Duration delay = {}, bool full = false) {
     wire.fake(url(id), {{}, {"3.6.0", "3.6.0", {}, full, condition, delay}});
   }
-  void hang() { health.report(Fault::kSlowWal, Condition::kFailing, {.delay = 1s}); }
+  /// The WAL has hung for a request timeout, and reads begin to wait. They count after 600 ms.
+  void hang() {
+    kv.up_to_date = false;
+    health.report(Fault::kSlowWal, Condition::kFailing, {.delay = 7s});
+  }
+  void heal() {
+    kv.up_to_date = true;
+    health.clear(Fault::kSlowWal);
+  }
   ServingState state_after(Duration time) {
     world.run_for(time);
     return health.state();
@@ -89,9 +97,8 @@ TEST_CASE("serving: a member without a fault asks its peers nothing") {
 
 TEST_CASE("serving: a failing member turns clients away, and returns only when it has caught up") {
   ServingRig rig;
-  rig.kv.up_to_date = false;
   rig.hang();
-  CHECK(rig.state_after(400ms) == ServingState::kNotServing);
+  CHECK(rig.state_after(1s) == ServingState::kNotServing);
   rig.health.clear(Fault::kSlowWal);
   CHECK(rig.state_after(1min) == ServingState::kNotServing);
   CHECK(rig.health.condition() == Condition::kFailing);
@@ -107,7 +114,7 @@ TEST_CASE("serving: clients return as soon as a first fault has ended, but leade
   ServingRig rig;
   rig.hang();
   REQUIRE(rig.state_after(10s) == ServingState::kNotServing);
-  rig.health.clear(Fault::kSlowWal);
+  rig.heal();
   CHECK(rig.state_after(250ms) == ServingState::kDegraded);
   CHECK(rig.state_after(3s) == ServingState::kServing);
 }
@@ -117,7 +124,7 @@ TEST_CASE("serving: a fault that returns before the clients do is not held for l
   rig.kv.up_to_date = false;
   for (int round = 0; round < 3; ++round) {
     rig.world.run_for(4s);
-    rig.health.report(Fault::kSlowLink, Condition::kFailing, {2s, raft::NodeId(2)});
+    rig.health.report(Fault::kSlowLink, Condition::kFailing, {7s, raft::NodeId(2)});
     REQUIRE(rig.state_after(1s) == ServingState::kNotServing);
     rig.health.clear(Fault::kSlowLink);
   }
@@ -158,12 +165,12 @@ TEST_CASE("serving: a failing member keeps its clients unless a majority is clea
     spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kFailing); };
   }
   SUBCASE("a peer is nearly as slow") {
-    spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, 400ms); };
+    spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, 2800ms); };
   }
   SUBCASE("waits for the CPU, which the peers have too, can explain the delay") {
     spoil = [](ServingRig& rig) {
-      rig.set_peer(2, Condition::kHealthy, 100ms);
-      rig.health.report(Fault::kCpuStarved, Condition::kHealthy, {.delay = 100ms});
+      rig.set_peer(2, Condition::kHealthy, 700ms);
+      rig.health.report(Fault::kCpuStarved, Condition::kHealthy, {.delay = 700ms});
     };
   }
   SUBCASE("a peer of an earlier release has a full disk") {
@@ -182,7 +189,7 @@ TEST_CASE("serving: a failing member keeps its clients unless a majority is clea
 TEST_CASE("serving: a fault that reaches the peers a moment later turns nobody away") {
   ServingRig rig;
   rig.hang();
-  rig.world.run_for(150ms);
+  rig.world.run_for(750ms);
   rig.set_peer(2, Condition::kFailing, 1s);
   rig.world.run_for(1min);
   CHECK(rig.dismissals() == 0);
@@ -194,7 +201,7 @@ TEST_CASE("serving: a silent peer does not delay the decision of a cluster of fi
     return to != ServingRig::url(2);
   };
   rig.hang();
-  CHECK(rig.state_after(400ms) == ServingState::kNotServing);
+  CHECK(rig.state_after(1s) == ServingState::kNotServing);
 }
 
 TEST_CASE("serving: a failing member takes clients back while the healthy majority is gone") {
@@ -208,12 +215,23 @@ TEST_CASE("serving: a failing member takes clients back while the healthy majori
   CHECK(rig.state_after(1s) == ServingState::kNotServing);
 }
 
-TEST_CASE("serving: an intermittent fault does not make the member flap") {
+TEST_CASE("serving: clients return at once after every stall") {
+  ServingRig rig;
+  for (int round = 0; round < 10; ++round) {
+    rig.hang();
+    CHECK(rig.state_after(2s) == ServingState::kNotServing);
+    rig.heal();
+    CHECK(rig.state_after(250ms) == ServingState::kDegraded);
+    rig.world.run_for(5s);
+  }
+}
+
+TEST_CASE("serving: a disk that keeps filling up does not make the member flap") {
   ServingRig rig;
   for (int round = 0; round < 30; ++round) {
-    rig.hang();
+    rig.health.report(Fault::kDiskFull, Condition::kFailing);
     rig.world.run_for(1s);
-    rig.health.clear(Fault::kSlowWal);
+    rig.health.clear(Fault::kDiskFull);
     rig.world.run_for(9s);
   }
   CHECK(rig.dismissals() == 3);  // The third hold, of 12 s, bridges the quiet periods.
@@ -228,14 +246,14 @@ void stall_three_times(ServingRig& rig) {
     rig.world.run_for(100ms);
     rig.hang();
     rig.world.run_for(1s);
-    rig.health.clear(Fault::kSlowWal);
+    rig.heal();
   }
 }
 
 TEST_CASE("serving: a fault that returns and then gets worse doubles its hold once") {
   ServingRig rig;
   stall_three_times(rig);
-  CHECK(rig.state_after(11s) == ServingState::kNotServing);
+  CHECK(rig.state_after(11s) == ServingState::kDegraded);
   CHECK(rig.state_after(2s) == ServingState::kServing);
 }
 
@@ -254,7 +272,7 @@ TEST_CASE("serving: a member that was slow returns sooner if a full peer needs i
   ServingRig rig;
   stall_three_times(rig);
   rig.set_peer(2, Condition::kFailing, {}, true);
-  CHECK(rig.state_after(900ms) == ServingState::kNotServing);
+  CHECK(rig.state_after(900ms) == ServingState::kDegraded);
   CHECK(rig.state_after(700ms) == ServingState::kServing);
 }
 
@@ -262,7 +280,7 @@ TEST_CASE("serving: an extended hold stays while the others are a majority witho
   ServingRig rig(5);
   stall_three_times(rig);
   rig.set_peer(2, Condition::kFailing, {}, true);
-  CHECK(rig.state_after(11s) == ServingState::kNotServing);
+  CHECK(rig.state_after(11s) == ServingState::kDegraded);
 }
 
 TEST_CASE("serving: the log names a fault once when it begins and once when it ends") {
@@ -397,7 +415,7 @@ TEST_CASE("load: a flood does not hide a hung WAL") {
     rig.tick();
   }
   CHECK(rig.detector.wal_is_hung());
-  CHECK(rig.state_after(400ms) == ServingState::kNotServing);
+  CHECK(rig.health.condition() == Condition::kFailing);
 }
 
 TEST_CASE("load: late ticks are a fault only if the member stores little") {

@@ -134,6 +134,7 @@ class SimServer {
   void hang_database(bool hangs) { runtime_.thread("backend").hang(hangs); }
   HangingExecutor& apply_thread() { return runtime_.thread("apply"); }
   HangingExecutor& snapshot_thread() { return runtime_.thread("snapshot"); }
+  HangingExecutor& raft_thread() { return runtime_.thread("raft"); }
   HangingExecutor& upkeep_thread() { return runtime_.thread("upkeep"); }
   /// SIGSTOP and SIGCONT. Calls from outside still come in, as from the first thread that wakes.
   void pause(bool paused) { runtime_.hang_all(paused); }

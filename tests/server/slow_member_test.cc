@@ -180,13 +180,13 @@ TEST_CASE("slow member: the backend's batch limit does not make clients wait for
   CHECK(c.tally->slowest < 50ms);
 }
 
-TEST_CASE("slow member: a hung WAL ends leadership and service within two election timeouts") {
+TEST_CASE("slow member: a hung WAL ends leadership within two election timeouts, but not service") {
   SlowCluster c;
   for (int occurrence = 1; occurrence <= 2; ++occurrence) {
     c[c.first].hang_disk(true);
     c.load(c.all, 2s);
     CHECK(!c.leads(c.first));
-    CHECK(c.logged(c.first, kTurnsAway));
+    CHECK(!c.logged(c.first, kTurnsAway));
     CHECK(reports_hung_wal(c[c.first]));
     CHECK(!reports_hung_wal(c[c.others[0]]));
     c[c.first].hang_disk(false);
@@ -196,6 +196,39 @@ TEST_CASE("slow member: a hung WAL ends leadership and service within two electi
     const std::string leader = c.leader();
     REQUIRE(c.await<void>(
         [&](auto done) { c[leader]->cluster().move_leader(c.id(c.first), std::move(done)); }));
+  }
+}
+
+TEST_CASE("slow member: recurring stalls of a disk fail no request and turn no client away") {
+  for (const Duration stall : {2s, 6s}) {
+    SlowCluster c;
+    c.wire.route = [](auto&, auto&, auto&) { return std::optional<Duration>(40ms); };
+    for (const std::string& slow : {c.others[0], c.others[0], c.first, c.first}) {
+      c[slow].hang_disk(true);
+      c.load(c.all, stall);
+      c[slow].hang_disk(false);
+      c.load(c.all, 4s);
+      CHECK(!c.logged(slow, kTurnsAway));
+    }
+    CHECK(c.all_succeed());
+  }
+}
+
+TEST_CASE("slow member: a follower with a hung WAL serves until it gets no more entries") {
+  for (const bool may_turn_away : {true, false}) {
+    SlowCluster c(3, [may_turn_away](Config& config) { config.turn_clients_away = may_turn_away; });
+    const std::string slow = c.others[0];
+    c[slow].hang_disk(true);
+    c.load(c.all, 10s);
+    CHECK(c.all_succeed());
+    CHECK(!c.logged(slow, kTurnsAway));
+    // The leader's window fills up. No client of the follower reads, so only its probe can tell.
+    for (int i = 0; i < 2100; ++i, c.world.run_for(1ms)) c.put(c.first, "v");
+    c.world.run_for(1500ms);
+    CHECK(c.logged(slow, kTurnsAway) == may_turn_away);
+    c[slow].hang_disk(false);
+    c.world.run_for(1s);
+    CHECK(c[slow]->serving_state() != ServingState::kNotServing);
   }
 }
 
@@ -352,7 +385,9 @@ TEST_CASE("slow member: a leader hands over if its hung database cannot send a n
 TEST_CASE("slow member: a member that cannot apply turns its clients away") {
   SlowCluster c;
   c[c.others[0]].apply_thread().hang(true);
-  c.load({c.first}, 4s);
+  c.load({c.first}, 6500ms);
+  CHECK(!c.logged(c.others[0], kTurnsAway));
+  c.load({c.first}, 1500ms);
   CHECK(c.logged(c.others[0], kTurnsAway));
 }
 
@@ -374,12 +409,13 @@ TEST_CASE("slow member: a member that cannot apply right after its start turns i
 
 // --- Handover --------------------------------------------------------------------------------
 
-TEST_CASE("slow member: a starved leader hands over, and has no clients while it is starved") {
+TEST_CASE(
+    "slow member: a starved leader hands over, and keeps the clients that it can still serve") {
   SlowCluster c;
   c.starve({c.first}, 6s);
   CHECK(!c.leads(c.first));
   CHECK(c.elections() == 1);
-  CHECK(c[c.first]->serving_state() == ServingState::kNotServing);
+  CHECK(c[c.first]->serving_state() == ServingState::kDegraded);
   CHECK(c.all_succeed());
   c.load(c.all, 1s);
   CHECK(c[c.first]->serving_state() != ServingState::kNotServing);
@@ -527,7 +563,7 @@ TEST_CASE("slow member: a follower that receives heartbeats but no entries turns
   c.load(c.all, 500ms);
   const raft::NodeId sick = c.id(c.others[0]);
   c.drop([sick](const auto& m) { return m.to == sick && m.type == raft::MessageType::kApp; });
-  c.load(c.all, 3s);
+  c.load(c.all, 8s);
   CHECK(c.logged(c.others[0], kTurnsAway));
   CHECK(c.elections() == 0);
 }

@@ -34,37 +34,61 @@ struct FloodedCluster : PeerCluster {
                                      ++(applied ? succeeded : failed);
                                      if (flooding && applied) put_again();
                                    },
-                                   {.client = 1, .connection = 1});
-  }
-  /// Runs for `time`, while another client may read at the leader.
-  void run(Duration time, bool with_reader) {
-    for (; time > 0s; time -= 50ms) {
-      if (with_reader) (*this)[head]->kv().note_reader({.client = 2, .connection = 2});
-      world.run_for(50ms);
-    }
+                                   {.client = 1, .connection = 1, .work = work});
   }
   std::uint64_t queued() { return (*this)[flooded]->kv().write_admission_stats().queued; }
 
   std::string head;
   std::string flooded;
+  Duration work{};  ///< of each put, beyond its size
   bool flooding = true;
   std::uint64_t succeeded = 0;
   std::uint64_t failed = 0;
 };
 
-TEST_CASE("admission: a follower holds a flood back only while some member has a light client") {
+TEST_CASE("admission: a distant follower holds back no write while the cluster keeps up") {
   FloodedCluster cluster;
-  cluster.run(100ms, true);
   cluster.flood();
-  cluster.run(200ms, true);
-  CHECK(cluster.queued() > FloodedCluster::kPending / 2);
-  const std::uint64_t before = cluster.succeeded;
-  cluster.run(200ms, true);
-  CHECK(cluster.succeeded > before);
+  cluster.world.run_for(500ms);
+  CHECK(cluster[cluster.flooded]->kv().write_admission_stats().throttled == 0);
+  CHECK(cluster.succeeded == 6 * FloodedCluster::kPending);
+}
 
-  cluster.run(2500ms, false);
-  CHECK(cluster.queued() == 0);
+TEST_CASE("admission: a flood that fills a link waits outside the log, and only while it lasts") {
+  FloodedCluster cluster;
+  cluster.work = 100us;
+  cluster.wire.route = [&clock = cluster.world.clock(), free_at = MonoTime{}](
+                           auto&, auto&, const raft::Message& message) mutable {
+    if (message.type != raft::MessageType::kProp) return std::optional<Duration>(1ms);
+    free_at = std::max(free_at, clock.now()) + 250us * std::ssize(message.entries);
+    return std::optional<Duration>(free_at - clock.now());
+  };
+  for (int occurrence = 0; occurrence < 2; ++occurrence) {
+    cluster.flooding = true;
+    cluster.put_again();
+    cluster.world.run_for(200ms);
+    const std::uint64_t before = cluster.succeeded;
+    cluster.flood();
+    CHECK(cluster.queued() == 0);
+    cluster.world.run_for(3s);
+    CHECK(cluster.queued() > FloodedCluster::kPending / 2);
+    CHECK(cluster.succeeded - before > 10'000);  // The link carries 12,000.
+    cluster.end_flood();
+  }
   CHECK(cluster.failed == 0);
+}
+
+TEST_CASE("admission: a client's write waits for a backlog of the apply loop instead of failing") {
+  FloodedCluster cluster;
+  cluster.flooding = false;
+  cluster[cluster.flooded].apply_thread().hang(true);
+  for (int i = 0; i < 4; ++i) {
+    cluster.flood();
+    cluster.world.run_for(200ms);
+  }
+  cluster[cluster.flooded].apply_thread().hang(false);
+  cluster.end_flood();
+  CHECK(cluster.succeeded == 4 * FloodedCluster::kPending);
 }
 
 TEST_CASE("admission: a lost write does not block the next one until its timeout") {
@@ -81,7 +105,7 @@ TEST_CASE("admission: a lost write does not block the next one until its timeout
         [&](const Result<ApplyResponse>& applied) { succeeded += applied ? 1 : 0; },
         {.client = 1, .connection = 1, .work = 1s});
   }
-  cluster.world.run_for(1s);
+  cluster.world.run_for(4s);
   CHECK(succeeded == 1);
   cluster.end_flood();
   cluster.wire.route = nullptr;
@@ -89,6 +113,7 @@ TEST_CASE("admission: a lost write does not block the next one until its timeout
 
 TEST_CASE("admission: writes that wait get an error when the quorum is lost or the member stops") {
   FloodedCluster cluster;
+  cluster.work = 10ms;
   cluster.wire.isolate(PeerCluster::url(cluster.flooded));
   cluster.flood();
   SUBCASE("timeout") { cluster.world.run_for(9s); }

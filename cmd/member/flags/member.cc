@@ -94,6 +94,9 @@ constexpr Flag kMemberFlags[] = {
     {"client-fairness", kBool, "true", kHonoured,
      "Serve clients' requests fairly by cost, so that a heavy client waits instead of the others. "
      "If false, requests start in order of arrival."},
+    {"turn-clients-away", kBool, "true", kHonoured,
+     "Close client connections while this member cannot serve requests but a majority can, so that "
+     "clients move to other members. If false, their requests wait or fail here, as in etcd."},
     {"max-concurrent-streams", kUint32, "4294967295", kHonoured,
      "Maximum number of concurrent HTTP/2 streams (requests and watch streams) on one client "
      "connection."},

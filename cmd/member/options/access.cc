@@ -27,6 +27,7 @@ void set_access(Settings& settings, Options& out) {
   out.api.host_whitelist = settings.list("host-whitelist");
   out.api.on_spare_password_thread = [] { ::setpriority(PRIO_PROCESS, 0, kPasswordNiceness); };
   out.api.common_names = settings.flag("client-cert-auth");
+  out.server.turn_clients_away = settings.flag("turn-clients-away");
   out.api.client_fairness = settings.flag("client-fairness");
   out.server.bcrypt_cost = bcrypt_cost(settings);
   out.api.auth_token = settings.text("auth-token");

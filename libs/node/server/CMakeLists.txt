@@ -109,6 +109,7 @@ truss_library(server
     src/apply/membership_applier.cc
     src/admission/admission_queue.cc
     src/admission/write_admission.cc
+    src/serve/renewal_forwarder.cc
     src/apply/deferred_response.cc
     src/snapshots/snap_files.cc
     src/members/removal.cc

@@ -13,6 +13,9 @@
 namespace truss::peer {
 namespace {
 
+/// A follower uses this many connections to forward lease renewals to an etcd leader.
+constexpr std::size_t kMaxIdleQueryConnections = 256;
+
 Code code_of(int status) {
   switch (status) {
     case 400:
@@ -115,7 +118,8 @@ struct Queries::Impl {
       : clock(runtime.clock()),
         client(std::make_unique<net::HttpClient>(
             loop, clock,
-            net::HttpClientOptions{.idle_timeout = kIdleConnectionTimeout,
+            net::HttpClientOptions{.max_idle_per_host = kMaxIdleQueryConnections,
+                                   .idle_timeout = kIdleConnectionTimeout,
                                    .tls = std::move(tls),
                                    .local_address = std::move(local_address)})) {}
 

@@ -4,6 +4,7 @@ import time
 import pytest
 
 from e2e.cluster.load import Load, build_go_load, java_load_command, patroni_load_command
+from e2e.cluster.workloads import exhaust_window
 from harness import TRUSS, run, wait_for
 from harness.faults import FaultyDisk, SmallDisk
 
@@ -27,8 +28,12 @@ class SickCluster:
         self.cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False, **options)
         self.sick = self.cluster[0]
         disk = SmallDisk(lab, self.sick.data, 300) if fault == "full" else FaultyDisk(lab, self.sick.data)
-        self.spoil, self.heal = (disk.fill, disk.free) if fault == "full" else (disk.hang_syncs, disk.heal)
+        self.spoil, self.heal = (disk.fill, disk.free) if fault == "full" else (lambda: self.hang(disk), disk.heal)
         self.cluster.start().make_leader(self.cluster[1])
+
+    def hang(self, disk):
+        disk.hang_syncs()
+        exhaust_window(self.cluster[1])
 
     def wait_for_state(self, state):
         wait_for(lambda: self.sick.metrics()[f'truss_serving_state{{state="{state}"}}'], f"the state {state}")

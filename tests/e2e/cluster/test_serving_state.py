@@ -6,7 +6,7 @@ from http.client import HTTPConnection, IncompleteRead
 
 import pytest
 
-from e2e.cluster.workloads import error_of
+from e2e.cluster.workloads import error_of, exhaust_window
 from e2e.proxy.proxies import start_proxy
 from e2e.security import http2
 from harness import TIMEOUT, TRUSS, NoResponse, b64, etcd_program, etcdctl, run, wait_for
@@ -169,20 +169,52 @@ def test_a_client_on_an_unadvertised_loopback_address_is_served_late_but_not_by_
     sick.flags += [f"--listen-client-urls={local_url},{sick.client_url}", f"--wal-dir={wal_disk.path}/wal"]
     cluster.start().make_leader(cluster[1])
 
-    def local_put():
-        return run(*sick.wrapper, "curl", "--silent", "--data", '{"key": "aw=="}', local_url + "/v3/kv/put", code=None).out
+    def local_get():
+        return run(*sick.wrapper, "curl", "--silent", "--data", '{"key": "aw==", "serializable": true}', local_url + "/v3/kv/range", code=None).out
 
     wal_disk.hang_syncs()
     try:
-        cluster[1].put("k")
+        exhaust_window(cluster[1])
         wait_until_not_serving(sick)
         with pytest.raises(ConnectionError):
             post(sick, "/v3/kv/put", '{"key": "aw=="}')
-        assert "revision" in local_put()
+        assert "revision" in local_get()
         database_disk.fill()
-        wait_for(lambda: local_put() == "", "the local client to be turned away")
+        wait_for(lambda: local_get() == "", "the local client to be turned away")
     finally:
         wal_disk.heal()  # A process cannot be killed while it waits for a sync.
+
+
+def test_a_member_that_is_only_late_keeps_renewing_leases(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    sick, disk = cluster[0], FaultyDisk(lab, cluster[0].data)
+    cluster.start().make_leader(cluster[1])
+    sick.call("lease/grant", ID=7, TTL=120)
+    client = http2.Http2(sick.client_port)
+    stream = client.open(http2.fields("/etcdserverpb.Lease/LeaseKeepAlive"))
+
+    def renew(count):
+        client.send(http2.frame(http2.DATA, 0, stream, http2.message(b"\x08\x07")))
+        client.read_until(lambda: client.bodies.get(stream, b"").count(b"\x10\x07\x18\x78") == count)
+        assert client.bodies[stream].count(b"\x10\x07\x18\x78") == count  # the ID and the TTL
+
+    renew(1)
+    disk.hang_syncs()
+    try:
+        exhaust_window(cluster[1])
+        wait_until_not_serving(sick)
+        renew(2)
+    finally:
+        disk.heal()  # A process cannot be killed while it waits for a sync.
+
+
+def test_a_flag_makes_a_full_member_keep_its_clients(lab):
+    cluster, disk = start_with_small_disk(lab, "--turn-clients-away=false")
+    disk.fill()
+    wait_for(lambda: "space exceeded" in error_of(cluster[0].put, "k", "v"), "a put to be rejected")
+    time.sleep(1)  # The member would otherwise decide within a few heartbeats.
+    assert cluster[0].get("absent", serializable=True) is None
+    assert "turning clients away" not in cluster[0].log
 
 
 def test_a_member_whose_log_output_hangs_still_turns_clients_away(lab):

@@ -38,8 +38,7 @@ def test_a_leader_whose_disk_hangs_hands_over_to_etcd(lab, suffix):
 
 def test_a_member_answers_before_its_own_sync_and_survives_a_kill(lab):
     disk = FaultyDisk(lab, lab.dir / "disk")
-    # The long election timeout keeps the member from turning clients away during the test.
-    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--heartbeat-interval=100", "--election-timeout=3000"], start=False)
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
     cluster[0].data = disk.path
     cluster.start().make_leader(cluster[1])
     disk.hang_syncs(".wal")

@@ -88,3 +88,9 @@ def error_of(request, *arguments, **fields):
     except Transient as error:
         return str(error)
     return ""
+
+
+def exhaust_window(leader):
+    """Writes more than a leader sends to a follower that acknowledges nothing. A follower with a hung WAL then falls behind."""
+    for _ in range(36):
+        leader.put("filler", "v" * 1_000_000)

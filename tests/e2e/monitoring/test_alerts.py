@@ -9,6 +9,7 @@ import pytest
 
 from e2e.backup.archive import Archive, Clock
 from e2e.cluster.test_database_repair import MARKERS, commit, corrupt, fill
+from e2e.cluster.workloads import exhaust_window
 from e2e.monitoring.prometheus import Prometheus, monitored_cluster, textfile_exporter, validity
 from harness import ETCD, TRUSS, GatewayError, Transient, truss, wait_for
 from harness.faults import FaultyDisk, SmallDisk, flip_bit
@@ -113,6 +114,7 @@ def test_a_disk_that_is_slow_and_then_hangs(lab):
     disk.slow_syncs(0.15, ".wal")
     prometheus.wait_until_firing("TrussSlowDisk", sick, meanwhile=lambda: try_put(healthy))
     disk.hang_syncs(".wal")
+    exhaust_window(healthy)
     prometheus.wait_until_firing("TrussNotServing", sick, meanwhile=lambda: try_put(healthy))
     prometheus.wait_until_firing("TrussLocalFault", sick, fault="slow_wal")
     disk.heal()

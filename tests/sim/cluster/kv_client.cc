@@ -144,7 +144,6 @@ Result<Response> KvClient::send(Host& host, const Request& request, Duration tim
 Result<Response> KvClient::read(const Connection& connection, const Request& request,
                                 Duration timeout) {
   TRUSS_TRY(cluster_.call<void>(connection, timeout, [&](server::Server& server, auto done) {
-    if (!request.serializable) server.kv().note_reader(requester_);
     request.serializable ? done({}) : server.kv().linearizable_read_notify(std::move(done));
   }));
   const Step& step = request.success.front();

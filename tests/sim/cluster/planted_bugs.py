@@ -89,7 +89,7 @@ BUGS = [
     Bug("lease-is-shortened-by-election", SERVER + "apply/apply_loop.cc",
         "p_.lessor.promote(std::max(", "p_.lessor.promote(BUG ? -member_.config.election_timeout : std::max("),
     Bug("lease-is-renewed-without-quorum", SERVER + "serve/lease_requests.cc",
-        "  p_.proposer.confirm_leader([", "  if (BUG) return renew_confirmed(id, std::move(done));\n  p_.proposer.confirm_leader([",
+        "  p_.proposer.confirm_leader(", "  if (BUG) return done({});\n  p_.proposer.confirm_leader(",
         faults="partition"),
     Bug("lease-is-renewed-after-unapplied-revocation", SERVER + "serve/lease_requests.cc",
         "return member_.status.revocations.contains(", "return !BUG && member_.status.revocations.contains("),

@@ -305,9 +305,6 @@ Result<> Node::make_loops(Opened opened) {
 
 void Node::make_requests() {
   proposer_.reset(new Proposer({*member_, waiters_, *raft_, alarms_, *quota_, *upkeep_executor_}));
-  repair_desk_.handle(kLightClientsTopic, [this](const std::string&, RepairDesk::Reply reply) {
-    reply(proposer_->admission().report_lightest());
-  });
   leases_.reset(new LeaseRequests({*member_, *upkeep_executor_, *proposer_, *lessor_, *auth_}));
   members_.reset(new MemberRequests({*member_, *upkeep_executor_, *proposer_, *raft_, *store_}));
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);
@@ -389,6 +386,7 @@ void Node::shut_down(Shutdown how) {
   wal_executor_->stop();
   if (graceful && wal_) wal_->finish();
   waiters_.stop();
+  if (leases_) leases_->stop();
   maintenance_executor_->stop();
   watch_executor_->stop();
   checkpoint_executor_->stop();

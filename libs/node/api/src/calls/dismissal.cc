@@ -38,14 +38,18 @@ net::Dismissal make_dismissal(const Context& context) {
   const server::ServingStatus status = context.server.maintenance().status().serving;
   const std::string cause =
       status.faults.empty() ? "catching up" : describe(server::ActiveFault{status.faults[0].fault});
-  return {.covers = is_dismissed_path,
+  const bool late = server::is_merely_late(status);
+  // Renewals need neither the disk nor the log, so a late member keeps its clients' leases alive.
+  const auto covers = [late](std::string_view path) {
+    return is_dismissed_path(path) && !(late && path == "/etcdserverpb.Lease/LeaseKeepAlive");
+  };
+  return {.covers = covers,
           .refusal = std::string(kNotServing) + ": " + cause + "; use another member",
           .interruption = "this member has stopped serving clients: " + cause +
                           "; the request may or may not have been applied",
           .grace = context.server.config().election_timeout / 2,
           // Such a client has no other member to go to, so a late response is better than none.
-          .spares_loopback =
-              server::is_merely_late(status) && !advertises_loopback(context.server.config())};
+          .spares_loopback = late && !advertises_loopback(context.server.config())};
 }
 
 }  // namespace truss::api

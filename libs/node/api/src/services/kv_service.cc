@@ -164,7 +164,6 @@ void KvService::when_readable(ReadOptions options, const CallInfo& info, Done do
   if (shortage) return retry_read(*shortage, std::move(pending));
   if (options.serializable) return admit_read(std::move(pending));
   server::Kv& kv = context_.server.kv();
-  if (info.requester.client != 0) kv.note_reader(info.requester);
   kv.linearizable_read_notify([this, pending = std::move(pending)](Result<> ready) mutable {
     if (!failed(ready, pending->done)) admit_read(std::move(pending));
   });

@@ -1,6 +1,9 @@
 #include "services/lease_service.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -61,10 +64,18 @@ Result<SharedBytes> encode_time_to_live(const Header& header, std::int64_t id,
 // One LeaseKeepAlive stream. A client renews all its leases on one stream, and each renewal waits
 // for a quorum. The renewals therefore run concurrently, so that they share a round. The responses
 // keep the order of the requests.
+//
+// A request for a lease that is being renewed cannot take that result, whose quorum may have
+// responded before the request arrived. All such requests share the next renewal instead.
 class KeepAlive final : public net::StreamHandler, public std::enable_shared_from_this<KeepAlive> {
  public:
-  KeepAlive(Context& context, const CallInfo& info, std::shared_ptr<StreamPort> port)
-      : context_(context), info_(info), port_(std::move(port)) {}
+  // Counts the started and unanswered requests of all streams.
+  using Total = std::atomic<std::size_t>;
+
+  KeepAlive(Context& context, const CallInfo& info, std::shared_ptr<StreamPort> port,
+            std::shared_ptr<Total> total)
+      : context_(context), info_(info), port_(std::move(port)), total_(std::move(total)) {}
+  ~KeepAlive() override { *total_ -= started_.size(); }
 
   void on_message(SharedBytes message) override {
     {
@@ -104,49 +115,66 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
   static constexpr std::size_t kMaxWaiting = 1024;
   // No renewal starts while the client has left this many bytes of responses unread.
   static constexpr std::size_t kMaxUnsentBytes = 1 << 20;
-  static constexpr std::size_t kMaxRunningOnLeader = 256;
-  // A renewal that is forwarded to the leader occupies a connection.
-  static constexpr std::size_t kMaxRunningOnFollower = 8;
-  // This limit slows a client that renews in a tight loop, and leaves room for the retries of
-  // others.
-  static constexpr std::ptrdiff_t kMaxRunningPerLease = 4;
+  // These limits only bound memory. A stream can always start a few requests, so it never waits for
+  // another stream.
+  static constexpr std::size_t kMaxStarted = 32 << 10;
+  static constexpr std::size_t kMaxStartedInTotal = 128 << 10;
+  static constexpr std::size_t kAlwaysStarted = 256;
+  // After this many steps, the other tasks of the executor get a turn.
+  static constexpr int kStepsPerTurn = 512;
 
   // Sends the responses that are ready and starts waiting renewals. The caller has set busy_, so
   // only one call runs at a time. After an error, busy_ stays set.
   void advance() {
     std::unique_lock lock(mutex_);
-    while (!port_->cancelled()) {
-      if (!running_.empty() && running_.front().response) {
-        Result<SharedBytes> response = *std::move(running_.front().response);
-        running_.pop_front();
+    for (int step = 0; !port_->cancelled(); ++step) {
+      if (step == kStepsPerTurn) {
+        lock.unlock();
+        return advance_later();
+      }
+      if (!due_.empty()) {
+        Renewal& renewal = *due_.front();
+        due_.pop_front();
+        lock.unlock();
+        identify(renewal);
+        lock.lock();
+      } else if (!started_.empty() && started_.front()->response) {
+        Result<SharedBytes> response = *started_.front()->response;
+        started_.pop_front();
+        --*total_;
         lock.unlock();
         if (!response) return port_->finish(std::move(response).error());
         port_->send(*std::move(response));
-      } else if (!waiting_.empty() && may_start(waiting_.front())) {
-        const std::int64_t id = waiting_.front();
-        waiting_.pop_front();
-        if (waiting_.size() < kMaxWaiting / 2 && std::exchange(held_back_, false))
-          port_->pause_receiving(false);
-        Renewal& slot = running_.emplace_back(Renewal{id});
-        lock.unlock();
-        identify(slot);
+        lock.lock();
+      } else if (!waiting_.empty() && may_start()) {
+        start_next();
       } else {
         break;
       }
-      lock.lock();
     }
-    busy_ = half_closed_ && waiting_.empty() && running_.empty();
+    busy_ = half_closed_ && waiting_.empty() && started_.empty();
     if (busy_) port_->finish({Code::kOk, ""});
   }
 
-  bool may_start(std::int64_t id) const {
-    const auto is_same_lease = [id](const Renewal& other) {
-      return other.id == id && !other.response;
-    };
-    if (std::ranges::count_if(running_, is_same_lease) >= kMaxRunningPerLease) return false;
+  void advance_later() {
+    context_.reads.post([self = shared_from_this()] { self->advance(); });
+  }
+
+  bool may_start() const {
     if (port_->queued_bytes() >= context_.unsent_limit(kMaxUnsentBytes)) return false;
-    return running_.size() < kMaxRunningOnFollower ||
-           (running_.size() < kMaxRunningOnLeader && context_.server.lessor().is_primary());
+    return started_.size() < (*total_ < kMaxStartedInTotal ? kMaxStarted : kAlwaysStarted);
+  }
+
+  void start_next() {
+    const std::int64_t id = waiting_.front();
+    waiting_.pop_front();
+    if (waiting_.size() < kMaxWaiting / 2 && std::exchange(held_back_, false))
+      port_->pause_receiving(false);
+    const auto [next, was_idle] = next_renewals_.try_emplace(id);
+    started_.push_back(next->second ? next->second : std::make_shared<Renewal>(Renewal{id}));
+    ++*total_;
+    if (was_idle) return due_.push_back(started_.back().get());
+    next->second = started_.back();
   }
 
   void identify(Renewal& slot) {
@@ -188,18 +216,27 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     {
       const std::lock_guard lock(mutex_);
       slot.response = std::move(response);
-      if (&slot != &running_.front() || std::exchange(busy_, true)) return;
+      if (const auto next = std::exchange(next_renewals_.at(slot.id), nullptr)) {
+        due_.push_back(next.get());
+      } else {
+        next_renewals_.erase(slot.id);
+      }
+      const bool has_work = !due_.empty() || &slot == started_.front().get();
+      if (!has_work || std::exchange(busy_, true)) return;
     }
-    // Post the work, because the queue may be long and this thread has other duties.
-    context_.reads.post([self = shared_from_this()] { self->advance(); });
+    advance_later();  // The queue may be long, and this thread has other duties.
   }
 
   Context& context_;
   const CallInfo info_;
   std::shared_ptr<StreamPort> port_;
+  const std::shared_ptr<Total> total_;
   std::mutex mutex_;
   std::deque<std::int64_t> waiting_;
-  std::deque<Renewal> running_;  // A deque keeps references to its elements valid.
+  std::deque<std::shared_ptr<Renewal>> started_;  // one for each request, which owns its renewal
+  std::deque<Renewal*> due_;                      // the renewals that can run now
+  // For each lease with a due or running renewal, the renewal that follows it, or null.
+  absl::flat_hash_map<std::int64_t, std::shared_ptr<Renewal>> next_renewals_;
   bool busy_ = false;
   bool held_back_ = false;
   bool half_closed_ = false;
@@ -218,8 +255,9 @@ void LeaseService::register_methods(MethodTable& table) {
   table.add_unary("/etcdserverpb.Lease/LeaseTimeToLive", bind(&LeaseService::time_to_live));
   table.add_unary("/etcdserverpb.Lease/LeaseLeases", bind(&LeaseService::leases));
   table.add_stream("/etcdserverpb.Lease/LeaseKeepAlive",
-                   [this](const CallInfo& info, std::shared_ptr<StreamPort> port) {
-                     return std::make_shared<KeepAlive>(context_, info, std::move(port));
+                   [this, total = std::make_shared<KeepAlive::Total>(0)](
+                       const CallInfo& info, std::shared_ptr<StreamPort> port) {
+                     return std::make_shared<KeepAlive>(context_, info, std::move(port), total);
                    });
 }
 

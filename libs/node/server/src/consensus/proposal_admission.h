@@ -39,7 +39,7 @@ class ProposalAdmission {
 
   /// Whether a put that does not fit should wait. The first such put starts the wait.
   bool awaits_failover() {
-    if (!member_.others_may_have_space()) return false;
+    if (!member_.config.turn_clients_away || !member_.others_may_have_space()) return false;
     const MonoTime now = member_.clock().now();
     if (!waiting_since_) waiting_since_ = now;
     return !has_waited(now);

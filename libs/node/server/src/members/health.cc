@@ -19,10 +19,14 @@ Condition Health::Record::held(MonoTime now) const {
   return std::max(reported, now < degraded_until ? Condition::kDegraded : Condition::kHealthy);
 }
 
-Health::Health(const Clock& clock, raft::NodeId self, Duration heartbeat, Duration election_timeout)
+Health::Health(const Clock& clock, raft::NodeId self, const Config& config)
     : clock_(clock),
-      least_hold_(kHoldTimeouts * election_timeout),
-      stored_{.self = self, .heartbeat = heartbeat, .election_timeout = election_timeout} {}
+      least_hold_(kHoldTimeouts * config.election_timeout),
+      stored_{.self = self,
+              .heartbeat = config.heartbeat_interval,
+              .election_timeout = config.election_timeout,
+              .request_timeout = config.request_timeout(),
+              .may_turn_away = config.turn_clients_away} {}
 
 void Health::report(Fault fault, Condition condition, Evidence evidence) {
   const std::lock_guard lock(mutex_);
@@ -90,6 +94,7 @@ HealthFacts Health::facts_at(MonoTime now) const {
     const Duration recent = now - record.peak_at <= least_hold_ ? record.peak : record.latest;
     facts.faults[i] = record.held(now);
     facts.delay = std::max(facts.delay, recent);
+    facts.present_delay = std::max(facts.present_delay, record.latest);
     if (facts.has(kFaults[i])) facts.delay = std::max(facts.delay, record.worst.delay);
     if (kFaults[i] == Fault::kCpuStarved) facts.cpu_wait = recent;
     if (kFaults[i] == Fault::kDiskFull) facts.disk_full = record.reported == Condition::kFailing;

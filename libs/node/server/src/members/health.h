@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "members/health_policy.h"
+#include "truss/server/config.h"
 
 namespace truss::server {
 
@@ -14,13 +15,13 @@ namespace truss::server {
 ///
 /// This class holds the only hysteresis of faults. A fault counts from its first report until some
 /// time after its last. That hold doubles whenever the fault comes back soon, so that an
-/// intermittent fault does not make the member flap. After a first occurrence, the member is only
-/// degraded during the hold, so its clients can return at once.
+/// intermittent fault does not make leadership flap. A hold keeps clients away only if a fault that
+/// is more than a delay has returned.
 ///
 /// Thread: any. No method does I/O, logs, or waits for a thread that does.
 class Health {
  public:
-  Health(const Clock& clock, raft::NodeId self, Duration heartbeat, Duration election_timeout);
+  Health(const Clock& clock, raft::NodeId self, const Config& config);
 
   /// Records the latest measurement for `fault`, which holds until the next one. Healthy
   /// measurements should be reported too, because the peers compare their delays with them.

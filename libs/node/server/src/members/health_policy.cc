@@ -77,7 +77,8 @@ HealthVerdict::Leadership decide_leadership(const HealthFacts& f) {
 }
 
 HealthVerdict::Clients decide_clients(const HealthFacts& f) {
-  const bool failing = std::ranges::max(f.faults) == Condition::kFailing;
+  if (!f.may_turn_away) return {};
+  const bool failing = fails_requests(f);
   if (!f.turns_away) {
     // The peers must look better in two polls, because a shared fault reaches them a moment later.
     const auto better = [&](const PeerHealth& peer) { return is_better_off(f, peer); };
@@ -109,6 +110,16 @@ HealthVerdict::Writes decide_writes(const HealthFacts& f) {
 }
 
 }  // namespace
+
+/// A delay proves nothing by itself: early apply hides a stalled disk, and etcd's clients sit out
+/// any delay below the request timeout. It counts once it is that long and a read really waits.
+bool fails_requests(const HealthFacts& f) {
+  const bool times_out = f.read_wait >= f.election_timeout / 2 &&
+                         std::max(f.read_wait, f.present_delay) >= f.request_timeout;
+  return std::ranges::any_of(kFaults, [&](Fault fault) {
+    return f.of(fault) == Condition::kFailing && (times_out || !is_delay_fault(fault));
+  });
+}
 
 HealthVerdict decide_health(const HealthFacts& facts) {
   return {own_condition(facts), decide_leadership(facts), decide_clients(facts),

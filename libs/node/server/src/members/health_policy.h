@@ -26,14 +26,18 @@ struct HealthFacts {
   raft::NodeId self;
   Duration heartbeat{};
   Duration election_timeout{};
+  Duration request_timeout{};
+  bool may_turn_away = true;
 
   std::array<Condition, kFaults.size()> faults{};  ///< in the order of `Fault`, with their holds
   bool disk_full = false;                          ///< at this moment, without a hold
-  Duration delay{};     ///< the longest recent delay, whether or not it amounted to a fault
-  Duration cpu_wait{};  ///< the longest recent wait of the raft thread for the CPU
-  int handovers = 0;    ///< how often this member has recently given up leadership
+  Duration delay{};          ///< the longest recent delay, whether or not it amounted to a fault
+  Duration present_delay{};  ///< the longest delay of the latest measurements
+  Duration cpu_wait{};       ///< the longest recent wait of the raft thread for the CPU
+  int handovers = 0;         ///< how often this member has recently given up leadership
   bool turns_away = false;
   bool caught_up = false;  ///< a linearizable read has just completed quickly
+  Duration read_wait{};    ///< for how long the member has tried to complete such a read
 
   std::size_t voters = 0;           ///< of the whole cluster; 0 while the peers are not polled
   std::vector<PeerHealth> peers{};  ///< the other voters
@@ -75,6 +79,8 @@ struct HealthVerdict {
 /// After a first occurrence, a fault is held for this many election timeouts. See Health.
 inline constexpr int kHoldTimeouts = 3;
 
+/// Whether requests to this member fail, so that its clients lose nothing by being turned away.
+bool fails_requests(const HealthFacts& facts);
 HealthVerdict decide_health(const HealthFacts& facts);
 /// For how long after its end `fault` may still be held.
 Duration longest_hold(const HealthFacts& facts, Fault fault);

@@ -29,7 +29,7 @@ ThisMember::ThisMember(Config configured, const Environment& environment, raft::
       cluster(cluster_id),
       level(compat),
       request_ids(id, env.runtime.clock().wall()),
-      health(env.runtime.clock(), id, config.heartbeat_interval, config.election_timeout),
+      health(env.runtime.clock(), id, config),
       membership(config.max_learners) {}
 
 std::vector<Member> ThisMember::other_members() const {

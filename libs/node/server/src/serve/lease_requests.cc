@@ -1,6 +1,8 @@
 #include "serve/lease_requests.h"
 
 #include <algorithm>
+#include <functional>
+#include <mutex>
 
 #include "members/leader_request.h"
 #include "requests/log_request.h"
@@ -51,7 +53,48 @@ Result<T> for_peer(Result<T> answer) {
   return fail(Code::kInvalidArgument, error.message);
 }
 
+/// Collects the results of a batch of renewals, and responds once. Thread: any.
+class BatchResults {
+ public:
+  BatchResults(std::size_t count, RenewalForwarder::BatchCallback done)
+      : ttls_(count, kRenewalUndecided), missing_(count), done_(std::in_place, std::move(done)) {}
+
+  /// An error concerns the leader rather than the lease, so it fails the whole batch.
+  void set(std::size_t position, const Result<std::int64_t>& ttl) {
+    const std::lock_guard lock(mutex_);
+    if (!ttl && !is_not_found(ttl.error())) return respond(Unexpected(ttl.error()));
+    ttls_[position] = ttl.value_or(0);
+    if (--missing_ == 0) respond(ttls_);
+  }
+  bool is_open() {
+    const std::lock_guard lock(mutex_);
+    return done_.has_value();
+  }
+  /// Responds without the results that are still missing.
+  void close() {
+    const std::lock_guard lock(mutex_);
+    respond(ttls_);
+  }
+
+ private:
+  void respond(Result<RenewalBatch> result) {
+    if (done_) (*done_)(std::move(result));
+    done_.reset();
+  }
+
+  std::mutex mutex_;
+  RenewalBatch ttls_;
+  std::size_t missing_;
+  std::optional<OnceCallback<RenewalBatch>> done_;
+};
+
 }  // namespace
+
+LeaseRequests::LeaseRequests(Parts parts)
+    : p_(parts),
+      member_(parts.member),
+      forwarder_({member_, p_.executor, std::bind_front(&LeaseRequests::renew_at_leader, this),
+                  std::bind_front(&LeaseRequests::renew_batch_here, this)}) {}
 
 void LeaseRequests::grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
                           ApplyCallback done, const Requester& requester) {
@@ -87,6 +130,13 @@ void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
     if (!ttl && is_not_found(ttl.error())) ttl = 0;
     done(std::move(ttl));
   };
+  renew_here(id, [this, id, respond = std::move(respond)](Result<std::int64_t> ttl) mutable {
+    if (ttl || final_local_error(ttl.error())) return respond(std::move(ttl));
+    forwarder_.renew(id, std::move(respond));
+  });
+}
+
+void LeaseRequests::renew_at_leader(std::int64_t id, TtlCallback done) {
   using Ask = LeaderRequest<std::int64_t>;
   Ask::Question question;
   question.here = [this, id](Ask::Callback answer) { renew_here(id, std::move(answer)); };
@@ -96,13 +146,41 @@ void LeaseRequests::renew(std::int64_t id, TtlCallback done) {
   question.final_here = final_local_error;
   question.final_there = final_remote_error;
   question.repeatable = true;
-  Ask::begin(member_, p_.executor, std::move(question), std::move(respond));
+  Ask::begin(member_, p_.executor, std::move(question), std::move(done));
 }
 
 void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
   if (const auto ttl = renew_at_once(id)) return done(*ttl);
   renew_here(id, [done = std::move(done)](Result<std::int64_t> ttl) mutable {
     done(for_peer(std::move(ttl)));
+  });
+}
+
+void LeaseRequests::renew_batch_for_peer(ByteView request, cluster::RepairReply reply) {
+  auto ids = decode_renewal_batch(request);
+  if (!ids || ids->empty()) return reply(fail(Code::kInvalidArgument, "malformed lease renewals"));
+  OnceCallback<RenewalBatch> respond([reply = std::move(reply)](Result<RenewalBatch> ttls) mutable {
+    reply(ttls ? encode_renewal_batch(*ttls) : std::string());
+  });
+  p_.executor.post([this, ids = *std::move(ids), respond = std::move(respond)]() mutable {
+    renew_batch_here(ids, std::move(respond));
+  });
+}
+
+/// A batch holds the renewals of many clients. One that waits for the apply loop therefore delays
+/// the others only briefly.
+void LeaseRequests::renew_batch_here(const RenewalBatch& ids,
+                                     RenewalForwarder::BatchCallback done) {
+  for (const std::int64_t id : ids) p_.lessor.note_renewal(lease::LeaseId{id});
+  confirm_leadership([this, ids, done = std::move(done)](Result<> confirmed) mutable {
+    if (!confirmed) return done(Unexpected(std::move(confirmed).error()));
+    const auto results = std::make_shared<BatchResults>(ids.size(), std::move(done));
+    for (std::size_t i = 0; i < ids.size(); ++i) {
+      renew_confirmed(ids[i], std::bind_front(&BatchResults::set, results, i));
+    }
+    if (!results->is_open()) return;
+    p_.executor.post_at(member_.clock().now() + member_.config.election_timeout / 2,
+                        [results] { results->close(); });
   });
 }
 
@@ -124,10 +202,14 @@ std::optional<std::int64_t> LeaseRequests::renew_at_once(std::int64_t id) {
 /// A quorum must confirm this leader after the renewal has arrived. Every revocation that was
 /// acknowledged before is then in this member's log, and a successor can only restart the lease
 /// later. The promised TTL therefore holds whatever the members' timeouts and clocks are.
-void LeaseRequests::renew_here(std::int64_t id, TtlCallback done) {
+void LeaseRequests::confirm_leadership(DoneCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (!member_.status.is_leader) return done(Unexpected(mvcc::errors::not_primary_lessor()));
-  p_.proposer.confirm_leader([this, id, done = std::move(done)](Result<> confirmed) mutable {
+  p_.proposer.confirm_leader(std::move(done));
+}
+
+void LeaseRequests::renew_here(std::int64_t id, TtlCallback done) {
+  confirm_leadership([this, id, done = std::move(done)](Result<> confirmed) mutable {
     if (!confirmed) return done(Unexpected(std::move(confirmed).error()));
     renew_confirmed(id, std::move(done));
   });

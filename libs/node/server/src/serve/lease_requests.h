@@ -4,6 +4,7 @@
 #include <string>
 
 #include "serve/proposer.h"
+#include "serve/renewal_forwarder.h"
 #include "truss/lease/lessor.h"
 
 namespace truss::server {
@@ -19,7 +20,9 @@ class LeaseRequests final : public Leases {
     lease::Lessor& lessor;
     const auth::AuthStore& auth_store;
   };
-  explicit LeaseRequests(Parts parts) : p_(parts), member_(parts.member) {}
+  explicit LeaseRequests(Parts parts);
+  /// Fails the renewals that wait to be forwarded. The executor must have stopped.
+  void stop() { forwarder_.stop(); }
 
   void grant(std::int64_t id, std::int64_t ttl_seconds, const auth::AuthInfo& by,
              ApplyCallback done, const Requester& requester = {}) override;
@@ -30,6 +33,7 @@ class LeaseRequests final : public Leases {
   /// Serve a request that a peer forwarded to this member as the leader. It is never forwarded
   /// again.
   void renew_for_peer(std::int64_t id, TtlCallback done);
+  void renew_batch_for_peer(ByteView request, cluster::RepairReply reply);
   void time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done);
 
   /// Revokes an expired lease, acting as root if authentication is enabled. The revocation is
@@ -39,8 +43,13 @@ class LeaseRequests final : public Leases {
   bool is_being_revoked(std::int64_t id) const;
 
  private:
+  /// Renews one lease at whichever member leads.
+  void renew_at_leader(std::int64_t id, TtlCallback done);
+  /// Renews leases as the leader, and returns what renewal_batch.h describes. Thread: the executor.
+  void renew_batch_here(const RenewalBatch& ids, RenewalForwarder::BatchCallback done);
   /// Renews a lease as the leader. Errors include mvcc's lease_not_found and not_primary_lessor.
   void renew_here(std::int64_t id, TtlCallback done);
+  void confirm_leadership(DoneCallback done);
   void renew_confirmed(std::int64_t id, TtlCallback done);
   void finish_renewal(std::int64_t id, TtlCallback done);
   std::optional<std::int64_t> renew_at_once(std::int64_t id);
@@ -51,6 +60,7 @@ class LeaseRequests final : public Leases {
 
   const Parts p_;
   ThisMember& member_;
+  RenewalForwarder forwarder_;
 };
 
 }  // namespace truss::server

@@ -42,6 +42,10 @@ class PeerRequests final : public cluster::LocalMember {
     p_.slots.records(std::move(request), std::move(done));
   }
   void repair(RepairRequest request, RepairDesk::Reply done) override {
+    // Renewals must not wait for the repair executor, which may block on the disk.
+    if (request.topic == kRenewalsTopic && request.cluster == p_.member.cluster) {
+      return p_.leases.renew_batch_for_peer(request.body, std::move(done));
+    }
     p_.repairs.answer(std::move(request), std::move(done));
   }
   void downgrade_enabled(Done<bool> done) override { p_.downgrades.enabled(std::move(done)); }

@@ -10,6 +10,7 @@ namespace truss::server {
 namespace {
 
 /// New requests are rejected while more than this many committed entries are waiting to be applied.
+/// Requests that pass the WriteAdmission wait there instead, because one batch can be this large.
 constexpr std::uint64_t kMaxApplyLag = 5000;
 
 /// Whether a member at `level` rejects the operation while the NOSPACE alarm is active.
@@ -25,7 +26,7 @@ void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCall
                        const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (member_.status.disk_full && takes_space(op, body, kDefaultLevel) &&
-      !member_.others_may_have_space()) {
+      !(member_.config.turn_clients_away && member_.others_may_have_space())) {
     return done(Unexpected(errors::no_space()));
   }
   if (!has_space(op, body)) {
@@ -58,7 +59,7 @@ void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCa
 
 void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited,
                       const Requester& requester) {
-  if (member_.status.committed > member_.status.applied + kMaxApplyLag) {
+  if (requester.client == 0 && member_.status.committed > member_.status.applied + kMaxApplyLag) {
     return done(Unexpected(errors::too_many_requests()));
   }
   if (limited && data.size() > member_.config.max_request_bytes) {
@@ -68,7 +69,7 @@ void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, 
   const std::size_t bytes = data.size();
   ProposalQueue::Proposal proposal{id, std::move(data), requester};
   if (requester.client == 0) return hand_to_raft(std::move(proposal), now, std::move(done));
-  admission_.admit(requester, bytes, now,
+  admission_.admit(requester, bytes,
                    [this, now, proposal = std::move(proposal),
                     done = std::move(done)](Result<WriteAdmission::Permit> admitted) mutable {
                      if (!admitted) return done(Unexpected(std::move(admitted).error()));

@@ -36,9 +36,7 @@ class Proposer final : public Kv {
   void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true,
               const Requester& requester = {});
   void linearizable_read_notify(DoneCallback done) override;
-  void note_reader(const Requester& requester) override { admission_.note_read(requester); }
   AdmissionStats write_admission_stats() const override { return admission_.stats(); }
-  const WriteAdmission& admission() const { return admission_; }
   void set_change_log(std::shared_ptr<ChangeLog> log) override {
     p_.waiters.set_change_log(std::move(log));
   }

@@ -51,8 +51,11 @@ void ServingMonitor::tick() {
   ticking_ = health_.needs_peers();
   if (!ticking_) {
     peers_.clear();
+    unserved_since_.reset();
     return health_.set_peers(0, {});
   }
+  if (health_.state() != ServingState::kServing && is_merely_late(health_.status()))
+    check_progress();
   for (const Member& peer : member_.other_members()) ask(peer);
   publish_peers();
   const Duration interval = kHeartbeatsPerHealthPoll * member_.config.heartbeat_interval;
@@ -92,13 +95,12 @@ void ServingMonitor::review(bool caught_up) {
   const ServingStatus before = health_.status();
   HealthFacts facts = health_.facts();
   facts.caught_up = caught_up;
-  const bool failing = std::ranges::max(facts.faults) == Condition::kFailing;
+  facts.read_wait = now - unserved_since_.value_or(now);
   const bool away = confirm(decide_health(facts).clients, facts.turns_away, now);
   const auto present = before.faults.empty() ? ServingState::kServing : ServingState::kDegraded;
   change_to(away ? ServingState::kNotServing : present, is_merely_late(before));
   log_faults(before.faults, now);
-  log_change(before.state, failing);
-  if (away && !failing) check_progress();
+  log_change(before.state, fails_requests(facts));
 }
 
 /// Returns whether to turn clients away now, given that the member does so if `away`.
@@ -116,11 +118,13 @@ bool ServingMonitor::confirm(const HealthVerdict::Clients& verdict, bool away, M
 /// when the member has applied what the leader has committed, so a quick one shows that it is up to
 /// date.
 void ServingMonitor::check_progress() {
+  if (!unserved_since_) unserved_since_ = member_.clock().now();
   if (std::exchange(reading_, true)) return;
   kv_.linearizable_read_notify([this, began = member_.clock().now()](const Result<>& read) {
     const bool quick = read && member_.clock().now() - began < member_.config.election_timeout;
-    executor_.post([this, quick] {
+    executor_.post([this, quick, served = read.has_value()] {
       reading_ = false;
+      if (served) unserved_since_.reset();
       if (quick) review(true);
     });
   });

@@ -17,7 +17,7 @@ namespace truss::server {
 /// Lives on: its own executor, which never touches a disk. on_change() may be called on any thread.
 class ServingMonitor {
  public:
-  /// `kv` serves the linearizable reads that show whether the member has caught up.
+  /// `kv` serves the linearizable reads that show whether the member keeps up.
   ServingMonitor(ThisMember& member, Executor& executor, Kv& kv);
   ~ServingMonitor();
   ServingMonitor(const ServingMonitor&) = delete;
@@ -49,6 +49,7 @@ class ServingMonitor {
   std::set<raft::NodeId> asked_;              ///< the peers with a query in flight
   std::map<raft::NodeId, PeerHealth> peers_;  ///< the results since the polling began
   std::optional<MonoTime> change_since_;      ///< since when the policy has asked for a change
+  std::optional<MonoTime> unserved_since_;    ///< since when check_progress() has tried in vain
   bool reading_ = false;                      ///< a read of check_progress() is in flight
   bool merely_late_ = true;
 };

@@ -38,6 +38,7 @@ struct Config {
   Duration election_timeout = std::chrono::milliseconds(1000);
   std::optional<bool> pre_vote;  ///< nullopt: on
   bool initial_election_tick_advance = true;
+  bool turn_clients_away = true;  ///< while this member cannot serve them, but a majority can
 
   std::uint64_t snapshot_count = 0;  ///< entries between .snap files; 0: 100000, from 3.6 10000
   std::uint64_t snapshot_catchup_entries = 5000;  ///< kept in memory for slow followers

@@ -35,8 +35,6 @@ class Kv {
   /// Errors: timeout, stopped.
   virtual void linearizable_read_notify(DoneCallback done) = 0;
 
-  /// Records that a client reads linearizably, so that heavy writers leave room for it.
-  virtual void note_reader(const Requester&) {}
   virtual AdmissionStats write_admission_stats() const { return {}; }
 
   /// Starts to report the revisions that this member's proposals create. Call it at most once.
