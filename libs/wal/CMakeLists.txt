@@ -22,4 +22,5 @@ truss_library(wal
     src/wal.cc
     src/wal_create.cc
     src/wal_open.cc
+    src/resume.cc
   PUBLIC common raft)

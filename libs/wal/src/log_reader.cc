@@ -183,6 +183,11 @@ LogReader::~LogReader() = default;
 LogReader::LogReader(LogReader&&) noexcept = default;
 LogReader& LogReader::operator=(LogReader&&) noexcept = default;
 
+void LogReader::start_at(std::uint64_t offset, std::uint32_t crc) {
+  impl_->end.offset = offset;
+  impl_->crc = crc;
+}
+
 Result<bool> LogReader::next(Record& record) {
   if (impl_->ended) return false;
   if (impl_->next_plain(record)) return true;

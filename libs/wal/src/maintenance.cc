@@ -7,6 +7,7 @@
 #include "truss/common/space_claims.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"
+#include "whole_log.h"
 
 namespace truss::wal {
 namespace {
@@ -82,15 +83,20 @@ Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::s
 
 Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
                                 Executor* helper) {
-  constexpr std::uint64_t kMaxRecordOverhead = 64;
   TRUSS_ASSIGN(const auto names, list_segments(fs, dir));
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
   const auto needed = select_segments(dir, names, from.index);
-  const std::size_t first = needed ? names.size() - needed->size() : 0;
+  const auto first = needed ? std::optional(names.size() - needed->size()) : std::nullopt;
   LogReader reader(sources(held));
+  return read_to_end(reader, first, *held.back().file, from, helper);
+}
+
+Result<WholeLog> read_to_end(LogReader& reader, std::optional<std::size_t> first, File& tail,
+                             raft::SnapshotMark from, Executor* helper) {
+  constexpr std::uint64_t kMaxRecordOverhead = 64;
   SnapshotScan scan;
   Replay replay(from, helper);
-  bool usual = needed.has_value();
+  bool usual = first.has_value();
   const Result<> read = scan.add_all(reader, [&](const Record& record) {
     if (!usual || reader.place().segment < first) return;
     usual = record.data.size() + kMaxRecordOverhead < k34RecordLimitBytes &&
@@ -100,7 +106,7 @@ Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::Sn
   WholeLog log{scan.committed(), std::nullopt};
   if (!read || !usual) return log;
   ReadResult contents = replay.finish(reader);
-  TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(*held.back().file, reader.end().offset));
+  TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(tail, reader.end().offset));
   if (used == reader.end().offset && contents.report.findings.empty()) {
     log.contents = std::move(contents);
   }

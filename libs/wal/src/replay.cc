@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resume_points.h"
 #include "truss/common/large_pages.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"
@@ -85,6 +86,8 @@ void Replay::check_name(const LogReader& reader, const raft::Entry& entry) {
   segment_with_entry_ = place.segment;
   const std::string& path = reader.path_of(place);
   const auto name = parse_segment_name(ByteView(path).substr(path.rfind('/') + 1));
+  if (name) sequence_ = name->sequence;
+  if (!has_metadata_) return;  // The reader has started inside the segment.
   if (name && name->first_index != raft::Index(0) && entry.index > name->first_index) {
     note(reader, place,
          "first entry of the segment is " + number(entry.index) + ", but the file name says " +
@@ -134,7 +137,16 @@ Result<> Replay::add_state(const LogReader& reader, ByteView data) {
              number(before.commit));
   }
   result_.hard_state = *state;
+  note_resume_point(reader);
   return {};
+}
+
+/// `last_index_` is known only once an entry has been read.
+void Replay::note_resume_point(const LogReader& reader) {
+  if (segment_with_entry_ != reader.end().segment) return;
+  std::vector<ResumePoint>& points = result_.report.resume_points;
+  if (last_index_ < from_.index) points.clear();
+  add_resume_point(points, {sequence_, reader.end().offset, reader.crc(), last_index_});
 }
 
 Result<> Replay::add_snapshot(const LogReader& reader, ByteView data) {

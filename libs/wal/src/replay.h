@@ -27,6 +27,7 @@ class Replay {
   Result<> add_entry(const LogReader& reader, ByteView data);
   Result<> add_state(const LogReader& reader, ByteView data);
   Result<> add_snapshot(const LogReader& reader, ByteView data);
+  void note_resume_point(const LogReader& reader);
   void make_room(const LogReader& reader);
   void check_entry(const LogReader& reader, const raft::Entry& entry);
   void check_name(const LogReader& reader, const raft::Entry& entry);
@@ -38,6 +39,7 @@ class Replay {
   SharedBytesPool payloads_;
   bool has_metadata_ = false;
   std::optional<std::size_t> segment_with_entry_;
+  std::uint64_t sequence_ = 0;  ///< of that segment
 };
 
 /// Adds every record of the reader. *Errors:* as LogReader::next and Replay::add.

@@ -11,7 +11,10 @@ inline constexpr std::size_t kSyncRecordBytes = (10 + 2 * LogTerms::kMaxTerms + 
 inline constexpr std::size_t kSyncFileIdentityBytes = 3 * kWordBytes;
 /// The takeover mark, which follows the identity: the index and term of an entry, and a CRC.
 inline constexpr std::size_t kTakeoverOffset = kSyncRecordBytes + kSyncFileIdentityBytes;
-static_assert(kTakeoverOffset + 3 * kWordBytes <= kSectorBytes);
+/// The resume point, which follows the takeover mark: its four fields and a CRC.
+inline constexpr std::size_t kResumePointOffset = kTakeoverOffset + 3 * kWordBytes;
+inline constexpr std::size_t kResumePointBytes = 5 * kWordBytes;
+static_assert(kResumePointOffset + kResumePointBytes <= kSectorBytes);
 
 /// Returns the first sector of the sync record's file, or an empty string after an error. The size
 /// of the file is ignored, because the writer never truncates a file that a misdirected write has

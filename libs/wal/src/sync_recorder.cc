@@ -1,5 +1,10 @@
 #include "sync_recorder.h"
 
+#include <algorithm>
+
+#include "resume_points.h"
+#include "sync_record_format.h"
+
 namespace truss::wal {
 
 void SyncRecorder::start(FileSystem& fs, const std::string& dir, const Identity& identity,
@@ -45,6 +50,22 @@ void SyncRecorder::synced(Position end, const raft::HardState& state) {
   }
   if (!file_ || !file_->pwrite(bytes_, 0) || !urgent || background_ == nullptr) return;
   background_->post([file = file_] { (void)file->sync_data(); });
+}
+
+void SyncRecorder::offer(const ResumePoint& point) { add_resume_point(points_, point); }
+
+void SyncRecorder::store_resume_point(raft::Index snapshot) {
+  const auto last = std::find_if(points_.rbegin(), points_.rend(), [&](const ResumePoint& point) {
+    return point.last_index < snapshot;
+  });
+  if (last == points_.rend() || !file_ || !resumable_) return;
+  (void)file_->pwrite(encode_resume_point(*last), kResumePointOffset);
+  points_.erase(points_.begin(), last.base());
+}
+
+void SyncRecorder::forget_resume_point() {
+  resumable_ = false;
+  if (file_) (void)file_->pwrite(std::string(kResumePointBytes, '\0'), kResumePointOffset);
 }
 
 }  // namespace truss::wal

@@ -7,6 +7,7 @@
 
 #include "truss/common/executor.h"
 #include "truss/wal/sync_record.h"
+#include "truss/wal/wal.h"
 
 namespace truss::wal {
 
@@ -26,6 +27,13 @@ class SyncRecorder {
   /// Everything that was appended is on disk, and ends at `end`.
   void synced(Position end, const raft::HardState& state);
 
+  /// Offers a synced place for store_resume_point(). Places come in log order.
+  void offer(const ResumePoint& point);
+  /// Stores the last offered point from which the WAL can be replayed after `snapshot`.
+  void store_resume_point(raft::Index snapshot);
+  /// See Wal::forget_resume_point().
+  void forget_resume_point();
+
  private:
   FileSystem* fs_ = nullptr;  ///< null unless started
   std::string path_;
@@ -35,6 +43,8 @@ class SyncRecorder {
   /// A leader's snapshot, which replaces the log once a hard state commits it.
   std::optional<raft::SnapshotMark> received_;
   std::string bytes_;
+  std::vector<ResumePoint> points_;
+  bool resumable_ = true;
 };
 
 }  // namespace truss::wal

@@ -102,6 +102,7 @@ void Wal::Impl::mark_durable() {
   durable_index = last_index;
   durable_commit = state.commit;
   recorder.synced({tail().name.sequence, offset}, state);
+  recorder.offer({tail().name.sequence, offset, frames.crc(), last_index});
 }
 
 void Wal::Impl::begin_segment(File& file) {
@@ -209,6 +210,7 @@ void Wal::save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_sta
   w.last_index = std::max(w.last_index, mark.index);
   w.recorder.snapshot_saved(mark);
   sync();
+  w.recorder.store_resume_point(mark.index);
 }
 
 void Wal::record_syncs() {
@@ -218,7 +220,10 @@ void Wal::record_syncs() {
   if (!identity || !w.options.sync) return;
   w.recorder.start(w.fs, w.dir, *identity, w.options.allocator);
   w.mark_durable();
+  w.recorder.store_resume_point(w.from.index);
 }
+
+void Wal::forget_resume_point() { impl_->recorder.forget_resume_point(); }
 
 void Wal::release_to(raft::Index index) {
   auto& held = impl_->held;

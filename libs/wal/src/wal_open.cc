@@ -74,6 +74,7 @@ Result<> Wal::Impl::continue_after(const ReadResult& log) {
   // Entries of an earlier term than the snapshot's were replaced by it.
   const auto replaced = [&](const raft::Entry& entry) { return entry.term < from.term; };
   recorder.appended({}, {log.entries.begin(), std::ranges::find_if(log.entries, replaced)});
+  for (const ResumePoint& point : log.report.resume_points) recorder.offer(point);
   mark_durable();
   claim_tail();
   readable = false;

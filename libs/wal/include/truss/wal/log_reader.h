@@ -48,6 +48,10 @@ class LogReader {
   LogReader(LogReader&&) noexcept;
   LogReader& operator=(LogReader&&) noexcept;
 
+  /// Starts at `offset` in the first segment, where the rolling CRC is `crc`. Call it before
+  /// next().
+  void start_at(std::uint64_t offset, std::uint32_t crc);
+
   /// Reads the next record; its data lives until the next call. False at the clean end of the log:
   /// a zero length or the end of the file, in the last segment. After false or an error: only the
   /// accessors.

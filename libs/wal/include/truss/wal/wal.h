@@ -32,6 +32,15 @@ struct Options {
   std::size_t sector_bytes = kDirectAlign;
 };
 
+/// A place between two records from which a reader can continue, as from the start of a segment.
+/// A replay from a snapshot above `last_index` needs no record before it.
+struct ResumePoint {
+  std::uint64_t sequence = 0;  ///< of the segment
+  std::uint64_t offset = 0;
+  std::uint32_t crc = 0;  ///< the rolling CRC of the records before it
+  raft::Index last_index{};
+};
+
 /// What a reader saw besides the log's contents. Findings never make a log unreadable: etcd reads
 /// such a log too. They are for the caller to log or to act on.
 struct ReadReport {
@@ -48,6 +57,7 @@ struct ReadReport {
   std::vector<std::string> findings;
   std::uint32_t tail_crc = 0;  ///< the rolling CRC at `tail_offset`
   raft::Index last_index{};    ///< of the last entry, or of a snapshot if that is higher
+  std::vector<ResumePoint> resume_points{};  ///< a sample, in log order
 };
 
 /// The contents of a log from a snapshot mark on.
@@ -123,6 +133,9 @@ class Wal {
   /// From now on, describes each sync in the sync record (see sync_record.h). Requires that
   /// nothing is dirty(). Does nothing without Options::sync.
   void record_syncs();
+  /// Removes the resume point from the sync record and stores no other, so that the next start
+  /// reads the whole WAL (see resume.h).
+  void forget_resume_point();
 
   /// Unlocks the segments that hold nothing above `index`, so that purge() may take them. The one
   /// that holds `index` stays.
