@@ -37,5 +37,6 @@ truss_library(bolt
     src/db.cc
     src/batch.cc
     src/tree_survey.cc
+    src/sequential_verifier.cc
   PUBLIC common
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

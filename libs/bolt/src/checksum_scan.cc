@@ -78,7 +78,9 @@ class ChecksumScan {
     bool leaves = false;
     for (std::uint32_t i = 0; i < page.count && !stopped_at_; ++i) {
       TRUSS_ASSIGN(const Subtree below, child(page, i, at));
-      if (!is_behind(below) && !stops_at(below)) leaves = visit(below, leaves);
+      // Skipping a leaf costs nothing, so a selective step does not end between two leaves.
+      const bool may_stop = !leaves || !options_.wants;
+      if (!is_behind(below) && !(may_stop && stops_at(below))) leaves = visit(below, leaves);
     }
     return {};
   }
@@ -88,7 +90,7 @@ class ChecksumScan {
     out.id = page.child(i);
     if (parent.checksum) out.checksum = page.checksum(i);
     ++out.depth;
-    out.run = options_.disk != nullptr ? consecutive_children(page, i) : 1;
+    out.run = options_.disk != nullptr && !options_.wants ? consecutive_children(page, i) : 1;
     if (parent.nested) return out;
     if (i > 0 && !page.key(i, out.first)) return bad_element(parent, i);
     if (i + 1 < page.count && !page.key(i + 1, out.end.emplace()))

@@ -81,7 +81,7 @@ Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
   if (moves_pages) TRUSS_TRY(root.prepare());
   TRUSS_TRY(root.spill());
   TRUSS_TRY(verify_copied());
-  if (moves > 0) writer->freelist.trim();
+  if (moves > 0 || db.options().defragment_pages > 0) writer->freelist.trim();
   Meta next = meta;
   next.root = root.root;
   next.root_checksum = root.root_checksum;

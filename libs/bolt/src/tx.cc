@@ -20,7 +20,7 @@ Tx::Impl::Impl(Database& database, const Meta& state, int state_slot, View file_
   root.sequence = meta.sequence;
   if (!writer) return;
   meta.txid = next_txid(state.txid, state_slot);
-  moves = database.options().defragment_pages;
+  if (database.options().defragment_in_commits) moves = database.options().defragment_pages;
 }
 
 Tx::Impl::~Impl() { finish(); }

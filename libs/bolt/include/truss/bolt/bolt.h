@@ -85,6 +85,8 @@ struct Options {
   CommitTimes* times = nullptr;  ///< where to count them
   /// Called whenever a transaction fails because of a corrupt page, on that transaction's thread.
   CorruptionListener on_corruption{};
+  /// If false, only DB::defragment() moves pages, so that the caller can choose the pace.
+  bool defragment_in_commits = true;
 };
 
 /// Thrown nowhere: a failed write or sync of a commit calls it, and it must not return.
