@@ -104,6 +104,31 @@ TEST_CASE("corruption: the scrub finds a page that nobody reads, in every pass, 
   CHECK(f.world.clock().now() - start >= std::chrono::seconds(2 * bytes / 10'000));
 }
 
+TEST_CASE("corruption: the scrub tells reused pages from corrupt ones") {
+  CorruptibleStore f(2 << 20);
+  const auto write_until_pass = [&f](std::uint64_t pass) {
+    while (f.backend->metrics().scrub_passes < pass) {
+      f.put("later", std::string(f.store->current_revision() % 50 == 0 ? 300'000 : 50, 'x'));
+      f.world.run_for(std::chrono::milliseconds(400));
+    }
+  };
+  write_until_pass(1);
+  CHECK(f.found.empty());
+  f.corrupt_value(150);
+  write_until_pass(2);
+  CHECK(f.found.size() == 1);
+}
+
+TEST_CASE("corruption: a defragmentation does not give a corrupt record a valid checksum") {
+  CorruptibleStore f;
+  f.corrupt_value(150);
+  bool done = false;
+  f.backend->rewrite([&done](const Result<>&) { done = true; });
+  REQUIRE(f.world.run_until([&] { return done; }));
+  CHECK(is_corruption(f.store->range({.key = "k150"})));
+  CHECK_FALSE(exists(f.disk, "/data/db.tmp.0"));
+}
+
 TEST_CASE("corruption: the scrub rewrites a corrupt meta page") {
   for (const std::uint64_t page : {0U, 1U}) {
     CorruptibleStore f(1 << 20);

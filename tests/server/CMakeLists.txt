@@ -30,8 +30,7 @@ truss_test(server
     reconfiguration_test.cc
     repair_sources_test.cc
     request_test.cc
-    scan_pace_test.cc
-    send_pace_test.cc
+    background_test.cc
     server_test.cc
     serving_test.cc
     sim_cluster.cc

@@ -161,8 +161,6 @@ void Wire::advance(const std::shared_ptr<Transfer>& transfer) {
     transfers_.remove(transfer);
     return;
   }
-  const Duration wait = transfer->source->hold_back(world_.clock().now(), kPieceBytes);
-  if (wait > Duration{}) return after(wait, [this, transfer] { advance(transfer); });
   const Result<bool> more = move_piece(*transfer);
   // The verdict comes back sooner than any message that raft sends because of the snapshot.
   const Duration pause = transfer->verdict ? kDelay / 100 : piece_;

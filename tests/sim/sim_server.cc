@@ -90,6 +90,7 @@ server::Config sim_config() {
   config.max_wals = 2;
   config.max_snapshots = 2;
   config.purge_interval = std::chrono::milliseconds(300);
+  config.wal_min_skipped_bytes = 0;
   config.purge_pause = {};  // removals follow each other at once: a crash falls between them
   config.map_populate = false;
   config.backend_initial_mmap_bytes = 32 << 20;

@@ -19,6 +19,7 @@ SimCluster::Tune tune_of(const SnapshotWorkload& spec) {
     config.auto_repair = false;  // A crash alone must never make a repair necessary.
     config.snapshot_count = 20;
     config.snapshot_catchup_entries = 5;
+    config.wal_min_skipped_bytes = 0;
     config.wal_segment_bytes = 8 << 10;
     config.max_wals = 2;
     config.max_snapshots = 2;

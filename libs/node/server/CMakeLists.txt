@@ -63,7 +63,7 @@ truss_library(server
     src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc
     src/snapshots/received_database.cc
-    src/snapshots/send_pace.cc
+    src/upkeep/wal_verifier.cc
     src/snapshots/snapshot_reader.cc
     src/snapshots/snapshots.cc
     src/consensus/explainer.cc

@@ -111,8 +111,7 @@ Result<SnapshotUpload::Pull> SnapshotUpload::pull(SharedBytes& piece) {
 bool SnapshotUpload::must_wait() {
   const std::size_t bytes = pieces_.front().size();
   const MonoTime now = context_->now();
-  Duration wait = std::max(next_piece_ - now, Duration{});
-  if (wait == Duration{}) wait = source_->hold_back(now, bytes);
+  const Duration wait = std::max(next_piece_ - now, Duration{});
   if (wait == Duration{}) {
     next_piece_ = std::max(next_piece_, now - kBurst) + rate_cap(bytes);
     return false;

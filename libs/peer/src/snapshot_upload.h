@@ -41,7 +41,7 @@ class SnapshotUpload final : public net::HttpBodySource,
   void let_go(Task then);
   void read_ahead();
   void have(Result<SharedBytes> piece);
-  /// Whether the rate cap or the source's pace holds the next piece back; body_ready ends the wait.
+  /// Whether the rate cap holds the next piece back; body_ready ends the wait.
   bool must_wait();
   Duration rate_cap(std::size_t bytes);
 

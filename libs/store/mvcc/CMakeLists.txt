@@ -45,6 +45,9 @@ truss_library(mvcc
     src/checkpoint/checkpoint_load.cc
     src/checkpoint/checkpoint_writer.cc
     src/checkpoint/segment.cc
+    src/io_budget.cc
+    src/backend/backend_rewrite.cc
+    src/backend/database_copy.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

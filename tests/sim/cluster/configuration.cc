@@ -86,6 +86,7 @@ Configuration draw_configuration(Dice dice, const FaultSelection& faults) {
   draw_faults(dice, faults, out);
   if (dice.one_in(4)) out.member.snapshot_catchup_bytes = 2 << 10;
   if (!dice.one_in(4)) out.member.checkpoint_min_bytes = 16 << 10;
+  out.member.wal_min_skipped_bytes = 0;
   out.member.map_populate = !dice.one_in(3);
   return out;
 }

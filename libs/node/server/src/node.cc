@@ -9,11 +9,13 @@
 #include "start/recovery.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
+#include "upkeep/wal_verifier.h"
 
 namespace truss::server {
 namespace {
 
 constexpr std::uint64_t kInitialMapBytes = std::uint64_t{10} << 30;
+constexpr std::uint64_t kMaxReloadedBytes = 4 << 20;
 constexpr std::uint64_t kPagesMovedByCommit = 64;
 constexpr std::int64_t kExpiriesPerSecond = 20'000;  // well below what LeaseClock revokes
 
@@ -50,6 +52,8 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   options.bolt.no_sync = config.unsafe_no_fsync;
   options.bolt.defragment_pages = config.auto_defrag_bytes > 0 ? kPagesMovedByCommit : 0;
   options.bolt.defragment_free_bytes = config.auto_defrag_bytes;
+  options.bolt.defragment_in_commits = false;
+  options.io_budget = member.io_budget;
   options.scrub_bytes_per_second = config.scrub_bytes_per_second;
   options.write_term = member.level >= CompatLevel::k35;
   return options;
@@ -176,6 +180,7 @@ Result<> Node::open() {
   if (config().initial_corrupt_check && !opened.fresh) {
     TRUSS_TRY(compare_with_peers(*member_, *backend_, *store_, inquiry));
   }
+  const auto wal_skipped_to = opened.wal_skipped_to;
   TRUSS_TRY(make_loops(std::move(opened)));
   serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
   watch_corruption();
@@ -185,6 +190,7 @@ Result<> Node::open() {
   connect_peers();
   raft_->start();
   upkeep_->start();
+  if (wal_skipped_to) verify_skipped_wal(*member_, *maintenance_executor_, *wal_, *wal_skipped_to);
   if (space_) space_->start();
   env_.logger.info("started the server", {{"local-member-id", id_text(member_->id)},
                                           {"cluster-id", id_text(member_->cluster)},
@@ -216,7 +222,7 @@ Result<Opened> Node::open_storage(ClusterInquiry& inquiry, Recovery& recovery) {
   // The WAL thread counts only the bytes of this run, so short runs would never reach its bound.
   std::uint64_t loaded_bytes = 0;
   for (const raft::Entry& entry : opened.entries) loaded_bytes += entry.data.size();
-  if (loaded_bytes > std::max<std::uint64_t>(member_->config.snapshot_catchup_bytes, 4 << 20)) {
+  if (loaded_bytes > kMaxReloadedBytes) {
     member_->status.snapshot_wanted = true;
   }
   if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
@@ -252,7 +258,8 @@ Result<> Node::open_store(const Opened& opened) {
   }
   mvcc::StoreOptions store = store_options(config(), level());
   store.loaded_index = loaded_index(opened).get();
-  options.warm_cache = store.loaded_index != nullptr && config().map_populate;
+  options.unverified = store.loaded_index != nullptr;
+  options.warm_cache = options.unverified && config().map_populate;
   TRUSS_ASSIGN(backend_, mvcc::Backend::open(env_.files, *backend_executor_, clock, env_.process,
                                              env_.logger, std::move(options)));
   auth_records_ = std::make_unique<AuthRecords>(*backend_);
@@ -320,7 +327,7 @@ void Node::make_requests() {
 void Node::make_upkeep() {
   upkeep_.reset(new Upkeep({*member_, *upkeep_executor_, *maintenance_executor_, waiters_, *raft_,
                             *proposer_, *leases_, *downgrades_, *maintenance_, *slots_, *snapshots_,
-                            *lessor_, *store_, published_}));
+                            *lessor_, *backend_, *store_, published_}));
 }
 
 void Node::watch_space() {

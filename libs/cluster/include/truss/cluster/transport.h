@@ -33,14 +33,6 @@ class SnapshotSource {
     piece.resize(got);
     return piece;
   }
-  /// Whether `bytes` more may go out at `now`, as far as others are concerned who need the same
-  /// disk: zero if so, and they count as sent; else how long to wait before asking again. Thread:
-  /// any, one at a time.
-  virtual Duration hold_back(MonoTime now, std::size_t bytes) {
-    static_cast<void>(now);
-    static_cast<void>(bytes);
-    return {};
-  }
 };
 
 /// What the transport hands back to the server. Thread: any, with no lock held; each call is short

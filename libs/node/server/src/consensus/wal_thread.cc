@@ -15,11 +15,9 @@ namespace {
 constexpr Duration kSlowSync = std::chrono::seconds(1);
 constexpr Duration kPauseOnFullDisk = std::chrono::milliseconds(50);
 
-/// Startup loads all entries after the last snapshot into memory, so their size must be bounded as
-/// well as their number. The result is a quarter of the memory limit, between 8 MiB and 128 MiB.
-std::uint64_t wal_bytes_per_snapshot(const Config& config) {
-  return std::max<std::uint64_t>(2 * config.snapshot_catchup_bytes, 8 << 20);
-}
+/// A start reads all entries after the last snapshot from the disk into memory, so their size must
+/// be bounded as well as their number.
+constexpr std::uint64_t kWalBytesPerSnapshot = 16 << 20;
 
 /// Removes and returns the oldest jobs that may share one sync.
 std::vector<WalThread::Job> take_jobs_of_one_sync(std::vector<WalThread::Job>& queue) {
@@ -149,6 +147,7 @@ void WalThread::sync() {
   wal_->sync();
   const Duration took = clock_.now() - start;
   status_.wal_sync_durations.add(took);
+  owner_.io_budget->note_wal_sync(start, start + took);
   const auto suppressed = took > kSlowSync ? slow_syncs_.admit(start + took) : std::nullopt;
   if (!suppressed) return;
   logger_.warn("slow fdatasync",
@@ -229,7 +228,8 @@ void WalThread::note_counts() {
   status_.wal_syncs.store(wal_->syncs(), std::memory_order_relaxed);
   const std::uint64_t written = wal_->bytes_written();
   const std::uint64_t before = status_.wal_bytes.exchange(written, std::memory_order_relaxed);
-  const std::uint64_t step = wal_bytes_per_snapshot(owner_.config);
+  const std::uint64_t step = std::clamp(2 * owner_.config.snapshot_catchup_bytes,
+                                        kWalBytesPerSnapshot / 2, kWalBytesPerSnapshot);
   if (written / step > before / step) status_.snapshot_wanted = true;
 }
 

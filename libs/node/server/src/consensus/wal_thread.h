@@ -62,6 +62,10 @@ class WalThread final : public mvcc::WalGate {
   /// The db has gone over to the received snapshot at `index`: releases the segments before it and
   /// deletes databases received before it.
   void snapshot_installed(raft::Index index);
+  /// Makes the next start read the whole WAL.
+  void forget_resume_point() {
+    executor_.post([this] { wal_->forget_resume_point(); });
+  }
 
   /// Makes everything durable; from then on when_synced() answers at once. After the executor has
   /// stopped. Thread: the stopping one.

@@ -39,6 +39,8 @@ struct ThisMember {
   const raft::NodeId id;
   const ClusterId cluster;
   const CompatLevel level;
+  const std::shared_ptr<mvcc::IoBudget> io_budget =
+      std::make_shared<mvcc::IoBudget>(config.scrub_bytes_per_second);
   RequestIds request_ids;
   LiveStatus status;
   Health health;

@@ -37,6 +37,9 @@ class MaintenanceRequests final : public Maintenance {
   Result<std::unique_ptr<SnapshotReader>> open_snapshot() override;
 
  private:
+  /// Waits for a running compaction until `latest`. Thread: the backend executor.
+  void begin_defragmentation(MonoTime latest, std::function<void(Result<>)> done);
+
   std::string storage_version() const;
 
   const Parts p_;

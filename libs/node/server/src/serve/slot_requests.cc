@@ -31,18 +31,13 @@ void SlotRequests::records(StoredRecords request, AnswerCallback<StoredRecords> 
 Result<SlotHashes> SlotRequests::find(std::int64_t revision) {
   if (const auto known = store_.slot_hashes(revision)) return *known;
   if (scan_ && scan_->found.revision < revision) {
-    begin_scan(revision);
+    scan_.emplace(revision);
   } else if (!scan_ && !store_.compacting()) {
-    begin_scan(revision);
+    scan_.emplace(revision);
     TRUSS_TRY(scan());
     if (const auto found = store_.slot_hashes(revision)) return *found;
   }
   return SlotHashes{revision, {}, 0};
-}
-
-void SlotRequests::begin_scan(std::int64_t revision) {
-  scan_.emplace(revision);
-  pace_ = ScanPace(member_.clock().now());
 }
 
 Result<> SlotRequests::scan() {
@@ -51,10 +46,10 @@ Result<> SlotRequests::scan() {
   if (!finished || *finished) scan_.reset();
   if (!finished) return Unexpected(finished.error());
   if (!scan_ || member_.stopping) return {};
-  // Progress is estimated by revisions, not bytes.
-  const double done =
-      static_cast<double>(scan_->next.main) / static_cast<double>(scan_->found.revision);
-  executor_.post_at(pace_.next(done, start, member_.clock().now()), [this] { (void)scan(); });
+  constexpr mvcc::IoCost kSlice{.bytes = 1 << 20};
+  const MonoTime next = member_.io_budget->charge(mvcc::IoBudget::Priority::kPrompt, kSlice, start,
+                                                  member_.clock().now());
+  executor_.post_at(next, [this] { (void)scan(); });
   return {};
 }
 

@@ -4,7 +4,6 @@
 #include <optional>
 
 #include "members/this_member.h"
-#include "serve/scan_pace.h"
 #include "truss/mvcc/store.h"
 #include "truss/server/maintenance.h"
 
@@ -27,7 +26,6 @@ class SlotRequests {
 
  private:
   Result<SlotHashes> find(std::int64_t revision);
-  void begin_scan(std::int64_t revision);
   /// Reads one slice and schedules the next. An error ends the scan.
   Result<> scan();
 
@@ -36,7 +34,6 @@ class SlotRequests {
   mvcc::Store& store_;
   const std::uint64_t started_;
   std::optional<mvcc::SlotScan> scan_;  ///< the scan in progress, if any
-  ScanPace pace_{{}};
 };
 
 }  // namespace truss::server

@@ -6,21 +6,18 @@
 
 namespace truss::server {
 
-Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(
-    mvcc::Backend& backend, std::shared_ptr<SendPace> pace) {
+Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(mvcc::Backend& backend) {
   TRUSS_ASSIGN(auto view, backend.snapshot());
   TRUSS_ASSIGN(std::string head, view.tx().image_head());
   return std::unique_ptr<FileSnapshotReader>(
-      new FileSnapshotReader(std::move(view), std::move(head), std::move(pace)));
+      new FileSnapshotReader(std::move(view), std::move(head)));
 }
 
-FileSnapshotReader::FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head,
-                                       std::shared_ptr<SendPace> pace)
+FileSnapshotReader::FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head)
     : view_(std::move(view)),
       verifier_(view_.tx()),
       head_(std::move(head)),
-      size_(view_.size_bytes()),
-      pace_(std::move(pace)) {}
+      size_(view_.size_bytes()) {}
 
 Result<std::uint64_t> FileSnapshotReader::consistent_index() {
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(view_.tx()));

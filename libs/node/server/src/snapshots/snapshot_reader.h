@@ -3,7 +3,6 @@
 #include <memory>
 #include <string>
 
-#include "snapshots/send_pace.h"
 #include "truss/bolt/image_verifier.h"
 #include "truss/mvcc/backend.h"
 #include "truss/server/server.h"
@@ -16,28 +15,21 @@ namespace truss::server {
 /// kCorruption before the last byte of a corrupt page is returned.
 class FileSnapshotReader final : public SnapshotReader {
  public:
-  /// \param pace  says how fast it may go out; null: nobody asks
   /// Errors: those of bolt; I/O. Thread: backend.
-  static Result<std::unique_ptr<FileSnapshotReader>> open(mvcc::Backend& backend,
-                                                          std::shared_ptr<SendPace> pace = nullptr);
+  static Result<std::unique_ptr<FileSnapshotReader>> open(mvcc::Backend& backend);
 
   std::uint64_t size_bytes() const override { return size_; }
   /// Of the image. Errors: kCorruption. Thread: backend.
   Result<std::uint64_t> consistent_index();
   Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) override;
-  Duration hold_back(MonoTime now, std::size_t bytes) override {
-    return pace_ ? pace_->hold_back(now, bytes) : Duration{};
-  }
 
  private:
-  FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head,
-                     std::shared_ptr<SendPace> pace);
+  FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head);
 
   mvcc::Backend::Snapshot view_;
   bolt::ImageVerifier verifier_;
   const std::string head_;
   const std::uint64_t size_;
-  const std::shared_ptr<SendPace> pace_;
 };
 
 }  // namespace truss::server

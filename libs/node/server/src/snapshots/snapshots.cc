@@ -1,7 +1,5 @@
 #include "snapshots/snapshots.h"
 
-#include <numeric>
-
 #include "requests/once_callback.h"
 #include "snapshots/received_snapshot.h"
 #include "snapshots/snapshot_reader.h"
@@ -9,25 +7,11 @@
 
 namespace truss::server {
 
-namespace {
-
-SendPace::Syncs syncs_of(const LiveStatus& status) {
-  const DurationCounts::Sample sample = status.wal_sync_durations.sample();
-  return {std::accumulate(sample.counts.begin(), sample.counts.end(), std::uint64_t{0}),
-          sample.sum_seconds};
-}
-
-}  // namespace
-
 Snapshots::Snapshots(Parts parts)
-    : p_(parts),
-      member_(parts.member),
-      pace_(std::make_shared<SendPace>([&status = member_.status] { return syncs_of(status); })),
-      newer_root_(p_.backend.committed_consistent_index()) {
+    : p_(parts), member_(parts.member), newer_root_(p_.backend.committed_consistent_index()) {
   p_.backend.set_commit_listener([this](std::uint64_t consistent_index) {
     older_root_ = newer_root_;
     newer_root_ = consistent_index;
-    pace_->update(member_.clock().now());
   });
 }
 
@@ -56,7 +40,7 @@ void Snapshots::send(std::vector<raft::Message> messages) {
 }
 
 Result<> Snapshots::send(raft::Message& message) {
-  TRUSS_ASSIGN(auto image, FileSnapshotReader::open(p_.backend, pace_));
+  TRUSS_ASSIGN(auto image, FileSnapshotReader::open(p_.backend));
   TRUSS_ASSIGN(const std::uint64_t index, image->consistent_index());
   const raft::SnapshotMetadata& meta = message.snapshot.metadata;
   if (index != meta.index.value()) {

@@ -9,7 +9,6 @@
 
 #include "consensus/raft_loop.h"
 #include "snapshots/received_database.h"
-#include "snapshots/send_pace.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::server {
@@ -58,7 +57,6 @@ class Snapshots {
   const Parts p_;
   ThisMember& member_;
   const std::shared_ptr<ReceivedDatabase> received_ = std::make_shared<ReceivedDatabase>();
-  const std::shared_ptr<SendPace> pace_;
   std::atomic<std::uint64_t> older_root_{0};
   std::uint64_t newer_root_;  // backend thread
   std::mutex offered_mutex_;

@@ -367,6 +367,7 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   TRUSS_ASSIGN(wal::OpenedWal log,
                open_wal(dir, env, wal_options(config, opened.level, allocator), verdict));
   opened.snapshot = std::move(verdict.snapshot);
+  opened.wal_skipped_to = verdict.wal_skipped_to;
   opened.taken_over = verdict.db.foreign;
   for (const std::string& finding : log.contents.report.findings) {
     logger.warn("found an anomaly in the WAL; check the directory with `walctl fsck`",

@@ -31,6 +31,7 @@ struct Opened {
   std::optional<StartingRoot> db_root{};     ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
   bool taken_over = false;        ///< another program, such as etcd, has written the database last
+  std::optional<wal::ResumePoint> wal_skipped_to{};  ///< see Verdict
 };
 
 /// Opens an existing data directory, or makes one for a new member. A new cluster is founded in it

@@ -12,6 +12,7 @@
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
+#include "truss/wal/resume.h"
 #include "truss/wal/salvage.h"
 #include "truss/wal/segment.h"
 
@@ -264,8 +265,12 @@ void forget_restored_versions(Verdict& verdict) {
 Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& files, Executor& helper,
                       Verdict& verdict) {
   const raft::SnapshotMark likely = likely_snapshot(dir, files, verdict.db);
-  TRUSS_ASSIGN(wal::WholeLog whole, wal::read_whole_log(files, dir.wal, likely,
-                                                        config.processors > 1 ? &helper : nullptr));
+  Executor* const reader = config.processors > 1 ? &helper : nullptr;
+  TRUSS_ASSIGN(wal::WholeLog whole,
+               verdict.wal_skipped_to
+                   ? wal::read_log_after(files, dir.wal, *verdict.wal_skipped_to, likely,
+                                         config.wal_min_skipped_bytes, reader)
+                   : wal::read_whole_log(files, dir.wal, likely, reader));
   TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, verdict));
   TRUSS_TRY(check_rebuildable(dir, whole.snapshots, verdict));
   TRUSS_TRY(check_reach(dir, files, verdict));
@@ -284,6 +289,7 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
     if (!verdict.wal_in_doubt) verdict.log = std::move(whole.contents);
     return {};
   }
+  if (verdict.wal_skipped_to) return {};
   whole.contents.reset();
   const wal::ReadLimits limits = read_limits(config, verdict.level, helper);
   TRUSS_TRY(check_holes(dir, config, files, limits));
@@ -309,10 +315,24 @@ Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir&
   return verdict;
 }
 
+/// Reads the WAL from its resume point. Returns nullopt unless the directory needs no recovery, so
+/// that every refusal and repair rests on the whole WAL.
+std::optional<Verdict> examine_needed(Verdict verdict, const DataDir& dir, const Config& config,
+                                      FileSystem& files, Executor& helper) {
+  const bolt::Meta meta = verdict.root->meta;
+  verdict.wal_skipped_to = wal::read_resume_point(files, dir.wal);
+  if (!verdict.wal_skipped_to || !verdict.root->damage.empty() || !meta.root_checksum) {
+    return std::nullopt;
+  }
+  auto found = examine_from(meta.txid, std::move(verdict), dir, config, files, helper);
+  if (!found || !found->log) return std::nullopt;
+  return *std::move(found);
+}
+
 }  // namespace
 
 Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& files,
-                        Executor& helper) {
+                        Executor& helper, WalExtent extent) {
   Verdict verdict;
   TRUSS_TRY(check_pieces(dir, files, verdict));
   if (!verdict.db_exists) {
@@ -323,6 +343,9 @@ Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& fi
   if (!root) return Unexpected(explain_lock(dir.db, std::move(root).error()));
   Verdict plain = verdict;
   verdict.root = *std::move(root);
+  if (extent == WalExtent::kNeeded) {
+    if (auto usual = examine_needed(verdict, dir, config, files, helper)) return *std::move(usual);
+  }
   const std::uint64_t txid = verdict.root->meta.txid;
   const bool older = verdict.root->older;
   auto found = examine_from(txid, std::move(verdict), dir, config, files, helper);

@@ -46,7 +46,12 @@ struct Verdict : DirectoryLevel {
   bool wal_in_doubt = false;
   /// The WAL after start(), if it has no anomaly. The member then need not read it again.
   std::optional<wal::ReadResult> log;
+  /// The records before this point were not read, and remain to be verified.
+  std::optional<wal::ResumePoint> wal_skipped_to;
 };
+
+/// How much of the WAL examine() reads. It reads all of it if it finds anything unusual.
+enum class WalExtent : std::uint8_t { kNeeded, kAll };
 
 /// Looks an existing directory over, changing nothing: is it whole, readable, not in use, of a
 /// release we know, and free of what this member can't honour? Chooses the root of the db: the
@@ -54,7 +59,7 @@ struct Verdict : DirectoryLevel {
 /// the newest readable one that the log knows and the db, or one received with it, covers. Errors:
 /// one line with file, place and what to do.
 Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& files,
-                        Executor& helper);
+                        Executor& helper, WalExtent extent);
 
 /// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
 inline bool uses_checkpoint(const Config& config) { return !config.initial_corrupt_check; }

@@ -267,8 +267,14 @@ class Inspector {
 
 DirectoryFacts inspect_directory(const Config& config, const Environment& env, Executor& helper,
                                  const RecoveryProgress& progress) {
-  DirectoryFacts facts{progress.start_error ? Unexpected(*progress.start_error)
-                                            : examine(DataDir(config), config, env.files, helper)};
+  // Without syncs, the sync record is not maintained, so its resume point could not be withdrawn.
+  const bool reads_all = progress.verify_all || progress.wal_rewritten ||
+                         progress.database_repairs > 0 || config.force_new_cluster ||
+                         config.unsafe_no_fsync;
+  const WalExtent extent = reads_all ? WalExtent::kAll : WalExtent::kNeeded;
+  DirectoryFacts facts{progress.start_error
+                           ? Unexpected(*progress.start_error)
+                           : examine(DataDir(config), config, env.files, helper, extent)};
   if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
     (loss->kind == LostData::Kind::kWiped ? facts.marked_wiped : facts.marked_behind) = true;
   }

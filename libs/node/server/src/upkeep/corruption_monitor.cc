@@ -11,7 +11,12 @@ void CorruptionMonitor::ask_others(const mvcc::HashKv& own, Comparison compare) 
               continue_on(executor_, std::bind_front(compare, this, own)));
 }
 
+void CorruptionMonitor::retry() {
+  if (data_check_due_) check_data();
+}
+
 void CorruptionMonitor::check_data() {
+  data_check_due_ = member_.status.leader == 0;
   if (!may_check() || std::exchange(checking_data_, true)) return;
   maintenance_.hash_kv(0, continue_on(executor_, [this](const Result<mvcc::HashKv>& own) {
                          own ? ask_others(*own, &CorruptionMonitor::look_again)
@@ -33,6 +38,7 @@ void CorruptionMonitor::look_again(const mvcc::HashKv& before,
 void CorruptionMonitor::compare_data(const mvcc::HashKv& before, const mvcc::HashKv& after,
                                      const std::vector<PeerHash>& others) {
   checking_data_ = false;
+  failures_ = 0;
   std::uint64_t checked = 0;
   for (const PeerHash& other : others) checked += other.answer ? 1 : 0;
   const auto verdict = judge_hashes(member_.id, before, after, others);
@@ -48,6 +54,8 @@ void CorruptionMonitor::compare_data(const mvcc::HashKv& before, const mvcc::Has
 }
 
 void CorruptionMonitor::give_up(const Error& why) {
+  constexpr int kAttemptsPerPeriod = 3;  // Each attempt reads the whole database.
+  data_check_due_ = ++failures_ % kAttemptsPerPeriod != 0;
   checking_data_ = false;
   member_.logger().warn("failed hash KV check", {{"error", why.message}});
 }

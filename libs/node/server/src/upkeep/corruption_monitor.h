@@ -31,6 +31,8 @@ class CorruptionMonitor {
   /// Compares the hashes that the members computed during recent compactions, which reads no data.
   /// Source: etcdserver/corrupt.go, CompactHashCheck.
   void check_compactions();
+  /// Repeats check_data() if it has failed, or was due while there was no leader.
+  void retry();
 
  private:
   using Comparison = void (CorruptionMonitor::*)(const mvcc::HashKv& own,
@@ -52,6 +54,8 @@ class CorruptionMonitor {
   const mvcc::Store& store_;
   DivergenceMonitor& divergence_;  ///< finds the keys
   bool checking_data_ = false;
+  bool data_check_due_ = false;
+  int failures_ = 0;  ///< of consecutive data checks
   bool checking_compactions_ = false;
   std::vector<mvcc::HashKv> left_;  ///< compactions still to compare, oldest first
   std::int64_t checked_ = 0;        ///< every member agreed at this revision

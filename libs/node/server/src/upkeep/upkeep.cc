@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "requests/log_request.h"
+#include "truss/wal/segment.h"
 
 namespace truss::server {
 namespace {
@@ -13,8 +14,11 @@ constexpr Duration kDivergenceCheck = 2 * kVersionCheck;
 constexpr Duration kCompactByCount = std::chrono::minutes(5);
 constexpr Duration kLongestInterval = std::chrono::hours(1);
 constexpr Duration kAdvanceCheck = std::chrono::milliseconds(50);
-/// A start reads every WAL segment, so heavy writes must not pile them up for a whole interval.
+/// Heavy writes must not pile up WAL segments for a whole interval.
 constexpr std::uint64_t kWalBytesPerPurge = 32 << 20;
+/// The WAL may grow by this many segments while it is kept for a repair of the database.
+constexpr std::uint64_t kExtraSegments = 4;
+constexpr Duration kJobRetry = 2 * kVersionCheck;
 constexpr int kAdvanceTries = 100;
 constexpr int kChecksWithoutLeader = 3;
 
@@ -62,14 +66,36 @@ void Upkeep::start() {
     every(member_.config.compact_hash_check_time, [this] { corruption_.check_compactions(); });
   }
   start_auto_compaction();
+  every(kJobRetry, [this] {
+    compact_if_due();
+    corruption_.retry();
+  });
 }
 
 void Upkeep::purge() {
   // The older root is unknown until the first commit of this run, so every file may be needed.
   const raft::Index older_root = p_.snapshots.older_root();
-  if (older_root == raft::Index()) return;
+  next_purge_at_wal_bytes_ = 0;
+  if (older_root == raft::Index() || database_may_need_wal()) return;
   next_purge_at_wal_bytes_ = member_.status.wal_bytes + kWalBytesPerPurge;
   purger_.purge(older_root);
+}
+
+/// The WAL may hold the only good copy of a record in an unverified or corrupt page.
+bool Upkeep::database_may_need_wal() {
+  const Config& config = member_.config;
+  const mvcc::Verification state = p_.backend.verification();
+  if (state == mvcc::Verification::kCorrupt) {
+    return member_.status.wal_bytes - wal_bytes_before_corruption_ <
+           kExtraSegments * config.wal_segment_bytes;
+  }
+  wal_bytes_before_corruption_ = member_.status.wal_bytes;
+  if (state == mvcc::Verification::kIntact || config.max_wals == 0) return false;
+  p_.purge_executor.post([this, limit = config.max_wals + kExtraSegments] {
+    const auto segments = wal::list_segments(member_.env.files, member_.dir.wal);
+    if (segments && segments->size() >= limit) p_.backend.expedite_verification();
+  });
+  return true;
 }
 
 void Upkeep::leads() {
@@ -182,10 +208,18 @@ void Upkeep::compact_by_count() {
 }
 
 void Upkeep::compact_to(std::int64_t revision) {
-  if (!member_.status.is_leader || revision <= 0 || revision == compacted_to_) return;
-  compacted_to_ = revision;
+  // Another leader compacts by its own settings.
+  if (member_.status.is_leader || member_.status.leader == 0) due_compaction_ = revision;
+  compact_if_due();
+}
+
+void Upkeep::compact_if_due() {
+  const std::int64_t revision = due_compaction_;
+  if (!member_.status.is_leader || revision <= 0 || revision <= p_.store.compact_revision()) return;
+  if (std::exchange(compacting_, true)) return;
   const std::string body = encode_body(CompactionRequest{revision});
   p_.proposer.propose(Op::kCompaction, body, [this, revision](const Result<ApplyResponse>& done) {
+    executor_.post([this] { compacting_ = false; });
     if (done) {
       member_.logger().info("completed auto compaction", {{"revision", revision}});
     } else {

@@ -38,6 +38,7 @@ class Upkeep final : public ApplyLoop::Listener {
     SlotRequests& slots;
     const Snapshots& snapshots;
     lease::Lessor& lessor;
+    mvcc::Backend& backend;
     mvcc::Store& store;
     Notification& published;  ///< notified when this member's name and client URLs are published
   };
@@ -66,10 +67,12 @@ class Upkeep final : public ApplyLoop::Listener {
   void watch_leader();
   void expire_requests();
   void purge();
+  bool database_may_need_wal();
   void start_auto_compaction();
   void compact_by_age(std::size_t samples);
   void compact_by_count();
   void compact_to(std::int64_t revision);
+  void compact_if_due();
 
   const Parts p_;
   ThisMember& member_;
@@ -82,11 +85,14 @@ class Upkeep final : public ApplyLoop::Listener {
   PeerUrlCheck peer_urls_;
   Purger purger_;
   std::uint64_t next_purge_at_wal_bytes_ = 0;  ///< The first purge is due at the start.
+  /// The bytes written to the WAL when the database was last not known to be corrupt.
+  std::uint64_t wal_bytes_before_corruption_ = 0;
   bool published_ = false;
   int checks_without_leader_ = 0;
   std::function<void()> leader_lost_;
   std::deque<std::int64_t> revisions_;  // sampled, oldest first
-  std::int64_t compacted_to_ = 0;
+  std::int64_t due_compaction_ = 0;     ///< a revision
+  bool compacting_ = false;
   MonoTime started_;
 };
 

@@ -105,8 +105,7 @@ Result<> Backend::Impl::load() {
   consistent_index = batched_index = committed_index = meta.consistent_index;
   term = meta.term;
   TRUSS_ASSIGN(readers, DatabaseReaders::open(fs, *db));
-  scrubber->watch(db, readers.direct);
-  if (options.warm_cache) scrubber->warm(db, readers.cached);
+  scrubber->watch(db, readers, options.unverified || options.warm_cache);
   defragment_when_idle();
   return {};
 }
@@ -124,6 +123,10 @@ void Backend::set_commit_listener(std::function<void(std::uint64_t)> listener) {
 void Backend::set_corruption_listener(bolt::CorruptionListener listener) {
   impl_->scrubber->set_listener(std::move(listener));
 }
+
+Verification Backend::verification() const { return impl_->scrubber->verification(); }
+void Backend::expedite_verification() { impl_->scrubber->expedite(); }
+IoBudget& Backend::io_budget() const { return *impl_->options.io_budget; }
 
 Backend::Hold::Hold(Backend& backend) : backend_(backend) {
   std::unique_lock lock(backend_.impl_->mutex);
@@ -231,7 +234,7 @@ void Backend::update(std::function<Result<>(bolt::Tx&)> change,
 }
 
 void Backend::defragment(std::function<void(Result<>)> done) {
-  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done); });
+  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done, false); });
 }
 
 Result<> Backend::defragment() {

@@ -159,6 +159,7 @@ Result<> Backend::Impl::write_batch(bolt::Tx& tx, const Batch& batch) {
 
 void Backend::Impl::run_update(const std::function<Result<>(bolt::Tx&)>& change,
                                const std::function<void(Result<>)>& done) {
+  if (copy) return deferred_updates.push_back([this, change, done] { run_update(change, done); });
   const auto attempt = [&]() -> Result<> {
     TRUSS_ASSIGN(auto tx, db->begin_write());
     TRUSS_TRY(change(tx));

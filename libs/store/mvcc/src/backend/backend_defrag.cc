@@ -1,8 +1,8 @@
 #include "backend/backend_impl.h"
 #include "truss/common/log_text.h"
 
-/// Online defragmentation. The file shrinks a little with each batch commit, in separate commits
-/// while the store is idle, and in consecutive steps when a client requests defragmentation.
+/// Online defragmentation. The file shrinks automatically in small commits within the I/O budget,
+/// and in consecutive steps on request.
 namespace truss::mvcc {
 namespace {
 
@@ -13,10 +13,11 @@ constexpr int kMaxPasses = 5;
 /// Pages that readers still use cannot be truncated. Defragmentation waits briefly for them.
 constexpr Duration kReaderPause = std::chrono::milliseconds(20);
 constexpr int kMaxPauses = 100;
+constexpr Duration kShrinkRetryPause = std::chrono::seconds(30);
 
 }  // namespace
 
-void Backend::Impl::defragment(std::function<void(Result<>)> done) {
+void Backend::Impl::defragment(std::function<void(Result<>)> done, bool by_copy) {
   if (defragmentation) return defragmentation->done.push_back(std::move(done));
   const bolt::Stats now = db->stats();
   defragmentation = Defragmentation{};
@@ -32,7 +33,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done) {
                                 {"current-db-size", size},
                                 {"current-db-size-in-use-bytes", now.in_use_bytes},
                                 {"current-db-size-in-use", in_use}});
-  defragment_step(true);
+  by_copy ? begin_copy() : defragment_step(true);
 }
 
 void Backend::Impl::defragment_step(bool from_start) {
@@ -90,27 +91,33 @@ void Backend::Impl::end_defragmentation(const Result<>& outcome) {
 void Backend::Impl::defragment_when_idle() {
   if (idle_step_armed || !db->stats().to_defragment) return;
   idle_step_armed = true;
-  executor.post_at(clock.now() + options.batch_interval,
+  executor.post_at(std::max(next_idle_step, clock.now() + options.batch_interval),
                    [impl = shared_from_this()] { impl->defragment_idly(); });
 }
 
 void Backend::Impl::defragment_idly() {
   idle_step_armed = false;
-  bool idle = !defragmentation;
   {
     std::shared_lock lock(mutex);
     if (shut) return;
-    // Otherwise, the next batch commit performs the step. That of a small batch is seconds away.
-    idle = idle && !committing && (!open->dirty() || is_small_locked());
   }
-  if (idle) drop_file_view();
-  if (idle && !db->stats().old_reader) {
-    if (const auto step = db->defragment(options.bolt.defragment_pages, false); !step) {
-      return logger.warn("failed to shrink the database file",
-                         {{"path", std::string_view(options.path)},
-                          {"error", std::string_view(step.error().message)}});
-    }
+  if (!defragmentation) drop_file_view();
+  if (const bolt::Stats before = db->stats(); !defragmentation && !before.old_reader) {
+    IoBudget& budget = *options.io_budget;
+    const MonoTime start = clock.now();
+    const auto step = db->defragment(
+        std::min(options.bolt.defragment_pages, budget.step_operations(start)), false);
     drop_file_view();
+    // Each page may go to a gap of its own.
+    const std::uint64_t pages = db->stats().pages_written - before.pages_written + 1;
+    next_idle_step = budget.charge(IoBudget::Priority::kDeferrable,
+                                   {pages, pages * db->page_size()}, start, clock.now());
+    if (!step) {
+      next_idle_step += kShrinkRetryPause;
+      logger.warn("failed to shrink the database file",
+                  {{"path", std::string_view(options.path)},
+                   {"error", std::string_view(step.error().message)}});
+    }
   }
   defragment_when_idle();
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "backend/batch.h"
+#include "backend/database_copy.h"
 #include "backend/scrubber.h"
 #include "shared_mutex.h"
 #include "truss/mvcc/backend.h"
@@ -89,8 +90,14 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void drop_file_view();
   void run_update(const std::function<Result<>(bolt::Tx&)>& change,
                   const std::function<void(Result<>)>& done);
-  // Thread of the next five: backend.
-  void defragment(std::function<void(Result<>)> done);
+  // Thread of the following functions: backend.
+  void defragment(std::function<void(Result<>)> done, bool by_copy);
+  void begin_copy();
+  void copy_step();
+  Result<> switch_to_copy();
+  /// Removes the unfinished copy, and defragments in place instead.
+  void abandon_copy();
+  void end_copy();
   void defragment_step(bool from_start);
   void end_defragmentation(const Result<>& outcome);
   /// Has the file go on growing smaller though nobody writes.
@@ -152,7 +159,10 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
     std::vector<std::function<void(Result<>)>> done;
   };
   std::optional<Defragmentation> defragmentation;
+  std::shared_ptr<DatabaseCopy> copy;  ///< null unless a defragmentation writes a new file
+  std::vector<Task> deferred_updates;  ///< They wait for `copy`, and their callers wait for them.
   bool idle_step_armed = false;
+  MonoTime next_idle_step;
 };
 
 }  // namespace truss::mvcc

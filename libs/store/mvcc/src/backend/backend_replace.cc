@@ -15,6 +15,7 @@ void Backend::replace(std::string received, std::shared_ptr<const bolt::KnownLea
 
 void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLeaves* leaves,
                                 const Prepare& prepare) {
+  if (copy) abandon_copy();
   const auto attempt = [&]() -> Result<> {
     TRUSS_TRY(fs.rename(received, options.path));
     TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
@@ -27,7 +28,7 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
     const auto as_received = FileView::open(fresh);
     TRUSS_ASSIGN(const schema::Meta meta, make_complete(*fresh));
     TRUSS_ASSIGN(const auto fresh_readers, DatabaseReaders::open(fs, *fresh));
-    scrubber->watch(fresh, fresh_readers.direct);
+    scrubber->watch(fresh, fresh_readers, false);
     auto records = std::make_unique<ReadView::Impl>();
     TRUSS_ASSIGN(records->file, as_received ? as_received : FileView::open(fresh));
     return prepare(ReadView(std::move(records)), meta, [&] { adopt(fresh, fresh_readers, meta); });

@@ -8,14 +8,15 @@
 namespace truss::mvcc {
 namespace {
 
-/// A commit may have to wait for one step.
-constexpr std::uint64_t kScrubStepBytes = 256 << 10;
-/// The pause after a pass is this many times as long as the pass, and at least kMinScrubPause.
-constexpr std::uint64_t kScrubPauseFactor = 10;
+/// The pause after a pass is this many times as long as the pass, and at least kMinScrubPause. It
+/// is shortened so that a pass begins every kMaxScrubPeriod.
+constexpr int kScrubPauseFactor = 10;
 constexpr Duration kMinScrubPause = std::chrono::seconds(30);
+constexpr Duration kMaxScrubPeriod = std::chrono::hours(12);
 /// The warm-up leaves the disk to the rest of the start and to the first requests.
 constexpr Duration kWarmUpDelay = std::chrono::seconds(2);
-constexpr std::uint64_t kWarmUpStepBytes = 2 << 20;
+/// A commit may have to wait for one step.
+constexpr Duration kBulkStepTime = std::chrono::milliseconds(2);
 
 Duration time_to_read(std::uint64_t bytes, std::uint64_t bytes_per_second) {
   constexpr double kMaxSeconds = 30 * 86400;
@@ -37,77 +38,87 @@ Result<bolt::Meta> read_meta_page(File& file, std::uint64_t offset) {
 
 }  // namespace
 
-void Scrubber::watch(const std::shared_ptr<bolt::DB>& db, std::shared_ptr<File> disk) {
-  {
-    const std::lock_guard lock(mutex_);
-    reported_.clear();
-  }
-  if (bytes_per_second_ == 0) return;
+void Scrubber::watch(const std::shared_ptr<bolt::DB>& db, DatabaseReaders readers,
+                     bool unverified) {
   db_ = db;
-  position_ = {};
-  pass_bytes_ = 0;
-  disk_ = std::move(disk);
-  if (!std::exchange(started_, true)) schedule(kMinScrubPause);
+  readers_ = std::move(readers);
+  pass_.reset();
+  const std::lock_guard lock(mutex_);
+  reported_.clear();
+  verification_ = unverified ? Verification::kPending : Verification::kIntact;
+  if (unverified) pass_ = Pass{{}, clock_.now(), true};
 }
 
-void Scrubber::schedule(Duration after) {
-  executor_.post_at(clock_.now() + after, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->step();
+void Scrubber::expedite() {
+  if (verification_ == Verification::kPending && !expedited_.exchange(true)) schedule(clock_.now());
+}
+
+void Scrubber::schedule(MonoTime when) {
+  executor_.post_at(when, [weak = weak_from_this(), number = ++scheduled_] {
+    if (const auto self = weak.lock(); self && self->scheduled_ == number) self->step();
   });
 }
 
 void Scrubber::step() {
   const std::shared_ptr<bolt::DB> db = db_.lock();
   if (stopped_ || !db) return;
-  bolt::Verified verified;
-  if (const auto tx = db->begin_read())
-    verified = bolt::verify_some(*tx, position_, kScrubStepBytes, disk_.get());
-  for (const bolt::Corruption& found : verified.corrupt) report(found);
-  metrics_.scrub_bytes += verified.bytes;
-  pass_bytes_ += verified.bytes;
-  schedule(position_.done ? finish_pass(*db) : time_to_read(verified.bytes, bytes_per_second_));
+  const MonoTime start = clock_.now();
+  if (!pass_) pass_ = Pass{{}, start};
+  const bool warms = pass_->is_initial && warms_cache_;
+  const bool urgent = pass_->is_initial && expedited_;
+  const bool routine = !warms && !urgent;
+  if (routine && bytes_per_second_ == 0) return;
+
+  const IoCost cost = verify_some(*db, warms, !routine);
+  MonoTime next = clock_.now();
+  if (routine) {
+    next = std::max(budget_->charge(IoBudget::Priority::kRoutine, cost, start, next),
+                    start + time_to_read(cost.bytes, bytes_per_second_));
+  } else if (!urgent) {
+    next = budget_->charge(IoBudget::Priority::kPrompt, cost, start, next);
+  }
+  schedule(pass_->verifier.done() ? finish_pass(*db, warms) : next);
 }
 
-void Scrubber::warm(std::weak_ptr<bolt::DB> db, std::weak_ptr<File> cached) {
+IoCost Scrubber::verify_some(bolt::DB& db, bool warms, bool in_bulk) {
+  const auto tx = db.begin_read();
+  if (!tx) return {.operations = 1};
+  const MonoTime start = clock_.now();
+  const std::uint64_t max_operations = in_bulk ? budget_->step_operations(start) : 1;
+  IoCost cost;
+  do {
+    const auto step =
+        pass_->verifier.step(*tx, *readers_.cached, warms ? *readers_.cached : *readers_.direct);
+    for (const bolt::Corruption& found : step.corrupt) report(found);
+    cost.operations += step.reads;
+    cost.bytes += step.bytes;
+  } while (cost.operations < max_operations && !pass_->verifier.done() &&
+           clock_.now() - start < kBulkStepTime);
+  if (!warms) metrics_.scrub_bytes += cost.bytes;
+  return cost;
+}
+
+/// Returns the start of the next pass.
+MonoTime Scrubber::finish_pass(bolt::DB& db, bool warmed) {
+  const MonoTime now = clock_.now();
+  const Duration took = warmed ? Duration() : now - pass_->start;
+  pass_.reset();
+  if (warmed) {
+    logger_.info("finished reading the database into the page cache", {});
+  } else {
+    check_meta_pages(db);
+    ++metrics_.scrub_passes;
+  }
   const std::lock_guard lock(mutex_);
-  pending_warm_up_ = WarmUp{std::move(db), std::move(cached)};
-}
-
-void Scrubber::schedule(Duration after, WarmUp warm_up) {
-  executor_.post_at(clock_.now() + after, [weak = weak_from_this(), next = std::move(warm_up)] {
-    if (const auto self = weak.lock()) self->step(next);
-  });
-}
-
-/// The warm-up ends if another file replaces the database, because that one is read anyway.
-void Scrubber::step(WarmUp warm_up) {
-  const std::shared_ptr<bolt::DB> db = warm_up.db.lock();
-  const std::shared_ptr<File> file = warm_up.file.lock();
-  if (stopped_ || !db || !file) return;
-  const auto tx = db->begin_read();
-  if (!tx) return;
-  const bolt::Verified verified =
-      bolt::verify_some(*tx, warm_up.position, kWarmUpStepBytes, file.get());
-  for (const bolt::Corruption& found : verified.corrupt) report(found);
-  if (!warm_up.position.done) return schedule({}, std::move(warm_up));
-  logger_.info("finished reading the database into the page cache", {});
-}
-
-/// Returns the pause before the next pass.
-Duration Scrubber::finish_pass(bolt::DB& db) {
-  check_meta_pages(db);
-  ++metrics_.scrub_passes;
-  position_ = {};
-  const std::lock_guard lock(mutex_);
+  if (reported_.empty()) verification_ = Verification::kIntact;
   reported_.clear();
-  const std::uint64_t bytes = std::exchange(pass_bytes_, 0);
-  return std::max(kMinScrubPause, time_to_read(kScrubPauseFactor * bytes, bytes_per_second_));
+  return now + std::max(kMinScrubPause, std::min(kScrubPauseFactor * took, kMaxScrubPeriod - took));
 }
 
 /// The state in memory says what the meta pages must hold, so their repair needs no other member.
 void Scrubber::check_meta_pages(bolt::DB& db) {
-  const auto first = read_meta_page(*disk_, 0);
-  const auto second = read_meta_page(*disk_, db.page_size());
+  const auto first = read_meta_page(*readers_.direct, 0);
+  const auto second = read_meta_page(*readers_.direct, db.page_size());
   const auto txid = db.begin_read().map([](const bolt::Tx& tx) { return tx.meta().txid; });
   if (first && second && txid == std::max(first->txid, second->txid)) return;
   ++metrics_.corrupt_pages;
@@ -120,15 +131,15 @@ void Scrubber::set_listener(bolt::CorruptionListener listener) {
   std::unique_lock lock(mutex_);
   listener_ = std::move(listener);
   reported_.clear();  // The listener has not heard of these pages.
-  std::optional<WarmUp> warm_up = std::exchange(pending_warm_up_, std::nullopt);
   lock.unlock();
-  if (warm_up) schedule(kWarmUpDelay, *std::move(warm_up));
+  schedule(clock_.now() + (warms_cache_ ? kWarmUpDelay : kMinScrubPause));
 }
 
 void Scrubber::report(const bolt::Corruption& found) {
   if (on_corruption_) on_corruption_(found);
   {
     const std::lock_guard lock(mutex_);
+    verification_ = Verification::kCorrupt;
     if (!reported_.insert(found.page).second) return;
   }
   ++metrics_.corrupt_pages;

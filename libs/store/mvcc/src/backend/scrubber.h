@@ -5,7 +5,7 @@
 #include <optional>
 #include <set>
 
-#include "truss/bolt/verify.h"
+#include "truss/bolt/sequential_verifier.h"
 #include "truss/mvcc/backend.h"
 
 namespace truss::mvcc {
@@ -22,34 +22,35 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
         logger_(logger),
         metrics_(metrics),
         bytes_per_second_(options.scrub_bytes_per_second),
+        warms_cache_(options.warm_cache),
+        budget_(options.io_budget),
         on_corruption_(options.bolt.on_corruption) {}
 
-  /// Starts over with `db`, whose pages are read from `disk`. Thread: the backend executor, or any
-  /// thread for the first call.
-  void watch(const std::shared_ptr<bolt::DB>& db, std::shared_ptr<File> disk);
-  /// Verifies `db` once at full speed, which loads it into the page cache through `cached`. The
-  /// pass waits for set_listener(), so that the pages that it finds get repaired. Thread: any.
-  void warm(std::weak_ptr<bolt::DB> db, std::weak_ptr<File> cached);
+  /// Starts over with `db`. Thread: the backend executor, or any thread for the first call.
+  void watch(const std::shared_ptr<bolt::DB>& db, DatabaseReaders readers, bool unverified);
+  /// See Backend::verification() and Backend::expedite_verification(). Thread: any.
+  Verification verification() const { return verification_; }
+  void expedite();
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
 
-  /// Thread: any.
+  /// Starts the background work, whose findings can be repaired from now on. Thread: any.
   void set_listener(bolt::CorruptionListener listener);
   /// Logs and counts `found` and tells the listener, unless this pass has done so. Thread: any.
   void report(const bolt::Corruption& found);
 
  private:
-  struct WarmUp {
-    std::weak_ptr<bolt::DB> db;
-    std::weak_ptr<File> file;
-    bolt::VerifyPosition position{};
+  struct Pass {
+    bolt::SequentialVerifier verifier;
+    MonoTime start;
+    bool is_initial = false;  ///< It verifies the pages that the start has skipped.
   };
 
-  void schedule(Duration after, WarmUp warm_up);
-  void step(WarmUp warm_up);
-  void schedule(Duration after);
+  /// Replaces the step that is already scheduled.
+  void schedule(MonoTime when);
   void step();
-  Duration finish_pass(bolt::DB& db);
+  IoCost verify_some(bolt::DB& db, bool warms, bool in_bulk);
+  MonoTime finish_pass(bolt::DB& db, bool warmed);
   void check_meta_pages(bolt::DB& db);
   void notify(const bolt::Corruption& found);
 
@@ -58,19 +59,21 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   Logger& logger_;
   BackendMetrics& metrics_;
   const std::uint64_t bytes_per_second_;
+  const bool warms_cache_;
+  const std::shared_ptr<IoBudget> budget_;
   const bolt::CorruptionListener on_corruption_;
 
   std::weak_ptr<bolt::DB> db_;
-  std::shared_ptr<File> disk_;  ///< the same file, opened to bypass the page cache
-  bolt::VerifyPosition position_;
-  std::uint64_t pass_bytes_ = 0;
-  bool started_ = false;
+  DatabaseReaders readers_;
+  std::optional<Pass> pass_;
+  std::atomic<std::uint64_t> scheduled_{0};  ///< the number of the only step that may run
+  std::atomic<Verification> verification_{Verification::kIntact};
+  std::atomic<bool> expedited_{false};
   std::atomic<bool> stopped_{false};
 
   std::mutex mutex_;
-  bolt::CorruptionListener listener_;      // guarded by mutex_
-  std::set<std::uint64_t> reported_;       // guarded by mutex_
-  std::optional<WarmUp> pending_warm_up_;  // guarded by mutex_
+  bolt::CorruptionListener listener_;  // guarded by mutex_
+  std::set<std::uint64_t> reported_;   // guarded by mutex_
 };
 
 }  // namespace truss::mvcc

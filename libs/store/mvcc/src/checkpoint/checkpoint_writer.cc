@@ -17,7 +17,7 @@ constexpr std::uint64_t kLagDivisor = 128;
 /// A step keeps a read transaction open, so it ends after this many bytes of leaves.
 constexpr std::uint64_t kMinStepBytes = 128 << 20;
 
-constexpr Duration kPauseBetweenSteps = std::chrono::milliseconds(10);
+constexpr Duration kPauseAfterFailure = std::chrono::minutes(1);
 constexpr Duration kBusyPoll = std::chrono::milliseconds(200);
 constexpr Duration kIdlePoll = std::chrono::seconds(1);
 constexpr Duration kMaxFinishTime = std::chrono::seconds(3);
@@ -38,6 +38,7 @@ class NewLeaves final : public bolt::LeafVisitor {
     return segment_.add(name, leaf);
   }
   const SegmentBuilder& segment() const { return segment_; }
+  std::uint64_t bytes() const { return bytes_; }
 
  private:
   SegmentCatalog& catalog_;
@@ -56,14 +57,16 @@ class CheckpointWriter::Impl {
       catalog_ = std::move(loaded->catalog);
       catch_up(loaded->undescribed_bytes);
     }
-    schedule(kPauseBetweenSteps);
+    schedule({});
   }
 
   void finish() {
     const MonoTime deadline = p_.clock.now() + kMaxFinishTime;
     count_writes();
     unfinished_ = unfinished_ || lag_bytes_ > 0;
-    while (unfinished_ && p_.clock.now() < deadline) step();
+    while (unfinished_ && p_.clock.now() < deadline) {
+      if (!step()) return;
+    }
   }
 
  private:
@@ -76,9 +79,14 @@ class CheckpointWriter::Impl {
     const std::uint64_t max_lag =
         std::max(p_.min_database_bytes / 4, p_.backend.size_bytes() / kLagDivisor);
     const bool due = (unfinished_ || lag_bytes_ > max_lag) && credit_bytes_ >= 0;
-    if (due || (is_too_small() && !catalog_.empty())) step();
-    const bool continues = unfinished_ && credit_bytes_ >= 0;
-    schedule(continues ? kPauseBetweenSteps : busy ? kBusyPoll : kIdlePoll);
+    if (!due && !(is_too_small() && !catalog_.empty())) {
+      return schedule(busy ? kBusyPoll : kIdlePoll);
+    }
+    const MonoTime start = p_.clock.now();
+    if (!step()) return schedule(kPauseAfterFailure);
+    const MonoTime end = p_.clock.now();
+    const IoCost cost{1, std::exchange(step_bytes_, 0)};
+    schedule(p_.backend.io_budget().charge(IoBudget::Priority::kPrompt, cost, start, end) - end);
   }
 
   bool is_too_small() const { return p_.backend.size_bytes() < p_.min_database_bytes; }
@@ -114,17 +122,19 @@ class CheckpointWriter::Impl {
     catching_up_ = true;
   }
 
-  void step() {
+  /// Returns false after a failure.
+  bool step() {
     const Result<bool> more = update();
     if (!more) {
       p_.logger.warn("failed to update the checkpoint of the key index; a start may take longer",
                      {{"error", more.error().message}});
     }
-    unfinished_ = more.value_or(false);
-    if (unfinished_) return;
+    unfinished_ = more.value_or(true);
+    if (unfinished_) return more.has_value();
     lag_bytes_ = 0;
     if (std::exchange(catching_up_, false))
       credit_bytes_ = std::min<std::int64_t>(credit_bytes_, 0);
+    return true;
   }
 
   /// Returns whether leaves remain to be described.
@@ -151,6 +161,7 @@ class CheckpointWriter::Impl {
     if (!walked && walked.error().code != Code::kCanceled) return Unexpected(walked.error());
     const std::uint64_t txid = pinned.tx().meta().txid;
     pinned.tx().rollback();
+    step_bytes_ = leaves.bytes();
     if (!leaves.segment().leaves().empty()) TRUSS_TRY(write(leaves.segment(), txid));
     return walked.has_value();
   }
@@ -202,6 +213,7 @@ class CheckpointWriter::Impl {
   bool catching_up_ = false;
   std::uint64_t lag_bytes_ = 0;    ///< written to the database since the last complete walk
   std::int64_t credit_bytes_ = 0;  ///< A step may overdraw it by one segment.
+  std::uint64_t step_bytes_ = 0;   ///< of the leaves that the last step has read
   std::uint64_t pages_written_ = 0;
   std::uint64_t put_bytes_ = 0;
 };

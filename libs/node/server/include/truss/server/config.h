@@ -48,6 +48,7 @@ struct Config {
   std::uint32_t max_snapshots = 5;  ///< 0: keep all
   std::uint32_t max_wals = 5;       ///< 0: keep all
   std::uint64_t wal_segment_bytes = 64'000'000;
+  std::uint64_t wal_min_skipped_bytes = 2 << 20;  ///< A start that would skip less reads it all.
   Duration purge_interval = std::chrono::seconds(30);
   Duration purge_pause = std::chrono::milliseconds(250);  ///< between two segments: 256 MB/s of log
 

@@ -15,6 +15,7 @@
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
 #include "truss/common/process.h"
+#include "truss/mvcc/io_budget.h"
 #include "truss/mvcc/kv.h"
 #include "truss/mvcc/metrics.h"
 #include "truss/schema/buckets.h"
@@ -37,7 +38,12 @@ struct BackendOptions {
   /// Read the whole file into the page cache and verify it, in the background, soon after
   /// set_corruption_listener().
   bool warm_cache = false;
+  bool unverified = false;  ///< The caller has not verified all pages. See Backend::verification().
+  std::shared_ptr<IoBudget> io_budget = std::make_shared<IoBudget>();
 };
+
+/// What is known about the pages that the database had when it was opened.
+enum class Verification : std::uint8_t { kIntact, kPending, kCorrupt };
 
 /// Read-only descriptors of the open database. They are opened together with it, because its path
 /// may later name another file, or none. Thread: any.
@@ -130,6 +136,12 @@ class Backend {
   /// Called on the backend executor for each corrupt page that a read, a write or the scrub finds.
   /// A page that stays corrupt is reported again in each scrub pass. Thread: any.
   void set_corruption_listener(bolt::CorruptionListener listener);
+  /// kPending ends with the warm-up or the first scrub pass. kCorrupt ends when the file is
+  /// replaced, or when a pass finds nothing. Thread: any.
+  Verification verification() const;
+  /// Completes a pending verification without pauses, even if the scrub is disabled. Thread: any.
+  void expedite_verification();
+  IoBudget& io_budget() const;
 
   // --- Writing. Thread: apply.
 
@@ -233,6 +245,11 @@ class Backend {
   void defragment(std::function<void(Result<>)> done);
   /// The same, blocking. Not from the backend executor.
   Result<> defragment();
+  /// Defragments by writing a new file sequentially, which takes far fewer disk operations but
+  /// needs space for a second copy. Reads and batch commits continue, and update() waits. If the
+  /// copy fails, the file is defragmented in place. `done` runs on the backend executor.
+  /// Durability: the new file is on disk under the name of the old one.
+  void rewrite(std::function<void(Result<>)> done);
 
   /// Makes the index of a database that is to take the place of this one; must call `adopt` once,
   /// under whatever lock makes index and database change together.

@@ -1,0 +1,80 @@
+#include "backend/backend_impl.h"
+#include "truss/bolt/walk.h"
+#include "truss/common/own_files.h"
+
+/// Defragmentation into a new file, which then replaces the database.
+namespace truss::mvcc {
+namespace {
+
+/// Truss and etcd both remove a leftover file of this name when they start.
+std::string copy_path(const BackendOptions& options) {
+  return join_path(parent_path(options.path), "db.tmp.0");
+}
+
+}  // namespace
+
+void Backend::rewrite(std::function<void(Result<>)> done) {
+  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done, true); });
+}
+
+void Backend::Impl::begin_copy() {
+  auto file = create_anew(fs, copy_path(options));
+  if (!file) return abandon_copy();
+  copy = std::make_shared<DatabaseCopy>(*db, *std::move(file), copy_path(options));
+  copy_step();
+}
+
+void Backend::Impl::copy_step() {
+  const Result<bool> complete = copy->step();
+  if (complete && !*complete) {
+    return post([impl = shared_from_this(), running = std::weak_ptr(copy)] {
+      if (!running.expired()) impl->copy_step();
+    });
+  }
+  const Result<> renamed =
+      complete.and_then([this](bool) { return fs.rename(copy_path(options), options.path); });
+  if (!renamed) {
+    logger.warn("failed to write a new database file; defragmenting in place",
+                {{"error", renamed.error().message}});
+    return abandon_copy();
+  }
+  if (const Result<> switched = switch_to_copy(); !switched) {
+    process.fatal("failed to switch to the defragmented database: " + switched.error().message);
+  }
+  end_copy();
+  end_defragmentation({});
+}
+
+/// Both files hold the same records, so the key index and the batches in memory stay valid.
+Result<> Backend::Impl::switch_to_copy() {
+  TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
+  const bolt::Meta& meta = copy->meta();
+  bolt::PageSet used(meta.high_water);
+  (void)used.insert({bolt::kFirstDataPage, meta.high_water - bolt::kFirstDataPage});
+  bolt::Options bolt_options = options.bolt;
+  bolt_options.reachable = &used;
+  bolt_options.reachable_txid = meta.txid;
+  TRUSS_ASSIGN(auto fresh, open_db(bolt_options));
+  TRUSS_ASSIGN(auto fresh_readers, DatabaseReaders::open(fs, *fresh));
+  scrubber->watch(fresh, fresh_readers, false);
+  std::shared_ptr<const FileView> old;  // The old file is closed after the locks are released.
+  const std::unique_lock lock(mutex);
+  const std::lock_guard db_lock(db_mutex);
+  old.swap(file_view);
+  db.swap(fresh);
+  std::swap(readers, fresh_readers);
+  return {};
+}
+
+void Backend::Impl::abandon_copy() {
+  (void)fs.remove(copy_path(options));
+  end_copy();
+  post([impl = shared_from_this()] { impl->defragment_step(true); });
+}
+
+void Backend::Impl::end_copy() {
+  copy.reset();
+  for (Task& update : std::exchange(deferred_updates, {})) update();
+}
+
+}  // namespace truss::mvcc
