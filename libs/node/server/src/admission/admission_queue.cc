@@ -110,7 +110,6 @@ struct AdmissionQueue::State {
   Duration running{0};
   std::size_t running_in_turn = 0;
   std::size_t waiting_bytes = 0;
-  std::size_t max_waiting_bytes = 0;
   std::uint32_t generation = 0;
   bool starting = false;  ///< a thread is in start_waiting()
   bool stopped = false;
@@ -120,10 +119,9 @@ struct AdmissionQueue::State {
   AdmissionStats stats;
 };
 
-AdmissionQueue::AdmissionQueue(Clock& clock, Duration budget, std::size_t max_waiting_bytes)
+AdmissionQueue::AdmissionQueue(Clock& clock, Duration budget)
     : clock_(clock), state_(std::make_unique<State>()) {
   state_->budget = budget;
-  state_->max_waiting_bytes = max_waiting_bytes;
 }
 
 AdmissionQueue::~AdmissionQueue() { stop(); }
@@ -156,8 +154,8 @@ void AdmissionQueue::enqueue(const Requester& requester, Duration cost, std::siz
   }
   State::Flow& flow = s.open_flow(requester.client, id);
   bytes += kBytesPerCall;
-  if (s.waiting_bytes >= s.max_waiting_bytes &&
-      flow.waiting_bytes + bytes > s.max_waiting_bytes / s.sharers(flow)) {
+  if (s.waiting_bytes >= kMaxWaitingBytes &&
+      flow.waiting_bytes + bytes > kMaxWaitingBytes / s.sharers(flow)) {
     ++s.stats.rejected;
     s.close_if_idle(id, flow);
     lock.unlock();

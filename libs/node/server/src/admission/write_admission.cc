@@ -11,8 +11,6 @@ constexpr Duration kOpenAfter = std::chrono::milliseconds(500);
 /// A forwarded write can be lost, and then holds its budget until it times out. When nothing has
 /// started for this long, the writes in flight no longer count.
 constexpr Duration kPresumeLostAfter = std::chrono::milliseconds(300);
-/// A fast disk needs about a request timeout to store this much.
-constexpr std::size_t kMaxWaitingWriteBytes = 1 << 30;
 
 }  // namespace
 
@@ -25,9 +23,7 @@ void WriteAdmission::Permit::finish(bool succeeded) {
 }
 
 WriteAdmission::WriteAdmission(ThisMember& member, Executor& executor)
-    : member_(member),
-      executor_(executor),
-      queue_(member.clock(), WriteBudget::kOpen, kMaxWaitingWriteBytes) {}
+    : member_(member), executor_(executor), queue_(member.clock(), WriteBudget::kOpen) {}
 
 /// Two threads may set the queue's budget in the wrong order. The next check corrects that.
 void WriteAdmission::observe(const WriteBudget::Sample& sample) {

@@ -62,8 +62,8 @@ struct AdmissionStats {
 /// Thread: any. No callback runs under a lock.
 class AdmissionQueue {
  public:
-  /// By default, a flow's request is rejected if the waiting requests hold more than this, and the
-  /// flow's own hold more than its share of it.
+  /// A flow's request is rejected if the waiting requests hold more than this, and the flow's own
+  /// hold more than its share of it.
   static constexpr std::size_t kMaxWaitingBytes = 128 << 20;
   /// The memory that a waiting call holds besides its request.
   static constexpr std::size_t kBytesPerCall = 2 << 10;
@@ -104,7 +104,7 @@ class AdmissionQueue {
     bool has_waiting = false;
   };
 
-  AdmissionQueue(Clock& clock, Duration budget, std::size_t max_waiting_bytes = kMaxWaitingBytes);
+  AdmissionQueue(Clock& clock, Duration budget);
   ~AdmissionQueue();
 
   /// Calls `start` now and returns true, or calls it when it is the request's turn. `bytes` is the
