@@ -1,3 +1,4 @@
+#include "admission/request_cost.h"
 #include "api_fixture.h"
 
 namespace truss::api {
@@ -40,6 +41,21 @@ struct LargeReads : SimApi {
     return std::ranges::find(responses, "10.0.0.2:1") - responses.begin();
   }
 
+  /// Gives the connection 10.0.0.1:1 unsent responses, without allocating them.
+  void leave_unread(std::size_t count, std::size_t bytes) {
+    CallInfo info;
+    info.caller.address = "10.0.0.1:1";
+    charge_to_client(services->context, info);
+    for (std::size_t i = 0; i < count; ++i) {
+      unread.push_back(info.requester.gone = std::make_shared<std::atomic<bool>>(false));
+      services->read_admission.note_response(info.requester, bytes);
+    }
+  }
+  void leave_room_for(std::size_t mib) {
+    leave_unread((ReadAdmission::kMaxUnsentBytes >> 20) - mib, 1 << 20);
+  }
+
+  std::vector<std::shared_ptr<const void>> unread;
   std::vector<std::string_view> responses;
 };
 
@@ -59,6 +75,7 @@ TEST_CASE("admission: a client's large read passes the queued reads of another c
 
 TEST_CASE("admission: a connection that reads no responses gets no more large ones") {
   LargeReads api;
+  api.leave_room_for(64);
   std::vector<std::shared_ptr<const void>> unsent;
   for (int i = 0; i < 100; ++i) unsent.push_back(api.get("large", "10.0.0.1:1"));
   api.settle();
@@ -70,6 +87,14 @@ TEST_CASE("admission: a connection that reads no responses gets no more large on
   unsent.clear();
   api.settle();
   CHECK(api.responses.size() == 102);
+}
+
+TEST_CASE("admission: unread lists do not hold back a smaller read") {
+  LargeReads api;
+  api.leave_unread(20, 100 << 20);
+  api.get("large", "10.0.0.1:1");
+  api.settle();
+  CHECK(api.responses.size() == 1);
 }
 
 TEST_CASE("admission: the requests of waiting reads count toward the limit of their queue") {
@@ -84,15 +109,16 @@ TEST_CASE("admission: the requests of waiting reads count toward the limit of th
   const SharedBytes request = serialize(txn);
   CallInfo info;
   info.caller.address = "10.0.0.1:1";
-  for (int i = 0; i < 140; ++i) {
+  constexpr std::size_t kFitting = server::AdmissionQueue::kMaxWaitingBytes >> 20;
+  for (std::size_t i = 0; i < kFitting + 12; ++i) {
     api.services->dispatcher.call(
         *api.services->methods.find("/etcdserverpb.KV/Txn"), info, request,
         [&](const Result<SharedBytes>& response) { ++(response ? answered : rejected); });
   }
   api.settle();
-  CHECK(answered >= 128);
+  CHECK(answered >= kFitting);
   CHECK(rejected > 0);
-  CHECK(answered + rejected == 140);
+  CHECK(answered + rejected == kFitting + 12);
 }
 
 TEST_CASE("admission: scans of the whole database take turns") {
@@ -146,6 +172,7 @@ TEST_CASE("admission: a transaction of many operations is checked in its turn") 
 
 TEST_CASE("admission: writes with large responses wait while their connection reads none") {
   LargeReads api;
+  api.leave_room_for(64);
   pb::TxnRequest txn;
   txn.add_success()->mutable_request_put()->set_key("small");
   txn.add_success()->mutable_request_range()->set_key("large");

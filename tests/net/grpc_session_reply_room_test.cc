@@ -86,6 +86,18 @@ TEST_CASE("one answer may be as large as it likes") {
   CHECK(answer.data == framed(large));
 }
 
+TEST_CASE("an unread response beyond the bound fails other large responses, but no small one") {
+  Echo pair({.max_queued_reply_bytes = 100'000}, kWindow);
+  pair.client.auto_consume = false;
+  pair.client.call(kEcho, std::string(900'000, 'l'));
+  pair.pump();
+  const Answer& small = pair.client.call(kEcho, "x");
+  const Answer& large = pair.client.call(kEcho, std::string(100'000, 'l'));
+  pair.pump();
+  CHECK(small.status() == "0 ");
+  CHECK(large.field("grpc-status") == "8");
+}
+
 TEST_CASE("a stream that sends beyond the bound is reset and hears why") {
   Narrow pair;
   Answer& answer = pair.client.call(kStream, "", {}, false);

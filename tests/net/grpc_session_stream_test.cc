@@ -136,7 +136,7 @@ TEST_CASE("a stream whose responses are not read is not read either") {
   net.client.session.end_body(answer, false);
   net.pump();
   CHECK(net.probe->messages.size() == 1);
-  CHECK(answer.out().size_bytes() > 1'900'000);
+  CHECK(answer.out().size_bytes() > 3'000'000 - net.options.stream_window_bytes);
   net.client.auto_consume = true;
   net.client.session.consume(answer, 65'535);
   net.pump();
@@ -144,33 +144,46 @@ TEST_CASE("a stream whose responses are not read is not read either") {
   CHECK(net.probe->half_closed);
 }
 
-TEST_CASE("large requests wait for earlier ones to be answered, and smaller ones pass them") {
+TEST_CASE("large requests arrive without another frame from the server") {
   Echo net;
-  const std::string large(1u << 20, 'l');
-  for (int i = 0; i < 20; ++i) net.client.call(kHold, large);
   net.pump();
-  CHECK(net.held.size() == 8);
-  CHECK(net.client.answers.back()->out().size_bytes() >= large.size() - 65'535);
-  const Answer& small = net.client.call(kEcho, std::string(60'000, 's'));
-  const Answer& medium = net.client.call(kEcho, std::string(100'000, 'm'));
-  net.pump();
-  CHECK(small.status() == "0 ");
-  CHECK_FALSE(medium.ended);
-  net.held.front().finish(SharedBytes());
-  net.pump();
-  CHECK(medium.status() == "0 ");
-  CHECK(net.held.size() == 9);
-  net.client.session.reset(*net.client.answers.at(1), Http2Code::kCancel);
-  net.pump();
-  CHECK(net.held.size() == 10);
-  for (std::size_t i = 0; i < net.held.size(); ++i) {
-    net.held[i].finish(SharedBytes());
-    net.pump();
-  }
+  for (int i = 0; i < 20; ++i) net.client.call(kHold, std::string(1536u << 10, 'l'));
+  std::string bytes;
+  net.client.session.pull(bytes, SIZE_MAX);
+  REQUIRE(net.session().receive(bytes));
   CHECK(net.held.size() == 20);
 }
 
-TEST_CASE("a request that is larger than the bound on unanswered requests is received") {
+TEST_CASE("only streams that are reset before their response count as a flood") {
+  for (const bool responds : {true, false}) {
+    Echo net;
+    for (int i = 0; i < ResetPolicy::kBurst * 3 / 2 && !net.client.goaway; ++i) {
+      Answer& answer = net.client.call(kStream, "x", {}, false);
+      net.pump();
+      if (responds) net.probe->stream.send(SharedBytes());
+      net.mailbox->run_all();
+      net.client.session.reset(answer, Http2Code::kCancel);
+      net.pump();
+    }
+    CHECK(net.client.goaway.has_value() == !responds);
+  }
+}
+
+TEST_CASE("a client that reads nothing is heard only until many responses are queued") {
+  Echo net;
+  net.pump();
+  int calls = 0;
+  for (; calls < 2'000 && net.session().reads_while_blocked(); ++calls) {
+    net.client.call(kEcho, "x");
+    std::string bytes;
+    net.client.session.pull(bytes, SIZE_MAX);
+    REQUIRE(net.session().receive(bytes));
+    net.mailbox->run_all();
+  }
+  CHECK(calls == 1'000);
+}
+
+TEST_CASE("a request that is larger than the stream's window is received") {
   Echo net({.max_receive_message_bytes = 20u << 20});
   net.client.call(kHold, std::string(18u << 20, 'l'));
   net.pump();

@@ -57,8 +57,10 @@ void use_derived_limit(const ResourceSources& sources, const ResourceLimits& lim
 }
 
 void size_buffers(Options& options) {
-  // A small response can pass a large one only until that is in the kernel's buffer.
-  options.net.unsent_kernel_bytes = 512 << 10;
+  options.net.unsent_kernel_bytes = net::kMultiplexedUnsentBytes;
+  // The upper bound is grpc-go's largest window.
+  options.net.stream_window_bytes = static_cast<std::uint32_t>(
+      std::min<std::size_t>(options.net.max_receive_message_bytes, 16 << 20));
   const std::uint64_t limit = options.api.memory_limit;
   if (limit == 0) return;
   options.net.stream_high_water = api::kUnsentWhenShort;

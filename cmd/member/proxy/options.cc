@@ -89,6 +89,9 @@ void set_server(const ProxyFlags& flags, net::ServerOptions& out) {
   if (most > 0) out.max_receive_message_bytes = static_cast<std::size_t>(most) + (512u << 10);
   out.max_concurrent_streams = static_cast<std::uint32_t>(std::min<std::int64_t>(
       flags.integer("max-concurrent-streams"), std::numeric_limits<std::uint32_t>::max()));
+  out.stream_window_bytes =
+      static_cast<std::uint32_t>(std::min<std::size_t>(out.max_receive_message_bytes, 16 << 20));
+  out.unsent_kernel_bytes = net::kMultiplexedUnsentBytes;
   out.keepalive_min_time = flags.duration("grpc-keepalive-min-time");
   out.keepalive_interval = flags.duration("grpc-keepalive-interval");
   out.keepalive_timeout = flags.duration("grpc-keepalive-timeout");

@@ -4,7 +4,7 @@ import struct
 import pytest
 
 from e2e.security.exposure import MIB, NOT_SANITIZED, grows_less_than
-from e2e.security.http2 import WATCH, WINDOW_UPDATE, Http2, data, fields, message
+from e2e.security.http2 import INITIAL_WINDOW_SIZE, SETTINGS, WATCH, WINDOW_UPDATE, Http2, data, fields, message
 from e2e.security.plain_http import request, status_of
 from e2e.security.protobuf import number, part
 from harness import TRUSS, wait_for
@@ -25,6 +25,8 @@ class Sender(Http2):
     def _record(self, kind, flags, stream, content):
         if kind == WINDOW_UPDATE:
             self.windows[stream] += struct.unpack(">I", content)[0]
+        elif kind == SETTINGS:
+            self.windows[1] += dict(struct.iter_unpack(">HI", content)).get(INITIAL_WINDOW_SIZE, 65535) - 65535
         super()._record(kind, flags, stream, content)
 
     def offer(self, content):

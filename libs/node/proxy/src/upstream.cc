@@ -9,7 +9,7 @@
 namespace truss::proxy {
 namespace {
 
-constexpr std::size_t kMaxWaitingBytes = 64u << 20;
+constexpr std::size_t kMaxWaitingBytes = 512u << 20;
 /// Minimum time between two switches of the member. Switching does not help during an election.
 constexpr Duration kMinSwitchInterval = std::chrono::seconds(5);
 /// How many times a stream goes through the endpoints in search of a voting member.

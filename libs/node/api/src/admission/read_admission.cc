@@ -13,6 +13,10 @@ constexpr Duration kOneReadBudget = std::chrono::nanoseconds(1);
 constexpr Duration kScanCost = std::chrono::seconds(1);
 /// Nothing reports that a response was sent, so paused connections are checked this often.
 constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
+/// The sizes follow from response_cost(). The last class has no largest size; its entry ensures
+/// that one response never pauses a connection.
+constexpr std::array<std::size_t, server::kCostClasses> kLargestResponseOfClass = {
+    128 << 10, 1 << 20, 8 << 20, ReadAdmission::kMaxUnsentBytes / 2};
 
 }  // namespace
 
@@ -103,16 +107,19 @@ void ReadAdmission::forget_response(const server::Requester& requester) {
 
 void ReadAdmission::update_pause(const Connection& connection, Unsent& unsent) {
   std::erase_if(unsent.responses, [](const auto& response) { return response.first.expired(); });
-  std::size_t bytes = 0;
-  for (const auto& response : unsent.responses) bytes += response.second;
-  const bool paused = bytes >= kMaxUnsentBytes;
-  if (std::exchange(unsent.paused, paused) != paused) {
-    const auto [client, id] = connection;
-    for (int cost_class = 0; cost_class < server::kCostClasses; ++cost_class) {
+  const auto [client, id] = connection;
+  for (int cost_class = 0; cost_class < server::kCostClasses; ++cost_class) {
+    const auto index = static_cast<std::size_t>(cost_class);
+    std::size_t bytes = 0;
+    for (const auto& response : unsent.responses) {
+      bytes += std::min(response.second, kLargestResponseOfClass[index]);
+    }
+    const bool paused = bytes >= kMaxUnsentBytes;
+    if (std::exchange(unsent.paused[index], paused) != paused) {
       queue_of(cost_class).set_paused(client, server::flow_of(client, id, cost_class), paused);
     }
   }
-  if (!paused || std::exchange(sweep_scheduled_, true)) return;
+  if (!unsent.paused.back() || std::exchange(sweep_scheduled_, true)) return;
   executors_.short_reads.post_at(clock_.now() + kUnsentCheckInterval, [this] {
     const std::lock_guard lock(mutex_);
     sweep_scheduled_ = false;

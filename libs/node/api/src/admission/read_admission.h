@@ -30,8 +30,10 @@ class ReadAdmission {
   static constexpr Duration kSmallRead = std::chrono::microseconds(50);
   /// Responses of at most this size are not tracked.
   static constexpr std::size_t kSmallResponseBytes = 64 << 10;
-  /// A connection whose unsent responses hold this many bytes gets no further large ones.
-  static constexpr std::size_t kMaxUnsentBytes = 64 << 20;
+  /// Bounds the memory for a connection that does not read: a read waits while the unsent responses
+  /// hold this many bytes. None counts as larger than the responses of that read's cost class, so
+  /// large responses do not hold back smaller reads.
+  static constexpr std::size_t kMaxUnsentBytes = 1 << 30;
 
   struct Executors {
     Executor& short_reads;   ///< below 2 ms
@@ -69,7 +71,7 @@ class ReadAdmission {
   using Connection = std::pair<std::uint64_t, std::uint64_t>;  ///< the client and its connection
   struct Unsent {
     std::vector<std::pair<std::weak_ptr<const void>, std::size_t>> responses;
-    bool paused = false;
+    std::array<bool, server::kCostClasses> paused{};
   };
 
   server::AdmissionQueue& queue_of(int cost_class);

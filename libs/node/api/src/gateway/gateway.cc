@@ -234,6 +234,9 @@ void Gateway::unary(const Method& method, net::HttpRequest request, net::HttpRep
   CallInfo info = info_of(request, reply, deadline, level);
   const std::size_t bytes = request.body.size();
   if (bytes <= kSmallJsonBytes) return call_unary(method, info, request.body, std::move(reply));
+  if (auto fits = context_.memory_gate.admit_write(bytes); !fits) {
+    return reply_error(reply, fits.error(), level, true);
+  }
   charge_to_client(context_, info);
   context_.read_admission.run(
       info.requester, json_cost(bytes), bytes,

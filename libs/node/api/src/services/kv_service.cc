@@ -159,6 +159,9 @@ void KvService::when_readable(ReadOptions options, const CallInfo& info, Done do
     shortage = read(Attempt{info.by, info.requester, info.cost, options.cost, false}, done);
     if (!shortage) return;
   }
+  // The request stays in memory while it waits.
+  if (auto fits = context_.memory_gate.admit_write(options.request_bytes); failed(fits, done))
+    return;
   auto pending =
       std::make_unique<PendingRead<Read>>(info, options, std::move(done), std::move(read));
   if (shortage) return retry_read(*shortage, std::move(pending));

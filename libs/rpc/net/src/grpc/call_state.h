@@ -9,7 +9,6 @@
 #include <string>
 #include <string_view>
 
-#include "grpc/large_requests.h"
 #include "http/http2_exchange.h"
 #include "http/service_table.h"
 #include "io/mailbox.h"
@@ -122,10 +121,8 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::shared_ptr<StreamHandler> handler;
   absl::AnyInvocable<void()> on_cancel;
   GrpcDeframer deframer;
-  std::string held;           ///< bytes of a stream that are received but not delivered
-  std::size_t held_from = 0;  ///< so many of them have been delivered since
-  std::size_t received_bytes = 0;
-  LargeRequests::Ticket ticket;
+  std::string held;               ///< bytes of a stream that are received but not delivered
+  std::size_t held_from = 0;      ///< so many of them have been delivered since
   std::size_t charged_bytes = 0;  ///< what its waiting messages weigh on the connection's account
   std::size_t request_share = 0;  ///< of the RequestAccount
   RequestHead head;
@@ -135,7 +132,6 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   bool answered = false;    ///< status is on its way; nothing more is read or sent
   bool unread = false;      ///< the client does not read its responses, so delivery has stopped
   bool resume_due = false;  ///< a command to go on with `held` is queued
-  bool window_is_wide = false;
   bool half_close_held = false;
   std::optional<Refusal> refusal;
   std::optional<Error> end_reason;           ///< for on_done if the stream dies; none: canceled

@@ -14,6 +14,7 @@
 #include "io/listener.h"
 #include "io/run_and_wait.h"
 #include "tls/tls_stream.h"
+#include "truss/net/server.h"
 
 namespace truss::net {
 namespace {
@@ -118,6 +119,7 @@ void Channel::Impl::dialed(Result<int> fd) {
   dialer.reset();
   if (fd) {
     tune_socket(*fd);
+    limit_unsent(*fd, kMultiplexedUnsentBytes);
     return connection->attach(*fd, stream_on(*fd));
   }
   if (!never_sent(fd.error())) fd.error().sys_errno = EDESTADDRREQ;

@@ -169,6 +169,11 @@ void GrpcClientSession::on_data(Http2Stream& stream, ByteView bytes) {
     if (!complete) return cancel(call, complete.error());
     if (*complete) deliver(call, std::move(message));
   }
+  const std::size_t size = GrpcDeframer::kPrefixBytes + call.deframer.message_bytes();
+  if (call.done && size > options_.stream_window_bytes &&
+      !std::exchange(call.window_is_wide, true)) {
+    http2_.widen_window(call, size);
+  }
 }
 
 void GrpcClientSession::deliver(ClientCall& call, SharedBytes message) {

@@ -45,6 +45,7 @@ struct ClientCall final : Http2Stream, std::enable_shared_from_this<ClientCall> 
   bool got_response = false;
   bool cancelled = false;
   bool paused = false;
+  bool window_is_wide = false;
   std::size_t window_due = 0;  ///< bytes received while paused
   int http_status = 0;
   std::optional<Error> status;  ///< from grpc-status, or our own verdict
@@ -72,6 +73,8 @@ class GrpcClientSession final : public Session, private Http2Handler {
   Result<void> receive(ByteView bytes) override;
   void pull(std::string& out, std::size_t limit_bytes) override { http2_.pull(out, limit_bytes); }
   bool finished() const override { return http2_.finished() || gave_up_; }
+  /// If both ends stopped reading while their sockets are full, neither would ever continue.
+  bool reads_while_blocked() const override { return true; }
   bool lingers() const override { return !gave_up_; }
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;

@@ -1,5 +1,6 @@
 #include <absl/container/inlined_vector.h>
 
+#include <algorithm>
 #include <array>
 #include <span>
 
@@ -15,6 +16,9 @@ constexpr std::size_t kReplyOverhead = 1024;  // a call that waits to be taken w
 constexpr std::size_t kEntryOverhead = 128;   // the memory of each further queued message
 /// A stream whose queued responses weigh this much gets no requests until half have been sent.
 constexpr std::size_t kMaxUnreadBytes = 1u << 20;
+/// See ServerOptions::max_queued_reply_bytes for these two.
+constexpr std::size_t kLeadingReplyBytes = 64u << 10;
+constexpr std::size_t kLargeReplyFactor = 8;
 constexpr Duration kRequestEndWait = std::chrono::milliseconds(100);
 
 HeaderField response_type(const CallState& call) {
@@ -29,7 +33,7 @@ using FieldList = absl::InlinedVector<HeaderField, 8>;
 void GrpcServerSession::answer(CallState& call, Command& command) {
   const bool succeeds = command.extra == nullptr || command.extra->status.code == Code::kOk;
   if (call.method->unary && succeeds) {
-    if (!reply_room()) return fail_call(call, no_reply_room());
+    if (!reply_room(call, command.bytes.size())) return fail_call(call, no_reply_room());
     if (command.bytes.size() > options_.max_send_message_bytes) {
       return fail_call(call, too_large(command.bytes.size()));
     }
@@ -44,7 +48,7 @@ void GrpcServerSession::answer(CallState& call, Command& command) {
 void GrpcServerSession::send(CallState& call, MessageSeries messages) {
   const std::size_t size = messages.size_bytes() / messages.count();
   if (size > options_.max_send_message_bytes) return fail_call(call, too_large(size));
-  if (reply_room()) {
+  if (reply_room(call, messages.size_bytes())) {
     send_headers(call);
     call.packs ? push_packed(call, messages) : call.out().push(std::move(messages));
     weigh(call);
@@ -76,7 +80,16 @@ void GrpcServerSession::weigh(CallState& call) {
   const std::size_t now =
       out.empty() ? 0 : out.size_bytes() + kReplyOverhead + (out.entries() - 1) * kEntryOverhead;
   queued_reply_bytes_ += now - call.charged_bytes;
+  leading_reply_bytes_ +=
+      std::min(now, kLeadingReplyBytes) - std::min(call.charged_bytes, kLeadingReplyBytes);
   call.charged_bytes = now;
+}
+
+bool GrpcServerSession::reply_room(Http2Stream& stream, std::size_t bytes) const {
+  const std::size_t limit = options_.max_queued_reply_bytes;
+  const bool is_small = stream.out().size_bytes() + bytes <= kLeadingReplyBytes;
+  return leading_reply_bytes_ <= limit &&
+         (is_small || queued_reply_bytes_ / kLargeReplyFactor <= limit);
 }
 
 Error GrpcServerSession::no_reply_room() const {
@@ -101,7 +114,6 @@ void GrpcServerSession::send_headers(CallState& call) {
 }
 
 void GrpcServerSession::finish(CallState& call, std::unique_ptr<CommandExtra> status) {
-  large_requests_.remove(call.ticket);
   const bool failed = status != nullptr && status->status.code != Code::kOk;
   if (!call.headers_sent && (failed || call.out().empty())) {
     static const CommandExtra kOk;
@@ -165,6 +177,7 @@ void GrpcServerSession::on_sent(Http2Stream& stream, std::size_t bytes) {
   CallState& call = call_of(stream);
   ping_policy_.note_sent();
   if (call.web != nullptr) {
+    call.headers_sent = true;
     weigh(call);
     return call.web->sent(bytes);
   }

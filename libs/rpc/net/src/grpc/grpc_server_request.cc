@@ -229,34 +229,12 @@ void GrpcServerSession::on_data(Http2Stream& stream, ByteView bytes) {
   } else if (call.handler != nullptr && !call.answered) {
     receive_stream(call, bytes);
   } else {
-    receive_request(call, bytes);
+    // A unary request never waits for window: a proxy may be unable to send the rest of another
+    // request before it has sent this one.
+    http2_.consume(call, bytes.size());
+    deliver(call, bytes);
+    hold_messages(call);
   }
-  call.received_bytes += bytes.size();
-  if (call.received_bytes > kInitialWindowBytes / 2 && !call.ticket.waiting) widen_window(call, 0);
-}
-
-void GrpcServerSession::receive_request(CallState& call, ByteView bytes) {
-  deliver(call, bytes);
-  hold_messages(call);
-  const std::size_t size = GrpcDeframer::kPrefixBytes + call.deframer.message_bytes();
-  if (size > kInitialWindowBytes && call.ticket.bytes == 0 && !call.dispatched) {
-    large_requests_.add(call, call.ticket, size);
-    admit_large_requests();
-  }
-  call.ticket.waiting ? http2_.consume_connection(bytes.size())
-                      : http2_.consume(call, bytes.size());
-}
-
-void GrpcServerSession::admit_large_requests() {
-  while (CallState* const call = large_requests_.next()) {
-    large_requests_.admit(call->ticket);
-    widen_window(*call, call->ticket.bytes);
-  }
-}
-
-void GrpcServerSession::widen_window(CallState& call, std::size_t message_bytes) {
-  if (std::exchange(call.window_is_wide, true)) return;
-  http2_.widen_window(call, std::max<std::size_t>(message_bytes, options_.stream_window_bytes));
 }
 
 /// The stream's window is returned only for what is delivered, which bounds `held`.

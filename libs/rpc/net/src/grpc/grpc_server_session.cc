@@ -23,7 +23,7 @@ GrpcServerSession::GrpcServerSession(const ServiceTable& table, const ServerOpti
       owner_(owner),
       http2_({.server = true,
               .max_concurrent_streams = options.max_concurrent_streams,
-              .stream_window_bytes = std::min(options.stream_window_bytes, kInitialWindowBytes),
+              .stream_window_bytes = options.stream_window_bytes,
               .connection_window_bytes = options.connection_window_bytes,
               .max_header_list_bytes = static_cast<std::uint32_t>(options.max_header_list_bytes)},
              *this),
@@ -47,7 +47,6 @@ void GrpcServerSession::pull(std::string& out, std::size_t limit_bytes) {
   has_spoken_ = true;
   // The connection pulls until nothing is left, so an acknowledgment does not wait for more output.
   if (bandwidth_ping_.release(now_)) http2_.acknowledge_ping(BandwidthPing::kOpaque);
-  admit_large_requests();
   const std::size_t before = out.size();
   http2_.pull(out, limit_bytes);
   bandwidth_ping_.note_sent(out.size() - before);
@@ -85,6 +84,9 @@ void GrpcServerSession::apply(CallState& call, Command& command) {
 
 void GrpcServerSession::on_closed(Http2Stream& stream, Http2Code code) {
   CallState& call = call_of(stream);
+  if (!call.headers_sent && !call.local_ended() && !reset_policy_.accept_reset(now_)) {
+    http2_.goaway(Http2Code::kNoError, "too_many_resets");  // The running calls may finish.
+  }
   const std::optional<Error> why = std::move(call.end_reason);
   const bool lost_answer = code != Http2Code::kNoError && why && why->code == Code::kOk;
   forget(call, why && !lost_answer ? *why : Error{Code::kCanceled, "context canceled"});
@@ -97,7 +99,6 @@ void GrpcServerSession::forget(CallState& call, const Error& why) {
   call.cancelled.store(true, std::memory_order_relaxed);
   drop_messages(call);
   account_.release(call.request_share);
-  large_requests_.remove(call.ticket);
   drop_deadline(call);
   call.out().clear();
   weigh(call);

@@ -11,6 +11,7 @@
 #include "grpc/bandwidth_ping.h"
 #include "grpc/call_state.h"
 #include "grpc/ping_policy.h"
+#include "grpc/reset_policy.h"
 #include "http/http2_exchange.h"
 #include "http/request_account.h"
 #include "http/service_table.h"
@@ -44,6 +45,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Result<void> receive(ByteView bytes) override;
   void pull(std::string& out, std::size_t limit_bytes) override;
   Duration write_timeout() const override { return options_.write_timeout; }
+  bool reads_while_blocked() const override { return !http2_.has_frame_backlog(); }
   bool finished() const override { return given_up_ || http2_.finished(); }
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
@@ -68,9 +70,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void on_settings() override { handshake_deadline_.reset(); }
 
   Http2Session& http2() override { return http2_; }
-  bool reply_room() const override {
-    return queued_reply_bytes_ <= options_.max_queued_reply_bytes;
-  }
+  bool reply_room(Http2Stream& stream, std::size_t bytes) const override;
   void weigh(Http2Stream& stream) override { weigh(call_of(stream)); }
   bool hold(Http2Stream& stream, std::size_t body_bytes) override;
   void changed() override { owner_.session_changed(); }
@@ -82,10 +82,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void hold_messages(CallState& call);
   bool check_head(CallState& call);
   void route(CallState& call);
-  void receive_request(CallState& call, ByteView bytes);
   void receive_stream(CallState& call, ByteView bytes);
-  void admit_large_requests();
-  void widen_window(CallState& call, std::size_t message_bytes);
   std::size_t deliver(CallState& call, ByteView bytes, std::size_t max_messages = SIZE_MAX);
   void deliver_message(CallState& call, SharedBytes message);
   void half_close(CallState& call);
@@ -125,9 +122,6 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void interrupt_calls(bool grace_is_over);
   void dismiss_call(CallState& call);
 
-  /// Every stream starts with HTTP/2's default window, so that large requests can be held back.
-  static constexpr std::uint32_t kInitialWindowBytes = 65'535;
-
   using DeadlineKey = std::pair<MonoTime, std::int32_t>;
 
   const ServiceTable& table_;
@@ -140,12 +134,13 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   const WebRequests web_;
   PingPolicy ping_policy_;
   BandwidthPing bandwidth_ping_;
-  LargeRequests large_requests_;
+  ResetPolicy reset_policy_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
   RequestAccount account_{options_, table_.lent_bytes()};
-  std::size_t header_share_ = 0;        ///< of `account_`, for an incomplete header field
-  std::size_t queued_reply_bytes_ = 0;  ///< sum of CallState::charged_bytes
-  MonoTime now_;                        ///< of the latest receive()
+  std::size_t header_share_ = 0;         ///< of `account_`, for an incomplete header field
+  std::size_t queued_reply_bytes_ = 0;   ///< sum of CallState::charged_bytes
+  std::size_t leading_reply_bytes_ = 0;  ///< the same, but at most 64 KiB of each call
+  MonoTime now_;                         ///< of the latest receive()
   std::optional<MonoTime> handshake_deadline_;
   std::optional<MonoTime> ping_sent_;
   bool draining_ = false;

@@ -122,7 +122,7 @@ void Http2Exchange::send_head(const CommandExtra& answer, std::optional<std::siz
 }
 
 void Http2Exchange::push(SharedBytes bytes) {
-  if (!home_.reply_room()) return reset(Http2Code::kEnhanceYourCalm);
+  if (!home_.reply_room(stream_, bytes.size())) return reset(Http2Code::kEnhanceYourCalm);
   stream_.out().push(std::move(bytes));
   home_.weigh(stream_);
   home_.http2().resume(stream_);

@@ -18,8 +18,8 @@ class Http2ExchangeOwner {
  public:
   virtual ~Http2ExchangeOwner() = default;
   virtual Http2Session& http2() = 0;
-  /// Returns false while too much response data is queued for a client that is not reading.
-  virtual bool reply_room() const = 0;
+  /// Whether `bytes` more may be queued on `stream`, given what the client has not read yet.
+  virtual bool reply_room(Http2Stream& stream, std::size_t bytes) const = 0;
   /// Updates the memory accounting after the amount of data queued on `stream` has changed.
   virtual void weigh(Http2Stream& stream) = 0;
   /// Records that the request on `stream` now holds `body_bytes` in addition to its header. Returns

@@ -20,12 +20,11 @@ constexpr std::int32_t kMaxWindow = 0x7fffffff;
 /// Every peer takes frames of this size; our clients take larger ones, which cost both ends less.
 constexpr std::uint32_t kUsualFrameBytes = 16u << 10;
 constexpr std::uint32_t kClientFrameBytes = 64u << 10;
-/// Client resets a second that are taken for granted: cancelled calls are cheap here, so the limit
-/// only stops floods.
-constexpr std::uint64_t kResetBurst = 20'000;
-constexpr std::uint64_t kResetRate = 5'000;
-/// Running requests that a client may have us reset by breaking the protocol, which would else be a
-/// way round that limit.
+/// nghttp2 would count every reset, so its limit is out of reach. The server has a ResetPolicy.
+constexpr std::uint64_t kResetBurst = 1'000'000;
+constexpr std::uint64_t kResetRate = 1'000'000;
+constexpr std::size_t kMaxUnsentFrames = 1'000;
+/// Running requests that a client may have us reset by breaking the protocol.
 constexpr std::uint32_t kMostProvokedResets = 1'000;
 
 /// One byte of HPACK can stand for a field of 4 KiB, again and again. An honest header unpacks to
@@ -428,6 +427,10 @@ void Http2Session::pull(std::string& out, std::size_t limit_bytes) {
     if (size == 0 && out.size() == before) break;
   }
   pull_target_ = nullptr;
+}
+
+bool Http2Session::has_frame_backlog() const {
+  return nghttp2_session_get_outbound_queue_size(native_->session) >= kMaxUnsentFrames;
 }
 
 bool Http2Session::finished() const {

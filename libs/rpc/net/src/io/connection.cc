@@ -18,6 +18,7 @@ constexpr std::size_t kWriteBytes = 256u << 10;
 /// A connection's share of a turn is one read and one write of kWriteBytes. While others wait for a
 /// turn, it is only this much, until the connection has waited too.
 constexpr std::size_t kContendedWriteBytes = 16u << 10;
+constexpr std::size_t kSlowLinkPullBytes = 64u << 10;
 /// One read may hold thousands of requests. The session gets it in slices, for about this long.
 constexpr Duration kInputTime = std::chrono::microseconds(500);
 constexpr std::size_t kInputSliceBytes = 8u << 10;
@@ -363,11 +364,10 @@ void Connection::flush() {
   if (!failed_ && may_read() && session_->wants_input()) wait_readable();
 }
 
-/// A peer that does not read gets no more answers, so it may not ask for more either. One that is
-/// reading a large response may, or its small requests would wait for the end of that response.
+/// A peer that does not read may ask for more only as far as the session bounds the responses.
 bool Connection::may_read() const {
   const bool all_sent = pending_.empty() && stream_->held_bytes() == 0;
-  return all_sent || written_since_read_ >= kWriteBytes || session_->hears_while_blocked();
+  return all_sent || written_since_read_ >= kWriteBytes || session_->reads_while_blocked();
 }
 
 /// Writes until the session has nothing more, the socket is full, or the share is used up.
@@ -375,6 +375,8 @@ void Connection::write_output() {
   const bool is_contended = hooks_.busy != nullptr && !hooks_.busy->empty();
   const bool has_waited = std::exchange(has_waited_, false);
   const std::size_t share = is_contended && !has_waited ? kContendedWriteBytes : kWriteBytes;
+  // What is pulled has its place in the output, so a slow link gets it in smaller pieces.
+  const std::size_t piece = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
   for (std::size_t written = 0; write_pending();) {
     if (written >= share) {
       if (hooks_.busy == nullptr) return await_room();
@@ -383,7 +385,7 @@ void Connection::write_output() {
     }
     std::string& out = thread_.write_buffer();
     out.clear();
-    session_->pull(out, share);
+    session_->pull(out, piece);
     if (out.empty()) return write_deadline_.reset();  // set when others went first
     written += out.size();
     std::size_t taken = 0;

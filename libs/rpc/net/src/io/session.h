@@ -53,6 +53,8 @@ class Session {
   virtual Duration write_timeout() const { return Duration::zero(); }
   /// True if what the peer says matters even while it takes nothing, or never will again.
   virtual bool hears_while_blocked() const { return false; }
+  /// Whether input is read while the socket takes no output. The session must bound what it queues.
+  virtual bool reads_while_blocked() const { return hears_while_blocked(); }
   /// False if nobody cares what the peer does with the last output: close at once when finished().
   virtual bool lingers() const { return true; }
   /// Flush what pull() gives, then close.

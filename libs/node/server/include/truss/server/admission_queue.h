@@ -64,7 +64,7 @@ class AdmissionQueue {
  public:
   /// A flow's request is rejected if the waiting requests hold more than this, and the flow's own
   /// hold more than its share of it.
-  static constexpr std::size_t kMaxWaitingBytes = 128 << 20;
+  static constexpr std::size_t kMaxWaitingBytes = 512 << 20;
   /// The memory that a waiting call holds besides its request.
   static constexpr std::size_t kBytesPerCall = 2 << 10;
 

@@ -22,8 +22,9 @@ struct ChannelOptions {
   Duration connect_timeout = std::chrono::seconds(5);
   /// etcd's client takes any size; a hostile server must not fill our memory.
   std::size_t max_receive_message_bytes = 512u << 20;
-  std::uint32_t stream_window_bytes = 4u << 20;
-  std::uint32_t connection_window_bytes = 16u << 20;
+  /// The window of a unary call grows to the size of its response.
+  std::uint32_t stream_window_bytes = 8u << 20;
+  std::uint32_t connection_window_bytes = 1u << 30;
   std::size_t stream_high_water = 1u << 20;
   std::size_t stream_low_water = 256u << 10;
   std::string user_agent = "truss/0.1";

@@ -119,6 +119,9 @@ class Http2Session {
   /// Appends output to `out` until there is none or `out` holds `limit_bytes` (exceeded by at most
   /// one frame).
   void pull(std::string& out, std::size_t limit_bytes);
+  /// Whether very many frames other than DATA are unsent. They go first, so the peer is not
+  /// reading.
+  bool has_frame_backlog() const;
   /// True when the session is over: send what pull gives, then close.
   bool finished() const;
 

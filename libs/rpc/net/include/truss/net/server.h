@@ -49,6 +49,10 @@ struct ListenAddress {
   bool keeps_clients = false;  ///< Server::set_dismissal() does not affect this address
 };
 
+/// A value for ServerOptions::unsent_kernel_bytes on connections with many streams. A small message
+/// can pass a large one only until that is in the kernel. Bytes in flight do not count.
+inline constexpr std::size_t kMultiplexedUnsentBytes = 128u << 10;
+
 /// Limits and times of a server; the defaults are etcd's.
 struct ServerOptions {
   std::size_t io_threads = 1;
@@ -86,22 +90,24 @@ struct ServerOptions {
   /// Connections beyond this are closed on accept; 0: no limit of ours.
   std::size_t max_connections = 0;
   /// What the unfinished requests of one connection hold, together: headers, messages, bodies.
-  std::size_t max_buffered_request_bytes = 256u << 20;
-  /// Answers of one HTTP/2 connection, together, that wait because the client gives no window (each
-  /// counted with 1 KiB for itself). While there are more, further answers turn into
-  /// RESOURCE_EXHAUSTED and streams that send more are reset; one answer may exceed it alone.
+  std::size_t max_buffered_request_bytes = 512u << 20;
+  /// Limits the unsent responses of one HTTP/2 connection. Each stream counts with 1 KiB for
+  /// itself, and with at most 64 KiB, so that a large response does not make small ones fail. No
+  /// stream queues more than 64 KiB while all together hold eight times this limit. Beyond either
+  /// bound, a unary call fails with RESOURCE_EXHAUSTED and a stream is reset.
   std::size_t max_queued_reply_bytes = 512u << 20;
   std::size_t stream_high_water = 1u << 20;
   std::size_t stream_low_water = 256u << 10;
-  /// HTTP/2 receive windows: of one stream, of one connection.
-  std::uint32_t stream_window_bytes = 1u << 20;
-  std::uint32_t connection_window_bytes = 16u << 20;
+  /// HTTP/2 receive windows. A request that fits into the stream's window needs no extra round
+  /// trip. The connection's window is returned on receipt, so it bounds no memory.
+  std::uint32_t stream_window_bytes = 2u << 20;
+  std::uint32_t connection_window_bytes = 1u << 30;
   /// Take any number of pings on TLS ports that serve plain HTTP, as an etcd member does: there its
   /// connections belong to Go's HTTP server, which has no ping policy.
   bool any_pings_by_https = false;
   /// As `max_buffered_request_bytes`, of all connections together. The first 64 KiB of each don't
   /// count, so small requests are served whatever others hold.
-  std::size_t max_unfinished_request_bytes = 512u << 20;
+  std::size_t max_unfinished_request_bytes = 1u << 30;
   /// Whether the process has memory for so many bytes more. Asked on the net threads while
   /// unfinished requests hold more than 16 MiB; null: it has.
   std::function<bool(std::size_t bytes)> has_memory = nullptr;
