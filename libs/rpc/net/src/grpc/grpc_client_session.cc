@@ -8,6 +8,7 @@
 
 #include "truss/common/base64.h"
 #include "truss/net/grpc_text.h"
+#include "truss/net/http_text.h"
 
 namespace truss::net {
 namespace {
@@ -39,6 +40,21 @@ Code code_of_http(int status) {
     default:
       return Code::kUnknown;
   }
+}
+
+std::string unexpected_status_text(int status) {
+  return "unexpected HTTP status code received from server: " + std::to_string(status) + " (" +
+         std::string(reason_of(status)) + ")";
+}
+
+/// The code and the text follow grpc-go's operateHeaders.
+Error not_grpc_error(const ClientCall& call) {
+  std::string text = unexpected_status_text(call.http_status);
+  if (!call.foreign_content_type.empty()) {
+    text +=
+        "; transport: received unexpected content-type " + truss::quoted(call.foreign_content_type);
+  }
+  return {code_of_http(call.http_status), std::move(text)};
 }
 
 Code code_of_reset(Http2Code code) {
@@ -129,6 +145,11 @@ void GrpcClientSession::pause_receiving(ClientCall& call, bool paused) {
 
 Result<void> GrpcClientSession::receive(ByteView bytes) {
   note_alive();
+  if (handshake_deadline_ && bytes.starts_with("HTTP/1.") && bytes.size() >= 12) {
+    http1_status_ = number_of(bytes.substr(9, 3), 0);
+    not_http2_ = true;
+    return fail(Code::kUnavailable, "the server responded with HTTP/1");
+  }
   auto taken = http2_.receive(bytes);
   not_http2_ = !taken;
   return taken;
@@ -147,12 +168,17 @@ void GrpcClientSession::on_header(Http2Stream& stream, std::string_view name,
     call.http_status = number_of(value, 0);
   } else if (name != "content-type") {
     call.trailers.emplace_back(name, value);
+  } else if (std::string_view subtype; !parse_grpc_content_type(value, subtype)) {
+    call.foreign_content_type = value.substr(0, 100);
   }
 }
 
 void GrpcClientSession::on_headers_complete(Http2Stream& stream, bool /*trailers*/) {
   ClientCall& call = client_call_of(stream);
   if (call.status && !call.cancelled) call.status->message = call.status_message;
+  if (call.cancelled || (call.http_status == 200 && call.foreign_content_type.empty())) return;
+  // This is a load balancer's error page, for example. Its body holds no gRPC messages.
+  cancel(call, call.status && call.status->code != Code::kOk ? *call.status : not_grpc_error(call));
 }
 
 void GrpcClientSession::on_data(Http2Stream& stream, ByteView bytes) {
@@ -185,11 +211,7 @@ void GrpcClientSession::deliver(ClientCall& call, SharedBytes message) {
 void GrpcClientSession::on_remote_end(Http2Stream& stream) {
   ClientCall& call = client_call_of(stream);
   if (!call.status) {
-    const bool plain = call.http_status != 200;
-    call.status = Error{plain ? code_of_http(call.http_status) : Code::kInternal,
-                        plain ? "unexpected HTTP status code received from server: " +
-                                    std::to_string(call.http_status)
-                              : "server closed the stream without sending trailers"};
+    call.status = Error{Code::kInternal, "server closed the stream without sending trailers"};
   }
   // The verdict is in: what we would still send, nobody reads.
   if (!call.local_ended()) http2_.reset(call, Http2Code::kCancel);
@@ -273,6 +295,11 @@ void GrpcClientSession::check_alive(MonoTime now) {
 std::string GrpcClientSession::reason_of(const Error& why) const {
   if (why.message.starts_with("dial ")) return why.message;  // names the address itself
   if (gave_up_) return authority_ + ": timed out waiting for a response";
+  if (http1_status_ != 0) {
+    return authority_ + ": " + unexpected_status_text(http1_status_) +
+           "; the response was HTTP/1, but gRPC needs HTTP/2" +
+           (options_.tls != nullptr ? "" : "; if the server requires TLS, use https://");
+  }
   const bool reset = why.sys_errno == ECONNRESET || why.sys_errno == EPIPE;
   const bool left = why.sys_errno == 0 && why.code == Code::kCanceled;
   if (handshake_deadline_ && (not_http2_ || reset || left)) {

@@ -48,7 +48,8 @@ struct ClientCall final : Http2Stream, std::enable_shared_from_this<ClientCall> 
   bool window_is_wide = false;
   std::size_t window_due = 0;  ///< bytes received while paused
   int http_status = 0;
-  std::optional<Error> status;  ///< from grpc-status, or our own verdict
+  std::string foreign_content_type;  ///< of a response that is not gRPC
+  std::optional<Error> status;       ///< from grpc-status, or our own verdict
   std::string status_message;
   Metadata trailers;
 };
@@ -113,6 +114,7 @@ class GrpcClientSession final : public Session, private Http2Handler {
   bool gave_up_ = false;               ///< no answer in time
   bool not_http2_ = false;             ///< what came
   bool draining_ = false;
+  int http1_status_ = 0;  ///< of an HTTP/1 response that came instead of SETTINGS
 };
 
 }  // namespace truss::net
