@@ -11,12 +11,15 @@
 #include "options/urls.h"
 #include "secrets.h"
 #include "signals.h"
+#include "truss/api/open_ended.h"
 #include "truss/server/lost_data.h"
 
 namespace truss::member {
 namespace {
 
 constexpr Duration kPatience = std::chrono::milliseconds(300);
+/// etcd waits this long for running requests, with its default election timeout.
+constexpr Duration kDrainLimit = std::chrono::seconds(7);
 constexpr Duration kFullDiskCheck = std::chrono::milliseconds(200);
 
 /// A unix socket that the member does not advertise is no client's alternative to another member.
@@ -354,7 +357,7 @@ Member::~Member() {
     const std::lock_guard lock(client_port_mutex);
     client_port_settled = true;
   }
-  if (client_listeners) client_listeners->shutdown(kPatience);
+  if (client_listeners) client_listeners->shutdown(kPatience, kDrainLimit, api::is_open_ended);
   if (metrics_listeners) metrics_listeners->stop();
   profiles.reset();
   if (ui) ui->stop();

@@ -119,6 +119,8 @@ struct Server::Impl {
   void spread_dismissal();
   void stop_listening();
   void close_connections();
+  /// Applies `step` to every connection, and then waits at most `limit` until all have closed.
+  void drain(Duration limit, const std::function<void(Connection&)>& step);
   /// Runs `body` on a worker's thread and waits for it.
   template <class Body>
   static void run_on(Worker& worker, Body body);
@@ -369,19 +371,30 @@ void Server::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
   if (impl_->workers_run) impl_->spread_dismissal();
 }
 
-void Server::shutdown(Duration patience) {
+void Server::Impl::drain(Duration limit, const std::function<void(Connection&)>& step) {
+  for (const auto& worker : workers) {
+    run_on(*worker, [&] {
+      const auto all = worker->connections;
+      for (const auto& connection : all) step(*connection);
+    });
+  }
+  std::unique_lock lock(idle_mutex);
+  idle.wait_for(lock, limit, [&] { return connection_count.load() == 0; });
+}
+
+void Server::shutdown(Duration patience) { shutdown(patience, Duration::zero(), nullptr); }
+
+void Server::shutdown(Duration patience, Duration limit,
+                      const std::function<bool(std::string_view path)>& is_open_ended) {
   Impl& impl = *impl_;
   if (!impl.started || impl.stopped) return stop();
   impl.stop_listening();
-  for (const auto& worker : impl.workers) {
-    Impl::run_on(*worker, [&] {
-      const auto all = worker->connections;
-      for (const auto& connection : all) connection->begin_shutdown();
-    });
-  }
-  {
-    std::unique_lock lock(impl.idle_mutex);
-    impl.idle.wait_for(lock, patience, [&] { return impl.connection_count.load() == 0; });
+  impl.drain(patience, &Connection::begin_shutdown);
+  if (is_open_ended) {
+    Dismissal last;
+    last.covers = is_open_ended;
+    last.interruption = "the server is stopping";
+    impl.drain(limit, [&](Connection& connection) { connection.finish_shutdown(last); });
   }
   stop();
 }

@@ -232,6 +232,13 @@ void Gateway::unary(const Method& method, net::HttpRequest request, net::HttpRep
   const CompatLevel level = context_.level();
   if (request.oversized) return reply_error(reply, too_large(request.body.size()), level, true);
   CallInfo info = info_of(request, reply, deadline, level);
+  if (!method.unary) {
+    // The call's own response begins on this executor too, so the two cannot mix.
+    reply.on_interrupt([this, reply, level](const Error& why) {
+      context_.reads.post(
+          [to = reply, why, level]() mutable { reply_error(to, why, level, false); });
+    });
+  }
   const std::size_t bytes = request.body.size();
   if (bytes <= kSmallJsonBytes) return call_unary(method, info, request.body, std::move(reply));
   if (auto fits = context_.memory_gate.admit_write(bytes); !fits) {
@@ -380,6 +387,7 @@ std::shared_ptr<GatewayStream> Gateway::open_stream(const Method& method,
       GatewayStream::Rules{level, json_limit(max_message_bytes(context_)),
                            context_.server.config().max_txn_ops});
   call->end_at(deadline, context_.reads);
+  reply.on_interrupt([port](const Error& why) { port->finish(why); });
   reply.on_disconnect([call] { call->gone(); });
   reply.on_writable([weak = std::weak_ptr(call)] {
     if (const auto live = weak.lock()) live->writable();

@@ -92,11 +92,14 @@ std::size_t JsonLines::send(SharedBytes message) {
     finish(std::move(json).error());
     return 0;
   }
+  const std::lock_guard lock(mutex_);
+  if (finished_) return 0;
   begin({Code::kOk, {}});
   return sink_->write(method_.streaming() ? "{\"result\":" + *json + "}\n" : *std::move(json));
 }
 
 void JsonLines::finish(Error status) {
+  const std::lock_guard lock(mutex_);
   if (finished_.exchange(true)) return;
   ended_with_ = status.code;
   if (status.code != Code::kOk) {

@@ -22,30 +22,37 @@ void GrpcServerSession::set_dismissal(std::shared_ptr<const Dismissal> dismissal
   }
   begin_shutdown();
   grace_ends_ = clock_.now() + dismissal_->grace;
-  interrupt_calls(false);
+  interrupt_calls(*dismissal_, false);
 }
 
 void GrpcServerSession::check_dismissal(MonoTime now) {
   if (silent_until_ && now >= *silent_until_) given_up_ = true;
   if (!grace_ends_ || now < *grace_ends_) return;
   grace_ends_.reset();
-  interrupt_calls(true);
+  interrupt_calls(*dismissal_, true);
+}
+
+void GrpcServerSession::finish_shutdown(const Dismissal& open_ended) {
+  http2_.goaway(Http2Code::kNoError, {});
+  interrupt_calls(open_ended, true);
 }
 
 /// Before the grace period is over, only streams are ended, because they would never finish.
-void GrpcServerSession::interrupt_calls(bool grace_is_over) {
+void GrpcServerSession::interrupt_calls(const Dismissal& dismissal, bool grace_is_over) {
+  const Error why{Code::kUnavailable, dismissal.interruption};
   http2_.for_each_stream([&](Http2Stream& stream) {
     CallState& call = call_of(stream);
     if (call.web != nullptr) {
-      if (call.web->target().is_interrupted_by(*dismissal_, grace_is_over)) {
+      if (call.web->target().is_interrupted_by(dismissal, grace_is_over) &&
+          !call.web->interrupt(why)) {
         http2_.reset(call, Http2Code::kCancel);
       }
       return;
     }
-    if (call.method == nullptr || call.answered || !dismissal_->covers(call.path())) return;
+    if (call.method == nullptr || call.answered || !dismissal.covers(call.path())) return;
     if (!grace_is_over && !call.method->stream) return;
     call.cancelled.store(true, std::memory_order_relaxed);
-    fail_call(call, {Code::kUnavailable, dismissal_->interruption});
+    fail_call(call, why);
   });
 }
 

@@ -50,6 +50,10 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
   void begin_shutdown() override;
+  void finish_shutdown(const Dismissal& open_ended) override;
+  bool ends_with_response() const override {
+    return draining_ && has_had_request_ && http2_.stream_count() == 0 && !ping_sent_;
+  }
   void set_dismissal(std::shared_ptr<const Dismissal> dismissal) override;
   void lost(const Error& why) override;
 
@@ -119,7 +123,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
     return dismissal_ != nullptr && dismissal_->covers(path);
   }
   void check_dismissal(MonoTime now);
-  void interrupt_calls(bool grace_is_over);
+  void interrupt_calls(const Dismissal& dismissal, bool grace_is_over);
   void dismiss_call(CallState& call);
 
   using DeadlineKey = std::pair<MonoTime, std::int32_t>;

@@ -102,6 +102,10 @@ void HttpReply::on_body(std::function<void(ByteView, bool)> piece) {
   state_->body = std::move(piece);
 }
 
+void HttpReply::on_interrupt(std::function<void(const Error&)> interrupted) {
+  state_->interrupted = std::move(interrupted);
+}
+
 void HttpReply::on_stall(std::function<void()> stalled) { state_->stall = std::move(stalled); }
 
 }  // namespace truss::net

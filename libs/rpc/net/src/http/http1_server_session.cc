@@ -337,7 +337,7 @@ std::optional<MonoTime> Http1ServerSession::next_time() const {
 void Http1ServerSession::on_time(MonoTime now) {
   if (grace_ends_ && now >= *grace_ends_) {
     grace_ends_.reset();
-    interrupt(true);
+    interrupt(*dismissal_, true);
   }
   const std::optional<MonoTime> next = input_deadline();
   if (!next || now < *next) return;
@@ -379,12 +379,15 @@ void Http1ServerSession::set_dismissal(std::shared_ptr<const Dismissal> dismissa
   grace_ends_.reset();
   if (dismissal_ == nullptr || current_ == nullptr) return;
   grace_ends_ = clock_.now() + dismissal_->grace;
-  interrupt(false);
+  interrupt(*dismissal_, false);
 }
 
-void Http1ServerSession::interrupt(bool grace_is_over) {
-  if (current_ == nullptr || !target_.is_interrupted_by(*dismissal_, grace_is_over)) return;
-  lost({Code::kUnavailable, dismissal_->interruption});
+void Http1ServerSession::interrupt(const Dismissal& dismissal, bool grace_is_over) {
+  if (current_ == nullptr || !target_.is_interrupted_by(dismissal, grace_is_over)) return;
+  const Error why{Code::kUnavailable, dismissal.interruption};
+  keep_alive_ = false;
+  if (current_->interrupt(why)) return;
+  lost(why);
   closing_ = true;
 }
 

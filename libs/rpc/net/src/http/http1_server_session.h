@@ -36,6 +36,8 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
   void begin_shutdown() override;
+  void finish_shutdown(const Dismissal& open_ended) override { interrupt(open_ended, true); }
+  bool ends_with_response() const override { return answer_done_ || shutting_down_; }
   void set_dismissal(std::shared_ptr<const Dismissal> dismissal) override;
   void lost(const Error& why) override;
 
@@ -74,7 +76,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   void complete_answer();
   void continue_after_answer();
   void next_request();
-  void interrupt(bool grace_is_over);
+  void interrupt(const Dismissal& dismissal, bool grace_is_over);
 
   const ServiceTable& table_;
   const ServerOptions& options_;

@@ -50,6 +50,8 @@ class Http2Exchange final : public HttpCarrier {
   /// Called when `bytes` of the response have moved to the connection's output.
   void sent(std::size_t bytes);
   void trailers_due();
+  /// See HttpState::interrupt().
+  bool interrupt(const Error& why) { return state_->interrupt(why); }
   const HttpTarget& target() const { return target_; }
 
  private:

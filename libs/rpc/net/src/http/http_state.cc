@@ -56,6 +56,14 @@ void HttpState::wrote(std::size_t bytes, std::size_t low_water) {
   if (above_high.exchange(false) && writable) writable();
 }
 
+bool HttpState::interrupt(const Error& why) {
+  if (const auto notify = std::exchange(interrupted, nullptr)) {
+    was_interrupted = true;
+    notify(why);
+  }
+  return was_interrupted;
+}
+
 void HttpState::close(bool client_left) {
   const std::shared_ptr<HttpState> self =
       shared_from_this();  // the callbacks may hold the last reference
@@ -63,6 +71,7 @@ void HttpState::close(bool client_left) {
   closed.store(true);
   body = nullptr;
   stall = nullptr;
+  interrupted = nullptr;
   writable = nullptr;
   const auto left = std::exchange(gone, nullptr);
   if (client_left && left) left();

@@ -43,6 +43,8 @@ struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> 
   /// Records that `bytes` queued by write() have been passed to the kernel. Calls `writable` if the
   /// queue was full and has now dropped below `low_water`.
   void wrote(std::size_t bytes, std::size_t low_water);
+  /// Asks the handler to complete its response now. Returns false if the caller must cut it off.
+  bool interrupt(const Error& why);
   /// Ends the exchange. Calls `gone` if `client_left` is true.
   void close(bool client_left);
 
@@ -63,6 +65,8 @@ struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> 
   std::function<void()> writable;
   std::function<void(ByteView, bool)> body;
   std::function<void()> stall;
+  std::function<void(const Error&)> interrupted;
+  bool was_interrupted = false;
   Metadata extra_headers;
   bool head_only = false;
   bool http10 = false;

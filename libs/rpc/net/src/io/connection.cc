@@ -1,8 +1,10 @@
 #include "io/connection.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -24,6 +26,12 @@ constexpr Duration kInputTime = std::chrono::microseconds(500);
 constexpr std::size_t kInputSliceBytes = 8u << 10;
 constexpr auto kLinger = std::chrono::milliseconds(500);
 constexpr auto kLastWords = std::chrono::seconds(5);
+constexpr auto kLingerWhileStopping = std::chrono::milliseconds(10);
+
+bool has_unacknowledged_output(int fd) {
+  int bytes = 0;
+  return ::ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
 
 }  // namespace
 
@@ -359,7 +367,9 @@ void Connection::flush() {
   if (over && !session_->lingers()) return close({Code::kCanceled, "connection closed"});
   if (over && pending_.empty() && !writing_ && !output_waits_) return finish_politely();
   // Who does not read its last words has no claim on the socket.
-  if (over && !own_deadline_) own_deadline_ = thread_.clock().now() + kLastWords;
+  if (over && !own_deadline_ && (failed_ || !session_->ends_with_response())) {
+    own_deadline_ = thread_.clock().now() + kLastWords;
+  }
   update_timer();
   if (!failed_ && may_read() && session_->wants_input()) wait_readable();
 }
@@ -402,12 +412,25 @@ void Connection::write_output() {
 void Connection::finish_politely() {
   if (lingering_) return;
   lingering_ = true;
+  delivers_ =
+      !failed_ && session_->ends_with_response() && session_->write_timeout() == Duration::zero();
   session_->lost({Code::kUnavailable, "connection closing"});
   stream_->end_writing();
   if (peer_ended_) return close({Code::kUnavailable, "connection closing"});
-  own_deadline_ = thread_.clock().now() + kLinger;
-  update_timer();
+  linger();
   wait_readable();
+}
+
+void Connection::linger() {
+  own_deadline_ = thread_.clock().now() + (stopping_ ? kLingerWhileStopping : kLinger);
+  update_timer();
+}
+
+void Connection::finish_shutdown(const Dismissal& open_ended) {
+  stopping_ = true;
+  if (lingering_) return linger();
+  begin_shutdown();
+  if (!closed_) session_->finish_shutdown(open_ended);
 }
 
 void Connection::begin_shutdown() {
@@ -465,6 +488,7 @@ void Connection::on_timer() {
   if (closed_) return;
   const MonoTime now = thread_.clock().now();
   if (own_deadline_ && now >= *own_deadline_) {
+    if (delivers_ && has_unacknowledged_output(fd_)) return linger();
     const Error late{Code::kCanceled, "connection timed out"};
     return open_ ? close(late) : turn_away({"i/o timeout"}, late);
   }

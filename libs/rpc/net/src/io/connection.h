@@ -63,6 +63,8 @@ class Connection final : public Flushable,
   /// Starts reading. `session` null: hooks.choose picks it.
   void start(std::unique_ptr<Session> session);
   void begin_shutdown();
+  /// See Session::finish_shutdown(). From now on, the connection does not wait for the peer's end.
+  void finish_shutdown(const Dismissal& open_ended);
   /// Passes `dismissal` to the session, now or when the session has been chosen.
   void set_dismissal(std::shared_ptr<const Dismissal> dismissal);
   /// Closes at once; every call ends with `why`.
@@ -104,6 +106,7 @@ class Connection final : public Flushable,
   void await_room();
   void write_broke(const Error& why);
   void finish_politely();
+  void linger();
   void update_timer();
   void arm(MonoTime when);
   void on_timer();
@@ -139,6 +142,8 @@ class Connection final : public Flushable,
   bool dirty_ = false;
   bool failed_ = false;     ///< the session can't go on: close after the output
   bool lingering_ = false;  ///< our end is sent; waiting for the peer's
+  bool delivers_ = false;   ///< it lingers until the peer has acknowledged all output
+  bool stopping_ = false;   ///< finish_shutdown() was called
   bool peer_ended_ = false;
   bool closed_ = false;
 };

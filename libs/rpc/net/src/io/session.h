@@ -64,6 +64,11 @@ class Session {
   virtual void on_time(MonoTime now) = 0;
   /// Starts a graceful end: finished() turns true when the running calls are done.
   virtual void begin_shutdown() = 0;
+  /// Follows begin_shutdown(): takes no further calls, and ends those that the argument covers.
+  virtual void finish_shutdown(const Dismissal& /*open_ended*/) {}
+  /// Whether the last output of a finished session may hold a response. The peer may then read it
+  /// as slowly as any other response.
+  virtual bool ends_with_response() const { return false; }
   /// Sends the client to another server, or stops doing so if the argument is null.
   virtual void set_dismissal(std::shared_ptr<const Dismissal> /*dismissal*/) {}
   /// The connection is gone: ends every call with `why`. Idempotent; nothing else may be

@@ -13,7 +13,7 @@ namespace truss::net {
 /// - Open HTTP/2 connections get a graceful GOAWAY. Calls that were already on the wire are refused
 ///   with REFUSED_STREAM, which gRPC clients retry elsewhere.
 /// - Open streams end at once, and other calls after `grace`, with UNAVAILABLE. HTTP requests are
-///   cut off at the same times.
+///   interrupted at the same times; see HttpReply::on_interrupt().
 /// - A new HTTP/2 connection gets the server's SETTINGS frame only after its first request. gRPC
 ///   clients wait for that frame before they use a connection, so they never use this one. Other
 ///   HTTP/2 clients do not wait. A connection without a request is soon closed.

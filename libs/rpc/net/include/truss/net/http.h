@@ -92,6 +92,10 @@ class HttpReply {
   /// connection ends with the answer. Must be called inside the handler; without it the connection
   /// is cut.
   void on_stall(std::function<void()> stalled);
+  /// Calls `interrupted` on the net thread, once, when a shutdown or a Dismissal ends the request.
+  /// The handler must then complete its response. Must be called inside the handler; without it the
+  /// response is cut off.
+  void on_interrupt(std::function<void(const Error& why)> interrupted);
   /// Stops or resumes the reading of a streamed body, e.g. while a piece is being written to disk
   /// by another thread. After pause_body(true) on the net thread pieces of what was already read
   /// (at most 256 KiB) may still come; then the client's sends block. No read deadline runs

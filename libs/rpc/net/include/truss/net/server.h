@@ -162,6 +162,11 @@ class Server {
   /// Graceful end: stops accepting, sends GOAWAY, lets calls finish for at most `patience`, then
   /// stop(). Streams that stay open are ended with UNAVAILABLE after `patience`.
   void shutdown(Duration patience);
+  /// Like shutdown(patience), but after `patience` it ends only the requests whose gRPC method or
+  /// HTTP path `is_open_ended`, such as watches. The others get `limit` more to finish and to reach
+  /// their clients. `is_open_ended` is called on the net threads.
+  void shutdown(Duration patience, Duration limit,
+                const std::function<bool(std::string_view path)>& is_open_ended);
   /// Closes every connection at once and joins the threads. Idempotent.
   void stop();
 
