@@ -115,6 +115,17 @@ unpack_prometheus() {
   use_debian "$dir/apt" "$(own_arch)" && unpack_debian "$dir/prometheus/deb" "$dir/prometheus/root" prometheus
 }
 
+# unpack_load_balancers: provides Debian 12's HAProxy and nginx, with the libraries that a base system lacks. The
+# packages are not installed, because they would start services.
+unpack_load_balancers() {
+  local dir=$TRUSS_ROOT/build/oracle
+  [ -x "$dir/balancers/root/usr/sbin/nginx" ] && return 0 # nginx is unpacked last.
+  command -v apt-get >/dev/null || { say "HAProxy and nginx are fetched by apt, which this system lacks"; return 1; }
+  source scripts/lib/debian.sh
+  use_debian "$dir/apt" "$(own_arch)" && unpack_debian "$dir/balancers/deb" "$dir/balancers/root" \
+    haproxy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1 nginx
+}
+
 # port_free PORT: nobody listens on 127.0.0.1:PORT
 port_free() { ! (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 

@@ -107,11 +107,12 @@ TEST_CASE("admission: a stream of new cheap clients does not starve an expensive
 
 TEST_CASE("admission: a full queue rejects only the flow that fills it") {
   AdmissionBench bench(1ns);
-  for (int i = 0; i < 200; ++i) bench.submit(on(1, 1), 15ms, 1 << 20);
+  for (int i = 0; i < 200; ++i)
+    bench.submit(on(1, 1), 15ms, AdmissionQueue::kMaxWaitingBytes / 128);
   CHECK(bench.queue.stats().queued == 128);
   REQUIRE(bench.failures.size() == 71);
   CHECK(bench.failures.front() == errors::too_many_requests());
-  bench.submit(on(1, 2), 15ms, 1 << 20);
+  bench.submit(on(1, 2), 15ms, AdmissionQueue::kMaxWaitingBytes / 128);
   CHECK(bench.queue.stats().queued == 129);
   CHECK(bench.queue.stats().rejected == 71);
 }

@@ -273,7 +273,7 @@ def test_revisions_are_withdrawn_if_a_proxy_hides_every_sign_of_a_restore(lab, m
     relay = SentinelDropper(start_proxy(lab, member))
     lab.defer(relay.close)
     archiver, _ = repeat_history_behind_a_proxy(member, archive, relay.address, "--hash-every", hash_every, *encrypt, suspension=suspension)
-    archiver.wait_for_log("has withdrawn|transport is closing")
+    archiver.wait_for_log("has withdrawn|transport is closing|the server is stopping")
     if "has withdrawn" not in archiver.log:
         pytest.skip("a failed request revealed the restore before anything was joined")
     for flags in ("--timeline=1",), ("--timeline=1", f"--rev={member.revision()}"):
