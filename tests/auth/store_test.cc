@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -374,4 +375,41 @@ TEST_CASE("a name that is too long for a bolt key is rejected when it is applied
   CHECK(f.store.role_add({std::string(32768, 'r')}));
   CHECK(f.store.role_add({std::string(32769, 'r')}).error().code == Code::kInvalidArgument);
   CHECK(f.store.user_add({.name = std::string(32769, 'u')}).error().code == Code::kInvalidArgument);
+}
+
+TEST_CASE("a set of keys is checked like each of its keys, with one lookup per granted range") {
+  Fixture f;
+  f.allow("app", {PermissionType::kWrite, "b", "d"});
+  f.allow("app", {PermissionType::kReadWrite, "e", ""});
+  f.allow("app", {PermissionType::kRead, "f", "g"});
+  f.allow("app", {PermissionType::kWrite, "x", std::string(1, '\0')});
+  f.secure();
+  const std::vector<std::string> all = {"a", "b", "b1", "c", "d", "e", std::string("e\0", 2),
+                                        "f", "x", "z"};
+  for (const AuthInfo& by :
+       {f.now("app"), f.now("root"), f.now("unknown"), AuthInfo{"app", 1}, AuthInfo{}}) {
+    for (unsigned subset = 0; subset < 1U << all.size(); ++subset) {
+      std::set<std::string, std::less<>> keys;
+      Result<> writable;
+      Result<> readable;
+      for (std::size_t i = 0; i < all.size(); ++i) {
+        if ((subset >> i & 1U) == 0) continue;
+        keys.insert(all[i]);
+        if (writable) writable = f.store.is_put_permitted(by, all[i]);
+        if (readable) readable = f.store.is_range_permitted(by, all[i], {});
+      }
+      std::size_t lookups = 0;
+      const auto first_from = [&](ByteView from) {
+        ++lookups;
+        const auto it = keys.lower_bound(from);
+        return it == keys.end() ? std::nullopt : std::optional(*it);
+      };
+      const auto text = [](const Result<>& status) { return status ? "" : status.error().message; };
+      REQUIRE(text(f.store.are_keys_permitted(by, PermissionType::kWrite, first_from)) ==
+              text(writable));
+      REQUIRE(lookups <= f.store.writable_ranges("app") + 1);
+      REQUIRE(text(f.store.are_keys_permitted(by, PermissionType::kRead, first_from)) ==
+              text(readable));
+    }
+  }
 }

@@ -356,6 +356,9 @@ TEST_CASE("lists of leases and of keys are complete across their slices") {
     CHECK(f.lessor->lease_count() == by_expiry.size());
     CHECK(f.lessor->leases() == by_expiry);
     CHECK(f.keys(1) == keys);
+    CHECK(f.lessor->first_key_from(LeaseId{1}, "") == keys.front());
+    CHECK(f.lessor->first_key_from(LeaseId{1}, keys.back()) == keys.back());
+    CHECK(!f.lessor->first_key_from(LeaseId{1}, keys.back() + '\0'));
     const auto span = f.lessor->key_span(LeaseId{1});
     REQUIRE(span);
     CHECK(span->key == keys.front());

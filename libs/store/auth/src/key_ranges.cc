@@ -29,16 +29,22 @@ void KeyRanges::merge() {
   ranges_ = std::move(merged);
 }
 
-bool KeyRanges::contains(ByteView key, ByteView range_end) const {
-  if (key.empty()) return false;
+std::optional<ByteView> KeyRanges::end_of_range(ByteView key) const {
+  if (key.empty()) return std::nullopt;
   auto after = std::upper_bound(ranges_.begin(), ranges_.end(), key,
                                 [](ByteView k, const Range& range) { return k < range.first; });
-  if (after == ranges_.begin()) return false;
+  if (after == ranges_.begin()) return std::nullopt;
   const Range& range = *std::prev(after);
-  if (!ends_before(key, range.last)) return false;
+  if (!ends_before(key, range.last)) return std::nullopt;
+  return range.last;
+}
+
+bool KeyRanges::contains(ByteView key, ByteView range_end) const {
+  const std::optional<ByteView> last = end_of_range(key);
+  if (!last) return false;
   if (range_end.empty()) return true;
-  if (range_end == kFromKey) return range.last.empty();
-  return range_end <= key ? tree_.meets(key, range_end) : !ends_before(range.last, range_end);
+  if (range_end == kFromKey) return last->empty();
+  return range_end <= key ? tree_.meets(key, range_end) : !ends_before(*last, range_end);
 }
 
 }  // namespace truss::auth

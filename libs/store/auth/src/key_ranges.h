@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,9 @@ class KeyRanges {
   void add(const schema::Permission& permission);
   void merge();
   bool contains(ByteView key, ByteView range_end) const;
+  /// Returns the end of the range that contains `key`, which is empty if the range is unbounded.
+  std::optional<ByteView> end_of_range(ByteView key) const;
+  std::size_t size() const { return ranges_.size(); }
 
  private:
   struct Range {

@@ -30,6 +30,9 @@ struct AuthStore::State {
   /// Returns null if the user does not exist.
   const Account* user(std::string_view name) const { return find(users, name); }
   const schema::AuthRole* role(std::string_view name) const { return find(roles, name); }
+  /// Returns the keys that the user may read or write, or null if the user has the root role.
+  /// Errors: user_empty, old_revision, and permission_denied for an unknown user.
+  Result<const KeyRanges*> granted(const AuthInfo& info, schema::PermissionType type) const;
   /// Adds or replaces a user, and computes the user's permissions from the current roles.
   void set_user(schema::AuthUser user);
   /// Adds or replaces a role, and recomputes the permissions of all users who have it.

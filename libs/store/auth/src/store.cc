@@ -111,20 +111,44 @@ Result<PasswordCheck> AuthStore::password_check(std::string_view user) const {
 
 // --- Authorization ---------------------------------------------------------------------------
 
+Result<const KeyRanges*> AuthStore::State::granted(const AuthInfo& info,
+                                                   schema::PermissionType type) const {
+  if (info.revision == 0) return Unexpected(errors::user_empty());
+  if (info.revision < revision) return Unexpected(errors::old_revision());
+  const Account* account = user(info.user);
+  if (account == nullptr) return Unexpected(errors::permission_denied());
+  if (account->is_root) return nullptr;
+  return type == schema::PermissionType::kRead ? &account->readable : &account->writable;
+}
+
 Result<> AuthStore::is_permitted(const AuthInfo& info, ByteView key, ByteView range_end,
                                  schema::PermissionType type) const {
   if (!enabled()) return {};
   const auto all = state();
   if (!all->enabled) return {};
-  if (info.revision == 0) return Unexpected(errors::user_empty());
-  if (info.revision < all->revision) return Unexpected(errors::old_revision());
-  const Account* account = all->user(info.user);
-  if (account == nullptr) return Unexpected(errors::permission_denied());
-  if (account->is_root) return {};
-  const bool reads = type == schema::PermissionType::kRead;
-  const KeyRanges& ranges = reads ? account->readable : account->writable;
-  if (ranges.contains(key, range_end)) return {};
+  TRUSS_ASSIGN(const KeyRanges* const ranges, all->granted(info, type));
+  if (ranges == nullptr || ranges->contains(key, range_end)) return {};
   return Unexpected(errors::permission_denied());
+}
+
+Result<> AuthStore::are_keys_permitted(const AuthInfo& info, schema::PermissionType type,
+                                       FirstKeyFrom first_key_from) const {
+  const auto all = state();
+  std::optional<std::string> key = first_key_from({});
+  if (!all->enabled || !key) return {};
+  TRUSS_ASSIGN(const KeyRanges* const ranges, all->granted(info, type));
+  while (ranges != nullptr && key) {
+    const std::optional<ByteView> end = ranges->end_of_range(*key);
+    if (!end) return Unexpected(errors::permission_denied());
+    key = end->empty() ? std::nullopt : first_key_from(*end);
+  }
+  return {};
+}
+
+std::size_t AuthStore::writable_ranges(std::string_view user) const {
+  const auto all = state();
+  const Account* account = all->user(user);
+  return account != nullptr ? account->writable.size() : 0;
 }
 
 Result<> AuthStore::is_put_permitted(const AuthInfo& info, ByteView key) const {

@@ -20,6 +20,12 @@ class LeaseKeys {
   /// Returns the highest key. The set must not be empty.
   ByteView last() const { return (single() != nullptr ? *single() : *tree().rbegin()).view(); }
 
+  /// Returns the lowest key that is not below `from`.
+  std::optional<ByteView> first_from(ByteView from) const {
+    if (size() == 0 || last() < from) return std::nullopt;
+    return single() != nullptr ? first() : tree().lower_bound(from)->view();
+  }
+
   /// Adds `key` unless the set contains it. Keys in ascending order take constant time.
   void insert(mvcc::IndexedKey key) {
     if (size() == 0) {

@@ -438,6 +438,13 @@ std::optional<KeySpan> Lessor::key_span(LeaseId id) const {
   return KeySpan{std::string(lease->keys.first()), std::string(lease->keys.last()) + '\0'};
 }
 
+std::optional<std::string> Lessor::first_key_from(LeaseId id, ByteView from) const {
+  std::lock_guard lock(impl_->mutex);
+  const Lease* lease = impl_->find(id);
+  if (lease == nullptr) return std::nullopt;
+  return std::optional<std::string>(lease->keys.first_from(from));
+}
+
 std::size_t Lessor::lease_count() const {
   std::lock_guard lock(impl_->mutex);
   return impl_->leases.size();

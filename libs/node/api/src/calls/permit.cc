@@ -66,36 +66,26 @@ Result<> still_permitted(const Context& context, const auth::AuthInfo& by) {
 
 namespace {
 
-/// Permits a user with the root role, and any user who passes the check for every key of the lease.
-/// One permission usually covers them all, so that they need not be listed.
-template <class Check>
+/// Permits a user with the root role, and any user who has this access to every key of the lease.
 Result<> check_lease_keys(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease,
-                          Check check) {
+                          schema::PermissionType access) {
   const auth::AuthStore& users = context.server.auth_store();
   if (!users.enabled()) return {};
   if (by.revision == 0) return Unexpected(auth::errors::user_empty());
   if (users.is_admin_permitted(by)) return {};
-  const auto span = context.server.lessor().key_span(lease);
-  if (!span || check(users, span->key, span->range_end)) return {};
-  const auto info = context.server.lessor().time_to_live(lease, true);
-  if (!info) return {};
-  for (const std::string& key : info->keys) TRUSS_TRY(check(users, key, {}));
-  return {};
+  return users.are_keys_permitted(by, access, [&](ByteView from) {
+    return context.server.lessor().first_key_from(lease, from);
+  });
 }
 
 }  // namespace
 
 Result<> may_see_lease(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease) {
-  return check_lease_keys(context, by, lease, [&](const auto& users, ByteView key, ByteView end) {
-    return users.is_range_permitted(by, key, end);
-  });
+  return check_lease_keys(context, by, lease, schema::PermissionType::kRead);
 }
 
 Result<> may_renew_lease(const Context& context, const auth::AuthInfo& by, lease::LeaseId lease) {
-  return check_lease_keys(context, by, lease, [&](const auto& users, ByteView key, ByteView end) {
-    return end.empty() ? users.is_put_permitted(by, key)
-                       : users.is_delete_range_permitted(by, key, end);
-  });
+  return check_lease_keys(context, by, lease, schema::PermissionType::kWrite);
 }
 
 std::size_t keys_to_check_for_renewal(const Context& context, const auth::AuthInfo& by,
@@ -104,7 +94,7 @@ std::size_t keys_to_check_for_renewal(const Context& context, const auth::AuthIn
   if (users.is_admin_permitted(by)) return 0;
   const auto span = context.server.lessor().key_span(lease);
   if (!span || users.is_delete_range_permitted(by, span->key, span->range_end)) return 0;
-  return context.server.lessor().key_count(lease);
+  return std::min(context.server.lessor().key_count(lease), users.writable_ranges(by.user));
 }
 
 }  // namespace truss::api

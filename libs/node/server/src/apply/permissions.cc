@@ -59,16 +59,12 @@ Result<> Permissions::check_all(const auth::AuthInfo& by,
   return {};
 }
 
-/// A user who may write the whole range of the lease's keys needs no check of the individual keys.
 Result<> Permissions::check_lease(const auth::AuthInfo& by, lease::LeaseId lease) const {
   if (!store_.enabled() || lease == lease::kNoLease) return {};
   if (rule_ == Rule::kStrict && store_.is_admin_permitted(by)) return {};
-  const auto span = lessor_.key_span(lease);
-  if (!span || store_.is_delete_range_permitted(by, span->key, span->range_end)) return {};
-  const auto info = lessor_.time_to_live(lease, true);
-  if (!info) return {};
-  for (const std::string& key : info->keys) TRUSS_TRY(store_.is_put_permitted(by, key));
-  return {};
+  return store_.are_keys_permitted(by, schema::PermissionType::kWrite, [&](ByteView from) {
+    return lessor_.first_key_from(lease, from);
+  });
 }
 
 }  // namespace truss::server

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -85,6 +87,14 @@ class AuthStore {
   Result<> is_put_permitted(const AuthInfo& info, ByteView key) const;
   Result<> is_range_permitted(const AuthInfo& info, ByteView key, ByteView range_end) const;
   Result<> is_delete_range_permitted(const AuthInfo& info, ByteView key, ByteView range_end) const;
+  /// Returns the lowest key of a set that is not below `from`, or nullopt if there is none.
+  using FirstKeyFrom = absl::FunctionRef<std::optional<std::string>(ByteView from)>;
+  /// Checks read or write access to every key of a set, with the errors of a single key. It
+  /// examines one key in each granted range. An empty set is always permitted.
+  Result<> are_keys_permitted(const AuthInfo& info, schema::PermissionType type,
+                              FirstKeyFrom first_key_from) const;
+  /// Returns the number of disjoint key ranges that the user's permissions allow writing to.
+  std::size_t writable_ranges(std::string_view user) const;
   /// Checks that the user has the root role. An old auth revision is accepted.
   /// Errors: user_empty, user_not_found, permission_denied.
   Result<> is_admin_permitted(const AuthInfo& info) const;

@@ -144,6 +144,8 @@ class Lessor final : public mvcc::LeaseLinks {
   std::size_t key_count(LeaseId id) const;
   /// Returns nullopt if the lease has no keys or does not exist.
   std::optional<KeySpan> key_span(LeaseId id) const;
+  /// Returns the lease's lowest key that is not below `from`, or nullopt if there is none.
+  std::optional<std::string> first_key_from(LeaseId id, ByteView from) const;
   std::size_t lease_count() const;
   /// By expiry, soonest first. A lease that is granted or revoked meanwhile may be missing.
   std::vector<LeaseId> leases() const;
