@@ -34,6 +34,13 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.gather(options.dir, console));
   TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, where, evidence, minor));
+  if (!plan.newer_cluster_version.empty() && !options.force) {
+    return fail(
+        Code::kFailedPrecondition,
+        "the cluster version is " + plan.newer_cluster_version + ", so " + release(minor) +
+            " would refuse this directory: start the cluster and lower its version with `etcdctl "
+            "downgrade enable`, one release at a time; see docs/guides/upgrade.md");
+  }
   if (plan.too_new != raft::Index(0) && !options.force) {
     return fail(
         Code::kFailedPrecondition,

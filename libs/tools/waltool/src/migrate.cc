@@ -1,8 +1,10 @@
 #include "truss/waltool/migrate.h"
 
 #include <charconv>
+#include <utility>
 
 #include "truss/bolt/bolt.h"
+#include "truss/cluster/release.h"
 #include "truss/schema/buckets.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/entries.h"
@@ -60,6 +62,11 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
                 "the database is still in the etcd 3.4 format: run the member with etcd 3.5 once "
                 "before you migrate it" +
                     tool::next_line(tool::typed_with({"--target-version", "3.5"})));
+  }
+  const std::string& agreed = evidence.db->membership.cluster_version;
+  if (const auto version = cluster::parse_version(agreed);
+      version && std::cmp_greater(version->minor, to_minor)) {
+    out.newer_cluster_version = agreed;
   }
   if (to_minor < kFirstStored) {
     TRUSS_ASSIGN(out.too_new, first_too_new(fs, dir, evidence));

@@ -11,6 +11,8 @@ struct Migration {
   unsigned to_minor = 0;
   /// The first entry behind the newest snapshot that the target release can't read; 0: none.
   raft::Index too_new{};
+  /// The cluster version if it is above the target, which then refuses to start. Otherwise empty.
+  std::string newer_cluster_version{};
 };
 
 /// \param to_minor  5 to 7
