@@ -11,8 +11,11 @@ namespace {
 /// Streams per set of credentials. An etcd member handles the renewals on one stream sequentially,
 /// and each takes a round trip to the leader.
 constexpr std::uint64_t kStreamsPerUser = 8;
-/// The proxy stops reading from a client that has this many renewals in flight.
-constexpr std::size_t kMaxWaiting = 1000;
+/// The proxy stops reading from a client that has this many renewals in flight. A client may renew
+/// all of its leases at once, which must not take several round trips.
+constexpr std::size_t kMaxWaiting = 65536;
+/// It also stops while this many bytes of responses wait for the client.
+constexpr std::size_t kMaxUnreadRenewalBytes = 4u << 20;
 constexpr int kAttempts = 3;
 
 /// Returns the lease ID in a request.
@@ -133,7 +136,8 @@ class KeepAlives::Client final : public net::StreamHandler,
 
   void on_message(SharedBytes message) override {
     port_.count_received();
-    if (++waiting_ == kMaxWaiting) port_.pause_receiving(true);
+    ++waiting_;
+    update_pause();
     owner_.renew(
         lease_of(message.view()), metadata_,
         [self = shared_from_this()](Result<SharedBytes> answer) {
@@ -146,6 +150,10 @@ class KeepAlives::Client final : public net::StreamHandler,
     ended_ = true;
     if (waiting_ == 0) port_.finish({Code::kOk, {}});
   }
+  void on_writable() override {
+    is_full_ = false;
+    update_pause();
+  }
   void on_done(const Error& why) override {
     over_ = true;
     port_.left(why);
@@ -153,14 +161,20 @@ class KeepAlives::Client final : public net::StreamHandler,
   }
 
  private:
+  void update_pause() {
+    const bool pause = is_full_ || waiting_ >= kMaxWaiting;
+    if (std::exchange(is_paused_, pause) != pause) port_.pause_receiving(pause);
+  }
+
   void answered(Result<SharedBytes> answer) {
     if (over_) return;
     if (!answer) {
       over_ = true;
       return port_.finish({answer.error().code, answer.error().message});
     }
-    if (waiting_-- == kMaxWaiting) port_.pause_receiving(false);
-    port_.send(*std::move(answer));
+    --waiting_;
+    if (port_.send(*std::move(answer)) >= kMaxUnreadRenewalBytes) is_full_ = true;
+    update_pause();
     if (ended_ && waiting_ == 0) port_.finish({Code::kOk, {}});
   }
 
@@ -169,6 +183,8 @@ class KeepAlives::Client final : public net::StreamHandler,
   const net::Metadata metadata_;
   Traffic::Port port_;
   std::size_t waiting_ = 0;
+  bool is_full_ = false;
+  bool is_paused_ = false;
   bool ended_ = false;  ///< the client has half-closed the stream
   bool over_ = false;
 };
