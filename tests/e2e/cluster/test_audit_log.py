@@ -12,6 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from e2e.manual.pages import block
+from e2e.proxy.proxies import start_proxy
+from e2e.security import http2, protobuf
 from harness import TRUSS, GatewayError, Transient, b64, run, wait_for
 from harness.certificates import ClientTls
 from harness.faults import SmallDisk
@@ -68,6 +70,45 @@ def test_the_guide_finds_who_deleted_a_key_with_certificates_and_no_users(lab):
     assert not follow("audit-who-deleted", directory, KEY="/never") and not follow("audit-missing", directory)
     assert "Range" not in [line.get("operation") for line in lines(directory)]
     assert [lines(directory)[end]["reason"] for end in (0, -1)] == ["start", "stop"]
+
+
+def test_the_guide_compares_keys_as_bytes_and_finds_unlisted_deletions(lab):
+    member, directory = audited(lab, "writes")
+    keys = {r"\x01": b"\x01", r"a\t": b"a\t", "a!": b"a!", r"a\"": b'a"', r"a\\x00": b"a\\x00", "az": b"az", r"a\x80": b"a\x80",
+            "aéz": "aéz".encode(), r"a\u202e": "a\u202e".encode(), "a😀": "a😀".encode(), r"a\xff": b"a\xff", "b" * 5000: b"b" * 5000}
+    deletions = {key: [] for key in keys.values()}
+    for first, end in (b"\0", b"\0"), (b"a", b"a\xff"), *itertools.pairwise([*deletions][:-1]), (b"b" * 5000, b""):
+        revision = member.put(first) + 1
+        member.call("kv/deleterange", key=first, range_end=end)
+        for key, revisions in deletions.items():
+            revisions.extend([revision] * (key == first or first < key < end or end == b"\0"))
+    lease = member.call("lease/grant", TTL=600)["ID"]
+    leased = [f"c{index:03}" + "x" * 3000 for index in range(100)]
+    member.call("kv/txn", success=[{"request_put": {"key": b64(key), "lease": lease}} for key in leased])
+    member.call("lease/revoke", ID=lease)
+    member.stop()
+    for text, key in keys.items():
+        assert [line["revision"] for line in follow("audit-who-deleted", directory, KEY=text)] == deletions[key], text
+    assert [line["operation"] for line in follow("audit-who-deleted", directory, KEY=leased[-1])] == ["DeleteRange", "LeaseRevoke"]
+
+
+@pytest.mark.asan
+def test_the_proxy_names_its_client_and_no_client_replaces_its_own_address(lab):
+    member, directory = audited(lab, "writes")
+    proxy = start_proxy(lab, TRUSS, "grpc-proxy", f"--endpoints={member.endpoint}")
+    claim = http2.field("user-agent", "job") + http2.field("truss-forwarded-for-bin", b64('other"\n\n' + "x" * 5000))
+    addresses = []
+    for port in proxy.port, member.client_port:
+        client = http2.Http2(port)
+        addresses.append(f"127.0.0.1:{client.link.getsockname()[1]}")
+        assert client.call(http2.fields(http2.PUT) + claim, protobuf.part(1, b"key"))
+        assert client.call(http2.fields("/etcdserverpb.Lease/LeaseGrant") + claim, protobuf.number(1, 600))
+    proxy.kill()
+    member.stop()
+    log = [line for line in lines(directory) if line["event"] == "request"]
+    assert [line["forwarded_for"] for line in log[:2]] == [{"address": addresses[0], "user_agent": "job"}] * 2
+    assert [(line["address"], line["user_agent"], line.get("certificate")) for line in log[2:]] == [(addresses[1], "job", None)] * 2
+    assert len(log[-1]["forwarded_for"]["certificate"]) == 256
 
 
 def test_a_certificate_without_a_common_name_is_shown_by_its_first_alternative_name(lab):

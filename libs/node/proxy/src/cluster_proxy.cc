@@ -118,7 +118,7 @@ void install_member_list(net::Server& server, Traffic& traffic, Upstream& upstre
                     return done(serialize(proxies(options, registry)));
                   }
                   upstream.call({kMemberList, std::move(request), forwarded_metadata(call),
-                                 call.deadline(), true},
+                                 call.deadline(), true, call},
                                 std::move(done));
                 });
 }

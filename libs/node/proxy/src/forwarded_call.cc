@@ -18,7 +18,9 @@ class ForwardedCall final : public std::enable_shared_from_this<ForwardedCall> {
         metadata_(forwarded_metadata(call)),
         port_(std::move(port)),
         request_(std::move(request)),
-        answer_(std::move(answer)) {}
+        answer_(std::move(answer)) {
+    name_client(metadata_, call);
+  }
 
   void open();
 
@@ -37,7 +39,7 @@ class ForwardedCall final : public std::enable_shared_from_this<ForwardedCall> {
 
   Upstream& upstream_;
   const std::string_view path_;
-  const net::Metadata metadata_;
+  net::Metadata metadata_;
   Traffic::Port port_;
   const Rewrite request_;
   const Rewrite answer_;

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "truss/api/forwarded_for.h"
 #include "truss/api/not_serving.h"
 
 namespace truss::proxy {
@@ -43,6 +44,11 @@ net::Metadata forwarded_metadata(const net::CallContext& call) {
     if (call.has_metadata(name)) out.emplace_back(name, call.metadata(name));
   }
   return out;
+}
+
+void name_client(net::Metadata& metadata, const net::CallContext& call) {
+  const api::ForwardedFor client{call.peer(), call.metadata("user-agent"), call.certificate_name()};
+  metadata.emplace_back(api::kForwardedForHeader, client.encode());
 }
 
 /// Shows the responses and the final status of a stream to the Upstream before the stream's
@@ -105,6 +111,7 @@ void Upstream::log_change(const std::vector<Endpoint>& endpoints) {
 }
 
 void Upstream::call(Call call, Done done) {
+  if (call.client) name_client(call.metadata, *call.client);
   send(std::make_shared<Call>(std::move(call)), 0, std::move(done));
 }
 

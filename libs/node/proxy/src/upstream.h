@@ -21,6 +21,10 @@ namespace truss::proxy {
 /// Returns the metadata to forward to the cluster: the caller's token and the require-leader flag.
 net::Metadata forwarded_metadata(const net::CallContext& call);
 
+/// Adds the names of the call's client, for the member's audit log. They come from the connection,
+/// except for the user agent. Calls that several clients share must not carry them.
+void name_client(net::Metadata& metadata, const net::CallContext& call);
+
 /// Whether the member rejected the request because it is a learner. The code depends on its
 /// version.
 bool is_learner_refusal(const Error& error);

@@ -1,6 +1,7 @@
 #include "audit/audit_fields.h"
 
 #include "codec/wire_peek.h"
+#include "truss/api/forwarded_for.h"
 
 namespace truss::api {
 namespace {
@@ -8,6 +9,39 @@ namespace {
 /// A line stops listing keys at this size, and then has the field `truncated`.
 constexpr std::size_t kMaxAuditLineBytes = 256U << 10;
 constexpr std::size_t kMaxAuditedKeyBytes = 4096;
+
+/// A range that contains the deletions that a line cannot list in full, so that a search finds
+/// them.
+class UnlistedDeletions {
+ public:
+  void add(ByteView key, ByteView range_end) {
+    first_ = std::min(first_.value_or(key), key);
+    last_ = std::max({last_, key, range_end});
+    is_unbounded_ |= range_end == kNoEnd;
+  }
+
+  void write(JsonLine& line) const {
+    if (!first_) return;
+    line.open("unlisted_deletions", '{').text("key", first_->substr(0, kMaxAuditedKeyBytes));
+    line.text("range_end", end()).close('}');
+  }
+
+ private:
+  static constexpr ByteView kNoEnd{"\0", 1};
+
+  /// Returns a range end of bounded size that is above `last_`.
+  std::string end() const {
+    std::string out(last_.substr(0, kMaxAuditedKeyBytes));
+    while (out.ends_with('\xff')) out.pop_back();
+    if (is_unbounded_ || out.empty()) return std::string(kNoEnd);
+    out.back() = static_cast<char>(out.back() + 1);
+    return out;
+  }
+
+  std::optional<ByteView> first_;
+  ByteView last_;
+  bool is_unbounded_ = false;
+};
 
 /// Writes the list `keys` of a line from its construction to end().
 class AuditKeyList {
@@ -17,11 +51,12 @@ class AuditKeyList {
   void add(std::string_view op, ByteView key, ByteView range_end = {}, std::int64_t lease = 0,
            std::optional<std::int64_t> deleted = std::nullopt) {
     empty_ = false;
-    if (line_.view().size() >= kMaxAuditLineBytes) {
+    const bool is_full = line_.view().size() >= kMaxAuditLineBytes;
+    if (is_full || std::max(key.size(), range_end.size()) > kMaxAuditedKeyBytes) {
       truncated_ = true;
-      return;
+      if (op == "delete" && deleted != 0) unlisted_.add(key, range_end);
     }
-    truncated_ |= std::max(key.size(), range_end.size()) > kMaxAuditedKeyBytes;
+    if (is_full) return;
     line_.open({}, '{').word("op", op).text("key", key.substr(0, kMaxAuditedKeyBytes));
     line_.text("range_end", range_end.substr(0, kMaxAuditedKeyBytes));
     add_lease_field(line_, lease);
@@ -45,6 +80,7 @@ class AuditKeyList {
   void end() {
     line_.close(']');
     if (truncated_) line_.flag("truncated", true);
+    unlisted_.write(line_);
   }
 
  private:
@@ -68,6 +104,7 @@ class AuditKeyList {
   }
 
   JsonLine& line_;
+  UnlistedDeletions unlisted_;
   bool empty_ = true;
   bool truncated_ = false;
 };
@@ -91,6 +128,16 @@ void add_listed_field(JsonLine& line, const AuditedField& field, ByteView reques
       if (value != 0) line.hex(field.label, static_cast<std::uint64_t>(value), 0);
       break;
   }
+}
+
+void add_forwarded_for(JsonLine& line, const Caller& caller) {
+  if (caller.forwarded_for.empty()) return;
+  const ForwardedFor client = ForwardedFor::decode(caller.forwarded_for);
+  line.open("forwarded_for", '{')
+      .text("certificate", client.certificate)
+      .text("address", client.address)
+      .text("user_agent", client.user_agent)
+      .close('}');
 }
 
 /// Adds the ID that the server has chosen for a new lease or member.
@@ -136,6 +183,7 @@ void add_request_fields(JsonLine& line, const FinishedCall& call) {
       .text("certificate", call.caller.certificate.substr(0, kMaxLoggedName))
       .text("address", call.caller.address)
       .text("user_agent", call.caller.user_agent.substr(0, kMaxLoggedName));
+  add_forwarded_for(line, call.caller);
   for (const AuditedField& field : method.profile.fields) {
     if (!field.label.empty()) add_listed_field(line, field, call.request);
   }

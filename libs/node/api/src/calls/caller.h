@@ -18,6 +18,7 @@ struct Caller {
   std::string_view user_agent;
   std::shared_ptr<const void> storage;  ///< owns the bytes of the views
   bool opens_connection = false;        ///< the call is the first one on its connection
+  std::string_view forwarded_for = {};  ///< an encoded ForwardedFor, which is not verified
 
   /// Returns a caller that owns copies of the names, truncated to a size that is fit for a log.
   static Caller copy_of(std::string_view address, std::string_view certificate,

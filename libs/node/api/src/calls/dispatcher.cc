@@ -9,6 +9,7 @@
 #include "calls/tracer.h"
 #include "codec/kv_rewrite.h"
 #include "codec/proto_bytes.h"
+#include "truss/api/forwarded_for.h"
 #include "truss/common/text.h"
 
 namespace truss::api {
@@ -170,8 +171,8 @@ CallInfo call_info(const net::CallContext& call, server::CompatLevel level) {
   CallInfo info;
   info.call = call;
   info.requester = {call.cancelled_flag(), call.deadline().value_or(MonoTime::max())};
-  info.caller = {call.peer(), call.certificate_name(), call.metadata("user-agent"),
-                 info.requester.gone, call.opens_connection()};
+  info.caller = {call.peer(),         call.certificate_name(), call.metadata("user-agent"),
+                 info.requester.gone, call.opens_connection(), call.metadata(kForwardedForHeader)};
   const std::string_view field = call.has_metadata("token") ? "token" : "authorization";
   if (call.has_metadata(field)) info.token = bare_token(call.metadata(field), level);
   info.client_api_version = call.metadata("client-api-version");
