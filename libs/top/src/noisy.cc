@@ -22,6 +22,10 @@ struct Measure {
 
 constexpr double kMebibyte = 1 << 20;
 
+std::string load_text(std::uint64_t nanoseconds) {
+  return std::to_string(nanoseconds / 1'000'000'000) + " s";
+}
+
 // The first measure that a client exceeds describes it, so causes come before their effects.
 // Server time and throttled time are no measures, because a slow disk raises them for any client.
 constexpr Measure kMeasures[] = {
@@ -34,6 +38,7 @@ constexpr Measure kMeasures[] = {
     {&Usage::watches, 500, 100, "created", count_text, " watches"},
     {&Usage::requests, 4000, 1000, "sent", count_text, " requests"},
     {&Usage::bytes_in, 12 * kMebibyte, 2 * kMebibyte, "sent", bytes_text, ""},
+    {&Usage::load, 0.5e9, 0.5e9, "used", load_text, " of processing time"},
 };
 
 constexpr double kShortestSeconds = 10;  // A burst right after a start is not a rate.

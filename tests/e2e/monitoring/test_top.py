@@ -133,3 +133,18 @@ def test_the_text_of_clients_stays_text_in_all_views(lab):
     assert live.returncode == 130
     text = re.sub(rb"\x1b\[(H|J|2K|\?7[lh])|\r\n", b"", shown[:shown.rindex(b"\x1b[J")]).decode()
     assert ESCAPED in text and text.isprintable()
+
+
+def test_small_requests_are_ranked_by_the_work_that_they_cause(lab):
+    member = lab.member(TRUSS)
+    for index in range(8):
+        member.put(f"large/{index}", b"v" * 1_000_000)
+    member.enable_auth()
+    requests = {"auth/authenticate": {"name": "root", "password": "outdated"}, "auth/user/add": {"name": "app", "password": "example"},
+                "maintenance/hash": {}}
+    for path, request in requests.items():
+        member.http(f"/v3/{path}", request, headers={"User-Agent": path, "Authorization": member.token})
+    # This request is larger than the others, but the member rejects it without any measured work.
+    member.http("/v3/kv/put", {"value": b"v" * 1000}, headers={"User-Agent": "cheap", "Authorization": member.token})
+    ranking = json.dumps(json.loads(member.http("/top", headers={"Authorization": member.token}).text)["lastMinute"]["clients"])
+    assert all(ranking.index(path) < ranking.index("cheap") for path in requests)

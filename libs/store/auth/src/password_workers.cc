@@ -39,13 +39,18 @@ int usable(int cost) {
 }  // namespace
 
 struct PasswordWorkers::Impl {
-  using CheckDones = std::vector<CheckDone>;
+  struct Waiter {
+    CheckDone done;
+    Duration* work;
+  };
+  using CheckDones = std::vector<Waiter>;
   struct Job {
     std::string password;
     std::string hash;  ///< the hash to check against; empty for a hashing job
     std::string mac;   ///< for a check, the key in `waiters`
     HashDone hashed;
     MonoTime since;
+    Duration* work = nullptr;  ///< of a hashing job
   };
   using Jobs = RoundRobinQueue<Job, 2>;  ///< by client address and user
   struct Worker {
@@ -96,7 +101,9 @@ struct PasswordWorkers::Impl {
       reject(job, timed_out());
     } else if (job.mac.empty()) {
       Result<std::string> hash;
+      const MonoTime start = clock.now();
       compute(worker, [&] { hash = hash_password(job.password, options.cost); });
+      if (job.work != nullptr) *job.work += clock.now() - start;
       job.hashed(std::move(hash));
     } else {
       compare(worker, job);
@@ -121,15 +128,16 @@ struct PasswordWorkers::Impl {
 
   void compare(const Worker& worker, const Job& job) {
     bool right = false;
+    const MonoTime start = clock.now();
     compute(worker, [&] { right = password_matches(job.hash, job.password); });
     if (right) {
       const std::lock_guard lock(mutex);
       cache.add(job.mac, clock.now());
     }
-    answer(job.mac, right);
+    answer(job.mac, right, clock.now() - start);
   }
 
-  void answer(const std::string& mac, const Result<bool>& result) {
+  void answer(const std::string& mac, const Result<bool>& result, Duration took = {}) {
     CheckDones dones;
     {
       const std::lock_guard lock(mutex);
@@ -138,7 +146,10 @@ struct PasswordWorkers::Impl {
       dones = std::move(it->second);
       waiters.erase(it);
     }
-    for (CheckDone& done : dones) done(result);
+    for (Waiter& waiter : dones) {
+      if (waiter.work != nullptr) *waiter.work += took / std::ssize(dones);
+      waiter.done(result);
+    }
   }
 
   PasswordOptions options;
@@ -156,16 +167,17 @@ PasswordWorkers::PasswordWorkers(Runtime& runtime, PasswordOptions options)
 
 PasswordWorkers::~PasswordWorkers() { stop(); }
 
-void PasswordWorkers::hash(std::string password, HashDone done) {
+void PasswordWorkers::hash(std::string password, HashDone done, Duration* work) {
   std::unique_lock lock(impl_->mutex);
-  auto rejected = impl_->enqueue({}, {significant_part(password), {}, {}, std::move(done), {}});
+  auto rejected =
+      impl_->enqueue({}, {significant_part(password), {}, {}, std::move(done), {}, work});
   lock.unlock();
   OPENSSL_cleanse(password.data(), password.size());
   if (rejected) impl_->reject(*rejected, too_many());
 }
 
 void PasswordWorkers::check(std::string_view user, std::string_view hash, std::string password,
-                            CheckDone done, std::string_view host) {
+                            CheckDone done, std::string_view host, Duration* work) {
   const std::string stored = hash.empty() ? dummy_hash(impl_->options.cost) : std::string(hash);
   const std::string mac = impl_->cache.mac(user, stored, password);
   const std::hash<std::string_view> flow;
@@ -181,7 +193,7 @@ void PasswordWorkers::check(std::string_view user, std::string_view hash, std::s
     lock.unlock();
     return done(true);
   }
-  impl_->waiters[mac].push_back(std::move(done));
+  impl_->waiters[mac].push_back({std::move(done), work});
   lock.unlock();
   if (rejected) impl_->reject(*rejected, too_many());
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -30,6 +31,10 @@ class CallRecord : public server::RequestOrigin {
   }
 
   const CallCost& cost() const { return cost_; }
+  /// Returns the measured work of a call that ends at `now`.
+  Duration work(MonoTime now) const {
+    return cost_.work + (now - cost_.working_since.value_or(now)) + Duration(apply_time_);
+  }
   ByteView first_key() const { return summary_.first_key; }
   /// The result is valid until close().
   FinishedCall finished(const Result<SharedBytes>& answer, MonoTime now) const;
@@ -38,6 +43,7 @@ class CallRecord : public server::RequestOrigin {
 
   server::ClientNames client() const override;
   void changed(server::Change change) override;
+  void applied_in(Duration time) override { apply_time_ += time.count(); }
 
  private:
   const Method& method_;
@@ -48,6 +54,7 @@ class CallRecord : public server::RequestOrigin {
   const MonoTime start_;
   AuditLog* const audit_;  // null unless the audit log covers the call
   CallCost cost_;
+  std::atomic<Duration::rep> apply_time_{0};
 
   mutable std::mutex mutex_;  // guards the rest, where the server can see it
   Caller caller_;

@@ -103,6 +103,7 @@ class CountingPort final : public StreamPort {
   }
   void pause_receiving(bool paused) override { inner_->pause_receiving(paused); }
   bool cancelled() const override { return inner_->cancelled(); }
+  void add_work(Duration time) override { record_.add_work(time); }
 
  private:
   const Method& method_;
@@ -311,6 +312,7 @@ void Dispatcher::count_usage(const UnaryCall& record, const FinishedCall& call, 
   usage.leases = call.method.profile.shape == RpcShape::kLeaseGrant && call.error == nullptr;
   usage.connections = call.caller.opens_connection;
   usage.server_time = call.took;
+  usage.work = record.work(now);
   usage.throttled = record.cost().throttled;
   usage_.add(now, UsageClient(call.caller, call.user), record.first_key(), usage, true);
 }

@@ -31,7 +31,7 @@ void Login::check() {
                                    {{"user", self->user_}, {"error", refusal.message}});
         self->refuse(refusal);
       },
-      host_);
+      host_, work_);
 }
 
 void Login::assign(std::uint64_t checked_revision) {

@@ -19,6 +19,7 @@ class Login : public std::enable_shared_from_this<Login> {
   Login(Context& context, const CallInfo& info, std::string user, std::string password, Done done)
       : context_(context),
         requester_(info.requester),
+        work_(info.cost != nullptr ? &info.cost->work : nullptr),
         host_(info.caller.host()),
         user_(std::move(user)),
         password_(std::move(password)),
@@ -32,6 +33,7 @@ class Login : public std::enable_shared_from_this<Login> {
 
   Context& context_;
   const server::Requester requester_;
+  Duration* const work_;    ///< may be null
   const std::string host_;  ///< the client's address without the port
   const std::string user_;
   const std::string password_;

@@ -35,6 +35,9 @@ struct CallCost {
   std::int64_t keys_scanned = 0;
   Duration throttled{0};  ///< the time that the call waited for admission
   std::string user = {};  ///< the authenticated user who is charged; the guard sets it
+  Duration work{0};       ///< see Usage::work
+  /// The start of work that lasts until the response.
+  std::optional<MonoTime> working_since = std::nullopt;
 };
 
 /// What a service may know of a call, whether it came as gRPC or through the gateway.
@@ -64,6 +67,18 @@ inline std::string_view client_key(const CallInfo& info) {
   return info.caller.certificate.empty() ? info.caller.host() : info.caller.certificate;
 }
 
+/// Charges the call for the time from now until its response or end_work(). `cost` may be null.
+inline void begin_work(CallCost* cost, const Clock& clock) {
+  if (cost != nullptr) cost->working_since = clock.now();
+}
+
+/// Stops charging a call that has to wait again.
+inline void end_work(CallCost* cost, const Clock& clock) {
+  if (cost == nullptr || !cost->working_since) return;
+  cost->work += clock.now() - *cost->working_since;
+  cost->working_since.reset();
+}
+
 /// The refusal, where a method looks at the request itself first.
 inline Result<> admitted(const CallInfo& info) {
   if (info.refusal.code == Code::kOk) return {};
@@ -91,6 +106,8 @@ class StreamPort {
   virtual void finish(Error status) = 0;
   virtual void pause_receiving(bool paused) = 0;
   virtual bool cancelled() const = 0;
+  /// Charges the stream's client for measured work; see Usage::work.
+  virtual void add_work(Duration /*time*/) {}
 };
 
 /// A unary method. `request` is the canonical encoding of the request message.

@@ -25,6 +25,7 @@ class StreamRecord {
   void sent(ByteView fields, std::size_t count, std::size_t bytes);
   /// Counts the pending bytes, except for `discarded` bytes that the client will never receive.
   void settle(std::size_t discarded = 0);
+  void add_work(Duration time) { add_usage({}, {.work = time}); }
   /// Call it once.
   void ended(const Error& status);
 

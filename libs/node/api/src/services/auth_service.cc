@@ -171,12 +171,14 @@ void AuthService::propose_hashed(Op op, const CallInfo& info, Request request, D
   std::string password = std::move(*request.mutable_password());
   request.clear_password();
   context_.passwords.hash(
-      std::move(password), [this, op, info, request = std::move(request),
-                            done = std::move(done)](Result<std::string> hash) mutable {
+      std::move(password),
+      [this, op, info, request = std::move(request),
+       done = std::move(done)](Result<std::string> hash) mutable {
         if (!hash) return done(Unexpected(std::move(hash).error()));
         request.set_hashedpassword(base64_encode(*hash));
         propose<Response>(op, info, serialize(request).view(), kNothing, std::move(done));
-      });
+      },
+      info.cost != nullptr ? &info.cost->work : nullptr);
 }
 
 }  // namespace truss::api

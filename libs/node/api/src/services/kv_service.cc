@@ -196,6 +196,7 @@ void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has
   if (who.requester.has_left({})) return pending->done(Unexpected(errors::client_left()));
   const auto by = identify(context_, who);
   if (!by) return pending->done(Unexpected(by.error()));
+  begin_work(who.cost, context_.clock);
   const Shortage shortage = pending->read(
       Attempt{*by, who.requester, who.cost, pending->cost, has_waited}, pending->done);
   if (shortage) retry_read(*shortage, std::move(pending));
@@ -204,6 +205,7 @@ void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has
 /// The read index stays valid, because a later attempt can only see a newer state.
 template <class Read>
 void KvService::retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending) {
+  end_work(pending->who.cost, context_.clock);
   if (exceeds_estimate(bytes, pending->cost)) {
     pending->cost += response_cost(bytes);
     return admit_read(std::move(pending));

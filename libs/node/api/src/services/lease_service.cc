@@ -289,6 +289,7 @@ void LeaseService::read_in_turn(const CallInfo& info, Duration cost, Done done, 
       info.requester, cost, 0,
       [this, info, done = std::move(done), read = std::move(read)](Result<> turn) mutable {
         if (!turn) return done(Unexpected(std::move(turn).error()));
+        begin_work(info.cost, context_.clock);
         Result<SharedBytes> response = identify(context_, info).and_then(read);
         if (response) context_.read_admission.note_response(info.requester, response->size());
         done(std::move(response));

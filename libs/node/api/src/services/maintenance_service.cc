@@ -27,6 +27,17 @@ SharedBytes encode_alarms(const Context& context, const server::ApplyResponse& a
   return serialize(response);
 }
 
+/// Runs a scan of the whole database when it is its turn, and charges the client for that turn.
+void run_charged_scan(Context& context, const CallInfo& info, Done done,
+                      absl::AnyInvocable<void(Done)> scan) {
+  context.read_admission.run_scan(
+      info.requester, std::move(done),
+      [&context, cost = info.cost, start = std::move(scan)](Done respond) mutable {
+        begin_work(cost, context.clock);
+        start(std::move(respond));
+      });
+}
+
 }  // namespace
 
 void MaintenanceService::register_methods(MethodTable& table) {
@@ -37,22 +48,21 @@ void MaintenanceService::register_methods(MethodTable& table) {
                   [this](const CallInfo& info, SharedBytes request, Done done) {
                     alarm(info, std::move(request), std::move(done));
                   });
-  table.add_unary(
-      "/etcdserverpb.Maintenance/Defragment", [this](const CallInfo& info, SharedBytes, Done done) {
-        context_.read_admission.run_scan(info.requester, std::move(done),
-                                         [this](Done respond) { defragment(std::move(respond)); });
-      });
-  table.add_unary(
-      "/etcdserverpb.Maintenance/Hash", [this](const CallInfo& info, SharedBytes, Done done) {
-        context_.read_admission.run_scan(info.requester, std::move(done),
-                                         [this](Done respond) { hash(std::move(respond)); });
-      });
-  table.add_unary("/etcdserverpb.Maintenance/HashKV",
-                  [this](const CallInfo& info, SharedBytes request, Done done) {
-                    context_.read_admission.run_scan(
-                        info.requester, std::move(done),
-                        [this, request](Done respond) { hash_kv(request, std::move(respond)); });
+  table.add_unary("/etcdserverpb.Maintenance/Defragment",
+                  [this](const CallInfo& info, SharedBytes, Done done) {
+                    run_charged_scan(context_, info, std::move(done),
+                                     [this](Done respond) { defragment(std::move(respond)); });
                   });
+  table.add_unary("/etcdserverpb.Maintenance/Hash",
+                  [this](const CallInfo& info, SharedBytes, Done done) {
+                    run_charged_scan(context_, info, std::move(done),
+                                     [this](Done respond) { hash(std::move(respond)); });
+                  });
+  table.add_unary("/etcdserverpb.Maintenance/HashKV", [this](const CallInfo& info,
+                                                             SharedBytes request, Done done) {
+    run_charged_scan(context_, info, std::move(done),
+                     [this, request](Done respond) { hash_kv(request, std::move(respond)); });
+  });
   table.add_unary("/etcdserverpb.Maintenance/MoveLeader",
                   [this](const CallInfo&, SharedBytes request, Done done) {
                     move_leader(std::move(request), std::move(done));

@@ -332,6 +332,7 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
                                                                                 : kSkip);
   ChangeLog* const change_log = p_.waiters.change_log();
   Change change = change_log != nullptr ? prepare_change(request) : Change();
+  const MonoTime start = member_.clock().now();
   Applier::Answer answer = applier_.apply(request, applied_ + 1, &reads);
   const bool succeeded = answer.has_value();
   if (!succeeded && answer.error().code == Code::kCorruption) {
@@ -341,6 +342,7 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
   if (!succeeded && answer.error() == errors::no_space()) p_.listener.out_of_space();
   Waiters::Applied waiter = p_.waiters.take_applied(request.id);
   origin_ = std::move(waiter.origin);
+  if (origin_ != nullptr) origin_->applied_in(member_.clock().now() - start);
   if (change_log != nullptr) report_change(*change_log, request, std::move(change));
   if (!waiter.done) return succeeded;
   if (succeeded && reads.has_deferred()) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -33,16 +34,21 @@ struct Usage {
   /// The sum of the times from request to response of unary calls, including `throttled`.
   Duration server_time{0};
   Duration throttled{0};  ///< the time that requests waited for admission
+  /// The measured time that threads spent on reading, applying writes, replaying watches, scanning
+  /// the database and hashing passwords. It excludes waiting in queues, for peers and for the WAL.
+  Duration work{0};
 
   std::uint64_t requests() const {
     return reads + writes + watch_requests + lease_requests + other_requests;
   }
 
-  /// Combines the quantities into one figure for ranking: roughly the nanoseconds of CPU time that
-  /// they cost. Waiting time is left out, because a noisy client makes the others wait too.
+  /// Returns the cost in nanoseconds, by which clients are ranked: the measured work, plus an
+  /// estimate for the network and the WAL, which handle many requests at once. Not every scan of
+  /// keys is timed, so their number gives a lower bound for the work.
   std::uint64_t load() const {
-    return 10'000 * (requests() + writes + leases + watches) + 20 * bytes_in + 2 * bytes_out +
-           200 * keys_scanned + 500 * events + 1'000 * open_watches + 500'000 * connections;
+    return std::max(static_cast<std::uint64_t>(work.count()), 200 * keys_scanned) +
+           10'000 * (requests() + writes + leases + watches) + 20 * bytes_in + 2 * bytes_out +
+           500 * events + 1'000 * open_watches + 500'000 * connections;
   }
 
   Usage& operator+=(const Usage& other) {
@@ -62,6 +68,7 @@ struct Usage {
     open_watches += other.open_watches;
     server_time += other.server_time;
     throttled += other.throttled;
+    work += other.work;
     return *this;
   }
 };

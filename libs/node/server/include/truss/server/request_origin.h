@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "truss/common/clock.h"
+
 namespace truss::server {
 
 /// Names the client of a request in a log message. A name is empty if it is unknown.
@@ -28,6 +30,8 @@ class RequestOrigin {
   /// Reports that the proposal has created a revision, if the server has a ChangeLog. The call
   /// precedes the response, unless the request has already failed, for example with a timeout.
   virtual void changed(Change change) = 0;
+  /// Reports how long this member took to apply the proposal, in the same order as changed().
+  virtual void applied_in(Duration /*time*/) {}
 };
 
 /// Records the revisions that this member's proposals create. Each such revision is reported once:

@@ -51,13 +51,15 @@ class PasswordWorkers {
   PasswordWorkers(const PasswordWorkers&) = delete;
   PasswordWorkers& operator=(const PasswordWorkers&) = delete;
 
-  /// Runs hash_password() on a worker thread.
-  void hash(std::string password, HashDone done);
+  /// Runs hash_password() on a worker thread. Unless `work` is null, the time that hashing took is
+  /// added to it before `done` runs.
+  void hash(std::string password, HashDone done, Duration* work = nullptr);
   /// Checks `password` against the stored `hash`. Pass an empty `hash` if the user does not exist
   /// or has no password. The check then takes the usual time and returns false.
-  /// `host` is the client's address without the port.
+  /// `host` is the client's address without the port. Unless `work` is null, this check's share of
+  /// the hashing time is added to it before `done` runs.
   void check(std::string_view user, std::string_view hash, std::string password, CheckDone done,
-             std::string_view host = {});
+             std::string_view host = {}, Duration* work = nullptr);
   /// Stops the threads and fails all queued requests. Idempotent. Do not call it from a callback.
   void stop();
 
