@@ -80,7 +80,7 @@ TEST_CASE("corruption: a watch fails instead of skipping an event or its previou
   CHECK(replay.next()->corrupt);
   REQUIRE(live.next()->created);
   WatchResponse response = live.next().value();
-  CHECK(is_corruption(live.stream->fill_prev_kv(response)));
+  CHECK(is_corruption(live.stream->fill_and_split(response)));
 }
 
 TEST_CASE("corruption: the index is not built from a corrupt record") {

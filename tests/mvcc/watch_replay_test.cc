@@ -1,6 +1,7 @@
 // Tests watches that start at a past revision or fall behind.
 #include <map>
 
+#include "truss/mvcc/burst_budget.h"
 #include "watching.h"
 
 using namespace truss;
@@ -45,6 +46,7 @@ TEST_CASE("a replay never splits a revision and holds at most 1000 revisions a r
     sizes.push_back(response->events.size());
     CHECK(response->events.front().kv->mod_revision == last + 1);
     last = response->events.back().kv->mod_revision;
+    CHECK(response->revision == last);
     CHECK(response->events.back().kv->key == "c");
   }
   CHECK(sizes == std::vector<std::size_t>{3000, 3000, 1500});
@@ -68,7 +70,7 @@ TEST_CASE("a watch with a small budget receives all missed events in small respo
 
 TEST_CASE("a large backlog is delivered in several responses") {
   Fixture f;
-  for (int i = 0; i < 5; ++i) f.put("a", std::string(WatchQueue::kMostReplayed / 2, 'v'));
+  for (int i = 0; i < 5; ++i) f.put("a", std::string(WatchQueue::kMaxResponseBytes * 2 / 5, 'v'));
   Watching w(f);
   w.stream->create({.key = "a", .start_revision = 2});
   CHECK(w.next()->created);
@@ -127,7 +129,7 @@ TEST_CASE("prev_kv of many replayed events, from the file and from memory") {
   w.stream->create({.key = "k", .range_end = "l", .start_revision = 1, .prev_kv = true});
   Strings before;
   while (auto response = w.next()) {
-    w.stream->fill_prev_kv(*response);
+    w.stream->fill_and_split(*response);
     for (const Event& e : response->events) {
       before.emplace_back(e.prev_kv ? (*e.prev_kv)->value : "none");
     }
@@ -201,4 +203,65 @@ TEST_CASE("after the store is replaced, watches replay the events that they miss
   CHECK(w.all() == Strings{"0: put a=3@3 put a=4@4 put a=5@5 r5"});
   CHECK(f.put("a", "next") == 6);
   CHECK(w.all() == Strings{"0: put a=next@6 r6"});
+}
+
+TEST_CASE("the header of a replay does not cover a write that happened during the replay") {
+  Fixture f;
+  {
+    WriteTxn txn = f.store->write();
+    for (int i = 0; i < 5000; ++i) txn.put("k" + std::to_string(i), "old", kNoLease);
+  }
+  Watching w(f);
+  f.world.run_until_idle();
+  const std::uint64_t tasks = f.world.tasks_run();
+  w.stream->create({.key = "k1", .start_revision = 2});
+  REQUIRE(f.world.run_until([&] { return f.world.tasks_run() > tasks; }));
+  f.put("k1", "new");
+  CHECK(w.all() == Strings{"0: created r2", "0: put k1=old@2 r2", "0: put k1=new@3 r3"});
+}
+
+TEST_CASE("previous values split a response, but never a revision") {
+  Fixture f;
+  for (const char* key : {"a", "b", "c", "d", "e", "f"}) f.put(key, std::string(10'000, 'v'));
+  for (const char* key : {"a", "b"}) f.del(key);
+  {
+    WriteTxn txn = f.store->write();
+    for (const char* key : {"c", "d", "e"}) txn.put(key, "", kNoLease);
+  }
+  f.del("f");
+  f.put("unwatched", "");
+  Watching w(f);
+  w.stream->create({.key = "a", .range_end = "g", .start_revision = 8, .prev_kv = true});
+  REQUIRE(w.next()->created);
+  Strings parts;
+  for (auto rest = w.next(); rest;) {
+    WatchResponse part = *rest;
+    rest = w.stream->fill_and_split(part, 25'000).value();
+    for (const Event& event : part.events) CHECK(event.prev_kv);
+    parts.push_back(Watching::text(part));
+  }
+  CHECK(parts == Strings{"0: del a=@8 del b=@9 r9", "0: put c=@10 put d=@10 put e=@10 r10",
+                         "0: del f=@11 r12"});
+}
+
+TEST_CASE("streams share the memory of a burst, and return it when they are read or closed") {
+  Fixture f;
+  const auto budget = std::make_shared<BurstBudget>([] { return 55'000; });
+  for (const bool reads : {false, true, false}) {
+    std::vector<std::shared_ptr<WatchQueue>> queues;
+    std::vector<std::unique_ptr<WatchStream>> streams;
+    for (int i = 0; i < 10; ++i) {
+      queues.push_back(std::make_shared<WatchQueue>(
+          nullptr, WatchQueue::kLimit, [] { return 0; }, budget));
+      streams.emplace_back(f.store->watch_stream(queues.back()))->create({.key = "a"});
+    }
+    for (int i = 0; i < 6; ++i) f.put("a", std::string(10'000, 'v'));
+    CHECK(f.store->watch_stats().slow_watchers == 0);
+    f.put("a", std::string(10'000, 'v'));
+    CHECK(f.store->watch_stats().slow_watchers == 10);
+    for (const auto& queue : queues) {
+      while (reads && queue->take()) {
+      }
+    }
+  }
 }

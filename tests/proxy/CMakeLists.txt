@@ -6,7 +6,8 @@ truss_test(proxy
     range_cache_test.cc
     target_pool_test.cc
     watch_terms_test.cc
-  LINK proxy proto absl::flat_hash_map)
+    watch_backlog_test.cc
+  LINK proxy mvcc proto absl::flat_hash_map)
 target_include_directories(tests-proxy PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/proxy/src)
 
 truss_test(proxy_server

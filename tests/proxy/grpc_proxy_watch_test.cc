@@ -186,7 +186,7 @@ TEST_CASE("a progress request gets a response") {
   CHECK(progress.events_size() == 0);
 }
 
-TEST_CASE("a client that doesn't read loses nothing, and takes no memory for it") {
+TEST_CASE("a client that doesn't read loses nothing") {
   SystemClock clock;
   FakeMember member(clock);
   Rig rig({member.address()});
@@ -197,7 +197,6 @@ TEST_CASE("a client that doesn't read loses nothing, and takes no memory for it"
   const std::string large(1 << 20, 'v');
   constexpr std::size_t kEvents = 16;
   for (std::size_t i = 0; i < kEvents; ++i) member.put("k", large + std::to_string(i));
-  // Once the events in flight have arrived, the proxy has paused the watch.
   client.stream().pause_receiving(false);
   const Values values = client.values(kEvents);
   REQUIRE(values.size() == kEvents);

@@ -25,6 +25,7 @@ truss_library(proxy
     src/upstream_watch_stream.cc
     src/watch_proxy.cc
     src/watch_terms.cc
+    src/watch_backlog.cc
   PUBLIC common net
-  PRIVATE api proto absl::flat_hash_map)
+  PRIVATE api mvcc proto absl::flat_hash_map)
 target_include_directories(truss_proxy SYSTEM PRIVATE ${TRUSS_RAPIDJSON_INCLUDE})

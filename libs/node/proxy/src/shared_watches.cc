@@ -58,6 +58,10 @@ void SharedWatches::add(const std::shared_ptr<Watcher>& watcher) {
   attach(watcher, source);
 }
 
+bool SharedWatches::is_live(const Watcher& watcher) {
+  return watcher.source_ != nullptr && watcher.source_->live;
+}
+
 /// Finds an upstream watch, older than `before`, that will deliver all events from revision `next`
 /// on. It must have caught up, or its new watchers would have to wait for its historical events.
 SharedWatches::Source SharedWatches::find_joinable(const WatchTerms& terms, std::int64_t next,
@@ -157,6 +161,16 @@ void SharedWatches::refused(const Source& source, const WatchUpdate& update) {
 }
 
 void SharedWatches::on_update(const Source& source, const WatchUpdate& update) {
+  // The member already divides the responses of a watch that accepts fragments.
+  if (!source->terms.fragment && needs_split(update)) {
+    for (const WatchUpdate& part : split_update(update)) on_part(source, part);
+  } else {
+    on_part(source, update);
+  }
+  if (!update.fragment) merge(source);
+}
+
+void SharedWatches::on_part(const Source& source, const WatchUpdate& update) {
   WatchUpdate translated = update;
   if (update.has_events() && !space_.whole()) {
     pb::WatchResponse response;
@@ -176,7 +190,6 @@ void SharedWatches::on_update(const Source& source, const WatchUpdate& update) {
     const std::shared_ptr<Watcher> watcher = (it++)->second;
     deliver(watcher, translated);
   }
-  if (!update.fragment) merge(source);
 }
 
 void SharedWatches::deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update) {

@@ -10,6 +10,7 @@
 #include "truss/common/clock.h"
 #include "truss/net/io_thread.h"
 #include "upstream.h"
+#include "watch_backlog.h"
 #include "watch_terms.h"
 
 namespace truss::proxy {
@@ -72,6 +73,10 @@ class SharedWatches {
 
   /// Whether the watcher is paused and must be added again.
   static bool is_paused(const Watcher& watcher) { return watcher.paused_; }
+  /// Whether the watcher's upstream watch has caught up with the current revision.
+  static bool is_live(const Watcher& watcher);
+  /// Returns the budget that the backlogs of all clients share.
+  const std::shared_ptr<mvcc::BurstBudget>& backlog_budget() const { return backlog_budget_; }
   /// Requests a progress notification from the cluster. When `progress` receives it, each of
   /// `watchers` has received all events up to its revision and none after it. Nothing arrives if a
   /// watch on one of the streams is catching up or moving, so the caller must ask again.
@@ -95,6 +100,7 @@ class SharedWatches {
   void created(const Source& source, const WatchUpdate& update);
   void refused(const Source& source, const WatchUpdate& update);
   void on_update(const Source& source, const WatchUpdate& update);
+  void on_part(const Source& source, const WatchUpdate& update);
   void canceled(const Source& source, const WatchUpdate& update);
   void broken(const std::shared_ptr<UpstreamWatchStream>& line, const std::vector<Source>& sources,
               const Error& why);
@@ -114,6 +120,8 @@ class SharedWatches {
   const KeySpace& space_;
   net::IoThread& thread_;
   Clock& clock_;
+  const std::shared_ptr<mvcc::BurstBudget> backlog_budget_ =
+      std::make_shared<mvcc::BurstBudget>([] { return WatchBacklog::kBudgetBytes; });
   std::map<WatchTerms, std::vector<Source>> sources_;
   std::map<net::Metadata, std::shared_ptr<UpstreamWatchStream>> lines_;
   std::uint64_t shared_events_ = 0;

@@ -79,7 +79,9 @@ class ClientStream final : public net::StreamHandler,
   void request_progress();
   void ask_progress();
   void report_progress(std::uint64_t requests, const SharedBytes& answer);
-  bool send(std::int64_t id, const WatchUpdate& update);
+  void send(std::int64_t id, const WatchUpdate& update);
+  void send(WatchBacklog::Response response);
+  void write(WatchBacklog::Response response);
   pb::WatchResponse cancellation(std::int64_t id) const;
   void end(const Error& why);
   std::vector<std::shared_ptr<Watcher>> watchers() const;
@@ -90,7 +92,9 @@ class ClientStream final : public net::StreamHandler,
   Clock& clock_;
   const net::Metadata metadata_;
   Traffic::Port port_;
-  std::deque<SharedBytes> requests_;  ///< not handled yet
+  WatchBacklog backlog_{shared_watches_.backlog_budget()};  ///< empty unless `full_`
+  std::optional<Error> final_status_;                       ///< follows the backlog
+  std::deque<SharedBytes> requests_;                        ///< not handled yet
   std::map<std::int64_t, std::shared_ptr<Watch>> watches_;
   /// Like a member, the proxy reserves the ID of a compacted watch until the client cancels it.
   std::set<std::int64_t> compacted_;
@@ -117,10 +121,14 @@ class ClientStream::Watch final : public Watcher {
     const auto owner = owner_.lock();
     if (owner == nullptr || owner->over_) return true;
     if (update.created) owner->created(id_, update);
-    if (!update.canceled) return owner->send(id_, update);
+    if (!update.canceled) {
+      owner->send(id_, update);
+      return owner->backlog_.has_room(SharedWatches::is_live(*this));
+    }
     if (update.compact_revision > 0) owner->compacted_.insert(id_);
     owner->watches_.erase(id_);
-    return owner->send(update.created ? -1 : id_, update);
+    owner->send(update.created ? -1 : id_, update);
+    return true;
   }
   void lost(const Error& why) override {
     if (const auto owner = owner_.lock()) owner->end(why);
@@ -140,7 +148,7 @@ void ClientStream::on_message(SharedBytes message) {
 }
 
 void ClientStream::handle_requests() {
-  while (!over_ && !creating_ && !requests_.empty()) {
+  while (!over_ && !creating_ && !requests_.empty() && backlog_.has_room(true)) {
     if (requests_.size() == kMaxWaitingRequests) port_.pause_receiving(false);
     const SharedBytes message = std::move(requests_.front());
     requests_.pop_front();
@@ -170,7 +178,7 @@ void ClientStream::create(const pb::WatchCreateRequest& request) {
     pb::WatchResponse refusal = cancellation(-1);
     refusal.set_created(true);
     refusal.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
-    port_.send(serialize(refusal));
+    send({serialize(refusal)});
     return;
   }
   const auto watch = std::make_shared<Watch>(weak_from_this(), id, metadata_);
@@ -193,7 +201,7 @@ void ClientStream::cancel(std::int64_t id) {
   if (!in_use(id)) return;
   compacted_.erase(id);
   if (const auto watch = watches_.extract(id)) shared_watches_.remove(watch.mapped());
-  port_.send(serialize(cancellation(id)));
+  send({serialize(cancellation(id))});
 }
 
 pb::WatchResponse ClientStream::cancellation(std::int64_t id) const {
@@ -238,23 +246,36 @@ void ClientStream::report_progress(std::uint64_t requests, const SharedBytes& an
   for (const auto& [id, watch] : watches_)
     watch->floor = watch->confirmed = revision_of(answer.view());
   header_ = header_of(answer.view());
-  for (; progress_responses_ < requests; ++progress_responses_) port_.send(answer);
+  for (; progress_responses_ < requests; ++progress_responses_) send({answer});
+}
+
+void ClientStream::send(std::int64_t id, const WatchUpdate& update) {
+  if (update.revision > 0) header_ = header_of(update.bytes.view());
+  send({update.bytes, id});
+}
+
+void ClientStream::send(WatchBacklog::Response response) {
+  full_ ? backlog_.push(std::move(response)) : write(std::move(response));
 }
 
 /// Sends a response without copying it: all clients of an upstream watch share its bytes.
-bool ClientStream::send(std::int64_t id, const WatchUpdate& update) {
-  if (update.revision > 0) header_ = header_of(update.bytes.view());
+void ClientStream::write(WatchBacklog::Response response) {
+  if (!response.watch_id) {
+    full_ = port_.send(std::move(response.bytes)) >= kFullAt;
+    return;
+  }
   net::MessageSeries::Marks marks;
-  marks.add(id_field(id));
-  const bool has_capacity =
-      port_.send(net::MessageSeries(update.bytes, marks, SharedBytes())) < kFullAt;
-  if (!has_capacity) full_ = true;
-  return has_capacity;
+  marks.add(id_field(*response.watch_id));
+  full_ = port_.send(net::MessageSeries(response.bytes, marks, SharedBytes())) >= kFullAt;
 }
 
-/// Resumes the paused watches at their next revision.
+/// Sends the backlog, and then resumes the paused watches at their next revision.
 void ClientStream::on_writable() {
   if (!std::exchange(full_, false)) return;
+  while (!full_ && !backlog_.empty()) write(backlog_.pop());
+  if (final_status_ && backlog_.empty()) return port_.finish(*final_status_);
+  handle_requests();
+  if (!backlog_.is_short()) return;
   for (const auto& watcher : watchers()) {
     if (shared_watches_.is_paused(*watcher)) shared_watches_.add(watcher);
   }
@@ -262,13 +283,18 @@ void ClientStream::on_writable() {
 
 void ClientStream::end(const Error& why) {
   if (std::exchange(over_, true)) return;
-  port_.finish(why);
+  if (backlog_.empty()) {
+    port_.finish(why);
+  } else {
+    final_status_ = why;
+  }
   for (const auto& watcher : watchers()) shared_watches_.remove(watcher);
   watches_.clear();
 }
 
 void ClientStream::on_done(const Error& why) {
   port_.left(why);
+  backlog_.clear();
   over_ = true;
   for (const auto& watcher : watchers()) shared_watches_.remove(watcher);
   watches_.clear();

@@ -11,6 +11,7 @@
 
 #include "calls/permit.h"
 #include "codec/proto_bytes.h"
+#include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/watch.h"
 #include "truss/proto/rpc.pb.h"
@@ -25,6 +26,9 @@ constexpr std::int64_t kNoWatch = -1;
 constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
 constexpr std::size_t kSendHighWater = 1u << 20;
 constexpr std::size_t kMinWatchShare = 256 << 10;
+constexpr std::size_t kMaxBurstBytes = 1u << 30;
+/// Events of this size stay below 4 MiB as JSON.
+constexpr std::size_t kMaxJsonEventBytes = 2u << 20;
 /// A response with events of this size, or with so many previous values to look up, takes too long
 /// for a slice. It is sent from a separate executor.
 constexpr std::size_t kLargeWatchResponseBytes = 512 << 10;
@@ -55,6 +59,13 @@ std::size_t watch_queue_room(const Context& context) {
   return std::min(room, std::max(share, kMinWatchShare));
 }
 
+// Returns how many bytes of events all streams together may queue beyond their own room.
+std::size_t watch_burst_limit(const Context& context) {
+  if (!context.memory_gate.is_set()) return kMaxBurstBytes;
+  if (context.memory.is_short()) return 0;
+  return std::min<std::size_t>(context.memory_gate.limit() / 4, kMaxBurstBytes);
+}
+
 // One client stream and its watches.
 //
 // The callbacks note what has happened in `inbox_` and queue a slice in one of the two rounds. Only
@@ -75,11 +86,11 @@ class WatchSession final : public net::StreamHandler,
   // The hub may wake this object until the watches are gone.
   ~WatchSession() override { watches_.reset(); }
 
-  void start() {
+  void start(std::shared_ptr<mvcc::BurstBudget> bursts) {
     ++context_.watch_streams;
     queue_ = std::make_shared<mvcc::WatchQueue>(
         [this](std::size_t bytes) { notify(bytes, [](Inbox&) {}); }, mvcc::WatchQueue::kLimit,
-        [&context = context_] { return watch_queue_room(context); });
+        [&context = context_] { return watch_queue_room(context); }, std::move(bursts));
     watches_ = context_.server.store().watch_stream(queue_);
     schedule_progress();
   }
@@ -97,6 +108,7 @@ class WatchSession final : public net::StreamHandler,
     notify(DrainRound::kSliceBytes, [](Inbox&) {});
   }
   void on_done(const Error&) override {
+    report_replay_time();
     notify(0, [](Inbox& inbox) { inbox.is_done = true; });
     // The destructor waits for the hub's lock, so the connection's thread must not run it.
     round_.executor().post([self = shared_from_this()] { self->release(); });
@@ -104,6 +116,7 @@ class WatchSession final : public net::StreamHandler,
 
   void drain(DrainRound& round) override {
     read_inbox();
+    report_replay_time();
     const bool is_large_round = &round == &large_round_;
     const bool more_requests = !closed_ && handle_requests();
     const bool more_progress = !closed_ && report_progress();
@@ -147,6 +160,11 @@ class WatchSession final : public net::StreamHandler,
     lock.unlock();
     if (is_done) close();
     if (identity && !closed_) create(*std::exchange(identifying_, std::nullopt), *identity);
+  }
+
+  void report_replay_time() {
+    if (const Duration time = queue_->take_replay_time(); time > Duration::zero())
+      port_->add_work(time);
   }
 
   void end_slice(bool has_more) {
@@ -194,7 +212,7 @@ class WatchSession final : public net::StreamHandler,
       if (!sending_ && !next_response()) return false;
       if (left == 0 || cost >= DrainRound::kSliceBytes) return true;
       if (is_large(*sending_) && !is_large_round) return true;
-      if (sent_ == 0 && !fill_previous_values()) return false;
+      if (sent_ == 0 && !complete_response()) return false;
       const std::size_t sent_before = sent_;
       const bool worth_sharing = !sending_->others.empty() || sending_->events.size() > 1;
       worth_sharing && !splits(*sending_) ? send_alike(round) : send_one();
@@ -296,17 +314,20 @@ class WatchSession final : public net::StreamHandler,
 
   // Gets the oldest response ready to be sent to its watches.
   bool next_response() {
-    sending_ = queue_->take();
+    sending_ = rest_ ? std::exchange(rest_, std::nullopt) : queue_->take();
     if (!sending_) return false;
     if (context_.level() >= server::CompatLevel::k37) taken_at_ = context_.clock.now();
     sent_ = 0;
     return !sending_->corrupt || fail_over(sending_->cancel_reason);
   }
 
-  bool fill_previous_values() {
-    if (sending_->events.empty() || !sending_->prev_kv) return true;
-    const Result<> filled = watches_->fill_prev_kv(*sending_);
-    return filled || fail_over(filled.error().message);
+  // Adds the previous values, and leaves the revisions that make the response too large for later.
+  bool complete_response() {
+    auto rest = watches_->fill_and_split(
+        *sending_, info_.from_gateway ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes);
+    if (!rest) return fail_over(rest.error().message);
+    rest_ = *std::move(rest);
+    return true;
   }
 
   // Ends the stream because this member's history is corrupt. Clients resume their watches after
@@ -432,6 +453,7 @@ class WatchSession final : public net::StreamHandler,
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
   std::optional<mvcc::WatchResponse> sending_;  // taken, and not yet sent to all its watches
+  std::optional<mvcc::WatchResponse> rest_;     // the revisions that were split off `sending_`
   std::optional<WatchFrame> frame_;             // of their messages, once several were alike
   std::size_t sent_ = 0;                        // how many of its watches have it
   MonoTime taken_at_{};
@@ -442,7 +464,10 @@ class WatchSession final : public net::StreamHandler,
 
 }  // namespace
 
-WatchService::WatchService(Context& context, Runtime& runtime) : context_(context) {
+WatchService::WatchService(Context& context, Runtime& runtime)
+    : context_(context),
+      bursts_(
+          std::make_shared<mvcc::BurstBudget>([&context] { return watch_burst_limit(context); })) {
   rounds_.emplace_back(context.watches);
   for (std::size_t i = 1; i < context.options.watch_threads; ++i) {
     threads_.push_back(runtime.make_relay("api-watch-" + std::to_string(i), Lent::kNo));
@@ -464,7 +489,7 @@ void WatchService::register_methods(MethodTable& table) {
                      const std::size_t i = streams_opened_++ % rounds_.size();
                      auto session = std::make_shared<WatchSession>(
                          context_, rounds_[i], large_rounds_[i], info, std::move(port));
-                     session->start();
+                     session->start(bursts_);
                      return session;
                    });
 }

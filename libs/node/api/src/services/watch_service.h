@@ -18,6 +18,7 @@ class WatchService {
 
  private:
   Context& context_;
+  const std::shared_ptr<mvcc::BurstBudget> bursts_;
   std::vector<std::unique_ptr<Executor>> threads_;  // in addition to Context::watches
   std::deque<DrainRound> rounds_;
   std::deque<DrainRound> large_rounds_;  // for large responses; one for each of `rounds_`

@@ -85,6 +85,7 @@ class WatchBroadcast {
   const WatchFilter filter;
   bool fragment = false;
   bool progress_notify = false;
+  bool was_live = false;
   /// The first revision that it has not been offered. A live one may have been offered later ones.
   std::int64_t next_revision = 0;
 

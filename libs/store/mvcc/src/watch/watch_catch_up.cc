@@ -110,7 +110,10 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
       return true;
     }
     if (!keeps_lock) lock.unlock();
-    return replay.run_slice(view);
+    const MonoTime start = clock_.now();
+    Result<bool> outcome = replay.run_slice(view);
+    replay.add_time(clock_.now() - start);
+    return outcome;
   }();
   if (!lock.owns_lock()) lock = lock_after_writers();
   if (down_) return true;
@@ -121,6 +124,7 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
     for (const std::uint64_t serial : target.serials) {
       const auto it = replaying_.find(serial);
       if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
+      it->second->stream.queue->add_replay_time(replay.time_per_broadcast());
       is_complete ? deliver(*it->second, target, current)
                   : cancel_corrupt(*it->second, is_complete.error(), current);
     }
@@ -131,8 +135,11 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
 void WatchHub::deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target,
                        std::int64_t current) {
   broadcast.next_revision = std::max(broadcast.next_revision, target.next);
-  if (offer(broadcast, target.result, current)) return resume(broadcast, current);
-  hold(broadcast, target.result, current);
+  // Some clients resume after the header's revision, so it must not cover events that are still to
+  // come.
+  const std::int64_t covered = target.next - 1;
+  if (offer(broadcast, target.result, covered)) return resume(broadcast, current);
+  hold(broadcast, target.result, covered);
 }
 
 /// Tells the watchers that their history cannot be read, and forgets them.

@@ -12,11 +12,8 @@ constexpr char kEmptyRange[] = "mvcc: watcher range is empty";
 constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchStream";
 
 constexpr ByteView kZero{"\0", 1};
-constexpr std::size_t kLookedUpTogether = 64;  // old values; writers wait meanwhile
 /// Background work releases the lock after so many watchers, broadcasts or groups.
 constexpr std::size_t kStepsPerLock = 256;
-
-bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
 
 ByteView watched_key(const WatchRequest& request) {
   return request.key.empty() ? kZero : request.key;
@@ -156,7 +153,10 @@ void WatchHub::set_state(WatchBroadcast& broadcast, WatchState state) {
   std::list<WatchBroadcast>& list = broadcast.stream.in(state);
   list.splice(list.end(), broadcast.stream.in(broadcast.state), broadcast.position);
   broadcast.state = state;
-  if (state == WatchState::kLive) live_.add(broadcast);
+  if (state == WatchState::kLive) {
+    live_.add(broadcast);
+    broadcast.was_live = true;
+  }
   if (state == WatchState::kReplaying) replaying_.emplace(broadcast.serial, &broadcast);
   count(broadcast, watchers_of(broadcast));
 }
@@ -256,20 +256,6 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
   response.watch_id = watch_id;
   response.others = {};
   return stream.queue->offer(response, false);
-}
-
-Result<> WatchHub::fill_prev_kv(WatchResponse& response) {
-  if (std::none_of(response.events.begin(), response.events.end(), lacks_previous)) return {};
-  std::vector<Event> events = response.events.copy();
-  std::vector<Event*> lacking;
-  for (Event& event : events) {
-    if (lacks_previous(event)) lacking.push_back(&event);
-    if (lacking.size() < kLookedUpTogether && &event != &events.back()) continue;
-    TRUSS_TRY(source_->find_previous(lacking));
-    lacking.clear();
-  }
-  response.events = std::move(events);
-  return {};
 }
 
 std::size_t WatchHub::stream_size(std::uint64_t stream_id) const {

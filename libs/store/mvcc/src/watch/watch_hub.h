@@ -71,7 +71,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   bool cancel(std::uint64_t stream, std::int64_t watch_id);
   void request_progress(std::uint64_t stream);
   bool request_progress(std::uint64_t stream, std::int64_t watch_id);
-  Result<> fill_prev_kv(WatchResponse& response);
+  Result<> find_previous(std::span<Event* const> events) { return source_->find_previous(events); }
   std::size_t stream_size(std::uint64_t stream) const;
 
  private:

@@ -1,3 +1,4 @@
+#include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
 
 namespace truss::mvcc {
@@ -11,6 +12,12 @@ std::size_t bytes_of(const EventList& events) {
 
 }  // namespace
 
+WatchQueue::~WatchQueue() {
+  for (const Entry& entry : queue_) {
+    if (entry.in_burst) bursts_->release(entry.response.events.begin());
+  }
+}
+
 bool WatchQueue::offer(WatchResponse& response, bool forced) {
   bool was_empty = false;
   if (response.event_bytes == 0) response.event_bytes = bytes_of(response.events);
@@ -18,11 +25,16 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
   const std::size_t watches = 1 + response.others.size();
   {
     std::lock_guard lock(mutex_);
-    const bool full = queue_.size() >= limit_ || (bytes_ > 0 && bytes_ + bytes > room_());
-    if (full && !forced) return false;
-    bytes_ += bytes;
+    if (!forced && queue_.size() - forced_ >= limit_) return false;
+    const bool fits = forced || bytes == 0 || bytes_ == 0 || bytes_ + bytes <= room_();
+    if (fits) {
+      bytes_ += bytes;
+    } else if (!response.was_live || !bursts_ || !bursts_->hold(response.events.begin(), bytes)) {
+      return false;
+    }
+    if (forced) ++forced_;
     was_empty = queue_.empty();
-    queue_.push_back(std::move(response));
+    queue_.push_back({std::move(response), forced, !fits});
   }
   if (was_empty && wake_) wake_(bytes * watches);
   return true;
@@ -30,15 +42,21 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
 
 std::size_t WatchQueue::batch_bytes() const {
   const std::size_t room = room_();
-  return room < kRoom ? room : kMostReplayed;
+  return room < kRoom ? room : kMaxResponseBytes;
 }
 
 std::optional<WatchResponse> WatchQueue::take() {
   std::lock_guard lock(mutex_);
   if (queue_.empty()) return std::nullopt;
-  std::optional<WatchResponse> out(std::move(queue_.front()));
+  Entry& entry = queue_.front();
+  if (entry.forced) --forced_;
+  if (entry.in_burst) {
+    bursts_->release(entry.response.events.begin());
+  } else {
+    bytes_ -= entry.response.event_bytes;
+  }
+  std::optional<WatchResponse> out(std::move(entry.response));
   queue_.pop_front();
-  bytes_ -= out->event_bytes;
   return out;
 }
 

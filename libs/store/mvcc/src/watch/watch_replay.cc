@@ -13,7 +13,7 @@ constexpr std::size_t kWorkPerSlice = 2000;
 constexpr std::size_t kBytesPerWork = 256;
 /// These bound the memory of one pass, whatever the number of its targets.
 constexpr std::size_t kMaxPassEvents = 64 << 10;
-constexpr std::size_t kMaxPassBytes = 4 * WatchQueue::kMostReplayed;
+constexpr std::size_t kMaxPassBytes = 4 * WatchQueue::kMaxResponseBytes;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ Result<Event> make_event(const ReadView::Record& record) {
 }
 
 WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current)
-    : current_(current) {
+    : current_(current), broadcasts_(std::ssize(picked)) {
   std::ranges::sort(picked, [](const WatchBroadcast* a, const WatchBroadcast* b) {
     return std::tie(a->next_revision, a->filter, a->serial) <
            std::tie(b->next_revision, b->filter, b->serial);
@@ -115,7 +115,8 @@ void WatchReplay::take(Target& target, const Event& event) {
     }
     ++target.revisions;
   }
-  target.bytes += event.kv.record.size();
+  target.bytes += event.size_bytes();
+  if (target.bytes > target.max_bytes && target.revisions > 1) return stop_at(target, revision);
   target.events.push_back(event);
   const bool is_large = ++events_ > kMaxPassEvents || bytes_ > kMaxPassBytes;
   if (is_large && targets_.size() > 1 && !is_over_limit_) keep_only(target, revision);

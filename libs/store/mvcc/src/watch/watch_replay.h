@@ -30,7 +30,7 @@ class WatchReplay {
     std::int64_t next = 0;  ///< the first revision that the result does not cover
     std::size_t revisions = 0;
     std::size_t bytes = 0;
-    std::size_t max_bytes = WatchQueue::kMostReplayed;
+    std::size_t max_bytes = WatchQueue::kMaxResponseBytes;
     bool full = false;
   };
 
@@ -48,6 +48,9 @@ class WatchReplay {
   }
   std::span<Target> targets() { return targets_; }
   std::uint64_t records_read() const { return records_read_; }
+  void add_time(Duration time) { time_ += time; }
+  /// Returns each broadcast's share of the time that the slices have taken.
+  Duration time_per_broadcast() const { return time_ / broadcasts_; }
 
  private:
   Result<bool> scan(ReadView& view);
@@ -58,6 +61,8 @@ class WatchReplay {
   bool is_sated_at(std::int64_t revision);
 
   const std::int64_t current_;
+  const std::int64_t broadcasts_;
+  Duration time_{0};
   std::vector<Target> targets_;
   KeyRangeMap<std::vector<Target*>> by_key_;
   std::vector<std::int64_t> starts_;  ///< of the targets, ascending

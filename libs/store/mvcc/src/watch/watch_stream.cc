@@ -1,7 +1,43 @@
+#include <algorithm>
+
 #include "truss/mvcc/watch.h"
 #include "watch/watch_hub.h"
 
 namespace truss::mvcc {
+namespace {
+
+/// Writers wait while previous values are looked up, and a response may not need all of them.
+constexpr std::size_t kLookedUpTogether = 16;
+
+bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
+
+/// Looks up the missing previous values of the first kLookedUpTogether events.
+Result<> fill_first_events(WatchHub& hub, std::span<Event> events) {
+  std::vector<Event*> lacking;
+  for (Event& event : events.first(std::min(events.size(), kLookedUpTogether))) {
+    if (lacks_previous(event)) lacking.push_back(&event);
+  }
+  return lacking.empty() ? Result<>() : hub.find_previous(lacking);
+}
+
+void set_events(WatchResponse& response, std::vector<Event> events) {
+  const SizedEvents sized(std::move(events));
+  response.events = sized.list;
+  response.event_bytes = sized.bytes;
+}
+
+/// Gives `response` the first `count` of `events`, and returns a response with the others.
+WatchResponse split_events(WatchResponse& response, std::span<const Event> events,
+                           std::size_t count) {
+  WatchResponse rest = response;
+  const auto middle = events.begin() + static_cast<std::ptrdiff_t>(count);
+  set_events(response, {events.begin(), middle});
+  set_events(rest, {middle, events.end()});
+  response.revision = response.events.back().kv->mod_revision;
+  return rest;
+}
+
+}  // namespace
 
 WatchStream::~WatchStream() { hub_->close_stream(id_); }
 
@@ -11,7 +47,26 @@ void WatchStream::request_progress() { hub_->request_progress(id_); }
 bool WatchStream::request_progress(std::int64_t watch_id) {
   return hub_->request_progress(id_, watch_id);
 }
-Result<> WatchStream::fill_prev_kv(WatchResponse& response) { return hub_->fill_prev_kv(response); }
 std::size_t WatchStream::size() const { return hub_->stream_size(id_); }
+
+Result<std::optional<WatchResponse>> WatchStream::fill_and_split(WatchResponse& response,
+                                                                 std::size_t max_bytes) {
+  const bool fills = response.prev_kv && std::ranges::any_of(response.events, lacks_previous);
+  if (!fills && response.event_bytes <= max_bytes) return std::nullopt;
+  std::vector<Event> events = response.events.copy();
+  std::size_t bytes = 0;
+  std::size_t revision_start = 0;
+  for (std::size_t i = 0; i < events.size(); ++i) {
+    if (fills && i % kLookedUpTogether == 0)
+      TRUSS_TRY(fill_first_events(*hub_, std::span(events).subspan(i)));
+    if (events[i].kv->mod_revision != events[revision_start].kv->mod_revision) revision_start = i;
+    bytes += events[i].size_bytes();
+    if (bytes > max_bytes && revision_start > 0)
+      return split_events(response, events, revision_start);
+  }
+  // Streams that keep the same list share its encoding.
+  if (fills) set_events(response, std::move(events));
+  return std::nullopt;
+}
 
 }  // namespace truss::mvcc

@@ -38,7 +38,7 @@ struct Event {
   enum class Type : std::uint8_t { kPut = 0, kDelete = 1 };
   Type type = Type::kPut;
   KeyValue kv;                      ///< of a delete: key and mod_revision only
-  std::optional<KeyValue> prev_kv;  ///< complete after WatchStream::fill_prev_kv
+  std::optional<KeyValue> prev_kv;  ///< complete after WatchStream::fill_and_split
 
   /// The memory that it holds.
   std::size_t size_bytes() const {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -14,6 +15,7 @@
 
 namespace truss::mvcc {
 
+class BurstBudget;
 class Store;
 class WatchHub;
 
@@ -59,7 +61,9 @@ using EventList = SharedList<Event>;
 struct WatchResponse {
   std::int64_t watch_id = 0;
   SharedList<std::int64_t> others;  ///< further watches that get the same
-  std::int64_t revision = 0;        ///< for the header; 0 in a compacted cancel, as etcd answers
+  /// For the header. With events, it is below the revision of every later event of the watch. It is
+  /// 0 in a compacted cancel, as in etcd.
+  std::int64_t revision = 0;
   bool created = false;
   bool canceled = false;
   std::int64_t compact_revision = 0;
@@ -72,25 +76,31 @@ struct WatchResponse {
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
   bool progress_notify = false;  ///< of the watcher
+  bool was_live = false;         ///< the watcher has reached the current revision at some time
 };
 
-/// What waits to be sent on one client stream: at most `limit` responses, and full as well once its
-/// events take `room()` bytes (forced ones beside). Those that are for several watches alike count
-/// once.
-/// Thread: any.
+/// What waits to be sent on one client stream: at most `limit` responses, as in etcd, in addition
+/// to forced ones. Those that are for several watches alike count once. Their events may take
+/// `room()` bytes. Watches that have been live may exceed that within a BurstBudget, because a
+/// compaction cancels a watch whose events are not queued. Thread: any.
 class WatchQueue {
  public:
   using Wake = std::function<void(std::size_t bytes)>;
   using Room = std::function<std::size_t()>;
   static constexpr std::size_t kLimit = 128;
   static constexpr std::size_t kRoom = 2u << 20;
-  /// What a watch missed comes in responses of no more bytes, or of one revision.
-  static constexpr std::size_t kMostReplayed = 4u << 20;
+  /// The most Event::size_bytes() in a response with several revisions. Such a response stays below
+  /// the default message limit of gRPC clients, which is 4 MiB.
+  static constexpr std::size_t kMaxResponseBytes = (4u << 20) - 1024;
   /// `wake` runs on the offering thread when the queue stops being empty, with the bytes of the
   /// events times the number of their watches; it must only post. `room` must not block.
   explicit WatchQueue(
-      Wake wake, std::size_t limit = kLimit, Room room = [] { return kRoom; })
-      : wake_(std::move(wake)), limit_(limit), room_(std::move(room)) {}
+      Wake wake, std::size_t limit = kLimit, Room room = [] { return kRoom; },
+      std::shared_ptr<BurstBudget> bursts = nullptr)
+      : wake_(std::move(wake)), limit_(limit), room_(std::move(room)), bursts_(std::move(bursts)) {}
+  WatchQueue(const WatchQueue&) = delete;
+  WatchQueue& operator=(const WatchQueue&) = delete;
+  ~WatchQueue();
   /// Moves from the response and returns true; or, if the queue is full and it is not `forced`,
   /// leaves it untouched: the hub offers it again, in order. Acknowledgements of create and cancel
   /// are forced.
@@ -102,12 +112,26 @@ class WatchQueue {
   std::optional<WatchResponse> take();
   std::size_t size() const;
 
+  /// Adds to the time that reading history has taken for this stream.
+  void add_replay_time(Duration time) { replay_time_ += time.count(); }
+  /// Returns the time that was added since the last call.
+  Duration take_replay_time() { return Duration(replay_time_.exchange(0)); }
+
  private:
+  struct Entry {
+    WatchResponse response;
+    bool forced = false;
+    bool in_burst = false;  ///< its events count toward `bursts_` instead of `bytes_`
+  };
+
   Wake wake_;
   const std::size_t limit_;
   const Room room_;
+  const std::shared_ptr<BurstBudget> bursts_;
+  std::atomic<Duration::rep> replay_time_{0};
   mutable std::mutex mutex_;
-  std::deque<WatchResponse> queue_;
+  std::deque<Entry> queue_;
+  std::size_t forced_ = 0;
   std::size_t bytes_ = 0;  ///< of the events in it
 };
 
@@ -139,9 +163,12 @@ class WatchStream {
   /// Sends an empty response for that watch if it is synced (the periodic progress_notify).
   /// Returns whether it was sent.
   bool request_progress(std::int64_t watch_id);
-  /// Looks up prev_kv of every event that lacks it (not of creations; absent if compacted). Reads
-  /// bolt: call it where the response is encoded. Errors: kCorruption.
-  Result<> fill_prev_kv(WatchResponse& response);
+  /// Prepares `response` for sending. It keeps as many whole revisions as fit in `max_bytes` with
+  /// the previous values that its watch asked for, and at least one. Returns the other revisions,
+  /// if any, which must be sent next. It reads bolt, and omits previous values that are compacted.
+  /// Errors: kCorruption.
+  Result<std::optional<WatchResponse>> fill_and_split(
+      WatchResponse& response, std::size_t max_bytes = WatchQueue::kMaxResponseBytes);
   std::size_t size() const;
 
  private:
