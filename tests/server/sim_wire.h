@@ -103,6 +103,8 @@ class Wire {
   /// If set, decides whether two addresses can exchange requests and responses, or a snapshot if
   /// `bulk` is true. A query between addresses that cannot times out.
   std::function<bool(const std::string& from, const std::string& to, bool bulk)> connects;
+  /// If set, returns the time that distance adds to a query, and again to its response.
+  std::function<Duration(const std::string& from, const std::string& to)> query_delay;
 
  private:
   struct Endpoint {

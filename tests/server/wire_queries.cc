@@ -9,6 +9,10 @@ namespace {
 
 constexpr Duration kAnswerDelay = std::chrono::milliseconds(1);
 
+Duration one_way_delay(const Wire& wire, const std::string& from, const std::string& to) {
+  return kAnswerDelay + (wire.query_delay ? wire.query_delay(from, to) : Duration());
+}
+
 Unexpected unreachable(const std::string& url) {
   return Unexpected(
       Error{Code::kUnavailable, "dial tcp " + url + ": connection refused", ECONNREFUSED});
@@ -33,13 +37,14 @@ void WireQueries::ask(const std::string& url, Duration timeout, Callback<T> done
   auto open = std::make_shared<Open<T>>(Open<T>{std::move(done)});
   cancels_.push_back([open] { open->settle(fail(Code::kCanceled, "stopped")); });
   wire_.after(timeout, [open, url] { open->settle(unreachable(url)); });
-  wire_.after(kAnswerDelay, [&wire = wire_, self = self_, url, open, handler = std::move(handler),
-                             fake = std::move(fake)] {
+  const Duration delay = one_way_delay(wire_, self_, url);
+  wire_.after(delay, [&wire = wire_, delay, self = self_, url, open, handler = std::move(handler),
+                      fake = std::move(fake)] {
     if (wire.connects && !wire.connects(self, url, false)) return;
     Server* server = wire.reach(self, url);
     if (server != nullptr) {
-      return handler(*server, [&wire, open](Result<T> answer) {
-        wire.after(kAnswerDelay, [open, answer = std::move(answer)]() mutable {
+      return handler(*server, [&wire, delay, open](Result<T> answer) {
+        wire.after(delay, [open, answer = std::move(answer)]() mutable {
           open->settle(std::move(answer));
         });
       });
@@ -130,14 +135,15 @@ void WireQueries::repair(const std::string& url, const cluster::RepairRequest& r
   auto open = std::make_shared<Open<std::string>>(Open<std::string>{std::move(done)});
   cancels_.push_back([open] { open->settle(fail(Code::kCanceled, "stopped")); });
   wire_.after(timeout, [open, url] { open->settle(unreachable(url)); });
-  wire_.after(kAnswerDelay, [&wire = wire_, self = self_, url, open, request] {
+  const Duration delay = one_way_delay(wire_, self_, url);
+  wire_.after(delay, [&wire = wire_, delay, self = self_, url, open, request] {
     if (wire.connects && !wire.connects(self, url, false)) return;
     if (wire.reach_fake(self, url) != nullptr) return open->settle(fail(Code::kNotFound, "404"));
     const cluster::RepairService service = wire.reach_repairs(self, url);
     if (!service) return open->settle(unreachable(url));
-    service(request, [&wire, open](Result<std::string> answer) {
+    service(request, [&wire, delay, open](Result<std::string> answer) {
       if (!answer) answer.error().code = Code::kInternal;
-      wire.after(kAnswerDelay,
+      wire.after(delay,
                  [open, answer = std::move(answer)]() mutable { open->settle(std::move(answer)); });
     });
   });

@@ -24,7 +24,9 @@ add_library(truss_simulator STATIC
   stalling_executor.cc
   trace.cc
   workloads.cc
-  ../../mvcc/checkpoint_comparison.cc)
+  ../../mvcc/checkpoint_comparison.cc
+  disk_queue.cc
+  service_check.cc)
 truss_resolve(simulated common common_testing recovery server snap schema mvcc wal waltool)
 target_link_libraries(truss_simulator PUBLIC ${simulated}
   PRIVATE truss_flags absl::btree absl::flat_hash_map absl::inlined_vector)
@@ -38,7 +40,7 @@ if(NOT TRUSS_SANITIZE)
   target_link_libraries(simulate PRIVATE ${JEMALLOC_LIBRARY})
 endif()
 truss_test(sim_cluster
-  SOURCES checks_test.cc simulation_test.cc
+  SOURCES checks_test.cc simulation_test.cc service_check_test.cc
   LINK simulator test_support)
 add_test(NAME sim_planted_bugs_apply COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs.py --check)
 add_test(NAME sim_output_error

@@ -35,7 +35,8 @@ Cluster::~Cluster() {
 }
 
 Host& Cluster::add_host() {
-  return hosts_.emplace_back(*this, std::string(1, static_cast<char>('a' + hosts_.size())));
+  return hosts_.emplace_back(*this, std::string(1, static_cast<char>('a' + hosts_.size())),
+                             configuration.sites[hosts_.size() % configuration.sites.size()]);
 }
 
 std::vector<Host*> Cluster::active_hosts() {

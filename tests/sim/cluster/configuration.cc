@@ -1,11 +1,16 @@
 #include "configuration.h"
 
+#include <algorithm>
 #include <sstream>
+#include <utility>
 
 namespace truss::simulator {
 namespace {
 
 using namespace std::chrono_literals;
+
+/// One seed in this many runs without faults. Such a seed costs as much CPU time as many others.
+constexpr int kFaultFreeOdds = 50;
 
 server::Config draw_member_settings(Dice& dice) {
   using enum server::CompatLevel;
@@ -69,6 +74,61 @@ void draw_faults(Dice& dice, const FaultSelection& faults, Configuration& out) {
   if (!pre_vote && !faults.forced[kOneWay]) out.fault_weights[kOneWay] = 0;
 }
 
+/// Replaces the faults and the extreme settings with a production load and the default settings.
+/// The steady puts need under half of the slowest disk's bandwidth, for the WAL and the database.
+void draw_fault_free_run(Dice& dice, Configuration& out) {
+  out.fault_weights = {};
+  out.initial_members = out.voters;
+  out.learners = out.membership_changes = out.kv_clients = out.lease_clients = 0;
+  out.disk_bytes = std::uint64_t{8} << 30;
+  out.disk_latency = std::min<Duration>(out.disk_latency, 5ms);
+  const server::Config drawn = std::exchange(out.member, {});
+  out.member.data_dir = drawn.data_dir;
+  out.member.compat = drawn.compat;
+  out.member.backend_initial_mmap_bytes = 512 << 20;  // A simulated file cannot exceed 1 GiB.
+  out.load =
+      Load{.duration = dice.between(8s, 14s),
+           .per_second = dice.one_of<Load::Puts>(
+               {{20, 1000}, {100, 1000}, {500, 300}, {100, 10'000}, {100, 10'000}, {80, 70'000}}),
+           .burst = dice.one_of<Load::Puts>({{}, {2000, 200}, {500, 10'000}, {12, 1'000'000}}),
+           .leases = dice.one_of({10, 300, 300, 2000, 5000, 15'000})};
+}
+
+/// Many seeds with faults keep fast surroundings, in which more requests fit between two faults.
+void draw_sites(Dice& dice, Configuration& out) {
+  const auto is_drawn = [&] { return out.load ? !dice.one_in(4) : dice.one_in(4); };
+  if (is_drawn()) {
+    // An operator who shortens the election timeout has peers that are nearer in proportion.
+    const Duration longest = std::min<Duration>(dice.one_of({30ms, 80ms, 150ms, 150ms}),
+                                                out.election_timeout() * 15 / 100);
+    const bool even = dice.one_in(2);
+    for (Site& site : out.sites) {
+      site.round_trip = even || dice.one_in(3) ? longest : dice.between(0s, longest / 4);
+    }
+  }
+  if (is_drawn()) {
+    const auto slowest = dice.one_of<DiskSpeed>({{120, 25}, {120, 25}, {500, 100}, {3000, 125}});
+    const bool even = dice.one_in(2);
+    for (Site& site : out.sites) site.disk = even || dice.one_in(2) ? slowest : DiskSpeed();
+  }
+}
+
+void describe_sites(const Configuration& configuration, std::ostream& out) {
+  char host = 'a';
+  for (const Site& site : configuration.sites) {
+    out << (host == 'a' ? "\nsites: " : "; ") << host << ' ' << site.round_trip / 1ms << " ms";
+    ++host;
+    if (site.disk.iops == 0) continue;
+    out << ", " << site.disk.iops << " IOPS, " << site.disk.megabytes_per_second << " MB/s";
+  }
+}
+
+void describe_load(const Load& load, std::ostream& out) {
+  out << "\nload for " << load.duration / 1ms << " ms: " << load.per_second.count << " puts/s of "
+      << load.per_second.bytes << " bytes, bursts of " << load.burst.count << " puts of "
+      << load.burst.bytes << " bytes, " << load.leases << " leases";
+}
+
 }  // namespace
 
 Configuration draw_configuration(Dice dice, const FaultSelection& faults) {
@@ -88,6 +148,9 @@ Configuration draw_configuration(Dice dice, const FaultSelection& faults) {
   if (!dice.one_in(4)) out.member.checkpoint_min_bytes = 16 << 10;
   out.member.wal_min_skipped_bytes = 0;
   out.member.map_populate = !dice.one_in(3);
+  const bool skips_faults = dice.one_in(kFaultFreeOdds) && faults.forced.none() && !faults.nearby;
+  if (skips_faults || faults.allowed.none()) draw_fault_free_run(dice, out);
+  if (!faults.nearby) draw_sites(dice, out);
   return out;
 }
 
@@ -104,8 +167,13 @@ std::string Configuration::describe() const {
       << (member.wal_segment_bytes >> 10) << " KiB segments, batches of "
       << member.backend_batch_interval / 1ms << " ms or " << member.backend_batch_limit
       << " operations\nclients: " << kv_clients << " key-value, " << lease_clients << " lease, "
-      << watch_clients << " watch, on " << keys << " keys\nfaults for " << fault_phase / 1ms
-      << " ms:";
+      << watch_clients << " watch, on " << keys << " keys";
+  describe_sites(*this, out);
+  if (load) {
+    describe_load(*load, out);
+    return out.str();
+  }
+  out << "\nfaults for " << fault_phase / 1ms << " ms:";
   for (const FaultClass& c : fault_classes()) {
     if (uses(c.fault)) out << ' ' << c.name;
   }

@@ -1,9 +1,11 @@
 #pragma once
 
 #include <array>
+#include <optional>
 #include <string>
 
 #include "dice.h"
+#include "disk_queue.h"
 #include "fault_model.h"
 #include "truss/server/config.h"
 
@@ -22,6 +24,25 @@ enum class Action : std::uint8_t {
   kCount,
 };
 
+/// The surroundings of one host.
+struct Site {
+  Duration round_trip{};  ///< between two hosts, the longer of their round trips applies
+  DiskSpeed disk{};
+};
+
+/// What the clients send in a run without faults, beside a light load on every voter.
+struct Load {
+  struct Puts {
+    int count = 0;
+    int bytes = 0;  ///< of each value
+  };
+
+  Duration duration{};
+  Puts per_second{};
+  Puts burst{};    ///< sent all at once, twice in a run
+  int leases = 0;  ///< kept alive by one client
+};
+
 /// Everything that a seed decides before the run begins.
 struct Configuration {
   int voters = 3;
@@ -33,6 +54,8 @@ struct Configuration {
   std::uint64_t disk_bytes = 0;
   Duration disk_latency{};
   Duration network_latency{};
+  std::array<Site, 5> sites{};  ///< of the hosts in their order; further hosts reuse them
+  std::optional<Load> load;     ///< set only in a run without faults
 
   int keys = 0;
   int kv_clients = 0;

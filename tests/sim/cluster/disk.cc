@@ -23,7 +23,10 @@ class ScopedFlag {
 
 }  // namespace
 
-Disk::Disk(std::uint64_t capacity_bytes) : SimVolume(capacity_bytes) { wipe(); }
+Disk::Disk(std::uint64_t capacity_bytes, const Clock& clock, DiskSpeed speed)
+    : SimVolume(capacity_bytes), queue_(clock, speed) {
+  wipe();
+}
 
 void Disk::attach(std::unique_ptr<testing::SimFileSystem> files) {
   const ScopedFlag own(own_access_);
@@ -38,6 +41,7 @@ std::optional<testing::SimFault> Disk::intercept(const testing::SimOp& op) {
     if (auto fault = trap(op)) return fault;
   }
   const ScopedFlag own(own_access_);
+  queue_.observe(op);
   return account(*files_, op);
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "dice.h"
+#include "disk_queue.h"
 #include "recovery/sim_volume.h"
 #include "truss/common/testing/sim_file_system.h"
 
@@ -16,9 +17,11 @@ class Disk final : public testing::SimVolume {
  public:
   enum class Part : std::uint8_t { kWal, kDatabase };
 
-  explicit Disk(std::uint64_t capacity_bytes);
+  Disk(std::uint64_t capacity_bytes, const Clock& clock, DiskSpeed speed);
 
   testing::SimFileSystem& files() { return *files_; }
+  /// See DiskQueue::backlog().
+  Duration backlog() const { return queue_.backlog(); }
 
   /// Another program takes all free space. A greedy one also takes what becomes free later.
   void fill(bool greedy);
@@ -51,6 +54,7 @@ class Disk final : public testing::SimVolume {
   bool is_sync_recorded(const std::string& path, std::size_t last);
 
   std::unique_ptr<testing::SimFileSystem> files_;
+  DiskQueue queue_;
   int fillers_ = 0;
   bool has_greedy_filler_ = false;
   bool own_access_ = false;  ///< whether the current operation comes from this class

@@ -71,7 +71,8 @@ Result<FaultSelection> parse_faults(std::string_view list) {
   for (std::size_t at = 0; at <= list.size();) {
     const std::string_view word = list.substr(at, list.find(',', at) - at);
     at += word.size() + 1;
-    bool known = false;
+    if (word == "nearby") selection.nearby = true;
+    bool known = word == "none" || word == "nearby";
     for (std::size_t i = 0; i < kFaultCount; ++i) {
       const bool named = word == kClasses[i].name;
       if (!named && word != "all" && !(word == "default" && kClasses[i].survived)) continue;

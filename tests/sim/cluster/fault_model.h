@@ -83,9 +83,11 @@ std::string_view name_of(Fault fault);
 struct FaultSelection {
   std::bitset<kFaultCount> allowed;  ///< each seed draws a subset of these
   std::bitset<kFaultCount> forced;   ///< every seed uses these
+  bool nearby = false;  ///< every seed has nearby peers, unlimited disks and the allowed faults
 };
 
-/// Parses a comma-separated list of `default`, `all` and class names. A named class is forced.
+/// Parses a comma-separated list of `default`, `all`, `none`, `nearby` and class names. A named
+/// class is forced.
 Result<FaultSelection> parse_faults(std::string_view list);
 
 }  // namespace truss::simulator

@@ -21,13 +21,13 @@ void write_back_sync_record(Disk& disk) {
 
 }  // namespace
 
-Host::Host(Cluster& cluster, const std::string& host_name)
+Host::Host(Cluster& cluster, const std::string& host_name, const Site& site)
     : name(host_name),
       url("http://" + name + ":2380"),
       config(cluster.configuration.member),
       dice(cluster.dice("host " + name)),
       logger(cluster.trace, name),
-      disk(cluster.configuration.disk_bytes),
+      disk(cluster.configuration.disk_bytes, cluster.scheduler.world().clock(), site.disk),
       wal{.latency = cluster.configuration.disk_latency},
       database{.latency = cluster.configuration.disk_latency},
       cluster_(cluster),
@@ -35,6 +35,7 @@ Host::Host(Cluster& cluster, const std::string& host_name)
   config.name = name;
   config.advertise_peer_urls = {url};
   config.advertise_client_urls = {"http://" + name + ":2379"};
+  cluster.network.set_round_trip(url, site.round_trip);
   if (cluster.configuration.uses(Fault::kEtcdLeader) && dice.one_in(2)) {
     cluster.trace.count_fault(Fault::kEtcdLeader, name);
     cluster.network.disguise_as_etcd(url);

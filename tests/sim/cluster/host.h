@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "configuration.h"
 #include "disk.h"
 #include "member_process.h"
 #include "trace.h"
@@ -19,7 +20,7 @@ struct Stall {
 /// exit that no fault explains fails the run.
 class Host {
  public:
-  Host(Cluster& cluster, const std::string& host_name);
+  Host(Cluster& cluster, const std::string& host_name, const Site& site);
   ~Host();
 
   /// Returns null while the member is down.

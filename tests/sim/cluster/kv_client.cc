@@ -97,9 +97,11 @@ struct ResultCollector {
 Record to_record(const mvcc::KeyValue& stored) {
   schema::KeyValueView view = stored.kv;
   const ByteView value = view.value;
-  view.value = value.substr(0, value.find_last_not_of(kPadding) + 1);
+  view.value = value.substr(0, value.find(kPadding));
+  const ByteView padding = value.substr(view.value.size());
+  const bool is_uniform = padding.empty() || padding.starts_with(padding.substr(1));
   Record record(view);
-  if (view.value.size() > 32 || padding_of(record.value) != value.size() - view.value.size()) {
+  if (view.value.size() > 32 || !is_uniform || padding_of(record.value) != padding.size()) {
     record.value = "<corrupt value with CRC " + std::to_string(crc32c(value)) + ">";
   }
   return record;
@@ -114,16 +116,40 @@ Step KvClient::new_put(std::string key, int padding_bytes) {
 Result<Response> KvClient::send(Host& host, const Request& request, Duration timeout) {
   const Connection connection(host);
   if (!is_usable(connection)) return Cluster::connection_lost();
-  History& history = cluster_.history;
-  Trace& trace = cluster_.trace;
-  Operation& operation = history.operations.emplace_back(
-      Operation{request, host.name, cluster_.scheduler.now(), history.acknowledged});
-  if (trace.enabled()) trace.note(name_, "-> " + host.name + ": " + describe(request));
+  Operation& operation = record_request(host, request);
   Result<Response> result =
       request.is_read() ? read(connection, request, timeout) : write(connection, request, timeout);
+  record_result(operation, result);
+  return result;
+}
+
+void KvClient::start_write(Host& host, const Request& request,
+                           server::AnswerCallback<Response> done) {
+  if (!accepts_clients(host)) return done(Cluster::connection_lost());
+  Operation& operation = record_request(host, request);
+  host.process()->call([&] {
+    propose(*host.server(), request,
+            [this, &operation, respond = std::move(done)](Result<Response> result) mutable {
+              record_result(operation, result);
+              respond(std::move(result));
+            });
+  });
+}
+
+Operation& KvClient::record_request(const Host& host, const Request& request) {
+  Trace& trace = cluster_.trace;
+  if (trace.enabled()) trace.note(name_, "-> " + host.name + ": " + describe(request));
+  return cluster_.history.operations.emplace_back(
+      Operation{request, host.name, cluster_.scheduler.now(), cluster_.history.acknowledged});
+}
+
+void KvClient::record_result(Operation& operation, const Result<Response>& result) {
+  History& history = cluster_.history;
+  Trace& trace = cluster_.trace;
+  const Request& request = operation.request;
   if (trace.enabled()) {
-    trace.note(name_,
-               "<- " + host.name + ": " + (result ? describe(*result) : result.error().message));
+    trace.note(name_, "<- " + operation.member + ": " +
+                          (result ? describe(*result) : result.error().message));
   }
   if (result) {
     operation.response = *result;
@@ -134,11 +160,10 @@ Result<Response> KvClient::send(Host& host, const Request& request, Duration tim
   } else if (mvcc::errors::is(result.error(), mvcc::errors::compacted())) {
     trace.reach("read of a compacted revision");
     if (request.revision == 0 || request.revision >= history.compaction_sent) {
-      trace.fail("wrong data", host.name + " rejected \"" + describe(request) +
+      trace.fail("wrong data", operation.member + " rejected \"" + describe(request) +
                                    "\" as compacted, but no client compacted that revision");
     }
   }
-  return result;
 }
 
 Result<Response> KvClient::read(const Connection& connection, const Request& request,
@@ -158,27 +183,32 @@ Result<Response> KvClient::read(const Connection& connection, const Request& req
 
 Result<Response> KvClient::write(const Connection& connection, const Request& request,
                                  Duration timeout) {
+  return cluster_.call<Response>(connection, timeout, [&](server::Server& server, auto done) {
+    propose(server, request, std::move(done));
+  });
+}
+
+void KvClient::propose(server::Server& server, const Request& request,
+                       server::AnswerCallback<Response> done) {
   const bool txn = !request.comparisons.empty();
   const bool put = !txn && request.success.front().kind == Step::Kind::kPut;
   const server::Op op = txn ? server::Op::kTxn : put ? server::Op::kPut : server::Op::kDeleteRange;
   const std::string body = txn ? encode_txn(request) : encode_step(request.success.front());
-  // Simulated requests are few and small, so their cost is exaggerated to make admission queue
-  // them.
+  // In a run with faults, requests are few and small, so their cost is exaggerated to make
+  // admission queue them.
   server::Requester requester = requester_;
-  requester.work = std::chrono::microseconds(10 * body.size());
-  return cluster_.call<Response>(connection, timeout, [&](server::Server& server, auto done) {
-    if (server.kv().write_admission_stats().queued > 0)
-      cluster_.trace.reach("write that waits for admission");
-    server.kv().propose(
-        op, body, {},
-        [done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
-          if (!applied) return done(Unexpected(applied.error()));
-          Response response{.revision = applied->revision};
-          std::visit(ResultCollector{response}, applied->result);
-          done(std::move(response));
-        },
-        requester);
-  });
+  if (!cluster_.configuration.load) requester.work = std::chrono::microseconds(10 * body.size());
+  if (server.kv().write_admission_stats().queued > 0)
+    cluster_.trace.reach("write that waits for admission");
+  server.kv().propose(
+      op, body, {},
+      [done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
+        if (!applied) return done(Unexpected(applied.error()));
+        Response response{.revision = applied->revision};
+        std::visit(ResultCollector{response}, applied->result);
+        done(std::move(response));
+      },
+      requester);
 }
 
 }  // namespace truss::simulator

@@ -24,8 +24,15 @@ class KvClient {
   Step new_put(std::string key, int padding_bytes);
   /// Blocks the calling fiber for at most `timeout`.
   Result<Response> send(Host& host, const Request& request, Duration timeout);
+  /// Sends a write and returns immediately. `done` runs on a thread of the member, and this object
+  /// must live until then.
+  void start_write(Host& host, const Request& request, server::AnswerCallback<Response> done);
 
  private:
+  Operation& record_request(const Host& host, const Request& request);
+  void record_result(Operation& operation, const Result<Response>& result);
+  void propose(server::Server& server, const Request& request,
+               server::AnswerCallback<Response> done);
   Result<Response> read(const Connection& connection, const Request& request, Duration timeout);
   Result<Response> write(const Connection& connection, const Request& request, Duration timeout);
 

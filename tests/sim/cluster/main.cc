@@ -21,7 +21,9 @@ Runs whole clusters in simulated time, with one configuration and fault schedule
   --trace          print the timeline of the seed given with --seed
   --faults LIST    the fault classes, separated by commas (default "default"). Each seed draws
                    from the classes in "default" or "all", and always enables a class given by name.
-                   Some classes need others: orphaned-alarm occurs only with full-disk
+                   Some classes need others: orphaned-alarm occurs only with full-disk.
+                   "none" runs every seed without faults, under a production load. Adding "nearby"
+                   turns off distant peers, limited disks and the occasional seed without faults
   --list-faults    print the fault classes and exit
   --keep-going     report every failing seed instead of stopping at the first
   --jobs N         the number of seeds to run concurrently (default: one per core)

@@ -122,9 +122,11 @@ std::unique_ptr<Executor> MemberProcess::make_executor(const std::string& name) 
   if (name.starts_with("wal")) own = &host_.wal;
   if (name == "backend" || name == "snapshot") own = &host_.database;
   if (name == "apply") own = &host_.apply;
-  const auto delay = [&cpu = host_.cpu, own]() -> std::optional<Duration> {
+  const bool writes = own == &host_.wal || own == &host_.database || name == "checkpoint";
+  const auto delay = [&cpu = host_.cpu, &disk = host_.disk, own,
+                      writes]() -> std::optional<Duration> {
     if (cpu.stuck > 0 || (own && own->stuck > 0)) return std::nullopt;
-    return cpu.latency + (own ? own->latency : Duration());
+    return cpu.latency + (own ? own->latency : Duration()) + (writes ? disk.backlog() : Duration());
   };
   return std::make_unique<StallingExecutor>(cluster_.scheduler, member_.make_executor(name), delay);
 }

@@ -38,6 +38,7 @@ Network::Network(testing::SimRuntime& world, Trace& trace, const Configuration& 
   };
   wire_.route = std::bind_front(&Network::route, this);
   wire_.connects = std::bind_front(&Network::connects, this);
+  wire_.query_delay = std::bind_front(&Network::distance, this);
   wire_.pace(latency_);
   dial_peers();
 }
@@ -93,10 +94,16 @@ std::optional<Duration> Network::route(const std::string& from, const std::strin
   if (path.lossy > 0 && dice_.one_in(5)) return std::nullopt;
   check_delivery(to, message);
   if (path.lossy > 0 && dice_.one_in(4)) {
-    return dice_.between(latency_, std::chrono::milliseconds(dice_.one_in(5) ? 3000 : 200));
+    return distance(from, to) +
+           dice_.between(latency_, std::chrono::milliseconds(dice_.one_in(5) ? 3000 : 200));
   }
-  path.last_arrival = std::max(path.last_arrival, now + dice_.between(latency_ / 2, latency_));
+  path.last_arrival =
+      std::max(path.last_arrival, now + distance(from, to) + dice_.between(latency_ / 2, latency_));
   return path.last_arrival - now;
+}
+
+Duration Network::distance(const std::string& from, const std::string& to) {
+  return std::max({round_trips_[from] / 2, round_trips_[to] / 2, latency_}) - latency_;
 }
 
 bool Network::connects(const std::string& from, const std::string& to, bool bulk) {

@@ -38,6 +38,8 @@ class Network {
   /// Both arguments are peer URLs.
   Link& link(const std::string& from, const std::string& to) { return links_[from][to]; }
   ResourceCheck& resource_check() { return resource_check_; }
+  /// See Site::round_trip.
+  void set_round_trip(const std::string& url, Duration time) { round_trips_[url] = time; }
   /// Makes the member at `url` look like etcd to its followers.
   void disguise_as_etcd(const std::string& url) { etcd_members_.insert(url); }
   /// The process at `url` has ended.
@@ -50,6 +52,8 @@ class Network {
  private:
   std::optional<Duration> route(const std::string& from, const std::string& to,
                                 const raft::Message& message);
+  /// Returns the one-way delay that distance adds to the latency between nearby hosts.
+  Duration distance(const std::string& from, const std::string& to);
   void check_delivery(const std::string& to, const raft::Message& message);
   bool connects(const std::string& from, const std::string& to, bool bulk);
 
@@ -69,6 +73,7 @@ class Network {
   std::set<std::string> etcd_members_;
   std::map<raft::NodeId, std::string> urls_;  ///< of the members that have exchanged heartbeats
   std::map<std::string, std::map<std::string, Link>> links_;
+  std::map<std::string, Duration> round_trips_;
   server::testing::Wire wire_;
 };
 

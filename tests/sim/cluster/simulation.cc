@@ -8,6 +8,7 @@
 #include "administrator.h"
 #include "faults.h"
 #include "kv_client.h"
+#include "service_check.h"
 #include "truss/bolt/verify.h"
 #include "workloads.h"
 
@@ -59,6 +60,7 @@ class Simulation {
  private:
   void direct() {
     if (!finish(administer([this] { administrator_.grow(); }))) return;
+    if (cluster_.configuration.load) return serve_without_faults();
     trace_.note("phase", "faults");
     auto changes = administer([this] { administrator_.change_membership(); });
     faults_.run_fault_phase();
@@ -83,6 +85,14 @@ class Simulation {
     trace_.note("phase", "convergence");
     check_convergence();
     check_corruption_has_not_spread();
+  }
+
+  void serve_without_faults() {
+    trace_.note("phase", "load");
+    service_check_.emplace(cluster_, *cluster_.configuration.load).run();
+    trace_.reach("load served without faults");
+    trace_.note("phase", "convergence");
+    check_convergence();
   }
 
   /// Only then may the cluster stay down. A member must have said that it has no good copy.
@@ -259,6 +269,7 @@ class Simulation {
   Administrator administrator_{cluster_};
   Workloads workloads_{cluster_};
   KvClient prober_{cluster_, "probe"};
+  std::optional<ServiceCheck> service_check_;
   bool administering_ = false;
   std::string stuck_;         ///< the liveness check that failed
   bool awaits_copy_ = false;  ///< see member_awaits_copy(); at the time of that failure

@@ -20,6 +20,8 @@ struct Outcome {
 /// 2. A minority of the voters stays broken. The others must serve, and all clients must progress.
 /// 3. All faults end. Every member must serve, all leases must expire, and the hashes must match.
 ///
+/// In a run without faults, the load of ServiceCheck replaces the first two phases.
+///
 /// The safety checks cover the whole run. `progress`, if given, follows the statistics during the
 /// run, so that they survive a crash.
 Outcome simulate(std::uint64_t seed, const FaultSelection& faults, TraceSink sink = nullptr,

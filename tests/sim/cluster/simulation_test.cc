@@ -56,15 +56,21 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
   }
 }
 
+TEST_CASE("without faults, no request fails, no lease is lost and no member stops serving") {
+  const std::uint64_t seeds = test_support::usual_share(kRegressionSeeds / 20);
+  CHECK(times_reached(check_seeds("none", 1, seeds), "load served without faults") == seeds);
+}
+
+// These seeds found their bugs with nearby peers and unlimited disks.
 TEST_CASE("the seeds that have found a bug pass") {
   for (const std::uint64_t seed :
        {100'963,   101'307,   200'619,    201'290,    202'061,    230'087,    240'191,   880'265,
         1'000'982, 2'004'034, 2'004'368,  2'016'042,  5'007'052,  6'013'082,  9'107'828, 9'211'114,
         9'221'380, 9'228'909, 31'025'633, 31'103'372, 31'110'748, 31'127'350, 41'000'859}) {
-    check_seeds("default", seed, 1);
+    check_seeds("default,nearby", seed, 1);
   }
   for (const std::uint64_t seed : {220'467, 220'489}) {
-    check_seeds("default,wipe,wipe-with-rejoin", seed, 1);
+    check_seeds("default,nearby,wipe,wipe-with-rejoin", seed, 1);
   }
 }
 

@@ -44,6 +44,7 @@ constexpr RareState kRareStates[] = {
     {"watch queue full"},
     {"read of a compacted revision"},
     {"write that waits for admission"},
+    {"load served without faults"},
 };
 static_assert(std::size(kRareStates) <= Statistics().states.size());
 
