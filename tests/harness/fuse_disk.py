@@ -21,6 +21,21 @@ OPERATIONS = {1: "lookup", 2: "forget", 3: "getattr", 4: "setattr", 9: "mkdir", 
 OPENED = bytes(16)
 
 
+def mount(path, root_mode):
+    """Mounts a FUSE file system whose root has this type and mode, and returns the descriptor on which its requests arrive."""
+    device = os.open("/dev/fuse", os.O_RDWR)
+    if ctypes.CDLL(None).mount(b"truss", os.fsencode(path), b"fuse", 0, f"fd={device},rootmode={root_mode:o},user_id=0,group_id=0".encode()):
+        raise OSError("cannot mount a FUSE file system")
+    return device
+
+
+def reply(device, request_id, body=b"", error=0):
+    try:
+        os.writev(device, [struct.pack("<IiQ", 16 + len(body), -error, request_id), body])
+    except FileNotFoundError:  # The caller has been killed.
+        pass
+
+
 def name_at(body, offset=0):
     return body[offset:].split(b"\0")[0]
 
@@ -61,10 +76,7 @@ class Disk:
             self.reply(self.request_id, error=error.errno)
 
     def reply(self, request_id, body=b"", error=0):
-        try:
-            os.write(self.device, struct.pack("<IiQ", 16 + len(body), -error, request_id) + body)
-        except FileNotFoundError:  # The caller has been killed.
-            pass
+        reply(self.device, request_id, body, error)
 
     def fault(self, name, node):
         """Returns the value of a fault if it applies to this file, or None."""
@@ -154,9 +166,7 @@ class Disk:
 
 
 def main(backing, mount_point):
-    device = os.open("/dev/fuse", os.O_RDWR)
-    if ctypes.CDLL(None).mount(b"faulty", mount_point.encode(), b"fuse", 0, f"fd={device},rootmode=40000,user_id=0,group_id=0".encode()):
-        sys.exit("cannot mount a FUSE file system")
+    device = mount(mount_point, stat.S_IFDIR)
     print("mounted", flush=True)
     Disk(device, backing).serve()
 

@@ -1,9 +1,12 @@
 """The owner of a test's directories, ports and processes."""
 import contextlib
+import ctypes
 import functools
 import itertools
+import multiprocessing
 import os
 import shutil
+import signal
 import tempfile
 from pathlib import Path
 
@@ -13,6 +16,8 @@ from .member import Member
 from .ports import Ports
 from .process import Process
 from .programs import TRUSS
+
+PR_SET_PDEATHSIG = 1
 
 
 class Lab:
@@ -55,6 +60,18 @@ class Lab:
         """Starts any program in the background. `options` go to subprocess.Popen."""
         self.processes.append(Process(command, self.unique_path(Path(command[0]).name, ".log"), env))
         return self.processes[-1].launch(**options)
+
+    def fork(self, function):
+        """Calls a function in a child process. The child outlives the programs and any cleanup that is deferred later, even after Ctrl-C."""
+        def body():
+            ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+            for number in signal.SIGINT, signal.SIGTERM:
+                signal.signal(number, signal.SIG_IGN)
+            function()
+        child = multiprocessing.get_context("fork").Process(target=body)
+        child.start()
+        self.defer(child.join)
+        self.defer(child.kill)
 
     def member(self, kind=TRUSS, *flags, start=True, **options):
         """Returns a single-member cluster that serves, or with start=False one that has not been launched. See Member for `options`."""

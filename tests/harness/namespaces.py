@@ -1,4 +1,5 @@
 """Moves this process into mount and network namespaces of its own, where it may mount file systems and drop packets."""
+import contextlib
 import ctypes
 import os
 import shutil
@@ -8,6 +9,7 @@ from pathlib import Path
 from .programs import Unavailable
 
 CLONE_NEWNS, CLONE_NEWUSER, CLONE_NEWNET = 0x20000, 0x10000000, 0x40000000
+OWN_NETWORK = "/proc/thread-self/ns/net"
 _entered = False
 
 
@@ -23,6 +25,21 @@ def enter():
     _entered = True
     configure("mount --make-rprivate /", "no mount namespaces here")
     configure("ip link set lo up", "no network namespaces here")
+
+
+@contextlib.contextmanager
+def other_network(descriptor=None):
+    """Runs the block in the network namespace of a file descriptor, or else in a new one, which lasts while an open file refers to it."""
+    require()
+    libc = ctypes.CDLL(None)
+    with open(OWN_NETWORK) as own:
+        if (libc.unshare(CLONE_NEWNET) if descriptor is None else libc.setns(descriptor, CLONE_NEWNET)) != 0:
+            raise Unavailable("no network namespaces here")
+        try:
+            yield
+        finally:
+            if libc.setns(own.fileno(), CLONE_NEWNET) != 0:
+                raise OSError("cannot return to the test's network namespace")
 
 
 def configure(command, reason=None):

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness import namespaces
+from harness.limited_disk import loop_device
 
 from . import machine, production
 from .production import LOADS, Load
@@ -22,11 +23,8 @@ class LoopDisk:
         machine.run("truncate", f"--size={IMAGE_BYTES}", image)
         # Lazy initialization would write to the device during the measurement.
         machine.run("mkfs.ext4", "-q", "-b", 4096, "-O", "has_journal", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
-        device = Path(machine.run("losetup", "--find", "--show", f"--sector-size={sector_bytes}", image).strip())
-        try:
+        with loop_device(image, f"--sector-size={sector_bytes}") as device:
             namespaces.configure(["mount", device, path], "cannot mount a loop device")
-        finally:
-            machine.run("losetup", "--detach", device)  # A mounted device is detached when it is unmounted.
         lab.defer(namespaces.configure, ["umount", "--lazy", path])
         self.statistics = Path("/sys/class/block", device.name, "stat")
 

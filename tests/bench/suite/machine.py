@@ -44,9 +44,10 @@ def run(*command: object) -> str:
 
 
 def build(targets: str) -> None:
-    """Fetches etcdctl and builds the given targets of the release preset. Does nothing if TRUSS_BIN selects other programs."""
+    """Fetches etcdctl and HAProxy, and builds the given targets of the release preset. Does nothing if TRUSS_BIN selects other programs."""
     if "TRUSS_BIN" not in os.environ:
-        script = f"source {harness.SOURCE}/scripts/lib/common.sh; install_missing build test run; oracle || exit 1; build release {targets}"
+        script = (f"source {harness.SOURCE}/scripts/lib/common.sh; install_missing build test run; oracle || exit 1; "
+                  f"unpack_load_balancers || true; build release {targets}")
         subprocess.run(["bash", "-c", script], check=True)
 
 

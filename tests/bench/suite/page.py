@@ -1,8 +1,9 @@
-"""Generates the performance page, the README's chart and the README's figures from the saved results and template.md."""
+"""Generates the performance pages, the README's chart and the README's figures from the saved results and the templates."""
 import re
+import statistics
 import string
 import textwrap
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from . import chart
 from .noisy import BASIC_SETUP, SETUPS
 from .production import LOADS, OVERLOADED_MS
 from .results import Results
+from .scenarios import SCENARIOS
 
 NOISY_CORES = 0.35
 COMMIT = re.compile(r" \(commit [^)]*\)")
@@ -37,6 +39,8 @@ LARGE_OBJECTS = {"fill_mb_per_s": "Initial load (MB/s)", "db_gb": "Database size
                  "anonymous_mb": "Anonymous memory (MB)"}
 IDLE = {"elections": "Leader elections", "median_anonymous_mb": "Anonymous memory of the median member at the end (MB)",
         "peak_anonymous_mb": "Highest anonymous memory of any member (MB)", "cpu_ms_per_s": "CPU time of all members together (ms/s)"}
+UNITS = {"_ms": " (ms)", "_seconds": " (s)", "_per_s": "/s", "_mb": " (MB)", "_iops": " IOPS"}
+INCIDENTS = {"failed": "failures", "elections": "elections", "unfinished_runs": "unfinished runs"}
 SERVERS = {"truss": "Truss", "etcd": "etcd"}
 
 
@@ -64,14 +68,20 @@ def provenance(section: str, results: Results) -> str:
     """Returns the paragraph that says how a section was measured."""
     if not results.runs:
         return f"`tests/bench/report {section}` has no saved results."
-    options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items() if name != "noises")
+    options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items()
+                      if name not in ("noises", "scenarios"))
     versions = " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
     lines = [f"Measured with `tests/bench/report {section}{options}`, on {versions}."]
+    if not results.archive:
+        lines.append("Truss was not the archive's build.")
+    if any("version" in run for run in results.runs):
+        lines.append("Some cases used an earlier commit.")
     if results.other_cores > NOISY_CORES:
         lines.append(f"Other processes used {results.other_cores} cores on average.")
     for server in servers_of(results):
         if failures := results.failures(server):
-            lines.append(f"{SERVERS[server]} had {failures:,} failed requests or missing watch events.")
+            losses = "lost leases" if section == "environments" else "missing watch events"
+            lines.append(f"{SERVERS[server]} had {failures:,} failed requests or {losses}.")
         if any(run["server"] == server and run.get("compaction_finished") == 0 for run in results.runs):
             lines.append(f"{SERVERS[server]} was still compacting when the measurement ended.")
     return "\n".join(lines)
@@ -159,6 +169,46 @@ def noisy_clients(results: Results) -> str:
                  ([case, *(cell(case, "truss", setup) for setup in SETUPS), cell(case, "etcd", BASIC_SETUP)] for case in results.cases))
 
 
+def is_worse(figure: str, truss: list[float], etcd: list[float]) -> bool:
+    """Whether Truss is worse than etcd beyond the spread of the rounds. Incidents are rare, so each one counts."""
+    if figure in INCIDENTS:
+        return sum(truss) > sum(etcd)
+    return bool(truss and etcd) and (max(truss) < min(etcd) if figure.endswith("_per_s") else min(truss) > max(etcd))
+
+
+def spread(values: list[float]) -> str:
+    return f"{number(statistics.median(values))} ({number(min(values))}–{number(max(values))})" if values else "–"
+
+
+def scenario_rows(results: Results, case: str) -> Iterator[list[str]]:
+    figures = dict.fromkeys(figure for run in results.runs if run["case"] == case for figure in run)
+    titles = {figure: figure.removesuffix(suffix).replace("_", " ") + unit
+              for figure in figures for suffix, unit in UNITS.items() if figure.endswith(suffix)}
+    label = case
+    for figure, title in (titles | INCIDENTS).items():
+        truss, etcd = (results.values(case, server, figure) for server in SERVERS)
+        if figure not in INCIDENTS or any(truss + etcd):
+            yield [label, title, spread(truss), spread(etcd), ratio(results.ratio(case, figure)) + " **worse**" * is_worse(figure, truss, etcd)]
+            label = ""
+
+
+def environments_table(results: Results) -> str:
+    rows = [row for case in SCENARIOS for row in scenario_rows(results, case)]
+    return table(["Scenario", "Figure", *SERVERS.values(), "Truss ÷ etcd"], rows) if rows else ""
+
+
+def environments_page(results: Results) -> str:
+    scenarios = ([name + " *" * scenario.alone, scenario.description] for name, scenario in SCENARIOS.items()
+                 if not scenario.extra or name in results.cases)
+    machine = f"\nMachine: {results.machine.partition(', data on')[0]}." * bool(results.runs)
+    return fill_template("environments.md", {"scenarios": table(["Scenario", "Description"], scenarios), "results": environments_table(results),
+                                             "source": provenance("environments", results) + machine})
+
+
+def fill_template(name: str, blocks: dict[str, str]) -> str:
+    return re.sub(r"\n{3,}", "\n\n", string.Template(Path(__file__).with_name(name).read_text()).substitute(blocks))
+
+
 def overloads(results: Results) -> str:
     """Returns a sentence for each load at which a server's requests queued up."""
     return "".join(f' {SERVERS[server]} could not keep up with the load "{case}" on the test machine.'
@@ -199,8 +249,8 @@ def generate() -> dict[Path, str]:
     rows = [chart.Row(case, load_text(production, case), [chart_ratio(production, disk, case, figure) for figure in chart.PANELS])
             for case in production.cases if not is_overloaded(production, case, "etcd")]
     readme = (SOURCE / "README.md").read_text()
-    text = string.Template(Path(__file__).with_name("template.md").read_text()).substitute(blocks)
-    return {SOURCE / "docs/reference/performance.md": re.sub(r"\n{3,}", "\n\n", text),
+    return {SOURCE / "docs/reference/performance.md": fill_template("template.md", blocks),
+            SOURCE / "docs/reference/environments.md": environments_page(Results.load("environments")),
             SOURCE / "docs/comparison.svg": chart.draw(production.versions["etcd"], rows),
             SOURCE / "README.md": README_FIGURES.sub(lambda match: match[1] + headline(production) + match[2], readme)}
 

@@ -8,7 +8,7 @@ from harness import SOURCE
 
 DIRECTORY = SOURCE / "docs/bench"
 
-# One measurement. "server" is "truss", "etcd", "before" or "floor", and "case" is the load. The other values are numbers.
+# One measurement. "server" is "truss", "etcd", "before" or "floor", and "case" is the load. The figures are numbers.
 Run = dict[str, Any]
 
 
@@ -20,6 +20,7 @@ class Results:
     versions: dict[str, str]
     settings: dict[str, Any]
     runs: list[Run]
+    archive: bool = True  # Whether Truss was the `member` of the release archive.
 
     @classmethod
     def load(cls, section: str) -> "Results":
@@ -33,12 +34,29 @@ class Results:
         runs = ",\n".join(f"  {json.dumps(run)}" for run in self.runs)
         (DIRECTORY / f"{section}.json").write_text(f'{{\n{fields} "runs": [\n{runs}\n ]\n}}\n')
 
+    def add_other_cases(self, earlier: "Results") -> None:
+        """Adds the runs of the cases that only `earlier` has. A run of another version than `versions` names its own."""
+        kept = [run for run in earlier.runs if run["case"] not in self.cases]
+        for run in kept:
+            if (version := earlier.versions[run["server"]]) != self.versions.get(run["server"]):
+                run.setdefault("version", version)
+        if kept:
+            order = earlier.cases + self.cases
+            self.runs = sorted(kept + self.runs, key=lambda run: order.index(run["case"]))
+            self.versions = earlier.versions | self.versions
+            self.other_cores, self.archive = max(self.other_cores, earlier.other_cores), self.archive and earlier.archive
+            if "jobs" in self.settings:
+                self.settings["jobs"] = max(self.settings["jobs"], earlier.settings["jobs"])
+
     @property
     def cases(self) -> list[str]:
         return list(dict.fromkeys(run["case"] for run in self.runs))
 
+    def values(self, case: str, server: str, figure: str) -> list[float]:
+        return [run[figure] for run in self.runs if (run["case"], run["server"]) == (case, server) and figure in run]
+
     def median(self, case: str, server: str, figure: str) -> float | None:
-        values = [run[figure] for run in self.runs if (run["case"], run["server"]) == (case, server) and figure in run]
+        values = self.values(case, server, figure)
         return statistics.median(values) if values else None
 
     def ratio(self, case: str, figure: str, server: str = "truss", baseline: str = "etcd") -> float | None:

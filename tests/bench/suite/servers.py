@@ -106,8 +106,9 @@ class KubeadmTls:
 class Lab(harness.Lab):
     """Keeps all data below $TMPDIR or /var/tmp, and never moves it to /dev/shm. SIGTERM also triggers the cleanup."""
 
-    def __init__(self) -> None:
-        os.sync()  # The write-back of a build or of the previous run must not delay this run's syncs.
+    def __init__(self, sync: bool = True) -> None:
+        if sync:
+            os.sync()  # The write-back of a build or of the previous run must not delay this run's syncs.
         super().__init__(machine.data_parent())
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 

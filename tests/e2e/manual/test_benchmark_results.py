@@ -1,0 +1,30 @@
+"""Checks how tests/bench/report merges and judges results. The figures here are made up."""
+import pytest
+
+from bench.suite import page
+from bench.suite.results import Results
+
+
+def results(case, figure, truss, etcd, version="Truss 1", jobs=1):
+    runs = [{"case": case, "server": server, figure: value} for server, values in (("truss", truss), ("etcd", etcd)) for value in values]
+    return Results("", "", 0, {"truss": version, "etcd": "etcd 3"}, {"jobs": jobs}, runs)
+
+
+@pytest.mark.parametrize(("figure", "truss", "etcd", "worse"), [
+    ("put_p50_ms", [4, 5, 6], [1, 2, 3], True), ("put_p50_ms", [3, 5, 6], [1, 2, 3], False), ("put_p50_ms", [1], [], False),
+    ("puts_per_s", [4, 5, 6], [1, 2, 3], False), ("puts_per_s", [1, 2, 3], [4, 5, 6], True),
+    ("failed", [0, 0, 1], [0, 0, 0], True), ("failed", [0, 0, 1], [2, 2, 2], False), ("unfinished_runs", [1], [], True)])
+def test_truss_is_marked_as_worse_beyond_the_spread_and_for_any_additional_failure(figure, truss, etcd, worse):
+    assert ("**worse**" in page.environments_table(results("join", figure, truss, etcd))) == worse
+
+
+def test_a_case_that_is_measured_again_replaces_only_its_own_runs():
+    saved = results("join", "join_seconds", [1, 2], [3, 4], jobs=4)
+    saved.runs += results("restart", "start_seconds", [5, 6], [7, 8]).runs
+    new = results("join", "join_seconds", [9, 10], [11, 12], version="Truss 2")
+    new.add_other_cases(saved)
+    assert new.cases == ["join", "restart"]
+    assert new.values("join", "truss", "join_seconds") == [9, 10]
+    assert new.values("restart", "truss", "start_seconds") == [5, 6]
+    assert new.values("restart", "truss", "version") == ["Truss 1"] * 2
+    assert "--jobs 4" in page.provenance("environments", new) and "earlier commit" in page.provenance("environments", new)
