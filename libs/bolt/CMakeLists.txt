@@ -38,5 +38,6 @@ truss_library(bolt
     src/batch.cc
     src/tree_survey.cc
     src/sequential_verifier.cc
+    src/skim.cc
   PUBLIC common
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

@@ -113,6 +113,8 @@ TEST_CASE("a hold keeps all of an apply in one transaction") {
 
 TEST_CASE("no commit passes before its gate; two wait, then there is no room") {
   Fixture f;
+  f.backend_options.max_batch_bytes = 1 << 20;
+  f.reopen();
   HandGate gate;
   f.backend->set_wal_gate(&gate);
   put_at(f, 1, "a", "1");
@@ -123,7 +125,10 @@ TEST_CASE("no commit passes before its gate; two wait, then there is no room") {
   f.world.run_for(std::chrono::milliseconds(200));
   CHECK(gate.asked.size() == 1);
   CHECK(f.backend->has_room());
-  for (int i = 0; i < 10'000; ++i) f.backend->put(BucketId::kCluster, std::to_string(i), "v");
+  SUBCASE("many small writes") {
+    for (int i = 0; i < 10'000; ++i) f.backend->put(BucketId::kCluster, std::to_string(i), "v");
+  }
+  SUBCASE("one large write") { f.put("large", std::string(1 << 20, 'v')); }
   CHECK_FALSE(f.backend->has_room());
   bool room = false;
   f.backend->when_room([&] { room = true; });
@@ -360,4 +365,19 @@ TEST_CASE("a failed commit ends the process") {
   (*backend)->put(BucketId::kCluster, "k", "v");
   world.run_for(std::chrono::seconds(1));
   CHECK_FALSE(member.alive());
+}
+
+TEST_CASE("the expected size counts unwritten records once, and only beyond the free pages") {
+  Fixture f;
+  f.backend_options.bolt.defragment_pages = 0;
+  f.reopen();
+  const std::string value(100'000, 'v');
+  for (int i = 0; i < 10; ++i) f.put("k", value);
+  const std::uint64_t expected = f.backend->expected_size().size_bytes;
+  CHECK(expected > 10 * value.size());
+  f.backend->force_commit();
+  CHECK(expected <= f.backend->size_bytes());
+  f.compact(f.store->current_revision());
+  for (int i = 0; i < 5; ++i) f.put("k", value);
+  CHECK(f.backend->expected_size().size_bytes == f.backend->size_bytes());
 }

@@ -139,17 +139,16 @@ TEST_CASE("records that stay cost a compaction no commit") {
 }
 
 TEST_CASE("a compaction limits the bytes that one commit rewrites") {
-  const std::string large(1 << 20, 'v');
-  for (const bool deletes_large : {true, false}) {
-    Fixture f;
-    for (int i = 0; i < 40; ++i) {
-      f.put("kept" + std::to_string(i), deletes_large ? "v" : large);
-      f.put("overwritten", deletes_large ? large : "v");
-    }
-    f.compact(81);
-    CHECK(f.store->metrics().compacted_records == 39);
-    CHECK(f.store->metrics().slices.sample().counts[0] == 1);  // The last commit is not counted.
+  Fixture f;
+  f.backend_options.max_batch_bytes = 1 << 20;
+  f.reopen();
+  for (int i = 0; i < 40; ++i) {
+    f.put("kept" + std::to_string(i), std::string(32 << 10, 'v'));
+    f.put("overwritten", "v");
   }
+  f.compact(81);
+  CHECK(f.store->metrics().compacted_records == 39);
+  CHECK(f.store->metrics().slices.sample().counts[0] == 1);  // The last commit is not counted.
 }
 
 TEST_CASE("a compaction deletes faster than clients write") {

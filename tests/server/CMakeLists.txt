@@ -54,6 +54,7 @@ truss_test(server
     admission_test.cc
     write_admission_test.cc
     lost_data_machine_test.cc
+    unwritten_data_test.cc
   LINK server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

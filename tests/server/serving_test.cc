@@ -380,7 +380,7 @@ struct LoadRig : ServingRig {
   const SharedBytes mebibyte =
       SharedBytes::build(1 << 20, [](char* p) { std::fill_n(p, 1 << 20, 'v'); });
   mvcc::BackendMetrics metrics;
-  UnsyncedAppends unsynced;
+  UnsyncedAppends unsynced{Config().max_unsynced_bytes};
   std::unique_ptr<Executor> backend = world.make_executor("backend");
   FaultDetector detector{member, {*backend, metrics}};
 };

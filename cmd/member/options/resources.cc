@@ -67,6 +67,8 @@ void size_buffers(Options& options) {
   options.net.stream_low_water = api::kUnsentWhenShort / 2;
   std::uint64_t& raft_log_bytes = options.server.snapshot_catchup_bytes;
   raft_log_bytes = std::clamp<std::uint64_t>(limit / 8, 4 << 20, raft_log_bytes);
+  std::uint64_t& unsynced_bytes = options.server.max_unsynced_bytes;
+  unsynced_bytes = std::clamp<std::uint64_t>(limit / 16, 4 << 20, unsynced_bytes);
 }
 
 }  // namespace
@@ -89,6 +91,8 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
     memory_source = limits.memory.source;
   }
   size_buffers(options);
+  if (limits.hard_memory_bytes != 0)
+    options.server.max_log_bytes = limits.hard_memory_bytes / 8 * 3;
   logger.info(
       "chose the thread counts and the memory limit",
       {{"cpus", limits.cpus.value},

@@ -250,4 +250,6 @@ Result<std::uint64_t> Bucket::next_sequence() {
 
 void Bucket::set_fill_percent(double fill) { impl_->fill = std::clamp(fill, 0.1, 1.0); }
 
+void Bucket::isolate_large_values() { impl_->isolates = true; }
+
 }  // namespace truss::bolt

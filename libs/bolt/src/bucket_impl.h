@@ -8,6 +8,8 @@
 
 namespace truss::bolt {
 
+inline constexpr std::uint64_t kIsolatedBytes = 64 << 10;
+
 /// One bucket as a transaction sees it. In a write transaction the pages it changed are nodes,
 /// linked from the root; everything else stays in the file.
 ///
@@ -82,6 +84,7 @@ struct Bucket::Impl {
   bool header_changed = false;
   bool removed = false;
   double fill = 0.5;
+  bool isolates = false;      ///< see Bucket::isolate_large_values()
   std::uint64_t version = 0;  ///< counts changes, for cursors
   absl::btree_map<ByteView, std::unique_ptr<Impl>> children;
 
@@ -93,6 +96,8 @@ struct Bucket::Impl {
   Result<> drop_children(const TreeRef& leaf);
   Result<> rebalance(Node& branch, int depth);
   Result<> rebalance_child(Node& branch, std::uint32_t& i);
+  std::uint64_t leaf_bytes(const Item& link) const;
+  bool stays_apart(const Node& branch, std::uint32_t i) const;
   Result<> merge(Node& into, Node& from);
   Result<> collapse_root();
   bool fits_inline() const;

@@ -22,15 +22,20 @@ constexpr std::uint64_t kSmallestMap = 32 * 1024;
 constexpr std::uint64_t kMapStep = std::uint64_t{1} << 30;
 /// Pieces of one vectored write.
 constexpr std::size_t kMaxPieces = 512;
-/// A large commit passes this many bytes at a time to the device. If its sync passed all of them at
-/// once, a sync of a WAL on the same device would wait behind them.
-constexpr std::uint64_t kWriteBackStep = std::uint64_t{512} << 10;
 
 std::uint64_t map_size(std::uint64_t wanted) {
   if (wanted > kMapStep) return (wanted + kMapStep - 1) / kMapStep * kMapStep;
   std::uint64_t size = kSmallestMap;
   while (size < wanted) size *= 2;
   return size;
+}
+
+void append_piece(std::vector<ByteView>& pieces, ByteView piece) {
+  if (!pieces.empty() && pieces.back().data() + pieces.back().size() == piece.data()) {
+    pieces.back() = {pieces.back().data(), pieces.back().size() + piece.size()};
+  } else {
+    pieces.push_back(piece);
+  }
 }
 
 }  // namespace
@@ -215,7 +220,7 @@ void Database::cut(const Meta& next) {
   if (pages == next.high_water) to_cut_ = cutting_;
 }
 
-void Database::write_pages(std::vector<DirtyPage>& pages) {
+std::uint64_t Database::write_pages(std::vector<DirtyPage>& pages) {
   std::sort(pages.begin(), pages.end(),
             [](const DirtyPage& a, const DirtyPage& b) { return a.id < b.id; });
   std::vector<ByteView> pieces;
@@ -224,39 +229,43 @@ void Database::write_pages(std::vector<DirtyPage>& pages) {
     if (pieces.empty()) return;
     if (auto written = file_->pwritev(pieces, start); !written) die("write pages", written.error());
     pieces.clear();
+    start = end;
   };
-  std::uint64_t step_start = 0, step_bytes = 0;
+  const bool paced = options_.clock != nullptr && !options_.no_sync;
+  std::uint64_t step_start = 0, step_bytes = 0, run_start = 0;
   for (const DirtyPage& page : pages) {
-    if (step_bytes >= kWriteBackStep && !options_.no_sync) {
+    if (const std::uint64_t offset = page.id * page_size_; offset != end) {
       flush();
-      write_back(step_start, end - step_start);
-      step_start = start = end;
-      step_bytes = 0;
+      run_start = start = end = offset;
     }
-    step_bytes += page.bytes.size();
-    const std::uint64_t offset = page.id * page_size_;
-    if (offset != end || pieces.size() == kMaxPieces) {
-      flush();
-      start = end = offset;
+    for (ByteView rest = page.bytes; !rest.empty();) {
+      // A step that ended inside an operation would cost the device an additional one.
+      const std::uint64_t in_operation = (end - run_start) % WriteBackPace::kOperationBytes;
+      if (paced && in_operation == 0 && step_bytes >= pace_.step_bytes()) {
+        flush();
+        write_back(step_start, end - step_start, std::exchange(step_bytes, 0));
+        step_start = end;
+      }
+      if (pieces.size() == kMaxPieces) flush();
+      const ByteView piece = rest.substr(0, WriteBackPace::kOperationBytes - in_operation);
+      append_piece(pieces, piece);
+      rest.remove_prefix(piece.size());
+      step_bytes += piece.size();
+      end += piece.size();
     }
-    const bool adjacent =
-        !pieces.empty() && pieces.back().data() + pieces.back().size() == page.bytes.data();
-    if (adjacent) {
-      pieces.back() = {pieces.back().data(), pieces.back().size() + page.bytes.size()};
-    } else {
-      pieces.push_back(page.bytes);
-    }
-    end += page.bytes.size();
     pages_written_.fetch_add(page.bytes.size() / page_size_, std::memory_order_relaxed);
   }
   flush();
+  return step_bytes;
 }
 
 /// A later sync would not report an error again, so an error here is as fatal as a failed sync.
-void Database::write_back(std::uint64_t offset, std::uint64_t length) {
+void Database::write_back(std::uint64_t offset, std::uint64_t length, std::uint64_t dirty_bytes) {
+  const MonoTime start = now();
   auto written = file_->begin_write_back(offset, length);
   if (written) written = file_->await_write_back(offset, length);
   if (!written) die("write pages", written.error());
+  pace_.note_write(dirty_bytes, now() - start);
 }
 
 void Database::write_meta(const Meta& next) {
@@ -270,10 +279,14 @@ void Database::write_meta(const Meta& next) {
 
 void Database::write(std::vector<DirtyPage>& pages, const Meta& next) {
   grow(next.high_water * page_size_);
-  write_pages(pages);
+  const std::uint64_t last_step = write_pages(pages);
+  const MonoTime written = now();
   sync_commit("sync data pages");
+  const MonoTime synced = now();
   write_meta(next);
   sync_commit("sync a meta page");
+  pace_.note_latency(now() - synced);
+  pace_.note_write(last_step, synced - written);
   cut(next);
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tx_impl.h"
+#include "write_back_pace.h"
 
 namespace truss::bolt {
 
@@ -85,8 +86,10 @@ class Database final : public DB {
   void cut(const Meta& next);
   /// The highest high-water mark of a state that a reader is on.
   std::uint64_t highest_read() const;
-  void write_pages(std::vector<DirtyPage>& pages);
-  void write_back(std::uint64_t offset, std::uint64_t length);
+  MonoTime now() const { return options_.clock != nullptr ? options_.clock->now() : MonoTime{}; }
+  /// Returns the bytes that the device has not received yet.
+  std::uint64_t write_pages(std::vector<DirtyPage>& pages);
+  void write_back(std::uint64_t offset, std::uint64_t length, std::uint64_t dirty_bytes);
   void write_meta(const Meta& next);
   void sync_commit(const char* what);
   void sync_data(const char* what);
@@ -109,6 +112,7 @@ class Database final : public DB {
   std::vector<Reader> readers_;  // ascending
 
   std::unique_ptr<Writer> writer_;
+  WriteBackPace pace_;
   std::uint64_t file_bytes_ = 0;
   bool to_cut_ = false;   ///< the high-water mark came down, the file's end not yet
   bool cutting_ = false;  ///< the next commit cuts off more of it

@@ -46,11 +46,17 @@ Result<> Bucket::Impl::rebalance_child(Node& branch, std::uint32_t& i) {
     TRUSS_TRY(tx.free(child.pages));
     branch.erase(i);
     branch.unbalanced = true;
+    const bool separated = isolates && child.pages.count * tx.view.page_size >= kIsolatedBytes;
+    if (separated && i < branch.count && leaf_bytes(branch.items[i]) <= tx.view.page_size) {
+      // The small leaves on both sides of a large value can now be merged.
+      TRUSS_ASSIGN(Node * next, child_in_memory(branch, i));
+      next->unbalanced = true;
+    }
     return {};
   }
   const std::uint32_t few = child.leaf ? 1 : 2;
   const bool small = child.count <= few || child.bytes() <= tx.view.page_size / 4;
-  if (!small || branch.count == 1) {
+  if (!small || branch.count == 1 || (child.leaf && stays_apart(branch, i))) {
     ++i;
     return {};
   }
@@ -66,6 +72,19 @@ Result<> Bucket::Impl::rebalance_child(Node& branch, std::uint32_t& i) {
   }
   branch.unbalanced = true;
   return {};
+}
+
+/// Returns the size of a leaf without verifying it, or 0 if its header is corrupt.
+std::uint64_t Bucket::Impl::leaf_bytes(const Item& link) const {
+  if (link.has_node()) return link.node()->bytes();
+  PageRef page;
+  return tx.view.load(link.page(), page) ? page.bytes : 0;
+}
+
+/// Whether merging leaf `i` with its neighbor would rewrite many pages to save at most one.
+bool Bucket::Impl::stays_apart(const Node& branch, std::uint32_t i) const {
+  return isolates && (leaf_bytes(branch.items[i]) >= kIsolatedBytes / 2 ||
+                      leaf_bytes(branch.items[i == 0 ? 1 : i - 1]) >= kIsolatedBytes);
 }
 
 Result<> Bucket::Impl::join(Node& branch, std::uint32_t first, std::uint32_t count) {

@@ -18,8 +18,9 @@ constexpr std::uint32_t kNeverSplit = 2 * kMinKeysPerPage;
 
 class Spiller {
  public:
-  Spiller(Tx::Impl& tx, double fill)
+  Spiller(Tx::Impl& tx, double fill, bool isolates)
       : tx_(tx),
+        isolates_(isolates),
         page_size_(tx.view.page_size),
         kept_free_(tx.writes_checksums() ? kTrailerBytes : 0),
         per_item_(tx.writes_checksums() ? kChecksumBytes : 0),
@@ -45,7 +46,7 @@ class Spiller {
   Result<> node(Node& n, Node& parent) {
     TRUSS_TRY(tx_.free(n.pages));
     if (n.leaf) {
-      pieces(n, parent);
+      isolates_ ? isolated_pieces(n, parent) : pieces(n, parent);
       return {};
     }
     Node* written = new_node(arena(), false, n.count + 8);
@@ -58,6 +59,17 @@ class Spiller {
     }
     pieces(*written, parent);
     return {};
+  }
+
+  /// Writes each large value of a leaf by itself, and the records between them as usual.
+  void isolated_pieces(const Node& leaf, Node& parent) {
+    const auto is_large = [](const Item& item) { return item.value().size() >= kIsolatedBytes; };
+    Item* const end = leaf.items + leaf.count;
+    for (Node part = leaf; part.items != end; part.items += part.count) {
+      const auto small = std::find_if(part.items, end, is_large) - part.items;
+      part.count = std::max(static_cast<std::uint32_t>(small), 1U);
+      pieces(part, parent);
+    }
   }
 
   /// Writes a node, children written, as one or more pages, and links them in `parent`.
@@ -100,6 +112,7 @@ class Spiller {
   }
 
   Tx::Impl& tx_;
+  bool isolates_;
   std::uint64_t page_size_;
   std::uint64_t kept_free_;  ///< bytes of each page
   std::uint64_t per_item_;   ///< bytes of each element in the checksum table
@@ -128,7 +141,7 @@ Result<> Bucket::Impl::spill() {
     root = 0;
     return tx.free(root_node->pages);
   }
-  TRUSS_ASSIGN(const Item link, Spiller(tx, fill).tree(*root_node));
+  TRUSS_ASSIGN(const Item link, Spiller(tx, fill, isolates).tree(*root_node));
   root = link.page();
   if (tx.writes_checksums()) root_checksum = link.checksum();
   return {};

@@ -48,6 +48,7 @@ truss_library(mvcc
     src/io_budget.cc
     src/backend/backend_rewrite.cc
     src/backend/database_copy.cc
+    src/store/compaction_scan.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

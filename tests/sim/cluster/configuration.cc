@@ -32,6 +32,10 @@ server::Config draw_member_settings(Dice& dice) {
   // Zero is the default, with which small batches wait for seconds.
   config.backend_batch_interval = dice.one_of({0ms, 0ms, 0ms, 20ms, 100ms, 1000ms});
   config.backend_batch_limit = dice.one_of({5, 50, 10'000});
+  if (config.backend_batch_limit == 5) {  // like a small container
+    config.max_unsynced_bytes = 4 << 10;
+    config.max_log_bytes = 64 << 10;
+  }
   config.backend_freelist_map = dice.one_in(2);
   config.backend_initial_mmap_bytes = dice.one_of({32, 1024}) << 10;
   config.auto_defrag_bytes = dice.one_of({0, 32 << 10, 16 << 20});

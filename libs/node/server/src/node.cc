@@ -19,7 +19,7 @@ constexpr std::uint64_t kMaxReloadedBytes = 4 << 20;
 constexpr std::uint64_t kPagesMovedByCommit = 64;
 constexpr std::int64_t kExpiriesPerSecond = 20'000;  // well below what LeaseClock revokes
 
-/// The quota is checked against the file, so uncommitted data must be a small part of it.
+/// The reported database size omits uncommitted data, which must thus be a small part of the quota.
 std::uint64_t small_batch_bytes(const Config& config) {
   constexpr std::int64_t kMost = 512 << 10;
   const std::int64_t quota = config.quota_backend_bytes;
@@ -36,6 +36,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
     options.small_batch_bytes = small_batch_bytes(config);
   }
   if (config.backend_batch_limit > 0) options.batch_limit = config.backend_batch_limit;
+  options.max_batch_bytes = config.max_unsynced_bytes / 2;
   options.bolt.freelist_type =
       config.backend_freelist_map ? bolt::FreelistType::kHashMap : bolt::FreelistType::kArray;
   // The next start must find the page too, in case this process cannot repair it.

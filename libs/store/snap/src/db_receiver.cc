@@ -14,9 +14,6 @@
 namespace truss::snap {
 namespace {
 
-/// Where they have to go through the page cache, so much may be on its way to the device: what a
-/// sync of another file has to wait for.
-constexpr std::uint64_t kWindow = 16u << 20;
 constexpr std::uint64_t kFirstReserved = 2u << 20;
 
 constexpr const char* kResumableName = "db.tmp.received";
@@ -80,7 +77,7 @@ Result<std::unique_ptr<DbReceiver>> DbReceiver::create(FileSystem& fs, std::stri
 std::unique_ptr<DbReceiver> DbReceiver::resume(FileSystem& fs, const std::string& dir) {
   const std::string path = join_path(dir, kResumableName);
   auto checksums = fs.open(join_path(dir, kChecksumsName), {.write = true}).value_or(nullptr);
-  auto file = fs.open(path, {.write = true, .direct = true}).value_or(nullptr);
+  auto file = fs.open(path, {.write = true}).value_or(nullptr);
   const auto header = checksums && file ? TransferHeader::read(*checksums) : std::nullopt;
   if (!header) {
     (void)remove_own_files(fs, dir, OwnFile::kPartialSnapshot);
@@ -104,7 +101,6 @@ void DbReceiver::skip_intact_blocks() {
     if (file_->pread({block_.get(), block_bytes_}, written_) != block_bytes_) break;
     if (stored != TransferHeader::crc_of({block_.get(), block_bytes_})) break;
   }
-  arrived_ = written_;
 }
 
 Result<> DbReceiver::record_block(ByteView block) {
@@ -142,6 +138,11 @@ DbReceiver::~DbReceiver() {
 void DbReceiver::write_on(std::shared_ptr<Executor> writer) {
   writer_ = std::move(writer);
   spare_ = make_block(block_bytes_);
+}
+
+Result<> DbReceiver::use_page_cache() {
+  TRUSS_ASSIGN(file_, fs_.open(path_, {.write = true}));
+  return {};
 }
 
 Result<> DbReceiver::write(ByteView piece) {
@@ -201,12 +202,7 @@ Result<> DbReceiver::reserve(std::uint64_t end) {
 Result<> DbReceiver::put(ByteView block, std::uint64_t offset) {
   TRUSS_TRY(reserve(offset + block.size()));
   TRUSS_TRY(file_->pwrite(block, offset));
-  TRUSS_TRY(file_->begin_write_back(offset, block.size()));
-  const std::uint64_t end = offset + block.size();
-  if (end - arrived_ <= kWindow) return {};
-  TRUSS_TRY(file_->await_write_back(arrived_, end - kWindow - arrived_));
-  arrived_ = end - kWindow;
-  return {};
+  return file_->begin_write_back(offset, block.size());
 }
 
 void DbReceiver::await_block() {

@@ -81,8 +81,10 @@ struct Options {
   std::function<void(Duration)> sleep{};  ///< how it waits; empty: it doesn't
   /// Used until open() returns: the search for free pages doesn't read those pages.
   const KnownLeaves* known_leaves = nullptr;
-  Clock* clock = nullptr;        ///< with `times`: measure commits; both outlive the DB
-  CommitTimes* times = nullptr;  ///< where to count them
+  /// With a clock, a large commit passes its pages to the device in steps, so that a WAL on the
+  /// same device does not wait for all of them. The clock and `times` must outlive the DB.
+  Clock* clock = nullptr;
+  CommitTimes* times = nullptr;  ///< counts the durations of commits; needs `clock`
   /// Called whenever a transaction fails because of a corrupt page, on that transaction's thread.
   CorruptionListener on_corruption{};
   /// If false, only DB::defragment() moves pages, so that the caller can choose the pace.
@@ -115,6 +117,7 @@ struct KeyValue {
 
 class Tx;
 class Bucket;
+class Skimmer;
 struct View;
 struct Meta;
 
@@ -170,6 +173,12 @@ class Bucket {
   Result<> put(ByteView key, ByteView value);
   /// Absent is fine. Errors: kInvalidArgument if the key names a bucket.
   Result<> remove(ByteView key);
+  /// Removes `keys`, which must exist and ascend. The large values of a leaf that loses all its
+  /// records are not read. Errors: those of remove().
+  Result<> remove_all(std::span<const ByteView> keys);
+  /// Shows the records from `from` on to `skimmer` without reading large values; see skim.h.
+  /// Errors: kCorruption; kFailedPrecondition in a write transaction; those of the skimmer.
+  Result<> skim(ByteView from, Skimmer& skimmer) const;
   Cursor cursor() const;
   /// Shows all of it to `reader`, with no look at the pages that are known to that. Errors:
   /// kCorruption; kFailedPrecondition in a write transaction; those of the reader.
@@ -195,6 +204,9 @@ class Bucket {
   Result<std::uint64_t> next_sequence();
   /// Share of a page that a split fills, [0.1, 1.0]; 0.5 by default, not stored.
   void set_fill_percent(double fill);
+  /// In this transaction, gives each value of 64 KiB or more its own leaf, and does not merge large
+  /// leaves. Removing a record then rewrites no such value. It costs half a page for each value.
+  void isolate_large_values();
 
   struct Impl;
   explicit Bucket(Impl* impl) : impl_(impl) {}

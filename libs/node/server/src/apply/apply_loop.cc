@@ -20,11 +20,6 @@ namespace {
 /// As in etcd, a removed member waits a second so that the response can reach the client.
 constexpr Duration kLeaveAfter = std::chrono::seconds(1);
 
-/// While a disk is slow, this many bytes of entries can be applied on top of a full batch.
-constexpr std::uint64_t kMaxOverdraftBytes = 32 << 20;
-/// An estimate of the memory that an entry takes in a batch, in addition to its payload.
-constexpr std::uint64_t kBytesPerBatchedEntry = 256;
-
 /// Entries whose keys are looked up together.
 constexpr std::size_t kDecodedAhead = 16;
 
@@ -93,7 +88,7 @@ void ApplyLoop::schedule() {
 /// Applies one job per task, so that its responses are sent before the next job begins.
 void ApplyLoop::turn() {
   if (paused_) return;
-  if (!may_apply()) {
+  if (!p_.backend.has_room()) {
     return p_.backend.when_room([this] { schedule(); });
   }
   serve_sends();
@@ -141,15 +136,6 @@ void ApplyLoop::sync_change(raft::Index index) {
       turn();
     });
   });
-}
-
-/// Clients should not wait for a slow disk, so the batch may then outgrow its usual limit.
-bool ApplyLoop::may_apply() {
-  if (p_.backend.has_room()) {
-    overdraft_bytes_ = 0;
-    return true;
-  }
-  return p_.raft.disk_is_slow() && overdraft_bytes_ < kMaxOverdraftBytes;
 }
 
 void ApplyLoop::schedule_next() {
@@ -212,7 +198,6 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
       diverged(entry, "the entry has the type ConfChangeV2, which no etcd release writes");
     }
   }
-  overdraft_bytes_ += entry.data.size() + kBytesPerBatchedEntry;
   applied_ = entry.index;
   term_ = entry.term;
   status_.applied.store(entry.index.value(), std::memory_order_release);

@@ -27,7 +27,7 @@ namespace truss::server {
 /// Nothing is applied while a received database is being opened, or while a batch is being
 /// committed for an outgoing snapshot.
 ///
-/// Backpressure: the loop waits while the backend's batch is full, but see may_apply(). Raft's
+/// Backpressure: the loop waits while the backend's batch is full. Raft's
 /// limit on unapplied bytes bounds the queue in the meantime. Lives on: apply executor; the
 /// functions of StateMachine may be called from any thread.
 class ApplyLoop final : public StateMachine {
@@ -76,7 +76,6 @@ class ApplyLoop final : public StateMachine {
 
  private:
   void turn();
-  bool may_apply();
   raft::Index unsynced_change(const ApplyJob& job) const;
   void sync_change(raft::Index index);
   void schedule_next();
@@ -144,7 +143,6 @@ class ApplyLoop final : public StateMachine {
   bool paused_ = false;
   Duration work_since_check_{};  // see bound_replay_time()
   raft::Index checked_at_;
-  std::uint64_t overdraft_bytes_ = 0;  // applied since the backend last had room
 
   std::mutex mutex_;  // guards the mailbox below
   std::deque<ApplyJob> jobs_;

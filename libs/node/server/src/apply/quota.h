@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "truss/mvcc/backend.h"
@@ -8,7 +9,7 @@
 
 namespace truss::server {
 
-/// How large the db file may grow. Thread: any.
+/// How large the db file may grow. Applied writes count before they reach the file. Thread: any.
 class Quota {
  public:
   static constexpr std::int64_t kDefaultBytes = std::int64_t{2} << 30;
@@ -20,7 +21,13 @@ class Quota {
   /// Whether an operation that may add `cost` bytes still fits. Cost 0 always does.
   bool available(std::int64_t cost) const {
     if (limit_ < 0 || cost == 0) return true;
-    return static_cast<std::int64_t>(backend_.size_bytes()) + cost < limit_;
+    return static_cast<std::int64_t>(backend_.expected_size().size_bytes) + cost < limit_;
+  }
+  /// Returns the bytes that the database can still take, counting its free pages.
+  std::uint64_t headroom() const {
+    if (limit_ < 0) return UINT64_MAX;
+    const auto limit = static_cast<std::uint64_t>(limit_);
+    return limit - std::min(limit, backend_.expected_size().in_use_bytes);
   }
   /// What a txn may add in the eyes of a member of that level; all of a cluster must see it alike.
   static std::int64_t cost(const mvcc::TxnRequest& request, CompatLevel level) {

@@ -4,13 +4,15 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/unsynced_appends.h"
 #include "truss/common/clock.h"
 #include "truss/raft/types.h"
 
 namespace truss::server {
 
 /// Proposals that other members sent to this member as their leader. Raft drops proposals during a
-/// leadership transfer, so they are held here until it ends.
+/// leadership transfer, so they are held here until it ends. They also wait here while the leader
+/// has too many unapplied entries.
 ///
 /// This member cannot tell whether their clients still wait. It therefore passes them on to another
 /// leader only within an election timeout after it was last a working leader. Otherwise a member
@@ -47,13 +49,20 @@ class ForwardedProposals {
   bool may_relay(MonoTime now) const { return now < relay_until_; }
 
   bool has_room() const { return held_.size() < kMostHeld; }
-  void hold(raft::Message message) { held_.push_back(std::move(message)); }
+  void hold(raft::Message message) {
+    held_bytes_ += sizeof(message) + UnsyncedAppends::size_of(message.entries);
+    held_.push_back(std::move(message));
+  }
+  std::uint64_t held_bytes() const { return held_bytes_; }
   /// Keeps a proposal that may not be relayed, in case this member is elected again.
   void keep(raft::Message message, MonoTime now) {
     if (kept_.size() < kMostHeld) kept_.push_back({now + request_timeout_, std::move(message)});
   }
   /// Returns the held proposals and forgets them.
-  std::vector<raft::Message> take() { return std::exchange(held_, {}); }
+  std::vector<raft::Message> take() {
+    held_bytes_ = 0;
+    return std::exchange(held_, {});
+  }
 
  private:
   static constexpr std::size_t kMostHeld = 1024;
@@ -73,6 +82,7 @@ class ForwardedProposals {
   MonoTime doubt_until_;
   MonoTime relay_until_;
   std::vector<raft::Message> held_;
+  std::uint64_t held_bytes_ = 0;
   std::deque<Kept> kept_;
 };
 

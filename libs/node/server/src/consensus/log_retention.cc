@@ -67,6 +67,7 @@ void LogRetention::compact(const raft::RawNode& node, raft::Index applied) {
   const raft::Index to = std::min({compact_to_, floor.value_or(compact_to_), most});
   if (to >= log_.first_index()) (void)log_.compact(to);
   if (log_.payload_bytes() <= max_bytes()) return;
+  log_.shed(std::min({applied, snapshot_, most}), member_.config.max_log_bytes);
   const raft::Index all = node.known_to_all().value_or(applied);
   log_.shed(std::min({all, applied, snapshot_, floor.value_or(all), most}), max_bytes());
 }

@@ -104,6 +104,11 @@ bool RaftLoop::withholds_proposal(raft::Message& message) {
     if (status.soft_state.leader == raft::kNoNode) forwarded_.keep(std::move(message), now);
     return true;
   }
+  if (leads && log_is_full()) {
+    const auto limit = std::max<std::uint64_t>(member_.config.max_unapplied_bytes(), 16 << 20);
+    if (forwarded_.held_bytes() < limit) forwarded_.hold(std::move(message));
+    return true;
+  }
   const bool in_transfer =
       leads ? status.leader_transferee != raft::kNoNode : status.soft_state.leader == raft::kNoNode;
   if (!in_transfer || !forwarded_.has_room()) return false;

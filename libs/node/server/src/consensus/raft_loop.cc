@@ -49,6 +49,9 @@ void RaftLoop::take_applied(raft::Index index, std::vector<raft::Message> respon
   applied_ = index;
   send_back(std::move(responses));
   reads_.applied(index);
+  const bool was_full = log_is_full();
+  unapplied_.note_applied(index);
+  if (was_full && !log_is_full()) step_forwarded();
   if (retention_.note_applied(*node_, conf_, applied_)) retention_.compact(*node_, applied_);
   propose_changes();
 }
@@ -178,6 +181,7 @@ bool RaftLoop::reaches_leader() const {
 void RaftLoop::propose_entries() {
   if (is_resuming()) return proposals_.park();
   propose_changes();
+  if (log_is_full()) return proposals_.park();
   if (status_.alone) {
     pump();
     if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;
@@ -290,6 +294,8 @@ bool RaftLoop::is_durable(const WalThread::Job& job) const {
 
 void RaftLoop::note_append(const WalThread::Job& job) {
   unsynced_.add(job.entries);
+  if (!job.snapshot.empty()) unapplied_ = {};
+  unapplied_.add(job.entries);
   if (!job.entries.empty()) last_appended_ = job.entries.back().index;
   if (!job.entries.empty() || !job.snapshot.empty()) throttle_.note_space();
   const std::lock_guard lock(mutex_);

@@ -24,6 +24,7 @@
 #include "consensus/read_index.h"
 #include "consensus/space_gate.h"
 #include "consensus/state_machine.h"
+#include "consensus/unapplied_entries.h"
 #include "consensus/wal_thread.h"
 #include "members/removal.h"
 #include "members/this_member.h"
@@ -101,8 +102,6 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void take_over_leases(ByteView message, cluster::RepairReply reply);
   /// Lets all but two ticks of an election time-out pass, unless there is a leader. Thread: any.
   void advance_election();
-  /// See FaultDetector::disk_is_slow(). Thread: any.
-  bool disk_is_slow() const { return faults_.disk_is_slow(); }
   /// Sends `peer` a snapshot that raft has not asked for, if this member leads. Thread: any.
   void offer_snapshot(raft::NodeId peer);
   SpaceGate& space_gate() { return space_gate_; }
@@ -203,6 +202,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   void restrict_early_apply();
   std::uint64_t queued_bytes() const { return unsynced_.bytes() + storage_->payload_bytes(); }
   bool is_backlogged() const;
+  bool log_is_full() const { return unapplied_.bytes() > member_.config.max_unapplied_bytes(); }
   bool is_blocked() const { return faults_.wal_is_hung() || is_backlogged(); }
   bool admit_append(raft::Message& message);
   bool throttle(raft::Message& heartbeat_response);
@@ -265,7 +265,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   const Duration election_timeout_;
   Explainer explainer_;
-  UnsyncedAppends unsynced_;
+  UnsyncedAppends unsynced_{member_.config.max_unsynced_bytes};
+  UnappliedEntries unapplied_;
   AppendThrottle throttle_{tick_, election_timeout_};
   std::vector<raft::Message> held_responses_;  // to the heartbeats of an etcd leader
   bool responses_due_ = false;                 // The sync for which they were held has ended.

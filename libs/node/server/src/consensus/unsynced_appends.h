@@ -14,10 +14,13 @@ namespace truss::server {
 /// Lives on: raft thread.
 class UnsyncedAppends {
  public:
-  /// Beyond this size, the member takes no further entries from the leader, and applies entries
+  UnsyncedAppends() = default;
+  /// Beyond `max_bytes`, the member takes no further entries from the leader, and applies entries
   /// only after they are durable.
-  static constexpr std::uint64_t kMaxBytes = 64 << 20;
-  /// The same for the number of appends, because one without entries still holds its responses.
+  explicit UnsyncedAppends(std::uint64_t max_bytes) : max_bytes_(max_bytes) {}
+
+  /// The same limit for the number of appends, because one without entries still holds its
+  /// responses.
   static constexpr std::size_t kMaxAppends = 1 << 16;
   /// Appends share a sync only up to this size. A working disk then shows progress every second,
   /// so a long queue does not delay the detection of a hung one.
@@ -42,7 +45,7 @@ class UnsyncedAppends {
   }
 
   bool empty() const { return sizes_.empty(); }
-  bool over_limit() const { return bytes_ > kMaxBytes || sizes_.size() > kMaxAppends; }
+  bool over_limit() const { return bytes_ > max_bytes_ || sizes_.size() > kMaxAppends; }
   std::uint64_t bytes() const { return bytes_; }
   /// The most that the sync of the oldest append can store. A single append is never split.
   std::uint64_t bytes_in_sync() const {
@@ -51,6 +54,7 @@ class UnsyncedAppends {
   std::uint64_t finished() const { return finished_; }
 
  private:
+  std::uint64_t max_bytes_ = UINT64_MAX;
   std::deque<std::uint64_t> sizes_;  // oldest first
   std::uint64_t bytes_ = 0;
   std::uint64_t finished_ = 0;

@@ -16,6 +16,14 @@ Error to_peer_error(Error error) {
   return error;
 }
 
+/// Whether the disk is known to be fast enough for a round trip after each block of a database.
+bool has_low_disk_latency(const LiveStatus& status) {
+  constexpr double kLowSeconds = 0.002;
+  return status.wal_write_durations.sample().sum_seconds +
+             status.wal_sync_durations.sample().sum_seconds <
+         kLowSeconds * static_cast<double>(status.wal_syncs);
+}
+
 }  // namespace
 
 PeerVersions PeerRequests::versions() const {
@@ -63,6 +71,7 @@ Result<std::unique_ptr<snap::DbReceiver>> PeerRequests::receive_db(
                                               std::to_string(*room) + " bytes are free");
   }
   TRUSS_ASSIGN(auto receiver, snap::DbReceiver::create(env.files, dir, size_bytes));
+  if (!has_low_disk_latency(p_.member.status)) TRUSS_TRY(receiver->use_page_cache());
   receiver->write_on(env.runtime.make_executor("snapshot-in"));
   receiver->watch(watch_database());
   return receiver;

@@ -20,10 +20,41 @@ bool takes_space(Op op, ByteView body, CompatLevel level) {
   return txn && Quota::cost(*txn, level) > 0;
 }
 
+ApplyCallback holding(QuotaQueue::Claim claim, ApplyCallback done) {
+  return [claim = std::move(claim), done = std::move(done)](Result<ApplyResponse> result) mutable {
+    done(std::move(result));
+    claim.reset();
+  };
+}
+
 }  // namespace
 
 void Proposer::propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
                        const Requester& requester) {
+  if (body.size() >= QuotaQueue::kMinBytes && (op == Op::kPut || op == Op::kTxn)) {
+    return propose_large(op, body, by, std::move(done), requester);
+  }
+  propose_now(op, body, by, std::move(done), requester);
+}
+
+void Proposer::propose_large(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                             const Requester& requester) {
+  if (QuotaQueue::Claim claim = quota_queue_->try_claim(body.size())) {
+    return propose_now(op, body, by, holding(std::move(claim), std::move(done)), requester);
+  }
+  auto start = [this, op, copy = SharedBytes::copy(body), by, requester,
+                since = member_.clock().now(),
+                done = std::move(done)](QuotaQueue::Claim claim) mutable {
+    if (member_.clock().now() - since >= member_.config.request_timeout()) {
+      return done(Unexpected(timeout_error(since)));
+    }
+    propose_now(op, copy.view(), by, holding(std::move(claim), std::move(done)), requester);
+  };
+  quota_queue_->wait(body.size(), std::move(start));
+}
+
+void Proposer::propose_now(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                           const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (member_.status.disk_full && takes_space(op, body, kDefaultLevel) &&
       !(member_.config.turn_clients_away && member_.others_may_have_space())) {

@@ -7,6 +7,7 @@
 #include "apply/alarms.h"
 #include "apply/quota.h"
 #include "consensus/raft_loop.h"
+#include "space/quota_queue.h"
 #include "truss/server/proposal.h"
 
 namespace truss::server {
@@ -57,6 +58,10 @@ class Proposer final : public Kv {
   Error timeout_error(MonoTime since) const;
 
  private:
+  void propose_large(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                     const Requester& requester);
+  void propose_now(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                   const Requester& requester);
   bool has_space(Op op, ByteView body) const;
   void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done,
                              const Requester& requester);
@@ -67,6 +72,8 @@ class Proposer final : public Kv {
   ThisMember& member_;
   WriteAdmission admission_;
   std::atomic<bool> raising_no_space_{false};
+  const std::shared_ptr<QuotaQueue> quota_queue_ = std::make_shared<QuotaQueue>(
+      [this] { return p_.quota.headroom(); }, member_.config.max_unapplied_bytes());
 };
 
 }  // namespace truss::server

@@ -137,7 +137,7 @@ Backend::Hold::~Hold() {
   Impl& impl = *backend_.impl_;
   std::unique_lock lock(impl.mutex);
   if (--impl.holds > 0) return;
-  if (impl.open->operations >= impl.options.batch_limit) impl.close_wanted = true;
+  if (impl.is_full_locked()) impl.close_wanted = true;
   if (impl.close_wanted) impl.try_close_locked();
 }
 
@@ -152,6 +152,8 @@ void Backend::put_revision(Revision revision, bool tombstone, SharedBytes record
   std::unique_lock lock(impl_->mutex);
   const std::size_t bytes = record.size();
   impl_->open->records.append({revision, tombstone, std::move(record)});
+  impl_->open->record_bytes += bytes;
+  impl_->unwritten_bytes += bytes;
   impl_->wrote_locked(bytes);
 }
 
@@ -266,6 +268,17 @@ bolt::Stats Backend::stats() const { return impl_->current_db()->stats(); }
 std::uint64_t Backend::size_bytes() const { return stats().size_bytes; }
 std::uint64_t Backend::in_use_bytes() const { return stats().in_use_bytes; }
 const std::string& Backend::path() const { return impl_->options.path; }
+
+std::uint64_t Backend::max_batch_bytes() const { return impl_->options.max_batch_bytes; }
+
+/// The order of the three reads ensures that no batch counts twice, which could raise a false
+/// alarm.
+Backend::ExpectedSize Backend::expected_size() const {
+  const bolt::Stats file = stats();
+  const std::uint64_t written = std::min(file.in_use_bytes, impl_->in_use_before_commit.load());
+  const std::uint64_t in_use = written + impl_->unwritten_bytes;
+  return {std::max(file.size_bytes, in_use), in_use};
+}
 
 void Backend::close() {
   impl_->scrubber->stop();

@@ -20,7 +20,7 @@ void Backend::Impl::wrote_locked(std::size_t bytes) {
   const bool first = ++open->operations == 1;
   if (first) open->first_write = clock.now();
   if (first || was_small != is_small_locked()) arm_timer_locked();
-  if (holds > 0 || open->operations < options.batch_limit) return;
+  if (holds > 0 || !is_full_locked()) return;
   close_wanted = true;
   try_close_locked();
 }
@@ -82,7 +82,11 @@ void Backend::Impl::commit_front() {
   }
   drop_file_view();
   const MonoTime start = clock.now();
-  if (Result<> written = write_batch(*batch); !written) {
+  in_use_before_commit = db->stats().in_use_bytes;
+  const Result<> written = write_batch(*batch);
+  if (written) unwritten_bytes -= batch->record_bytes;
+  in_use_before_commit = UINT64_MAX;
+  if (!written) {
     if (is_out_of_space(written.error())) return wait_for_space();
     process.fatal("backend commit: " + written.error().message);
   }
@@ -141,6 +145,7 @@ Result<> Backend::Impl::write_batch(const Batch& batch) {
 Result<> Backend::Impl::write_batch(bolt::Tx& tx, const Batch& batch) {
   TRUSS_ASSIGN(auto keys, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
   keys.set_fill_percent(0.9);  // revisions only ascend
+  keys.isolate_large_values();
   for (std::size_t i = 0; i < batch.records.size(); ++i) {
     const StoredRecord& record = batch.records[i];
     TRUSS_TRY(keys.put(RevisionKey(record.revision, record.tombstone).view(), record.bytes.view()));

@@ -2,6 +2,7 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include <atomic>
 #include <deque>
 #include <memory>
 #include <mutex>
@@ -73,7 +74,11 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void try_close_locked();
   void start_commit_locked();
   bool has_room_locked() const {
-    return closed.size() < kMaxClosed || open->operations < options.batch_limit;
+    return closed.size() < kMaxClosed || open->memory_bytes() < options.max_batch_bytes;
+  }
+  bool is_full_locked() const {
+    return open->operations >= options.batch_limit ||
+           open->memory_bytes() >= options.max_batch_bytes;
   }
 
   void timer_fired(const Batch* batch);
@@ -132,7 +137,11 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   std::mutex file_view_mutex;                 // taken after `mutex`
   std::shared_ptr<const FileView> file_view;  // of the last commit; null until somebody reads
   std::shared_ptr<Batch> open = std::make_shared<Batch>();
-  std::deque<std::shared_ptr<Batch>> closed;  // oldest first, the front one is being committed
+  std::deque<std::shared_ptr<Batch>> closed;      // oldest first, the front one is being committed
+  std::atomic<std::uint64_t> unwritten_bytes{0};  // the `record_bytes` of all batches
+  /// The bytes in use before the running commit, whose batch is briefly both in the file and in
+  /// `unwritten_bytes`. It has the largest value between commits.
+  std::atomic<std::uint64_t> in_use_before_commit{UINT64_MAX};
   int holds = 0;
   bool close_wanted = false;
   bool committing = false;

@@ -65,6 +65,7 @@ struct Batch {
   std::map<OtherKey, std::optional<std::string>> others;  ///< nullopt: removed
   std::uint64_t operations = 0;
   std::uint64_t bytes = 0;
+  std::uint64_t record_bytes = 0;  ///< the part of `bytes` that is in `records`
   MonoTime first_write;
   std::uint64_t operations_at_timer = 0;  ///< when the timer was last set
   std::uint64_t consistent_index = 0;
@@ -73,6 +74,10 @@ struct Batch {
   TimerId timer = TimerId::kNone;
 
   bool dirty() const { return operations > 0; }
+  std::uint64_t memory_bytes() const {
+    constexpr std::uint64_t kBytesPerOperation = 128;
+    return bytes + kBytesPerOperation * operations;
+  }
 };
 
 /// The first `size` records of a batch, pinned.

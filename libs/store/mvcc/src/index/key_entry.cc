@@ -4,6 +4,7 @@
 #include <cstring>
 #include <new>
 
+#include "index/dropped_records.h"
 #include "truss/common/check.h"
 
 namespace truss::mvcc {
@@ -85,12 +86,15 @@ void KeyEntry::follow_up(const KeyEntry& later) {
   store_lease(later.stored_lease());
 }
 
-void KeyEntry::compact(std::int64_t at) {
+void KeyEntry::compact(std::int64_t at, DroppedRecords* dropped) {
   const Item* newest = newest_at(at);
   if (!newest) return;
   const bool keep = !newest->tombstone || newest->main == at;
   const auto first_kept = items_.begin() + (newest - items_.data()) + (keep ? 0 : 1);
   if (first_kept != items_.begin()) {
+    for (auto item = items_.begin(); dropped != nullptr && item != first_kept; ++item) {
+      dropped->add(key(), *item);
+    }
     items_.erase(items_.begin(), first_kept);
     largest_ = {};
     for (const Item& item : items_) largest_ = std::max(largest_, item.size);

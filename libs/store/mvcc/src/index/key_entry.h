@@ -12,6 +12,8 @@
 
 namespace truss::mvcc {
 
+class DroppedRecords;
+
 /// The keys of a request: the one key, all keys >= key, or [key, end).
 struct KeyRange {
   ByteView key;
@@ -122,7 +124,7 @@ class KeyEntry {
   void follow_up(const KeyEntry& later);
   /// Drops what a compaction at `at` makes unreachable. A deletion at `at` itself stays, as in
   /// releases since 3.4.34 and 3.5.16.
-  void compact(std::int64_t at);
+  void compact(std::int64_t at, DroppedRecords* dropped = nullptr);
 
  private:
   KeyEntry(std::uint32_t key_size, bool stores_lease)

@@ -158,11 +158,12 @@ std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, std::int64_t 
   return now - log_.growth(range, *events);
 }
 
-std::optional<std::string> KeyIndex::compact(std::int64_t at, ByteView from, std::size_t limit) {
+std::optional<std::string> KeyIndex::compact(std::int64_t at, ByteView from, std::size_t limit,
+                                             DroppedRecords* dropped) {
   log_.forget(at);
   expected_.clear();
   return tree_.sweep(from, limit, [&](KeyEntry& entry) {
-    entry.compact(at);
+    entry.compact(at, dropped);
     return !entry.empty();
   });
 }

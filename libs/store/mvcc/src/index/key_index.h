@@ -90,7 +90,8 @@ class KeyIndex {
 
   /// Compacts at most `limit` keys from `from` on. Returns the key to go on with, nullopt at the
   /// end.
-  std::optional<std::string> compact(std::int64_t at, ByteView from, std::size_t limit);
+  std::optional<std::string> compact(std::int64_t at, ByteView from, std::size_t limit,
+                                     DroppedRecords* dropped = nullptr);
   /// Calls visit(entry) for at most `limit` keys from `from` on; returns as compact.
   template <class Visit>
   std::optional<std::string> walk(ByteView from, std::size_t limit, Visit&& visit) const {

@@ -11,9 +11,6 @@ namespace truss::mvcc {
 namespace {
 
 constexpr std::size_t kIndexSlice = 2'000;  // keys compacted per acquisition of the lock
-constexpr std::size_t kSliceBytes = std::size_t{1} << 20;  // bytes read between two pauses
-// The cost of an index lookup, in bytes read.
-constexpr std::size_t kBytesOfLookup = 512;
 // Maximum slice size, as a multiple of `compaction_batch_limit`.
 constexpr std::uint64_t kMaxSliceGrowth = 32;
 constexpr std::size_t kMaxCompactionJobs = 16;
@@ -21,6 +18,16 @@ constexpr Duration kPauseOnFullDisk = std::chrono::milliseconds(50);
 
 std::string compaction_mark(std::int64_t revision) {
   return std::string(RevisionKey({revision, 0}).view());
+}
+
+Result<> remove_records(bolt::Bucket bucket, std::span<const schema::DecodedRevision> records) {
+  std::vector<RevisionKey> keys;
+  keys.reserve(records.size());
+  for (const auto& record : records) keys.emplace_back(record.revision, record.tombstone);
+  std::vector<ByteView> views(keys.size());
+  std::ranges::transform(keys, views.begin(), &RevisionKey::view);
+  bucket.isolate_large_values();
+  return bucket.remove_all(views);
 }
 
 void log_finished(Logger& logger, std::int64_t revision, Duration took, const Backend& backend) {
@@ -115,6 +122,7 @@ void Store::Impl::run_compaction() {
   compaction_slice.hash = KeysHash(previous_compaction());
   compaction_slice.slots.revision = revision;
   compaction_slice.limit = std::max<std::uint64_t>(options.compaction_batch_limit, 1);
+  compaction_slice.max_affected_bytes = backend->max_batch_bytes();
   compaction_slice.puts_before = counters.puts;
   compaction_slice.with_slots = hash_slots;
   // A reader that started before the compaction request still needs the uncompacted index.
@@ -128,7 +136,7 @@ void Store::Impl::compact_index() {
   {
     const ScopedTime timed(clock, metrics.index_pauses);
     std::unique_lock lock(mutex);
-    next = index.compact(revision, compaction_key, kIndexSlice);
+    next = index.compact(revision, compaction_key, kIndexSlice, &compaction_slice.dropped);
   }
   if (next) {
     compaction_key = *std::move(next);
@@ -148,7 +156,8 @@ void Store::Impl::compact_records() {
   if (compaction_slice.next == Revision{}) compaction_started = start;
   if (Result<> read = find_doomed(at); !read) return compaction_failed(std::move(read).error());
   if (!compaction_slice.finished && !compaction_slice.is_full()) {
-    return continue_compaction(compaction_overdue() ? Duration{} : clock.now() - start);
+    const bool yields = counters.puts != compaction_slice.puts_before && !compaction_overdue();
+    return continue_compaction(yields ? clock.now() - start : Duration{});
   }
   commit_doomed(start);
 }
@@ -173,42 +182,6 @@ void Store::Impl::continue_compaction(Duration after) {
   background.post_at(clock.now() + after, [impl = shared_from_this()] { impl->compact_records(); });
 }
 
-Result<std::optional<ByteView>> Store::Impl::survivor(std::int64_t at,
-                                                      const schema::DecodedRevision& record,
-                                                      ByteView value) const {
-  // The index keeps a tombstone only at revision `at`, so other tombstones need no lookup.
-  if (record.tombstone && record.revision.main != at) return std::nullopt;
-  TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
-  // Locked per record, not per slice: reading the next page may wait for the disk.
-  const std::shared_lock lock(mutex);
-  const KeyEntry* entry = index.find(kv.key);
-  if (entry == nullptr || !entry->has(record.revision)) return std::nullopt;
-  return kv.key;
-}
-
-Result<> Store::Impl::find_doomed(std::int64_t at) {
-  CompactionSlice& slice = compaction_slice;
-  TRUSS_ASSIGN(ReadView records, backend->view());
-  std::size_t bytes = 0;
-  slice.finished = true;
-  return records.scan(slice.next, {at, INT64_MAX}, [&](const ReadView::Record& r) -> Result<bool> {
-    slice.finished = bytes < kSliceBytes && !slice.is_full();
-    if (!slice.finished) return false;
-    slice.next = {r.revision.main, r.revision.sub + 1};
-    bytes += kBytesOfLookup + r.value.size();
-    const schema::DecodedRevision record{r.revision, r.tombstone};
-    TRUSS_ASSIGN(const auto kept, survivor(at, record, r.value));
-    if (options.keep_hashes) slice.hash.add(record, r.key, r.value, kept.has_value());
-    if (slice.with_slots && kept && !r.tombstone) add_record(slice.slots, *kept, r.key, r.value);
-    if (!kept) {
-      slice.doomed.push_back(record);
-      slice.affected_bytes += slice.neighbor_bytes + r.value.size();
-    }
-    slice.neighbor_bytes = kept ? r.value.size() : 0;
-    return true;
-  });
-}
-
 Result<> Store::Impl::remove_doomed(bolt::Tx& tx) {
   const std::int64_t at = running_compaction();
   if (at < 0) return {};
@@ -216,9 +189,7 @@ Result<> Store::Impl::remove_doomed(bolt::Tx& tx) {
   TRUSS_ASSIGN(auto keys, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
   const std::span<const schema::DecodedRevision> doomed(compaction_slice.doomed);
   const std::size_t count = std::min(doomed.size(), compaction_slice.fitting);
-  for (const schema::DecodedRevision& record : doomed.first(count)) {
-    TRUSS_TRY(keys.remove(RevisionKey(record.revision, record.tombstone).view()));
-  }
+  TRUSS_TRY(remove_records(keys, doomed.first(count)));
   if (!compaction_slice.finished || count < doomed.size()) {
     metrics.slices.add(clock.now() - start);
     return {};

@@ -57,7 +57,7 @@ Result<HashKv> Store::hash_kv(std::int64_t revision) {
   const auto feed = [&](const ReadView::Record& r) -> Result<bool> {
     const bool live = r.revision.main <= out.compact_revision &&
                       keep.revisions.contains({r.revision.main, r.revision.sub});
-    hash.add({r.revision, r.tombstone}, r.key, r.value, live);
+    hash.add({r.revision, r.tombstone}, {.pair = {r.key, r.value}}, live);
     return true;
   };
   TRUSS_TRY(view.scan({0, 0}, {out.hash_revision + 1, 0}, feed));

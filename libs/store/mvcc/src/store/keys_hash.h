@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "truss/bolt/skim.h"
 #include "truss/common/crc32c.h"
 #include "truss/mvcc/store.h"
 #include "truss/schema/revision.h"
@@ -24,14 +25,14 @@ class KeysHash {
   /// Records that at least one record is live at the hashed revision.
   void note_live() { any_live_ = true; }
   /// Adds the next record in revision order. `live` says whether it is live at the hashed revision.
-  void add(const schema::DecodedRevision& at, ByteView key, ByteView value, bool live) {
+  void add(const schema::DecodedRevision& at, const bolt::SkimmedRecord& record, bool live) {
     if (live) note_live();
     const bool old = at.revision.main <= compacted_;
     // etcd 3.4.34, 3.5.16 and later keep a tombstone at the compaction revision, while older
     // releases delete it. Skipping it gives the same hash in both cases.
     if (at.tombstone && at.revision.main == compacted_) return;
-    if (!any_live_) all_ = crc32c(value, crc32c(key, all_));
-    if (!old || live) sum_ = crc32c(value, crc32c(key, sum_));
+    if (!any_live_) all_ = record.crc(all_);
+    if (!old || live) sum_ = record.crc(sum_);
   }
 
   std::int64_t compacted() const { return compacted_; }

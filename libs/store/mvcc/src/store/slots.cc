@@ -56,7 +56,8 @@ Result<bool> Store::Impl::scan_slots(SlotScan& scan) {
     // Skip a record that cannot be decoded, so that its slot differs from those of the other
     // members.
     const auto kv = schema::decode_key_value(r.value);
-    if (kv && is_live(kv->key, r.revision, at)) add_record(scan.found, kv->key, r.key, r.value);
+    if (kv && is_live(kv->key, r.revision, at))
+      add_record(scan.found, kv->key, {.pair = {r.key, r.value}});
     return true;
   };
   TRUSS_TRY(view.scan(scan.next, {at + 1, 0}, feed));

@@ -5,6 +5,7 @@
 #include <memory>
 #include <mutex>
 
+#include "truss/bolt/skim.h"
 #include "truss/cluster/slots.h"
 #include "truss/common/crc32c.h"
 #include "truss/mvcc/store.h"
@@ -12,11 +13,11 @@
 namespace truss::mvcc {
 
 /// Adds the record of a live key to its slot's hash. Records must be added in revision order.
-inline void add_record(cluster::SlotHashes& hashes, ByteView key, ByteView record_key,
-                       ByteView value) {
+inline void add_record(cluster::SlotHashes& hashes, ByteView key,
+                       const bolt::SkimmedRecord& record) {
   if (key.empty()) return;  // an empty key marks a revision bump; Truss 0.2.0 members skip it too
   std::uint32_t& slot = hashes.slots[crc32c(key) % cluster::kSlots];
-  slot = crc32c(value, crc32c(record_key, slot));
+  slot = record.crc(slot);
 }
 
 /// A cache of the most recently computed slot hashes. Thread: any.

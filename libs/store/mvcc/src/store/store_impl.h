@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "index/dropped_records.h"
 #include "index/key_index.h"
 #include "shared_mutex.h"
 #include "store/keys_hash.h"
@@ -39,6 +40,7 @@ struct CompactionJob {
 /// How far a compaction has read the records, and what it has found.
 struct CompactionSlice {
   Revision next;
+  DroppedRecords dropped;
   KeysHash hash;              ///< of the records before `next`
   cluster::SlotHashes slots;  ///< of those that stay
   bool with_slots = false;
@@ -47,13 +49,13 @@ struct CompactionSlice {
   std::uint64_t limit = 0;                      ///< of `doomed` in one commit
   std::size_t fitting = SIZE_MAX;  ///< a lower limit, after a commit did not fit on the disk
   std::uint64_t puts_before = 0;   ///< of the store, at the last commit
-  /// The size of the doomed records and of the surviving record before each of them. This estimates
-  /// the memory that the commit needs to rewrite their pages.
+  /// An estimate of the bytes that the commit verifies or rewrites: the leaves that lose records
+  /// and the leaves before them, without the large values that are removed unread.
   std::size_t affected_bytes = 0;
-  std::size_t neighbor_bytes = 0;  ///< the size of the last record read, if it survives
+  std::size_t max_affected_bytes = 0;
+  std::size_t neighbor_bytes = 0;  ///< the size of the last leaf, if it loses no record
 
-  static constexpr std::size_t kMaxAffectedBytes = std::size_t{32} << 20;
-  bool is_full() const { return doomed.size() >= limit || affected_bytes >= kMaxAffectedBytes; }
+  bool is_full() const { return doomed.size() >= limit || affected_bytes >= max_affected_bytes; }
 };
 
 struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl> {
@@ -99,7 +101,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
                             Values values = Values::kOwned);
   Result<CompareOutcome> compare(const Compare& compare, std::int64_t at);
 
-  // Compaction (compaction.cc).
+  // Compaction (compaction.cc and compaction_scan.cc).
   Result<> compact(std::int64_t revision, CompactionCallback done);
   void refuse_compaction(bool past, const Result<>& why, CompactionCallback done);
   void enqueue_compaction(CompactionJob job, CompactionJob::Waiter waiter = {});
@@ -122,10 +124,6 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   void compaction_failed(Error error);
   void keep_hashes(CompactionSlice slice);
   void compaction_finished(const Result<>& outcome = {});
-  /// The key of a record up to `at` that a compaction there keeps; nullopt: it removes the record.
-  /// Takes the lock; needs the index compacted.
-  Result<std::optional<ByteView>> survivor(std::int64_t at, const schema::DecodedRevision& record,
-                                           ByteView value) const;
   bool reader_before(std::int64_t revision);
 
   // Hashes by slot (slots.cc).

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -45,6 +46,10 @@ struct Config {
   /// Of payload among them. A leader keeps more only for a member that lacks it; others get a
   /// snapshot if they lag behind that much.
   std::uint64_t snapshot_catchup_bytes = 64 << 20;
+  /// A leader's log in memory beyond which a member that lags gets a snapshot, in bytes.
+  std::uint64_t max_log_bytes = UINT64_MAX;
+  /// The limit on entries that wait for the WAL. The other limits on unwritten data derive from it.
+  std::uint64_t max_unsynced_bytes = 64 << 20;
   std::uint32_t max_snapshots = 5;  ///< 0: keep all
   std::uint32_t max_wals = 5;       ///< 0: keep all
   std::uint64_t wal_segment_bytes = 64'000'000;
@@ -104,7 +109,11 @@ struct Config {
   /// How long a proposal or a linearizable read may take: 5 s and two election time-outs.
   Duration request_timeout() const { return std::chrono::seconds(5) + 2 * election_timeout; }
   /// A follower whose apply loop is behind takes no more entries once it holds this many bytes.
-  std::uint64_t max_backlog_bytes() const { return 4 * snapshot_catchup_bytes; }
+  std::uint64_t max_backlog_bytes() const {
+    return std::min(4 * snapshot_catchup_bytes, max_unapplied_bytes());
+  }
+  /// New proposals wait while the log has this many bytes that are not applied.
+  std::uint64_t max_unapplied_bytes() const { return 4 * max_unsynced_bytes; }
 };
 
 }  // namespace truss::server

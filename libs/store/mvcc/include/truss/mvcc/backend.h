@@ -40,6 +40,9 @@ struct BackendOptions {
   bool warm_cache = false;
   bool unverified = false;  ///< The caller has not verified all pages. See Backend::verification().
   std::shared_ptr<IoBudget> io_budget = std::make_shared<IoBudget>();
+  /// The memory of one batch, which a single apply can exceed. There are at most three batches, and
+  /// a commit makes two copies of one. It also limits what one commit of a compaction rewrites.
+  std::uint64_t max_batch_bytes = 32 << 20;
 };
 
 /// What is known about the pages that the database had when it was opened.
@@ -110,10 +113,10 @@ class ReadView {
 /// The db file with a batch of writes in memory before it, that readers see at once.
 ///
 /// The apply thread writes into the open batch. It is closed after `batch_interval` (later if it
-/// is small), at `batch_limit` operations, or when somebody asks for a commit, but only between
-/// applies; the backend executor, the only bolt writer, commits closed batches one by one, each
-/// with its consistent_index (and term) in the same bolt transaction. At most two closed batches
-/// wait; then the open one grows, and `has_room` tells the apply thread to wait.
+/// is small), at `batch_limit` operations or `max_batch_bytes`, or when somebody asks for a commit,
+/// but only between applies; the backend executor, the only bolt writer, commits closed batches one
+/// by one, each with its consistent_index (and term) in the same bolt transaction. At most two
+/// closed batches wait; then the open one grows, and `has_room` tells the apply thread to wait.
 ///
 /// Durability: nothing before a commit. A failed bolt commit calls Process::fatal.
 /// Thread: as said at each function; `any` includes none of the backend executor's own tasks for
@@ -165,7 +168,7 @@ class Backend {
   /// Any bucket but `key`.
   void put(schema::BucketId bucket, ByteView key, ByteView value);
   void remove(schema::BucketId bucket, ByteView key);
-  /// False while two closed batches wait and the open one is full: don't apply more.
+  /// False while two closed batches wait and the open one has `max_batch_bytes`: don't apply more.
   bool has_room() const;
   /// Runs `task` (on the backend executor, or at once) when has_room() is true.
   void when_room(Task task);
@@ -267,6 +270,13 @@ class Backend {
 
   std::uint64_t size_bytes() const;    ///< of the file, as etcd's dbSize
   std::uint64_t in_use_bytes() const;  ///< without free pages, as etcd's dbSizeInUse
+  struct ExpectedSize {
+    std::uint64_t size_bytes = 0;
+    std::uint64_t in_use_bytes = 0;
+  };
+  /// Returns lower bounds of both sizes after all batches are committed.
+  ExpectedSize expected_size() const;
+  std::uint64_t max_batch_bytes() const;
   bolt::Stats stats() const;
   /// Lives as long as the backend.
   const BackendMetrics& metrics() const;

@@ -69,6 +69,9 @@ class DbReceiver {
   /// Has `writer`, which may block on the disk, write each block while the next one comes in and is
   /// watched. Before the first piece.
   void write_on(std::shared_ptr<Executor> writer);
+  /// Writes through the page cache, so that a block does not wait for the device to finish the
+  /// previous one. A resumed transfer always does. Call it before the first piece. Errors: I/O.
+  Result<> use_page_cache();
   /// Lets the transfer outlast a crash or suspend(), if its size is known. From its first block on,
   /// the file is called `db.tmp.received`, and `db.tmp.received.crc` holds `tag` and the CRC-32C of
   /// each block. Only one receiver in a directory may do this. Before the first piece.
@@ -131,7 +134,6 @@ class DbReceiver {
   std::size_t filled_ = 0;
   std::uint64_t written_ = 0;
   std::uint64_t reserved_ = 0;  // of who writes
-  std::uint64_t arrived_ = 0;   // so far on the device, or past the page cache; of who writes
 };
 
 }  // namespace truss::snap

@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "truss/bolt/bolt.h"
+
+namespace truss::bolt {
+
+/// Bucket::skim() and Bucket::remove_all() always read a record with fewer bytes.
+inline constexpr std::uint64_t kSkimmedRecordBytes = 8 << 10;
+
+struct SkimmedRecord {
+  KeyValue pair;
+  /// The verified entry of the leaf's checksum table. If it is set, the value was not verified.
+  std::optional<std::uint32_t> stored_checksum{};
+
+  /// Returns crc32c(value, crc32c(key, seed)). It reads the value only without a stored checksum.
+  std::uint32_t crc(std::uint32_t seed) const;
+};
+
+/// Receives the leaves of Bucket::skim().
+class Skimmer {
+ public:
+  virtual ~Skimmer() = default;
+  /// Whether another source confirms the key of this unverified record, and every part of its value
+  /// that leaf() will use. Otherwise, the whole leaf is read and verified.
+  virtual bool recognizes(const KeyValue& pair) = 0;
+  /// Takes the records of one leaf in key order. Returns false to stop.
+  virtual Result<bool> leaf(std::span<const SkimmedRecord> records) = 0;
+};
+
+}  // namespace truss::bolt

@@ -1,0 +1,174 @@
+#include "truss/bolt/skim.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "bucket_impl.h"
+#include "truss/common/crc32c.h"
+#include "truss/common/crc32c_combine.h"
+#include "tx_impl.h"
+
+/// Lists and removes large records without reading their values.
+///
+/// A CRC is linear, so the checksum of a leaf can be computed from the stored checksums of its
+/// large records and from its other bytes. A match verifies everything except the large records
+/// themselves.
+namespace truss::bolt {
+namespace {
+
+using SkimmedRecords = std::vector<SkimmedRecord>;
+
+/// Lists the records of an unverified leaf. Returns false if the leaf must be read completely,
+/// because it is small, has no checksum table, or is corrupt.
+bool skim_leaf(const PageRef& page, PageChecksum expected, SkimmedRecords& out) {
+  out.clear();
+  if (!page.leaf || !expected || page.bytes <= kSkimmedRecordBytes) return false;
+  std::uint32_t crc = 0;
+  const char* covered = page.data;
+  for (std::uint32_t i = 0; i < page.count; ++i) {
+    KeyValue pair;
+    if (!page.pair(i, pair) || pair.is_bucket || pair.key.data() < covered) return false;
+    if (i > 0 && out.back().pair.key >= pair.key) return false;
+    out.push_back({pair});
+    if (pair.value.size() < kSkimmedRecordBytes) continue;
+    out.back().stored_checksum = page.checksum(i);
+    crc = out.back().crc(crc32c(ByteView(covered, pair.key.data()), crc));
+    covered = pair.value.data() + pair.value.size();
+  }
+  return crc32c(ByteView(covered, page.data + page.bytes), crc) == *expected;
+}
+
+class SkimWalk {
+ public:
+  SkimWalk(const Bucket::Impl& bucket, ByteView from, Skimmer& skimmer)
+      : bucket_(bucket), view_(bucket.tx.view), from_(from), skimmer_(skimmer) {}
+
+  /// Returns false if the skimmer has stopped.
+  Result<bool> run() {
+    if (bucket_.root != 0) return visit(bucket_.root, bucket_.root_checksum, 0);
+    TreeRef top;
+    if (!bucket_.top(top)) return Unexpected(bucket_.top_error());
+    return verified_leaf(top.page);
+  }
+
+ private:
+  Result<bool> visit(std::uint64_t id, PageChecksum checksum, int depth) {
+    if (++pages_ > view_.page_limit) return Unexpected(bucket_.too_many_leaves());
+    if (depth == kMaxDepth) return Unexpected(bucket_.too_deep());
+    PageRef page;
+    if (!view_.load(id, page)) return Unexpected(bucket_.tx.corrupt_page(id));
+    if (skim_leaf(page, checksum, records_) && all_recognized()) return deliver();
+    if (!page.matches(checksum)) return Unexpected(bucket_.tx.corrupt_page(id));
+    if (page.leaf) return verified_leaf(page);
+    std::uint32_t i = 0;
+    if (!page.child_index(from_, i)) return Unexpected(view_.explain_element(page, i));
+    for (; i < page.count; ++i) {
+      const PageChecksum below = checksum ? PageChecksum(page.checksum(i)) : std::nullopt;
+      TRUSS_ASSIGN(const bool more, visit(page.child(i), below, depth + 1));
+      if (!more) return false;
+    }
+    return true;
+  }
+
+  bool all_recognized() {
+    return std::ranges::all_of(records_, [this](const SkimmedRecord& record) {
+      return !record.stored_checksum || skimmer_.recognizes(record.pair);
+    });
+  }
+
+  Result<bool> verified_leaf(const PageRef& page) {
+    records_.assign(page.count, {});
+    for (std::uint32_t i = 0; i < page.count; ++i) {
+      if (!page.pair(i, records_[i].pair)) return Unexpected(view_.explain_element(page, i));
+    }
+    return deliver();
+  }
+
+  Result<bool> deliver() {
+    const auto is_wanted = [this](const SkimmedRecord& record) { return record.pair.key >= from_; };
+    return skimmer_.leaf({std::ranges::find_if(records_, is_wanted), records_.end()});
+  }
+
+  const Bucket::Impl& bucket_;
+  const View& view_;
+  const ByteView from_;
+  Skimmer& skimmer_;
+  SkimmedRecords records_;
+  std::uint64_t pages_ = 0;
+};
+
+/// If the page of `link` is a large leaf that holds exactly the first of `keys`, replaces it with
+/// an empty node and returns the number of its records. Otherwise returns 0.
+///
+/// The keys in the leaf are not verified, but its record count and its key range are. The caller's
+/// keys exist, so that many of them below `end` can only be the leaf's own.
+std::size_t discard_leaf(Tx::Impl& tx, Item& link, std::span<const ByteView> keys,
+                         std::optional<ByteView> end) {
+  PageRef page;
+  if (link.has_node() || !tx.view.checksums || !tx.view.load(link.page(), page)) return 0;
+  if (page.count == 0 || page.count > keys.size() || (end && keys[page.count - 1] >= *end))
+    return 0;
+  SkimmedRecords records;
+  const auto has_key = [](const SkimmedRecord& record, ByteView key) {
+    return record.pair.key == key;
+  };
+  if (!skim_leaf(page, link.checksum(), records) ||
+      !std::ranges::equal(records, keys.first(page.count), has_key)) {
+    return 0;
+  }
+  Node* empty = new_node(tx.writer->objects, true, 1);
+  empty->pages = {link.page(), std::uint64_t{page.overflow()} + 1};
+  empty->unbalanced = true;
+  link = Item::node(link.key(), empty);
+  return page.count;
+}
+
+/// Removes those of `keys` that are in the same leaf as the first one, and returns their number.
+Result<std::size_t> remove_from_leaf(Bucket::Impl& bucket, std::span<const ByteView> keys) {
+  TRUSS_ASSIGN(Node * node, bucket.root_in_memory());
+  std::optional<ByteView> end;
+  for (int depth = 0; !node->leaf; ++depth) {
+    if (depth == kMaxDepth) return Unexpected(bucket.too_deep());
+    const std::uint32_t i = node->child_index(keys.front());
+    if (i + 1 < node->count) end = node->items[i + 1].key();
+    if (const std::size_t count = discard_leaf(bucket.tx, node->items[i], keys, end)) return count;
+    TRUSS_ASSIGN(node, bucket.child_in_memory(*node, i));
+  }
+  std::size_t count = 0;
+  do {
+    bool exact = false;
+    const std::uint32_t at = node->lower_bound(keys[count], exact);
+    if (exact) TRUSS_TRY(bucket.remove_pair(*node, at));
+  } while (++count < keys.size() && (!end || keys[count] < *end));
+  return count;
+}
+
+}  // namespace
+
+std::uint32_t SkimmedRecord::crc(std::uint32_t seed) const {
+  if (!stored_checksum) return crc32c(pair.value, crc32c(pair.key, seed));
+  // The stored checksum has the size of the key as its seed.
+  return crc32c_combine(seed ^ static_cast<std::uint32_t>(pair.key.size()), *stored_checksum,
+                        pair.key.size() + pair.value.size());
+}
+
+Result<> Bucket::skim(ByteView from, Skimmer& skimmer) const {
+  if (impl_->tx.writable() || impl_->tx.done) {
+    return fail(
+        Code::kFailedPrecondition,
+        "bolt " + *impl_->tx.view.path + ": a bucket can be skimmed only in a read transaction");
+  }
+  return SkimWalk(*impl_, from, skimmer).run().map([](bool) {});
+}
+
+Result<> Bucket::remove_all(std::span<const ByteView> keys) {
+  TRUSS_TRY(impl_->writable());
+  ++impl_->version;
+  while (!keys.empty()) {
+    TRUSS_ASSIGN(const std::size_t count, remove_from_leaf(*impl_, keys));
+    keys = keys.subspan(count);
+  }
+  return {};
+}
+
+}  // namespace truss::bolt

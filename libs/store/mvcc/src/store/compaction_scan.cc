@@ -1,0 +1,103 @@
+#include "backend/long_read.h"
+#include "store/store_impl.h"
+#include "truss/bolt/skim.h"
+
+/// Finds the records that a compaction removes, and computes its hashes, without reading large
+/// values.
+namespace truss::mvcc {
+namespace {
+
+constexpr std::size_t kScannedBytes = std::size_t{1} << 20;  // read between two pauses
+// The costs of an index lookup and of a record whose value is skipped, in bytes read.
+constexpr std::size_t kBytesOfLookup = 512;
+constexpr std::size_t kBytesOfSkimming = 4096;
+
+class CompactionScan final : public bolt::Skimmer {
+ public:
+  CompactionScan(Store::Impl& store, std::int64_t at)
+      : store_(store), slice_(store.compaction_slice), at_(at) {}
+
+  /// A corrupt key must not make a record look obsolete, so absence from the index is not enough.
+  bool recognizes(const bolt::KeyValue& pair) override {
+    const auto record = schema::decode_revision(pair.key);
+    const auto kv = schema::decode_key_value(pair.value);
+    return record && kv &&
+           (slice_.dropped.contains(kv->key, record->revision) ||
+            is_indexed(kv->key, record->revision));
+  }
+
+  Result<bool> leaf(std::span<const bolt::SkimmedRecord> records) override {
+    const std::size_t doomed_before = slice_.doomed.size();
+    std::size_t kept_bytes = 0;
+    bool more = true;
+    for (const bolt::SkimmedRecord& record : records) {
+      const std::size_t doomed = slice_.doomed.size();
+      if (more) {
+        TRUSS_ASSIGN(more, take(record));
+      }
+      if (doomed == slice_.doomed.size()) kept_bytes += record.pair.value.size();
+    }
+    if (slice_.doomed.size() > doomed_before && kept_bytes > 0) {
+      slice_.affected_bytes += kept_bytes + std::exchange(slice_.neighbor_bytes, 0);
+    } else if (kept_bytes > 0) {
+      slice_.neighbor_bytes = kept_bytes;
+    }
+    return more;
+  }
+
+ private:
+  /// Returns false if the record belongs to a later slice, or to none.
+  Result<bool> take(const bolt::SkimmedRecord& stored) {
+    TRUSS_ASSIGN(const auto record, schema::decode_revision(stored.pair.key));
+    if (record.revision.main > at_) return false;
+    slice_.finished = bytes_ < kScannedBytes && !slice_.is_full();
+    if (!slice_.finished) return false;
+    read_.read_one();
+    slice_.next = {record.revision.main, record.revision.sub + 1};
+    bytes_ +=
+        kBytesOfLookup + (stored.stored_checksum ? kBytesOfSkimming : stored.pair.value.size());
+    TRUSS_ASSIGN(const auto kept, survivor(record, stored.pair.value));
+    if (store_.options.keep_hashes) slice_.hash.add(record, stored, kept.has_value());
+    if (slice_.with_slots && kept && !record.tombstone) add_record(slice_.slots, *kept, stored);
+    if (kept) return true;
+    slice_.doomed.push_back(record);
+    if (!stored.stored_checksum) slice_.affected_bytes += stored.pair.value.size();
+    return true;
+  }
+
+  /// Returns the key of a record that the compaction keeps, or nullopt if it removes the record.
+  Result<std::optional<ByteView>> survivor(const schema::DecodedRevision& record,
+                                           ByteView value) const {
+    // The index keeps a tombstone only at revision `at_`, so other tombstones need no lookup.
+    if (record.tombstone && record.revision.main != at_) return std::nullopt;
+    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
+    if (!is_indexed(kv.key, record.revision)) return std::nullopt;
+    return kv.key;
+  }
+
+  /// Locks for each record, because reading the next page may wait for the disk.
+  bool is_indexed(ByteView key, Revision revision) const {
+    const std::shared_lock lock(store_.mutex);
+    const KeyEntry* entry = store_.index.find(key);
+    return entry != nullptr && entry->has(revision);
+  }
+
+  Store::Impl& store_;
+  CompactionSlice& slice_;
+  const std::int64_t at_;
+  std::size_t bytes_ = 0;
+  LongRead read_;
+};
+
+}  // namespace
+
+Result<> Store::Impl::find_doomed(std::int64_t at) {
+  TRUSS_ASSIGN(auto file, backend->committed());
+  TRUSS_ASSIGN(const auto keys, file.tx().bucket(schema::bucket_name(schema::BucketId::kKey)));
+  if (!keys) return fail(Code::kCorruption, backend->path() + ": the bucket \"key\" is missing");
+  compaction_slice.finished = true;
+  CompactionScan scan(*this, at);
+  return keys->skim(RevisionKey(compaction_slice.next).view(), scan);
+}
+
+}  // namespace truss::mvcc
