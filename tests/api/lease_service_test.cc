@@ -89,6 +89,7 @@ TEST_CASE("lease: a renewal that waits delays the responses behind it, but not t
   REQUIRE(grant(api, 100, 60));
   auto port = std::make_shared<FakePort>();
   const auto handler = api.open("/etcdserverpb.Lease/LeaseKeepAlive", port);
+  api.settle();
   api.server.raft_thread().hang(true);
   for (int i = 0; i <= 100; ++i) handler->on_message(keep_alive(i == 0 ? 5 : 100));
   api.settle();
@@ -106,11 +107,13 @@ TEST_CASE("lease: neither repeated nor thousands of waiting renewals hold up a s
     REQUIRE(grant(api, 100, 60));
     auto port = std::make_shared<FakePort>();
     const auto handler = api.open("/etcdserverpb.Lease/LeaseKeepAlive", port);
+    api.settle();
     api.server.raft_thread().hang(true);
     for (int i = 0; i < 15'000; ++i) handler->on_message(keep_alive(repeated ? 5 : 1000 + i));
     handler->on_message(keep_alive(100));
     api.settle();
     CHECK(api.server->lessor().counters().renewed == 1);
+    CHECK(port->sent.empty());
     api.server.raft_thread().hang(false);
     api.settle();
     CHECK(port->sent.size() == 15'001);

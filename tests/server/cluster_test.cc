@@ -79,7 +79,7 @@ TEST_CASE("a follower that is far behind gets its log in portions, as it answers
   REQUIRE(!leader.empty());
   const std::string lost = SimCluster::other({leader});
   cluster.wire.isolate(SimCluster::url_of(lost));
-  for (int i = 0; i < 16; ++i) {
+  for (int i = 0; i < 40; ++i) {
     REQUIRE(*cluster[leader].put("k" + std::to_string(i), std::string(1 << 20, 'x')));
   }
   std::map<raft::Index, std::size_t> unanswered;
@@ -97,8 +97,8 @@ TEST_CASE("a follower that is far behind gets its log in portions, as it answers
   cluster.wire.heal();
   REQUIRE(cluster.run_until_same());
   cluster.wire.tap = nullptr;  // The members outlive the variables that it refers to.
-  CHECK(most > 4 << 20);
-  CHECK(most < 10 << 20);
+  CHECK(most > 28 << 20);
+  CHECK(most < 34 << 20);
 }
 
 TEST_CASE("without a quorum nothing is answered, and requests time out with etcd's text") {

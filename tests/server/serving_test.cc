@@ -234,7 +234,8 @@ TEST_CASE("serving: a disk that keeps filling up does not make the member flap")
     rig.health.clear(Fault::kDiskFull);
     rig.world.run_for(9s);
   }
-  CHECK(rig.dismissals() == 3);  // The third hold, of 12 s, bridges the quiet periods.
+  // The third hold, of 12 s, bridges the quiet periods.
+  CHECK(rig.lines_with("turning clients away") == 3);
   CHECK(rig.state_after(1min) == ServingState::kServing);
 }
 
