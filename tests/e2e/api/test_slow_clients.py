@@ -84,7 +84,7 @@ def test_a_shutdown_ends_watches_and_locks_but_completes_a_response(member):
 def test_the_last_response_of_a_connection_waits_for_its_reader(member):
     """One of these sizes leaves only the end of the response outside the kernel's buffers."""
     links = []
-    for size in range(50_000, MB, 50_000):
+    for size in range(100_000, 700_000, 5_000):
         member.put(f"k{size}", b"v" * size)
         links.append(post(member, "/v3/kv/range", {"key": b64(f"k{size}")}, {"Connection": "close"}))
     time.sleep(7)

@@ -2,7 +2,7 @@
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
-from http.client import HTTPConnection, IncompleteRead
+from http.client import HTTPConnection
 
 import pytest
 
@@ -60,8 +60,7 @@ class TestFullFollower(Scenario):
         assert self.health.bodies[1] == expected
 
     def test_its_watches_end(self):
-        with pytest.raises(IncompleteRead):
-            self.watch.read()
+        assert b"this member has stopped serving clients" in self.watch.read().splitlines()[-1]
         wait_for(lambda: self.sick.metrics()["etcd_debugging_mvcc_watcher_total"] == 0, "the watches to end")
 
     def test_a_gateway_client_gets_a_connection_error_as_from_a_dead_member(self):

@@ -57,6 +57,7 @@ def test_go_puts_large_values_concurrently(lab, member, start):
 
 
 @PROXIES
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # The watch thread of etcd3 raises on close.
 def test_python_is_served_beside_a_snapshot_that_it_does_not_read(lab, member, start):
     with python_client(start(lab, member.client_port)) as client:
         for put in start_puts(client, 8):
