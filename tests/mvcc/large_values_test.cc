@@ -78,6 +78,19 @@ TEST_CASE("large values: a compaction rewrites none, and merges the small leaves
   }
 }
 
+TEST_CASE("large values: a compaction continues after restarts") {
+  LargeValueStore f(3);
+  for (int i = 0; i < 40; ++i) f.put(std::to_string(i % 3), std::string(70'000, 'v'));
+  REQUIRE(f.store->compact(41));
+  for (int restart = 0; restart < 2; ++restart) {
+    f.world.run_for(std::chrono::milliseconds(25));
+    REQUIRE(f.store->compacting());
+    f.reopen();
+  }
+  f.world.run_for(std::chrono::seconds(1));
+  CHECK(f.revisions() == std::vector<std::string>{"39/0", "40/0", "41/0"});
+}
+
 TEST_CASE("large values: random compactions keep the data, and their hashes match a full read") {
   constexpr std::array<std::size_t, 6> kSizes{0, 500, 8'100, 20'000, 65'450, 90'000};
   for (std::uint32_t seed = 0; seed < 8; ++seed) {
