@@ -83,8 +83,10 @@ std::uint64_t Bucket::Impl::leaf_bytes(const Item& link) const {
 
 /// Whether merging leaf `i` with its neighbor would rewrite many pages to save at most one.
 bool Bucket::Impl::stays_apart(const Node& branch, std::uint32_t i) const {
-  return isolates && (leaf_bytes(branch.items[i]) >= kIsolatedBytes / 2 ||
-                      leaf_bytes(branch.items[i == 0 ? 1 : i - 1]) >= kIsolatedBytes);
+  if (!isolates) return false;
+  const Item& neighbor = branch.items[i == 0 ? 1 : i - 1];
+  const std::uint64_t limit = neighbor.has_node() ? kIsolatedBytes : kIsolatedBytes / 8;
+  return leaf_bytes(branch.items[i]) >= limit || leaf_bytes(neighbor) >= kIsolatedBytes;
 }
 
 Result<> Bucket::Impl::join(Node& branch, std::uint32_t first, std::uint32_t count) {
