@@ -78,7 +78,7 @@ TEST_CASE("admission: a flood that fills a link waits outside the log, and only 
   CHECK(cluster.failed == 0);
 }
 
-TEST_CASE("admission: a client's write waits for a backlog of the apply loop instead of failing") {
+TEST_CASE("admission: every write waits for a backlog of the apply loop instead of failing") {
   FloodedCluster cluster;
   cluster.flooding = false;
   cluster[cluster.flooded].apply_thread().hang(true);
@@ -86,8 +86,12 @@ TEST_CASE("admission: a client's write waits for a backlog of the apply loop ins
     cluster.flood();
     cluster.world.run_for(200ms);
   }
+  bool internal_succeeded = false;
+  cluster[cluster.flooded]->leases().grant(
+      7, 60, [&](const auto& result) { internal_succeeded = result.has_value(); });
   cluster[cluster.flooded].apply_thread().hang(false);
   cluster.end_flood();
+  CHECK(internal_succeeded);
   CHECK(cluster.succeeded == 4 * FloodedCluster::kPending);
 }
 

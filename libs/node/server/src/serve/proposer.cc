@@ -9,10 +9,6 @@
 namespace truss::server {
 namespace {
 
-/// New requests are rejected while more than this many committed entries are waiting to be applied.
-/// Requests that pass the WriteAdmission wait there instead, because one batch can be this large.
-constexpr std::uint64_t kMaxApplyLag = 5000;
-
 /// Whether a member at `level` rejects the operation while the NOSPACE alarm is active.
 bool takes_space(Op op, ByteView body, CompatLevel level) {
   if (op != Op::kTxn) return op == Op::kPut || op == Op::kLeaseGrant;
@@ -90,9 +86,6 @@ void Proposer::submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCa
 
 void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited,
                       const Requester& requester) {
-  if (requester.client == 0 && member_.status.committed > member_.status.applied + kMaxApplyLag) {
-    return done(Unexpected(errors::too_many_requests()));
-  }
   if (limited && data.size() > member_.config.max_request_bytes) {
     return done(Unexpected(errors::request_too_large()));
   }

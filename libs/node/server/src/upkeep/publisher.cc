@@ -67,8 +67,6 @@ void Publisher::propose(VersionForm form) {
 void Publisher::finish(const Result<ApplyResponse>& response) {
   if (member_.stopping || done_) return;
   if (!response) {
-    // The member is still replaying its log, and should serve as soon as that has finished.
-    if (response.error() == errors::too_many_requests()) return again(kLook);
     member_.logger().warn("failed to publish local member to cluster through raft",
                           {{"error", response.error().message}});
     return again(replaced_ ? kLook : kPublishRetry);
