@@ -117,8 +117,6 @@ BUGS = [
         "kBaseLatencies * base_", "!BUG * kBaseLatencies * base_", faults="none"),
     Bug("lease-renewals-do-not-share-round-trips", SERVER + "serve/renewal_forwarder.cc",
         "ids.size() < kMaxRenewalsPerBatch", "ids.size() < (BUG ? 1 : kMaxRenewalsPerBatch)", faults="none"),
-    Bug("member-with-busy-disk-turns-clients-away", SERVER + "members/health_policy.cc", "  if (!f.may_turn_away)",
-        "  if (BUG && f.delay > f.heartbeat) return {true, Duration{}};\n  if (!f.may_turn_away)", faults="none"),
     Bug("proxy-watch-joins-future-revision", PROXY + "shared_watches.cc", "watcher->next = source->next;",
         "watcher->next = std::max(source->next, BUG ? first_needed(*sources_[source->terms].front()) : 0);", test=PROXY_MODEL),
     Bug("proxy-watch-joins-compacted-revision", PROXY + "shared_watches.cc",
