@@ -94,7 +94,7 @@ def bulk(site: Deployment, round_trip: int, disk: str | None = None) -> Figures:
     return burst | figures("puts", site.send("put", to=[1], clients=300, duration="4s"), THROUGHPUT) | figures("light_client", light)
 
 
-@scenario("forwarded-80ms")
+@scenario("forwarded-80ms", alone=True)
 def forwarded(site: Deployment) -> Figures:
     """After 45 small puts, a follower gets 80 puts/s of 70 KB."""
     site.network.link(VOTERS, VOTERS, 80)
