@@ -5,6 +5,7 @@
 #include "disk_tools.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/page.h"
+#include "truss/wal/copy.h"
 #include "truss/wal/sync_record.h"
 #include "wal_cluster.h"
 
@@ -111,10 +112,15 @@ std::map<std::string, std::string> data_of(FileSystem& disk) {
 
 /// Returns whether the only member has all keys, or nullopt if it refuses and changes nothing.
 std::optional<bool> start_alone(SimFileSystem& disk) {
-  const auto before = data_of(disk);
+  auto before = data_of(disk);
+  const bool lacks_mark =
+      wal::read_sync_record(disk, kWalDir) && !wal::read_takeover(disk, kWalDir);
   SimRuntime world(1);
   SimServer member(world, disk, small_config());
   if (!member.started()) {
+    // A member replaces a corrupt takeover mark before it loads the database.
+    const std::string record = join_path(kWalDir, wal::kSyncRecordName);
+    if (lacks_mark) before.at(record) = data_of(disk).at(record);
     CHECK_MESSAGE(data_of(disk) == before, member.error());
     return std::nullopt;
   }
