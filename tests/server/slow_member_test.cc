@@ -421,6 +421,27 @@ TEST_CASE(
   CHECK(c[c.first]->serving_state() != ServingState::kNotServing);
 }
 
+TEST_CASE("slow member: a distant leader that hands over or stops loses no write") {
+  for (const Duration one_way : {15ms, 75ms, 90ms}) {
+    for (const Duration phase : {0ms, 100ms}) {
+      CAPTURE(one_way.count());
+      SlowCluster c;
+      c.wire.route = [one_way](auto&, auto&, auto&) { return std::optional(one_way); };
+      c.load(c.all, 1030ms + phase);
+      c[c.first].hang_disk(true);
+      c.load(c.all, 3s);
+      c[c.first].hang_disk(false);
+      CHECK(c.all_succeed());
+      c.world.run_for(5s);
+      const std::string leader = c.leader();
+      REQUIRE(leader != c.first);
+      c.put(c.first, "v");
+      c.stop(leader);
+      CHECK(c.all_succeed());
+    }
+  }
+}
+
 TEST_CASE("slow member: one broken link causes no election at any compatibility level") {
   for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k37}) {
     SlowCluster c(3, [level](Config& config) { config.compat = level; });

@@ -64,6 +64,12 @@ void Handover::lead(raft::RawNode& node, bool link_is_broken) {
   }
   ++leading_for_;
   if (target_ != raft::kNoNode) {
+    // A target with all entries has been told to campaign. A write that this member accepted during
+    // that election would be lost.
+    const bool campaigns = std::ranges::any_of(status.peers, [&](const raft::PeerStatus& peer) {
+      return peer.progress.id == target_ && peer.progress.match == status.last_index;
+    });
+    if (campaigns) deadline_ = std::max(deadline_, now_ + std::exchange(vote_time_, 0));
     if (now_ >= deadline_) cancel_attempt(node, status);
     return;
   }
@@ -119,6 +125,7 @@ void Handover::begin_attempt(raft::RawNode& node, const raft::Status& status) {
     target_ = successor->id;
     const Ticks needed = kAttemptTicks + 2 * slowest_acks_.at(target_);
     deadline_ = now_ + std::min(doubled(needed, rounds_), election_ticks_);
+    vote_time_ = successor->match < status.last_index ? needed : 0;
     log_attempt(target_);
     return node.transfer_leader(target_);
   }

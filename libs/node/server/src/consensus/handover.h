@@ -55,6 +55,7 @@ class Handover {
   int rounds_ = 0;
   raft::NodeId target_;  ///< of the attempt in progress
   Ticks deadline_ = 0;   ///< of the attempt in progress
+  Ticks vote_time_ = 0;  ///< what the target gets once it has all entries; 0 if it had them
   Ticks next_attempt_ = 0;
 
   std::size_t abdications_ = 0;

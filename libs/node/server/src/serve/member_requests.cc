@@ -204,8 +204,15 @@ void MemberRequests::hand_over(Executor& executor) {
                         {{"transferee-member-id", id_text(target)}});
   std::promise<Result<>> moved;
   auto future = moved.get_future();
-  p_.raft.transfer_leader(target, [moved = std::move(moved)](Result<> result) mutable {
-    moved.set_value(std::move(result));
+  // This member must still pass on the writes that its followers sent it during the transfer. They
+  // arrive within a round trip, and the transfer took longer than that.
+  p_.raft.transfer_leader(target, [this, began = member_.clock().now(),
+                                   moved = std::move(moved)](Result<> result) mutable {
+    if (!result) return moved.set_value(std::move(result));
+    const MonoTime now = member_.clock().now();
+    const Duration linger = std::clamp(now - began, member_.config.heartbeat_interval / 4,
+                                       member_.config.election_timeout / 2);
+    p_.executor.post_at(now + linger, [done = std::move(moved)]() mutable { done.set_value({}); });
   });
   if (const auto result = await(executor, std::move(future)); !result) {
     member_.logger().warn("leadership transfer failed", {{"error", result.error().message}});
