@@ -246,7 +246,7 @@ TEST_CASE("previous values split a response, but never a revision") {
 
 TEST_CASE("streams share the memory of a burst, and return it when they are read or closed") {
   Fixture f;
-  const auto budget = std::make_shared<BurstBudget>([] { return 55'000; });
+  const auto budget = std::make_shared<BurstBudget>([] { return 110'000; });
   for (const bool reads : {false, true, false}) {
     std::vector<std::shared_ptr<WatchQueue>> queues;
     std::vector<std::unique_ptr<WatchStream>> streams;
@@ -264,4 +264,19 @@ TEST_CASE("streams share the memory of a burst, and return it when they are read
       }
     }
   }
+}
+
+TEST_CASE("a watch that has fallen behind leaves the burst budget to the others") {
+  Fixture f;
+  const auto budget = std::make_shared<BurstBudget>([] { return 1 << 20; });
+  const auto queue = std::make_shared<WatchQueue>(
+      nullptr, 8, [] { return 1000; }, budget);
+  const auto stream = f.store->watch_stream(queue);
+  stream->create({.key = "a"});
+  for (int i = 0; i < 100; ++i) f.put("a", std::string(1000, 'v'));
+  CHECK_FALSE(budget->hold(&f, 1 << 20));
+  while (queue->take()) {
+  }
+  f.world.run_for(std::chrono::seconds(1));
+  CHECK(budget->hold(&f, 1 << 20));
 }

@@ -25,6 +25,8 @@ std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revis
 
 void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
   set_state(broadcast, lane_for(broadcast.next_revision, current));
+  // A long replay would fill the burst budget with events that no other stream shares.
+  if (broadcast.state != WatchState::kJustBehind) broadcast.was_live = false;
   request_replays(broadcast.stream);
 }
 

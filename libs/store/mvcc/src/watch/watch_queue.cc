@@ -26,10 +26,15 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
   {
     std::lock_guard lock(mutex_);
     if (!forced && queue_.size() - forced_ >= limit_) return false;
+    const auto hold_as_burst = [&] {
+      std::size_t own = bytes;
+      for (const Entry& entry : queue_) own += entry.in_burst ? entry.response.event_bytes : 0;
+      return own <= bursts_->stream_share() && bursts_->hold(response.events.begin(), bytes);
+    };
     const bool fits = forced || bytes == 0 || bytes_ == 0 || bytes_ + bytes <= room_();
     if (fits) {
       bytes_ += bytes;
-    } else if (!response.was_live || !bursts_ || !bursts_->hold(response.events.begin(), bytes)) {
+    } else if (!response.was_live || !bursts_ || !hold_as_burst()) {
       return false;
     }
     if (forced) ++forced_;

@@ -15,6 +15,9 @@ class BurstBudget {
   /// `limit` returns the current limit in bytes, and must not block.
   explicit BurstBudget(std::function<std::size_t()> limit) : limit_(std::move(limit)) {}
 
+  /// Returns the most bytes that one stream should hold, so that it leaves room for the others.
+  std::size_t stream_share() const { return limit_() / 2; }
+
   /// Adds a holder to the `bytes` at the address `events`. Returns false, and changes nothing, if
   /// they have no holder yet and do not fit.
   bool hold(const void* events, std::size_t bytes) {
