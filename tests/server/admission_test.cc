@@ -199,11 +199,18 @@ TEST_CASE("admission: the write budget keeps the log busy and short at any dista
       CAPTURE(slowness);
       LogModel log{fixed, slowness};
       log.run(25us, 1s);
-      CHECK(log.budget.limit() == WriteBudget::kOpen);
+      CHECK(log.budget.is_open());
       CHECK(log.run(WriteBudget::kOpen, 1min) > 0.75);
       CHECK(log.latency(log.budget.limit()) < 5 * log.latency(WriteBudget::kLeast) + 60ms);
     }
   }
+}
+
+TEST_CASE("admission: the write budget stays within the member's memory") {
+  LogModel log{300ms, 0.1, WriteBudget(200ms)};
+  CHECK(log.budget.limit() == 200ms);
+  log.run(WriteBudget::kOpen, 1min);
+  CHECK(log.budget.limit() == 200ms);
 }
 
 TEST_CASE("admission: the write budget does not mistake distance or slow syncs for a queue") {

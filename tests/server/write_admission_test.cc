@@ -56,7 +56,7 @@ TEST_CASE("admission: a distant follower holds back no write while the cluster k
 
 TEST_CASE("admission: a flood that fills a link waits outside the log, and only while it lasts") {
   FloodedCluster cluster;
-  cluster.work = 100us;
+  cluster.work = 35us;
   cluster.wire.route = [&clock = cluster.world.clock(), free_at = MonoTime{}](
                            auto&, auto&, const raft::Message& message) mutable {
     if (message.type != raft::MessageType::kProp) return std::optional<Duration>(1ms);

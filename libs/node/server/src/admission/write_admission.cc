@@ -22,8 +22,14 @@ void WriteAdmission::Permit::finish(bool succeeded) {
   ticket_.finish();
 }
 
+/// A leader of the same size has room for the open budgets of four followers.
 WriteAdmission::WriteAdmission(ThisMember& member, Executor& executor)
-    : member_(member), executor_(executor), queue_(member.clock(), WriteBudget::kOpen) {}
+    : member_(member),
+      executor_(executor),
+      queue_(member.clock(), WriteBudget::kOpen),
+      budget_(write_cost(member.config.max_unapplied_bytes() / 2)) {
+  queue_.set_budget(budget_.limit());
+}
 
 /// Two threads may set the queue's budget in the wrong order. The next check corrects that.
 void WriteAdmission::observe(const WriteBudget::Sample& sample) {
@@ -31,10 +37,11 @@ void WriteAdmission::observe(const WriteBudget::Sample& sample) {
   const Duration before = budget_.limit();
   budget_.observe(sample);
   const Duration limit = budget_.limit();
+  const bool is_open = budget_.is_open();
   lock.unlock();
   if (limit == before) return;
   queue_.set_budget(limit);
-  begin_checks();
+  if (!is_open) begin_checks();
 }
 
 WriteBudget WriteAdmission::budget() const {

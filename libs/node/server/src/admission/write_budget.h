@@ -32,6 +32,10 @@ class WriteBudget {
     Duration in_flight;  ///< the work in flight at its end, including its own
   };
 
+  WriteBudget() = default;
+  /// `most` lowers kOpen for a member with little memory.
+  explicit WriteBudget(Duration most) : most_(std::clamp(most, kLeast, kOpen)) {}
+
   void observe(const Sample& sample) {
     // An earlier write says nothing about the present budget.
     if (sample.admitted < decided_at_) return;
@@ -46,7 +50,8 @@ class WriteBudget {
   }
 
   /// Ends the limit, so that the next burst is not slowed by what an earlier load has caused.
-  void open() { limit_ = kOpen; }
+  void open() { limit_ = widest(); }
+  bool is_open() const { return limit_ == widest(); }
   Duration limit() const { return limit_; }
   /// The latency beyond which a queue counts as harmful.
   Duration target() const { return kBaseLatencies * base_.value_or(Duration{}) + kHarmlessDelay; }
@@ -61,15 +66,24 @@ class WriteBudget {
     Duration in_flight;
   };
 
+  /// A window far above the bandwidth-delay product gains nothing, and would let a flood fill the
+  /// log before its harm can be measured. It is at least about 8 MB or 5,000 small writes.
+  Duration widest() const {
+    constexpr int kWindowLatencies = 32;
+    constexpr Duration kNarrowest = std::chrono::milliseconds(125);
+    return base_ ? std::min(most_, std::max(kWindowLatencies * *base_, kNarrowest)) : most_;
+  }
+
   void decide(const Round& round) {
     const Duration load = std::min(round.in_flight, limit_);
     if (!base_ || load <= kLeast || round.fastest < *base_) base_ = round.fastest;
     const double room = std::chrono::duration<double>(target()) / (round.fastest + Duration(1));
     const auto next = room < 1 ? load * std::min(room, 0.75) : limit_ * std::clamp(room, 1.1, 4.0);
-    limit_ = std::clamp(std::chrono::duration_cast<Duration>(next), kLeast, kOpen);
+    limit_ = std::clamp(std::chrono::duration_cast<Duration>(next), kLeast, widest());
   }
 
-  Duration limit_ = kOpen;
+  Duration most_ = kOpen;
+  Duration limit_ = most_;
   std::optional<Duration> base_;
   std::optional<Round> round_;
   MonoTime decided_at_{};

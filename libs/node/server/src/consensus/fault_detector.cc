@@ -54,8 +54,6 @@ void FaultDetector::tick(const Sample& sample) {
   check_cpu(sample.lateness, elapsed);
   check_wal(sample.unsynced);
   check_database(sample.sends_snapshot);
-  disk_is_slow_.store(wal_.was_slow() || backend_.was_slow() || backend_.stalled() > 0,
-                      std::memory_order_relaxed);
   check_backlog(sample);
 }
 

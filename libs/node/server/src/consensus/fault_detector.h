@@ -43,8 +43,6 @@ class FaultDetector {
   Ticks missing_entries_for() const { return entries_missing_ ? apply_.age() : 0; }
   /// Whether this member has recently stored more than a modest machine could. See time_to_store().
   bool is_loaded() const { return load_ > Duration{}; }
-  /// Whether a disk is slow at this moment, even if only briefly. Thread: any.
-  bool disk_is_slow() const { return disk_is_slow_.load(std::memory_order_relaxed); }
 
  private:
   void measure_load(Duration elapsed);
@@ -69,7 +67,6 @@ class FaultDetector {
 
   StallGauge wal_;
   StallGauge backend_;
-  std::atomic<bool> disk_is_slow_{false};
   std::uint64_t commits_ = 0;
   raft::Index probed_;  ///< the applied index at the last commit or probe
   Ticks without_commit_ = 0;

@@ -45,8 +45,6 @@ class StallGauge {
   /// The duration of the current operation or of the last slow one, whichever is longer.
   Ticks delay() const { return std::max(stalled_, last_slow_); }
   bool is_slow() const { return excess_ >= sustained_; }
-  /// Whether there was any long operation recently, whatever its cause.
-  bool was_slow() const { return excess_ > 0 || stalled_ >= slow_; }
   /// One operation can consist of several syncs, so a disk that is known to be slow gets more time.
   bool is_hung() const {
     constexpr Ticks kSyncsPerOperation = 4;

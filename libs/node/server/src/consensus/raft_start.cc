@@ -26,7 +26,9 @@ raft::Config raft_config(const ThisMember& member, raft::Index applied) {
   config.max_committed_size_per_ready = 4 << 20;
   config.max_uncommitted_size = kMaxUncommittedBytes;
   config.max_inflight_messages = kMaxInflightMessages;
-  config.max_inflight_bytes = kMaxInflightBytes;
+  // A follower with as little memory as this member would drop what exceeds its unsynced limit.
+  config.max_inflight_bytes =
+      std::clamp(member.config.max_unsynced_bytes, kMaxInflightBytes / 4, kMaxInflightBytes);
   config.check_quorum = true;
   config.brisk_elections = true;
   config.pre_vote = member.config.pre_vote.value_or(true);

@@ -38,6 +38,9 @@ void Proposer::propose_large(Op op, ByteView body, const auth::AuthInfo& by, App
   if (QuotaQueue::Claim claim = quota_queue_->try_claim(body.size())) {
     return propose_now(op, body, by, holding(std::move(claim), std::move(done)), requester);
   }
+  if (!takes_space(op, body, kDefaultLevel)) {
+    return propose_now(op, body, by, std::move(done), requester);
+  }
   auto start = [this, op, copy = SharedBytes::copy(body), by, requester,
                 since = member_.clock().now(),
                 done = std::move(done)](QuotaQueue::Claim claim) mutable {
