@@ -97,9 +97,7 @@ def test_previous_values_count_toward_the_size_of_a_response(lab):
     first = [client.put(key, VALUE).header.revision for key in keys][-1] + 1
     for key in keys:
         client.delete(key)
-    events, cancel = client.watch_prefix("k", start_revision=first, prev_kv=True)
-    assert all(next(events).prev_value == VALUE for _ in keys)
-    cancel()
+    assert receive(watch(lab, member.endpoint, start_revision=first, prev_kv=True), first, first + len(keys) - 1) == {len(VALUE)}
 
     link = HTTPConnection(member.endpoint, timeout=TIMEOUT)
     lab.defer(link.close)
