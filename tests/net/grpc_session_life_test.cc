@@ -42,21 +42,10 @@ TEST_CASE("pings at the allowed pace, and probes after data, are welcome") {
   CHECK(net.client.pings_acked == 40);
 }
 
-TEST_CASE("grpc-go's bandwidth ping is acknowledged after enough data, or after a second") {
+TEST_CASE("grpc-go's bandwidth ping is acknowledged at once") {
   Echo net;
   net.client.call(kEcho, "x");
-  net.client.session.ping(BandwidthPing::kOpaque);
-  net.pump();
-  CHECK(net.client.pings_acked == 0);
-  SUBCASE("a large response does not wait for a larger window") {
-    net.client.call(kEcho, std::string(BandwidthPing::kBytesPerAck, 'x'));
-  }
-  SUBCASE("a quiet connection") {
-    CHECK(*net.session().next_time() == net.clock.now() + 1s);
-    net.clock.advance(1s);
-    net.session().on_time(net.clock.now());
-  }
-  SUBCASE("a keepalive ping overtakes it") { net.client.session.ping(0); }
+  net.client.session.ping(0x02041010090e0707);
   net.pump();
   CHECK(net.client.pings_acked == 1);
 }

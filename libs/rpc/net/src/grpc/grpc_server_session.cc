@@ -45,11 +45,7 @@ Result<void> GrpcServerSession::receive(ByteView bytes) {
 void GrpcServerSession::pull(std::string& out, std::size_t limit_bytes) {
   if (silent_until_ || given_up_) return;
   has_spoken_ = true;
-  // The connection pulls until nothing is left, so an acknowledgment does not wait for more output.
-  if (bandwidth_ping_.release(now_)) http2_.acknowledge_ping(BandwidthPing::kOpaque);
-  const std::size_t before = out.size();
   http2_.pull(out, limit_bytes);
-  bandwidth_ping_.note_sent(out.size() - before);
 }
 
 Http2Stream* GrpcServerSession::on_request() {
@@ -131,7 +127,6 @@ std::optional<MonoTime> GrpcServerSession::next_time() const {
   if (!deadlines_.empty()) consider(deadlines_.begin()->first.first);
   if (silent_until_ && !given_up_) consider(*silent_until_);
   if (grace_ends_) consider(*grace_ends_);
-  if (const auto deadline = bandwidth_ping_.deadline()) consider(*deadline);
   if (ping_sent_) {
     consider(*ping_sent_ + options_.keepalive_timeout);
   } else if (options_.keepalive_interval > Duration::zero()) {
@@ -145,7 +140,6 @@ void GrpcServerSession::on_time(MonoTime now) {
     handshake_deadline_.reset();
     http2_.goaway(Http2Code::kProtocolError, "handshake timeout");
   }
-  if (bandwidth_ping_.release(now)) http2_.acknowledge_ping(BandwidthPing::kOpaque);
   expire_deadlines(now);
   check_keepalive(now);
   check_dismissal(now);

@@ -8,7 +8,6 @@
 #include <string>
 #include <utility>
 
-#include "grpc/bandwidth_ping.h"
 #include "grpc/call_state.h"
 #include "grpc/ping_policy.h"
 #include "grpc/reset_policy.h"
@@ -69,7 +68,6 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void on_trailers_due(Http2Stream& stream) override;
   void on_sent(Http2Stream& stream, std::size_t bytes) override;
   void on_closed(Http2Stream& stream, Http2Code code) override;
-  bool delays_ping_ack(std::uint64_t opaque) override { return bandwidth_ping_.hold(opaque, now_); }
   void on_ping(bool ack, std::uint64_t opaque) override;
   void on_settings() override { handshake_deadline_.reset(); }
 
@@ -137,7 +135,6 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Http2Session http2_;
   const WebRequests web_;
   PingPolicy ping_policy_;
-  BandwidthPing bandwidth_ping_;
   ResetPolicy reset_policy_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
   RequestAccount account_{options_, table_.lent_bytes()};
