@@ -7,10 +7,14 @@
 
 #include "truss/common/memory_ceiling.h"
 
+/// jemalloc defines this function. It is null in a program that uses another allocator.
+extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
+
 namespace truss::member {
 namespace {
 
-/// A MemoryCeiling that follows its limit when the container is resized. Thread: any.
+/// A MemoryCeiling that follows its limit when the container is resized, and that samples the
+/// memory use often enough to see a burst. Thread: any.
 class ResizableCeiling {
  public:
   explicit ResizableCeiling(std::function<std::uint64_t()> limit) : limit_(std::move(limit)) {}
@@ -18,22 +22,40 @@ class ResizableCeiling {
   bool has_room(std::size_t bytes) {
     const std::lock_guard lock(mutex_);
     if (const MonoTime now = clock_.now(); !ceiling_ || now >= next_check_) {
-      ceiling_ = std::make_unique<MemoryCeiling>(limit_(), clock_, anonymous_memory);
+      limit_bytes_ = limit_();
       next_check_ = now + std::chrono::seconds(1);
+      unsampled_bytes_ = limit_bytes_;
     }
-    return ceiling_->has_room(bytes);
+    unsampled_bytes_ += bytes;
+    if (unsampled_bytes_ < limit_bytes_ / 64 && had_room_ == ceiling_->has_room(bytes)) {
+      return had_room_;
+    }
+    if (sample(bytes)) return true;
+    // The allocator may still hold what an earlier burst has freed. 4096 stands for all arenas.
+    if (mallctl != nullptr) (void)mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+    return sample(bytes);
   }
 
  private:
+  bool sample(std::size_t bytes) {
+    ceiling_ = std::make_unique<MemoryCeiling>(limit_bytes_, clock_, anonymous_memory);
+    unsampled_bytes_ = 0;
+    had_room_ = ceiling_->has_room(bytes);
+    return had_room_;
+  }
+
   const std::function<std::uint64_t()> limit_;
   SystemClock clock_;
   std::mutex mutex_;
   MonoTime next_check_{};
+  std::uint64_t limit_bytes_ = 0;
+  std::uint64_t unsampled_bytes_ = 0;
+  bool had_room_ = true;  ///< at the last sample
   std::unique_ptr<MemoryCeiling> ceiling_;
 };
 
 /// Lets partly received requests use `share` bytes in total, while the process is below `limit`.
-/// The share bounds a burst, because the memory use is sampled only ten times per second.
+/// etcd needs at least two copies of a request, so half of the memory covers any burst it serves.
 void limit_unfinished_requests(std::function<std::uint64_t()> limit, std::uint64_t share,
                                net::ServerOptions& net) {
   // There must be room for an incoming database, and for the largest request as JSON.
@@ -45,7 +67,7 @@ void limit_unfinished_requests(std::function<std::uint64_t()> limit, std::uint64
 }
 
 /// A limit that the operator did not ask for rejects only what the kernel would kill the member
-/// for. etcd needs at least two copies of a request, so it cannot serve more than half of that.
+/// for.
 void use_derived_limit(const ResourceSources& sources, const ResourceLimits& limits,
                        Options& options) {
   options.api.memory_limit = limits.memory.value;
@@ -85,7 +107,7 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
   if (!threads_given) options.client_threads = std::clamp(options.server.processors / 2, 1U, 16U);
   std::string_view memory_source = memory_limit_given ? "--memory-limit" : "none";
   if (const std::uint64_t limit = options.api.memory_limit; limit != 0) {
-    limit_unfinished_requests([limit] { return limit; }, limit / 8, options.net);
+    limit_unfinished_requests([limit] { return limit; }, limit / 2, options.net);
   } else if (!memory_limit_given && limits.memory.value != 0) {
     use_derived_limit(sources, limits, options);
     memory_source = limits.memory.source;

@@ -1,4 +1,4 @@
-"""Unfinished requests on many connections together hold at most an eighth of --memory-limit."""
+"""Unfinished requests on many connections together hold at most half of --memory-limit."""
 import contextlib
 import select
 import socket
@@ -7,12 +7,13 @@ import struct
 import pytest
 
 from e2e.security.exposure import MIB, NOT_SANITIZED, peer_headers
-from e2e.security.http2 import PUT, RANGE, Http2, data, field, fields, message
+from e2e.security.http2 import DATA, END_STREAM, PUT, RANGE, Http2, data, field, fields, frame, message
 from e2e.security.plain_http import connect, head, offer, request, status_of, websocket, websocket_message
+from e2e.security.protobuf import part
 from harness import TRUSS, b64, wait_for
 
 pytestmark = NOT_SANITIZED
-FITTING, SENT = 16, 32  # These are numbers of requests, each of about 1 MiB.
+FITTING, SENT = 64, 80  # These are numbers of requests, each of about 1 MiB.
 FILLING = b"x" * 1_000_000
 JSON_START = b'{"key":"' + FILLING
 LONG = {"Content-Length": 2 * MIB}
@@ -26,7 +27,7 @@ PEER = {"raft messages": ("/raft", b""), "snapshot envelopes": ("/raft/snapshot"
 
 @pytest.fixture
 def member(lab):
-    return lab.member(TRUSS, f"--memory-limit={8 * FITTING * MIB}", "--raft-read-timeout=10m")
+    return lab.member(TRUSS, f"--memory-limit={2 * FITTING * MIB}", "--raft-read-timeout=10m")
 
 
 def assert_bounded(member, sockets, rejected):
@@ -70,3 +71,16 @@ def test_http2(member, blocks, start):
             link.send(data(link.open(block), start))
         link.settle()
     assert_bounded(member, [link.link for link in links], lambda: sum(bool(link.ended) for link in links))
+
+
+@pytest.mark.parametrize("piece", [16384, len(FILLING), MIB], ids=["interleaved", "ends last", "in order"])
+def test_bursts_that_fit_are_served_in_any_order(lab, piece):
+    member = lab.member(TRUSS, f"--memory-limit={256 * MIB}")
+    link, put = Http2(member.client_port), message(part(1, b"key") + part(2, FILLING))
+    for _ in range(2):
+        streams = [link.open(fields(PUT)) for _ in range(64)]
+        for at in range(0, len(put), piece):
+            for stream in streams:
+                link.send(data(stream, put[at:at + piece]) + frame(DATA, END_STREAM, stream) * (at + piece >= len(put)))
+        link.read_until(lambda streams=streams: link.ended.issuperset(streams))
+        assert [stream for stream in streams if not link.bodies.get(stream)] == []
