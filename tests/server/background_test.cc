@@ -177,12 +177,14 @@ TEST_CASE("a defragmentation keeps concurrent writes and compactions") {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     BackgroundLab lab(seed);
     lab.config.backend_batch_limit = 1;
+    lab.config.backend_initial_mmap_bytes = 32 << 20;
     lab.start();
     REQUIRE(lab.server->put("0", "replaced").value());
     lab.write(250);
     lab.disk.inject([seed](const SimOp& op) -> std::optional<SimFault> {
       const bool late = op.kind == OpKind::kWrite && op.offset > (5 << 20);
       if (seed % 4 == 0 && late && op.path.ends_with(".tmp.0")) return SimFault::error(ENOSPC);
+      if (seed == 1 && op.kind == OpKind::kMap) return SimFault::error(ENOMEM);
       return std::nullopt;
     });
     bool done = false;
@@ -190,7 +192,8 @@ TEST_CASE("a defragmentation keeps concurrent writes and compactions") {
     if (seed > 3) REQUIRE(lab.server->ask(Op::kCompaction, encode_body(CompactionRequest{9})));
     lab.write(5);
     CHECK(done);
-    CHECK(lab.logged("defragmenting in place") == (seed % 4 == 0));
+    CHECK(lab.logged("defragmenting in place") == (seed % 4 == 0 || seed == 1));
+    lab.disk.inject({});
     CHECK_FALSE((*lab.server)->store().compacting());
     lab.check_keys();
     lab.start();

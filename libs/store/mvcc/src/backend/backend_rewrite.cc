@@ -11,6 +11,17 @@ std::string copy_path(const BackendOptions& options) {
   return join_path(parent_path(options.path), "db.tmp.0");
 }
 
+/// Opens the copy while it can still be abandoned. That needs as much address space as the steps
+/// after the rename, and at least as many descriptors.
+Result<DatabaseReaders> open_copy(FileSystem& fs, const BackendOptions& options) {
+  bolt::Options trial;
+  trial.read_only = true;
+  trial.map_populate = false;
+  trial.initial_mmap_size = options.bolt.initial_mmap_size;
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, copy_path(options), trial));
+  return DatabaseReaders::open(fs, *db);
+}
+
 }  // namespace
 
 void Backend::rewrite(std::function<void(Result<>)> done) {
@@ -31,31 +42,33 @@ void Backend::Impl::copy_step() {
       if (!running.expired()) impl->copy_step();
     });
   }
-  const Result<> renamed =
-      complete.and_then([this](bool) { return fs.rename(copy_path(options), options.path); });
-  if (!renamed) {
+  const Result<> switched = complete.and_then([this](bool) { return switch_to_copy(); });
+  if (!switched) {
     logger.warn("failed to write a new database file; defragmenting in place",
-                {{"error", renamed.error().message}});
+                {{"error", switched.error().message}});
     return abandon_copy();
-  }
-  if (const Result<> switched = switch_to_copy(); !switched) {
-    process.fatal("failed to switch to the defragmented database: " + switched.error().message);
   }
   end_copy();
   end_defragmentation({});
 }
 
-/// Both files hold the same records, so the key index and the batches in memory stay valid.
+/// Both files hold the same records, so the key index and the batches in memory stay valid. After
+/// an error, the old file is still in use.
 Result<> Backend::Impl::switch_to_copy() {
-  TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
-  const bolt::Meta& meta = copy->meta();
+  TRUSS_ASSIGN(auto fresh_readers, open_copy(fs, options));
+  const bolt::Meta meta = copy->meta();
+  copy.reset();
   bolt::PageSet used(meta.high_water);
   (void)used.insert({bolt::kFirstDataPage, meta.high_water - bolt::kFirstDataPage});
   bolt::Options bolt_options = options.bolt;
   bolt_options.reachable = &used;
   bolt_options.reachable_txid = meta.txid;
-  TRUSS_ASSIGN(auto fresh, open_db(bolt_options));
-  TRUSS_ASSIGN(auto fresh_readers, DatabaseReaders::open(fs, *fresh));
+  TRUSS_TRY(fs.rename(copy_path(options), options.path));
+  auto opened =
+      fs.sync_dir(parent_path(options.path)).and_then([&] { return open_db(bolt_options); });
+  if (!opened)
+    process.fatal("failed to switch to the defragmented database: " + opened.error().message);
+  std::shared_ptr<bolt::DB> fresh = *std::move(opened);
   scrubber->watch(fresh, fresh_readers, false);
   std::shared_ptr<const FileView> old;  // The old file is closed after the locks are released.
   const std::unique_lock lock(mutex);
