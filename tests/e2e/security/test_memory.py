@@ -31,7 +31,8 @@ def member(lab):
 
 
 def assert_bounded(member, sockets, rejected):
-    wait_for(lambda: rejected() >= SENT - FITTING - 1, "the requests that do not fit to be rejected")
+    # A request counts with 15/16 MiB, because the rest is within the allowance of its connection.
+    wait_for(lambda: rejected() >= SENT - FITTING * 16 // 15, "the requests that do not fit to be rejected")
     assert rejected() < SENT
     member.put("small", "is served meanwhile")
     for link in sockets:
