@@ -31,6 +31,7 @@ complete -c member -l map-populate -d 'After a start that did not read the whole
 complete -c member -l max-txn-ops -x -d 'Maximum number of operations in one transaction.'
 complete -c member -l max-request-bytes -x -d 'Maximum size of a client request, in bytes.'
 complete -c member -l client-fairness -d 'Serve clients\' requests fairly by cost, so that a heavy client waits instead of the others. If false, requests start in order of arrival.'
+complete -c member -l turn-clients-away -d 'Close client connections while this member cannot serve requests but a majority can, so that clients move to other members. If false, their requests wait or fail here, as in etcd.'
 complete -c member -l max-concurrent-streams -x -d 'Maximum number of concurrent HTTP/2 streams (requests and watch streams) on one client connection.'
 complete -c member -l grpc-keepalive-min-time -x -d 'Minimum time that a client must wait between keepalive pings. Clients that ping more often are disconnected.'
 complete -c member -l grpc-keepalive-interval -x -d 'Idle time after which the member pings a client to check that the connection is alive.'
