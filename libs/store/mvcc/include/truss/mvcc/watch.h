@@ -76,12 +76,12 @@ struct WatchResponse {
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
   bool progress_notify = false;  ///< of the watcher
-  bool was_live = false;         ///< the watcher has reached the current revision at some time
+  bool was_live = false;         ///< the watcher is live, or was and is only just behind
 };
 
 /// What waits to be sent on one client stream: at most `limit` responses, as in etcd, in addition
 /// to forced ones. Those that are for several watches alike count once. Their events may take
-/// `room()` bytes. Watches that have been live may exceed that within a BurstBudget, because a
+/// `room()` bytes. Live watches may exceed that within a BurstBudget, because a
 /// compaction cancels a watch whose events are not queued. Thread: any.
 class WatchQueue {
  public:
