@@ -3,11 +3,11 @@
 #include <atomic>
 #include <string>
 
+#include "admission/quota_queue.h"
 #include "admission/write_admission.h"
 #include "apply/alarms.h"
 #include "apply/quota.h"
 #include "consensus/raft_loop.h"
-#include "space/quota_queue.h"
 #include "truss/server/proposal.h"
 
 namespace truss::server {
