@@ -1,8 +1,37 @@
 #include "tree_survey.h"
 
+#include <algorithm>
+#include <span>
+
 #include "truss/common/crc32c.h"
 
 namespace truss::bolt {
+namespace {
+
+/// On a cloud volume, reading a gap of this size costs less than another operation.
+constexpr std::uint64_t kMaxAnnouncedGap = 32 << 10;
+/// The kernel ignores the part of an announcement that exceeds the device's largest request.
+constexpr std::uint64_t kMaxAnnouncedBytes = 256 << 10;
+
+/// Announces a read of `bytes` at each link. Neighbors share one announcement, because the kernel
+/// sends each announcement to the device separately.
+void announce_reads(File& file, std::span<const LeafName> links, std::uint64_t page_size,
+                    std::uint64_t bytes) {
+  std::vector<std::uint64_t> offsets;
+  for (const LeafName& link : links) offsets.push_back(link.page * page_size);
+  std::ranges::sort(offsets);
+  for (std::size_t i = 0; i < offsets.size();) {
+    const std::uint64_t start = offsets[i];
+    std::uint64_t end = start + bytes;
+    while (++i < offsets.size() && offsets[i] <= end + kMaxAnnouncedGap &&
+           offsets[i] + bytes - start <= kMaxAnnouncedBytes) {
+      end = offsets[i] + bytes;
+    }
+    file.read_ahead(start, end - start);
+  }
+}
+
+}  // namespace
 
 Result<PageSet> TreeSurvey::run(const Meta& meta) {
   if (!meta.root_checksum) {
@@ -24,9 +53,9 @@ Result<> TreeSurvey::visit(std::vector<LeafName> links, Tree tree, int depth) {
     last_read_ = {link.page, std::uint64_t{page.overflow()} + 1};
     TRUSS_TRY(add(last_read_));
     // Siblings usually have the same size as the first one.
-    for (std::size_t next = 1; i == 0 && next < links.size(); ++next) {
-      file_.read_ahead(links[next].page * view_.page_size,
-                       std::min(last_read_.count, PageSource::kMaxRun) * view_.page_size);
+    if (i == 0) {
+      announce_reads(file_, std::span(links).subspan(1), view_.page_size,
+                     std::min(last_read_.count, PageSource::kMaxRun) * view_.page_size);
     }
     if (!page.leaf) {
       TRUSS_TRY(branch(page, tree, depth));

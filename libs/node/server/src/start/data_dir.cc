@@ -9,6 +9,7 @@
 #include "snapshots/database_membership.h"
 #include "snapshots/received_snapshot.h"
 #include "truss/bolt/bolt.h"
+#include "truss/common/mapping_faults.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
@@ -297,8 +298,19 @@ Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& file
   return check_log(dir, config, files, log, verdict);
 }
 
+/// Reads a small database into the page cache. One sequential pass takes fewer operations than the
+/// scattered reads of the start and of the first requests. Those reads report any error.
+void preload_small_database(const std::string& path, FileSystem& files) {
+  constexpr std::uint64_t kMaxPreloadedBytes = 256 << 20;
+  const auto file = files.open(path, {});
+  const std::uint64_t bytes = file ? (*file)->size().value_or(0) : 0;
+  if (bytes == 0 || bytes > kMaxPreloadedBytes) return;
+  if (const auto mapping = (*file)->map(bytes, {})) (void)is_readable(**file, **mapping, bytes);
+}
+
 Result<StartingRoot> find_starting_root(const DataDir& dir, const Config& config,
                                         FileSystem& files) {
+  if (config.map_populate) preload_small_database(dir.db, files);
   // A member that is recovered by force has no peer to repair it later, so it verifies everything.
   const auto checkpoint = uses_checkpoint(config) && !config.force_new_cluster
                               ? mvcc::load_checkpoint(files, dir.checkpoint, dir.db)
