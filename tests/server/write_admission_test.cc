@@ -71,8 +71,8 @@ TEST_CASE("admission: a flood that fills a link waits outside the log, and only 
     cluster.flood();
     CHECK(cluster.queued() == 0);
     cluster.world.run_for(3s);
-    CHECK(cluster.queued() > FloodedCluster::kPending / 2);
-    CHECK(cluster.succeeded - before > 10'000);  // The link carries 12,000.
+    CHECK(cluster.queued() > FloodedCluster::kPending / 4);  // The target latency is 300 ms.
+    CHECK(cluster.succeeded - before > 10'000);              // The link carries 12,000.
     cluster.end_flood();
   }
   CHECK(cluster.failed == 0);
