@@ -10,7 +10,10 @@ namespace {
 
 /// Commits, reads and elections must not wait behind a backlog of forwarded writes.
 bool is_urgent(const raft::Message& message) {
-  return message.type != raft::MessageType::kProp && message.type != raft::MessageType::kApp;
+  using enum raft::MessageType;
+  constexpr std::size_t kSmallBytes = 256;  // The urgent queue limits only the number of messages.
+  if (message.type == kHeartbeat || message.type == kHeartbeatResp) return true;
+  return message.type != kProp && message.type != kApp && payload_bytes(message) <= kSmallBytes;
 }
 
 const char* kind_name(StreamKind kind) {
