@@ -6,6 +6,20 @@
 
 namespace truss::server {
 
+TEST_CASE("parked proposals are bounded in bytes") {
+  const SystemClock clock;
+  int rejected = 0;
+  Waiters waiters;
+  ProposalQueue queue(waiters, clock);
+  const SharedBytes data = SharedBytes::copy(std::string(8 << 20, 'v'));
+  for (std::uint64_t id = 1; id <= 100; ++id) {
+    waiters.add(id, {}, [&rejected](const auto& result) { rejected += result ? 0 : 1; });
+    queue.add({{id, data}});
+    queue.park();
+  }
+  CHECK(rejected == 36);
+}
+
 TEST_CASE("proposals wait in order for a leader, unless their clients have stopped waiting") {
   raft::MemoryStorage log;
   raft::Snapshot start;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "truss/server/admission_queue.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -24,8 +25,21 @@ void ProposalQueue::park() {
     const Proposal& oldest = parked_.front();
     if (waiters_.waiting(oldest.id) && !fail_if_abandoned(oldest.id, oldest.requester)) break;
   }
-  std::move(fresh_.begin(), fresh_.end(), std::back_inserter(parked_));
-  fresh_.clear();
+  if (fresh_.empty()) return;
+  // Without client fairness, no admission queue limits the writes that wait here.
+  const auto memory = [](const Proposal& p) {
+    return p.data.size() + AdmissionQueue::kBytesPerCall;
+  };
+  std::size_t bytes = 0;
+  for (const Proposal& p : parked_) bytes += memory(p);
+  for (Proposal& p : std::exchange(fresh_, {})) {
+    if (bytes >= AdmissionQueue::kMaxWaitingBytes) {
+      waiters_.answer(p.id, Unexpected(errors::too_many_requests()));
+      continue;
+    }
+    bytes += memory(p);
+    parked_.push_back(std::move(p));
+  }
 }
 
 void ProposalQueue::propose(raft::RawNode& node) {
