@@ -18,12 +18,12 @@ enable_testing()
 
 # The directories below libs/, in dependency order. A library may link only the libraries listed before it.
 set(TRUSS_LIBS
-  common raft cluster wal bolt
+  common cli raft cluster wal bolt
   rpc/proto rpc/net rpc/client
   store/snap store/schema store/auth store/mvcc
-  peer top
-  node/server node/api node/ui node/proxy node/discovery node/recovery
-  tools/tool tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
+  peer
+  node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
+  tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)
 
 foreach(lib IN LISTS TRUSS_LIBS)

@@ -12,7 +12,7 @@ add_library(truss_member_options STATIC
   proxy/command.cc proxy/flags.cc)
 target_include_directories(truss_member_options PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(truss_member_options
-  PUBLIC truss_api truss_discovery truss_recovery truss_server truss_net truss_tool truss_common
+  PUBLIC truss_api truss_discovery truss_rejoin truss_server truss_net truss_tool truss_common
   PRIVATE CLI11::CLI11 yaml-cpp truss_flags)
 target_compile_definitions(truss_member_options PRIVATE
   TRUSS_VERSION="${PROJECT_VERSION}"
@@ -21,7 +21,7 @@ target_compile_definitions(truss_member_options PRIVATE
 truss_command(member
   SOURCES discover.cc main.cc member.cc member_tls.cc cpu_profile.cc profiles.cc sd_notify.cc
     level_stamp.cc renewed_tls.cc certificate_expiry.cc secrets.cc signals.cc
-  LINK member_options ui api recovery server peer net common)
+  LINK member_options ui api disk rejoin server peer net common)
 if(NOT TRUSS_SANITIZE)  # sanitizers bring an allocator of their own
   target_sources(member PRIVATE allocator.cc)
   target_link_libraries(member PRIVATE ${JEMALLOC_LIBRARY})

@@ -43,7 +43,7 @@ Result<> listen_all(net::Server& net, const std::vector<std::string>& urls,
 }
 
 std::optional<std::uint64_t> free_bytes_in(const std::string& dir) {
-  const auto space = recovery::PosixVolumes().space(dir);
+  const auto space = disk::PosixVolumes().space(dir);
   return space ? std::optional(space->free_bytes) : std::nullopt;
 }
 
@@ -79,8 +79,8 @@ peer::Options resuming_snapshots(peer::Options options, FileSystem& files,
 }
 
 /// The directory need not exist yet. A volume that reports no size passes.
-Result<> check_database_fits(FileSystem& files, recovery::Volumes& volumes,
-                             const std::string& data_dir, std::uint64_t bytes) {
+Result<> check_database_fits(FileSystem& files, disk::Volumes& volumes, const std::string& data_dir,
+                             std::uint64_t bytes) {
   std::string dir = join_path(data_dir, "member/snap");
   while (!exists(files, dir) && parent_path(dir) != dir) dir = parent_path(dir);
   const auto space = volumes.space(dir);
@@ -177,25 +177,24 @@ Result<> Member::claim_resources() {
   return {};
 }
 
-Result<std::unique_ptr<recovery::MembershipClient>> Member::connect_to_rejoin(
-    const std::string& url, cluster::ClusterId id) {
-  const recovery::Credentials& credentials = options.rejoin_credentials;
+Result<std::unique_ptr<rejoin::MembershipClient>> Member::connect_to_rejoin(const std::string& url,
+                                                                            cluster::ClusterId id) {
+  const rejoin::Credentials& credentials = options.rejoin_credentials;
   if (!server) {
     TRUSS_ASSIGN(const auto peer,
-                 recovery::connect_to_member(files, runtime.clock(), credentials, url, id));
+                 rejoin::connect_to_member(files, runtime.clock(), credentials, url, id));
     TRUSS_ASSIGN(const client::Status status, peer->status());
     TRUSS_TRY(check_database_fits(files, volumes, options.server.data_dir,
                                   static_cast<std::uint64_t>(status.db_size_bytes)));
   }
-  return recovery::grpc_connector(files, runtime.clock(), credentials)(url, id);
+  return rejoin::grpc_connector(files, runtime.clock(), credentials)(url, id);
 }
 
 Result<> Member::start_server() {
   const auto download = [this](const std::string& url, cluster::ClusterId id,
                                const std::string& path) {
-    return recovery::connect_to_member(files, runtime.clock(), options.rejoin_credentials, url, id)
-        .and_then(
-            [&](const auto& peer) { return recovery::download_snapshot(*peer, files, path); });
+    return rejoin::connect_to_member(files, runtime.clock(), options.rejoin_credentials, url, id)
+        .and_then([&](const auto& peer) { return rejoin::download_snapshot(*peer, files, path); });
   };
   const auto discard_database = [this] {
     discards_database = true;

@@ -18,15 +18,15 @@
 #include "truss/common/log.h"
 #include "truss/common/process.h"
 #include "truss/common/random.h"
+#include "truss/disk/gradual_removal.h"
+#include "truss/disk/pinned_directories.h"
+#include "truss/disk/reserving_files.h"
 #include "truss/net/io_thread.h"
 #include "truss/net/server.h"
 #include "truss/peer/address_check.h"
 #include "truss/peer/queries.h"
 #include "truss/peer/transport.h"
-#include "truss/recovery/gradual_removal.h"
-#include "truss/recovery/pinned_directories.h"
-#include "truss/recovery/rejoin.h"
-#include "truss/recovery/reserving_files.h"
+#include "truss/rejoin/rejoin.h"
 #include "truss/server/server.h"
 #include "truss/ui/ui.h"
 
@@ -43,13 +43,13 @@ struct Member {
   Logger& logger;
   ThreadRuntime runtime;
   PosixFileSystem files;
-  recovery::GradualRemoval gradual_removal{files, runtime};
-  recovery::PinnedDirectories pinned_directories{gradual_removal};
-  recovery::PosixVolumes volumes;
+  disk::GradualRemoval gradual_removal{files, runtime};
+  disk::PinnedDirectories pinned_directories{gradual_removal};
+  disk::PosixVolumes volumes;
   /// Only the WAL and the database use the disk reserve.
-  recovery::ReservingFiles data_files{pinned_directories, volumes, [] {
-                                        std::this_thread::sleep_for(std::chrono::milliseconds(50));
-                                      }};
+  disk::ReservingFiles data_files{pinned_directories, volumes, [] {
+                                    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+                                  }};
   SystemProcess process;
   SeededRandom random{entropy64()};
   MemberTls tls{files, runtime, logger};
@@ -62,7 +62,7 @@ struct Member {
   peer::Transport peers;  ///< what the server sends to peers, and they to it
   peer::Queries queries{peer_thread, runtime, [this] { return tls.peer_calls(); },
                         options.peer_local_address};
-  recovery::Rejoin rejoin{
+  rejoin::Rejoin rejoin{
       options.server,
       {files, runtime.clock(), logger, queries, peer_thread,
        [this](const std::string& url, cluster::ClusterId id) { return connect_to_rejoin(url, id); },
@@ -91,8 +91,8 @@ struct Member {
   /// Does the steps that can fail without any change to the data directory or the cluster.
   Result<> claim_resources();
   /// Until the server has started, this also checks that the peer's database fits on the disk.
-  Result<std::unique_ptr<recovery::MembershipClient>> connect_to_rejoin(const std::string& url,
-                                                                        cluster::ClusterId id);
+  Result<std::unique_ptr<rejoin::MembershipClient>> connect_to_rejoin(const std::string& url,
+                                                                      cluster::ClusterId id);
   Result<> start_server();
   void install_ui();
   /// Does what comes before the first client.

@@ -61,7 +61,7 @@ void set_api(const Settings& s, Options& out) {
 /// Unless a flag says otherwise, --rejoin uses the TLS files with which the member calls its peers.
 Result<> set_rejoin(const Settings& s, Options& out) {
   out.rejoin = s.flag("rejoin");
-  recovery::Credentials& credentials = out.rejoin_credentials;
+  rejoin::Credentials& credentials = out.rejoin_credentials;
   credentials.user = s.text("rejoin-user");
   credentials.password_file = s.text("rejoin-password-file");
   if (credentials.user.empty() != credentials.password_file.empty()) {

@@ -9,7 +9,7 @@
 #include "truss/api/api.h"
 #include "truss/common/log.h"
 #include "truss/net/server.h"
-#include "truss/recovery/membership_client.h"
+#include "truss/rejoin/membership_client.h"
 #include "truss/server/config.h"
 
 namespace truss::member {
@@ -22,7 +22,7 @@ struct Options {
   net::TlsOptions client_tls;  ///< of https URLs for clients and metrics
   TlsSettings tls;
   bool rejoin = false;  ///< replace this member automatically if it has lost its data
-  recovery::Credentials rejoin_credentials;
+  rejoin::Credentials rejoin_credentials;
   std::size_t client_threads = 0;        ///< 0: by the number of processors
   std::uint64_t snapshot_send_rate = 0;  ///< bytes a second to one peer; 0: no limit
   Duration raft_read_timeout = std::chrono::seconds(5);   ///< longest silence of a peer

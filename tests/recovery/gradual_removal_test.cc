@@ -1,4 +1,4 @@
-#include "truss/recovery/gradual_removal.h"
+#include "truss/disk/gradual_removal.h"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 
 namespace {
 
-using truss::recovery::GradualRemoval;
+using truss::disk::GradualRemoval;
 
 /// A file that takes five steps to free. `handle` observes it without counting as an open file.
 struct LargeFile {

@@ -1,4 +1,4 @@
-#include "truss/recovery/rejoin.h"
+#include "truss/rejoin/rejoin.h"
 
 #include <doctest/doctest.h>
 
@@ -8,7 +8,7 @@
 #include "truss/server/lost_data.h"
 
 using namespace truss;
-using namespace truss::recovery;
+using namespace truss::rejoin;
 using truss::server::testing::PeerCluster;
 using truss::server::testing::WireQueries;
 

@@ -1,4 +1,4 @@
-#include "truss/recovery/reserving_files.h"
+#include "truss/disk/reserving_files.h"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 #include "truss/wal/wal.h"
 
 using namespace truss;
-using namespace truss::recovery;
+using namespace truss::disk;
 using server::GrowingFile;
 
 namespace {

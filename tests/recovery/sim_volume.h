@@ -8,25 +8,25 @@
 #include <string>
 
 #include "truss/common/testing/sim_file_system.h"
-#include "truss/recovery/volumes.h"
+#include "truss/disk/volumes.h"
 
 namespace truss::testing {
 
 /// Counts the disk blocks of a simulated file system as a real volume does: a file occupies blocks
 /// where it was written or preallocated, whatever its size. Holes within a file are not modelled.
-class SimVolume : public recovery::Volumes {
+class SimVolume : public disk::Volumes {
  public:
   explicit SimVolume(std::uint64_t capacity_bytes) : capacity_bytes_(capacity_bytes) {}
 
-  recovery::VolumeId volume_of(const std::string&) override { return 1; }
+  disk::VolumeId volume_of(const std::string&) override { return 1; }
   std::size_t sector_bytes(const std::string&) override { return 512; }
-  Result<recovery::VolumeSpace> space(const std::string&) override {
-    return recovery::VolumeSpace{capacity_bytes_, free_bytes(), free_inodes};
+  Result<disk::VolumeSpace> space(const std::string&) override {
+    return disk::VolumeSpace{capacity_bytes_, free_bytes(), free_inodes};
   }
-  Result<std::unique_ptr<recovery::FileBlocks>> open_blocks(const std::string& path) override {
+  Result<std::unique_ptr<disk::FileBlocks>> open_blocks(const std::string& path) override {
     return std::make_unique<Blocks>(*this, path, false);
   }
-  Result<std::unique_ptr<recovery::FileBlocks>> create_unnamed(const std::string&) override {
+  Result<std::unique_ptr<disk::FileBlocks>> create_unnamed(const std::string&) override {
     return std::make_unique<Blocks>(*this, "unnamed " + std::to_string(++unnamed_files_), true);
   }
 
@@ -80,7 +80,7 @@ class SimVolume : public recovery::Volumes {
  private:
   using BlocksByPath = std::map<std::string, std::uint64_t>;
 
-  class Blocks final : public recovery::FileBlocks {
+  class Blocks final : public disk::FileBlocks {
    public:
     Blocks(SimVolume& volume, std::string path, bool unnamed)
         : volume_(volume), path_(std::move(path)), unnamed_(unnamed) {}

@@ -27,7 +27,7 @@ add_library(truss_simulator STATIC
   ../../mvcc/checkpoint_comparison.cc
   disk_queue.cc
   service_check.cc)
-truss_resolve(simulated common common_testing recovery server snap schema mvcc wal waltool)
+truss_resolve(simulated common common_testing disk rejoin server snap schema mvcc wal waltool)
 target_link_libraries(truss_simulator PUBLIC ${simulated}
   PRIVATE truss_flags absl::btree absl::flat_hash_map absl::inlined_vector)
 target_include_directories(truss_simulator PUBLIC ${PROJECT_SOURCE_DIR}/tests

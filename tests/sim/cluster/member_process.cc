@@ -4,14 +4,14 @@
 #include "kv_client.h"
 #include "stalling_executor.h"
 #include "truss/common/crc32c.h"
-#include "truss/recovery/rejoin.h"
+#include "truss/rejoin/rejoin.h"
 
 namespace truss::simulator {
 namespace {
 
 /// The membership API of the member on one host, as `--rejoin` calls it. A process that is killed
 /// within a disk operation runs on until it blocks, but it must not send another request.
-class SimMembershipClient final : public recovery::MembershipClient {
+class SimMembershipClient final : public rejoin::MembershipClient {
  public:
   SimMembershipClient(Cluster& cluster, const MemberProcess& caller, Connection connection)
       : cluster_(cluster), caller_(caller), connection_(connection) {}
@@ -51,10 +51,10 @@ class SimMembershipClient final : public recovery::MembershipClient {
   const Connection connection_;
 };
 
-recovery::MembershipConnector membership_connector(Cluster& cluster, const MemberProcess& caller) {
+rejoin::MembershipConnector membership_connector(Cluster& cluster, const MemberProcess& caller) {
   return [&cluster, &caller](
              const std::string& url,
-             server::ClusterId id) -> Result<std::unique_ptr<recovery::MembershipClient>> {
+             server::ClusterId id) -> Result<std::unique_ptr<rejoin::MembershipClient>> {
     for (Host& host : cluster.hosts()) {
       const Connection connection(host);
       if (host.config.advertise_client_urls.front() == url && connection.open() &&
@@ -140,8 +140,8 @@ Result<> MemberProcess::run() {
   const auto executor = make_executor("rejoin");
   const bool rejoins = host_.rejoin;
   server::Config config = host_.config;
-  recovery::Rejoin rejoin(config, {files_, *this, host_.logger, queries_, *executor,
-                                   membership_connector(cluster_, *this), sleep});
+  rejoin::Rejoin rejoin(config, {files_, *this, host_.logger, queries_, *executor,
+                                 membership_connector(cluster_, *this), sleep});
   if (rejoins) TRUSS_TRY(rejoin.prepare());
   TRUSS_TRY(start_server(config));
   if (!alive()) return {};

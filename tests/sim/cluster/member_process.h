@@ -6,7 +6,7 @@
 
 #include "scheduler.h"
 #include "server/wire_queries.h"
-#include "truss/recovery/reserving_files.h"
+#include "truss/disk/reserving_files.h"
 #include "truss/server/server.h"
 
 namespace truss::simulator {
@@ -75,7 +75,7 @@ class MemberProcess final : private Runtime, private Clock, private Process {
 
   testing::SimMember member_;
   const std::unique_ptr<testing::SimFileSystem> mount_;
-  recovery::ReservingFiles files_;
+  disk::ReservingFiles files_;
   SeededRandom random_;
   server::testing::WireTransport transport_;
   server::testing::WireQueries queries_;

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/volumes.h"
+#include "truss/disk/volumes.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 /// A few files without names, which hold blocks and inodes for a member's small files, such as
 /// `.snap` files and markers. Thread: any.
@@ -30,4 +30,4 @@ class SmallFileReserve {
   bool unsupported_ = false;
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

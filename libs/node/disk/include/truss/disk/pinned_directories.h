@@ -5,7 +5,7 @@
 
 #include "truss/common/file_system.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 /// An operator may put another data directory in the place of the one that a member has open. The
 /// member would then purge, create and replace files in a directory that is not its own. This
@@ -44,4 +44,4 @@ class PinnedDirectories final : public FileSystem {
   std::map<std::string, Pin> pins_;  ///< by path, with a trailing slash; guarded by mutex_
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

@@ -1,6 +1,6 @@
 #include "small_file_reserve.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 namespace {
 
 constexpr std::size_t kReserveFiles = 4;
@@ -38,4 +38,4 @@ bool SmallFileReserve::release() {
   return true;
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

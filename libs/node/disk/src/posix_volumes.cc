@@ -13,9 +13,9 @@
 #include <cstdlib>
 #include <utility>
 
-#include "truss/recovery/volumes.h"
+#include "truss/disk/volumes.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 namespace {
 
 constexpr std::uint64_t kStatBlockBytes = 512;
@@ -134,4 +134,4 @@ Result<std::unique_ptr<FileBlocks>> PosixVolumes::create_unnamed(const std::stri
   return std::make_unique<PosixFileBlocks>(fd, dir);
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

@@ -1,4 +1,4 @@
-#include "truss/recovery/membership_client.h"
+#include "truss/rejoin/membership_client.h"
 
 #include <utility>
 
@@ -6,7 +6,7 @@
 #include "truss/common/own_files.h"
 #include "truss/common/saved_text.h"
 
-namespace truss::recovery {
+namespace truss::rejoin {
 namespace {
 
 constexpr std::uint64_t kMaxPasswordBytes = 4096;
@@ -74,4 +74,4 @@ MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials 
   };
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::rejoin

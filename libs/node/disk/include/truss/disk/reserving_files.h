@@ -7,10 +7,10 @@
 
 #include "truss/common/file_system.h"
 #include "truss/common/space_claims.h"
-#include "truss/recovery/volumes.h"
+#include "truss/disk/volumes.h"
 #include "truss/server/disk_reserve.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 class GrowthReserve;
 class SmallFileReserve;
@@ -72,4 +72,4 @@ class ReservingFiles final : public FileSystem,
   std::atomic<bool> may_wait_{false};
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

@@ -1,4 +1,4 @@
-#include "truss/recovery/rejoin.h"
+#include "truss/rejoin/rejoin.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -11,7 +11,7 @@
 #include "truss/server/errors.h"
 #include "truss/server/lost_data.h"
 
-namespace truss::recovery {
+namespace truss::rejoin {
 namespace {
 
 constexpr Duration kRejoinQueryTimeout = std::chrono::seconds(3);
@@ -503,4 +503,4 @@ Result<> Rejoin::send_to_any_voter(const cluster::PeerMembers& known, const Requ
   return last;
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::rejoin

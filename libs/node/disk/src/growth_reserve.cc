@@ -4,7 +4,7 @@
 
 #include "truss/common/space_claims.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 namespace {
 
 /// Writes to the file wait for an allocation, so a large one is made in steps.
@@ -158,4 +158,4 @@ Result<> GrowthReserve::allocate_blocks(File& file, const std::string& path, std
   return outcome;
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

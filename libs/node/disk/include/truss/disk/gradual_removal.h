@@ -7,7 +7,7 @@
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 /// The kernel's file system, except that removing a large file does not delay the WAL. Every sync
 /// on a file system waits while blocks are freed, which takes about 35 ms for a WAL segment with
@@ -48,4 +48,4 @@ class GradualRemoval final : public FileSystem {
   const std::unique_ptr<Executor> executor_;
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

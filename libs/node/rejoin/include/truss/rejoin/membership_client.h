@@ -10,7 +10,7 @@
 #include "truss/common/file_system.h"
 #include "truss/net/tls.h"
 
-namespace truss::recovery {
+namespace truss::rejoin {
 
 /// A blocking connection to the membership API of one member. The methods are those of
 /// client::Client, and return the same errors.
@@ -47,4 +47,4 @@ Result<> download_snapshot(client::Client& member, FileSystem& files, const std:
 /// Returns a connector that uses gRPC. It reads the credential files for each connection.
 MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials credentials);
 
-}  // namespace truss::recovery
+}  // namespace truss::rejoin

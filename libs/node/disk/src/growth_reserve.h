@@ -7,10 +7,10 @@
 #include <string>
 
 #include "truss/common/file_system.h"
-#include "truss/recovery/volumes.h"
+#include "truss/disk/volumes.h"
 #include "truss/server/disk_reserve.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 /// The blocks that are allocated past the contents of one growing file, which is the database or
 /// the last WAL segment. If the file system cannot preallocate, nothing is held. Thread: any.
@@ -57,4 +57,4 @@ class GrowthReserve {
   bool over_quota_ = false;
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

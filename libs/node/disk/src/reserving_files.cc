@@ -1,11 +1,11 @@
-#include "truss/recovery/reserving_files.h"
+#include "truss/disk/reserving_files.h"
 
 #include <utility>
 
 #include "growth_reserve.h"
 #include "small_file_reserve.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause)
     : files_(files),
@@ -146,4 +146,4 @@ void ReservingFiles::hold(server::GrowingFile file, const std::string& dir,
   (wal ? wal_ : database_)->hold(target);
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

@@ -1,4 +1,4 @@
-#include "truss/recovery/gradual_removal.h"
+#include "truss/disk/gradual_removal.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 #include <csignal>
 #include <utility>
 
-namespace truss::recovery {
+namespace truss::disk {
 
 /// Keeps a removed file open. The destructor frees the blocks that are left.
 class GradualRemoval::UnlinkedFile {
@@ -63,4 +63,4 @@ void GradualRemoval::schedule_step(std::unique_ptr<UnlinkedFile> file) {
   });
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

@@ -1,4 +1,4 @@
-#include "truss/recovery/pinned_directories.h"
+#include "truss/disk/pinned_directories.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-namespace truss::recovery {
+namespace truss::disk {
 
 PinnedDirectories::~PinnedDirectories() {
   for (const auto& [path, pin] : pins_) ::close(pin.descriptor);
@@ -69,4 +69,4 @@ Result<> PinnedDirectories::remove(const std::string& path) {
   return files_.remove(path);
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::disk

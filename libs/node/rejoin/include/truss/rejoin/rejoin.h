@@ -9,10 +9,10 @@
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
-#include "truss/recovery/membership_client.h"
+#include "truss/rejoin/membership_client.h"
 #include "truss/server/server.h"
 
-namespace truss::recovery {
+namespace truss::rejoin {
 
 /// Implements `--rejoin`. A member that has lost its data removes its old identity from the
 /// cluster, joins as a learner, and requests promotion if it was a voter. If no learner slot is
@@ -100,4 +100,4 @@ class Rejoin {
   const std::string learner_marker_;
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::rejoin

@@ -7,7 +7,7 @@
 #include "truss/common/file_system.h"
 #include "truss/common/sector_size.h"
 
-namespace truss::recovery {
+namespace truss::disk {
 
 /// Identifies a mounted file system. Directories with the same ID share their free space.
 using VolumeId = std::uint64_t;
@@ -57,4 +57,4 @@ class PosixVolumes final : public Volumes {
 /// kDirectAlign if it is unknown or larger.
 std::size_t device_sector_bytes(FileSystem& files, const std::string& device);
 
-}  // namespace truss::recovery
+}  // namespace truss::disk
