@@ -26,17 +26,13 @@ function(truss_for_processes)
   endif()
 endfunction()
 
-set(TRUSS_TEST_FOLDERS
-  common tool measure raft wal snap bolt schema auth mvcc net client peer server api ui proxy discovery recovery member
-  walctl snapctl archive boltctl peerbench
-  sim fuzz cluster e2e bench conformance scripts packages)
-foreach(folder IN LISTS TRUSS_TEST_FOLDERS)
-  if(folder STREQUAL "bench")
-    add_subdirectory(${folder} EXCLUDE_FROM_ALL)  # no test: the scripts there build what they run
-  else()
-    add_subdirectory(${folder})
-  endif()
+# The unit tests mirror the source tree.
+file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS libs/CMakeLists.txt cmd/CMakeLists.txt)
+list(TRANSFORM unit_tests REPLACE "/CMakeLists.txt$" "")
+foreach(directory IN LISTS unit_tests ITEMS sim fuzz linearizability e2e scripts packaging)
+  add_subdirectory(${directory})
 endforeach()
+add_subdirectory(bench EXCLUDE_FROM_ALL)  # The benchmark scripts build what they run.
 
 # The test programs labelled threads, which scripts/check builds under TSan.
 get_property(threaded GLOBAL PROPERTY TRUSS_THREADED_TESTS)

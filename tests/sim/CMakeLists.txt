@@ -24,8 +24,8 @@ set(sim_server_sources kv_model.cc server_workload.cc sim_server.cc)
 truss_test(sim_server BUSY
   SOURCES kv_model_test.cc server_crash_test.cc ${server_proofs} ${sim_server_sources}
   LINK common common_testing test_support server wal bolt schema)
-set(sim_snapshot_sources snapshot_workload.cc ../server/sim_cluster.cc ../server/sim_wire.cc
-  ../server/wire_queries.cc)
+set(sim_snapshot_sources snapshot_workload.cc ../libs/node/server/sim_cluster.cc ../libs/node/server/sim_wire.cc
+  ../libs/node/server/wire_queries.cc)
 truss_test(sim_snapshot BUSY
   SOURCES snapshot_crash_test.cc ${snapshot_proofs} ${sim_snapshot_sources}
   LINK common common_testing test_support server snap)

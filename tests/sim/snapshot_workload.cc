@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "../server/sim_cluster.h"
+#include "../libs/node/server/sim_cluster.h"
 #include "truss/common/check.h"
 
 namespace truss::testing {

@@ -1,6 +1,6 @@
 """Kills the archiver, the members and the store at random under load, and then loses every disk.
 
-The restored cluster must hold the acknowledged history up to the archive's end, as the linearizability checker of tests/cluster confirms.
+The restored cluster must hold the acknowledged history up to the archive's end, as the linearizability checker of tests/linearizability confirms.
 """
 import base64
 import collections
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.long
 KEYS = 64
 LOAD = BIN / "truss_cluster_load"
 SECONDS = int(os.environ.get("TRUSS_SECONDS", 120))
-# One line of a history; see tests/cluster/history.h.
+# One line of a history; see tests/linearizability/history.h.
 Call = collections.namedtuple("Call", "client kind outcome via start end key argument expected read applied revision")
 
 

@@ -9,7 +9,7 @@ from e2e.backup.archive import Archive, against_etcd, compact, leases, records, 
 from harness import SOURCE, GatewayError, b64, wait_for
 
 pytestmark = against_etcd()
-RECORDED = SOURCE / "tests/archive/format-1"
+RECORDED = SOURCE / "tests/libs/tools/archive/format-1"
 
 
 def test_each_revision_comes_back(member, archive):

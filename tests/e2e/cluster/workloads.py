@@ -1,4 +1,4 @@
-"""Workloads and checks that the cluster tests share. The C++ programs are built from tests/cluster."""
+"""Workloads and checks that the cluster tests share. The C++ programs are built from tests/linearizability."""
 import os
 import random
 import re

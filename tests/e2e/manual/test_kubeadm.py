@@ -18,7 +18,7 @@ MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 def prepare_node(node, pki):
     """Installs the certificates and a manifest that is not active yet, and starts the kubelet."""
     shutil.copytree(pki, node.path("/etc/kubernetes/pki/etcd"))
-    manifest = (SOURCE / "tests/packages/kubeadm-etcd.yaml").read_text().replace("10.0.0.1", node.ip).replace("=s1", f"={node.name}")
+    manifest = (SOURCE / "tests/packaging/kubeadm-etcd.yaml").read_text().replace("10.0.0.1", node.ip).replace("=s1", f"={node.name}")
     node.path("/etc/kubernetes/etcd.yaml").write_text(manifest)
     node.shell("mkdir /etc/kubernetes/manifests; kubelet >/dev/null 2>&1 </dev/null &")
     node.profile = block("kubeadm-credentials").text

@@ -1,11 +1,11 @@
-"""Lists the names that users depend on. As a program, it records the lists of a release: see tests/releases/README.md."""
+"""Lists the names that users depend on. As a program, it records the lists of a release: see tests/data/releases/README.md."""
 import re
 import sys
 from pathlib import Path
 
 from harness import BIN, SOURCE, Lab, run, truss, wait_for
 
-RELEASES = SOURCE / "tests/releases"
+RELEASES = SOURCE / "tests/data/releases"
 JSON_COMMANDS = [
     *(f"walctl {command} m0" for command in ("info", "verify", "dump", "log --key k", "top", "fsck", "survey")),
     *(f"snapctl {command} snapshot.db" for command in ("status", "verify", "hashkv", "extract")), "snapctl diff snapshot.db m0",

@@ -49,9 +49,9 @@ CALLS = {
        for name in ("carol", "alice")},
 }
 UNIT_TESTS = {
-    "m332": ("tests/wal/damage_test.cc", "damage that crc and protobuf can't see is refused by meaning"),
-    "65rp": ("tests/wal/artefact_test.cc", "writing goes on where a real log ends"),
-    "6jwv": ("tests/bolt/corrupt_test.cc", "bolt corrupt: each byte of a file changed in turn"),
+    "m332": ("tests/libs/wal/damage_test.cc", "damage that crc and protobuf can't see is refused by meaning"),
+    "65rp": ("tests/libs/wal/artefact_test.cc", "writing goes on where a real log ends"),
+    "6jwv": ("tests/libs/bolt/corrupt_test.cc", "bolt corrupt: each byte of a file changed in turn"),
 }
 
 

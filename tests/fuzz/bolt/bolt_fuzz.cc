@@ -1,7 +1,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "../../bolt/exercise.h"
+#include "../../libs/bolt/exercise.h"
 #include "truss/common/coding.h"
 
 // Any bytes as a bolt file: open, check, walk, change. A file that check() finds sound can be read

@@ -1,7 +1,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "../../bolt/model.h"
+#include "../../libs/bolt/model.h"
 #include "truss/common/check.h"
 #include "truss/common/testing/sim_file_system.h"
 

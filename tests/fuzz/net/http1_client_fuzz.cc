@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "../../net/http1_client_support.h"
+#include "../../libs/rpc/net/http1_client_support.h"
 #include "http/http_url.h"
 #include "truss/common/check.h"
 

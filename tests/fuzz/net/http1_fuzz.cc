@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "../../net/support.h"
+#include "../../libs/rpc/net/support.h"
 #include "http/http1_server_session.h"
 #include "truss/common/check.h"
 #include "truss/net/protocol_sniffer.h"

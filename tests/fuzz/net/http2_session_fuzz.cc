@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "../../net/support.h"
+#include "../../libs/rpc/net/support.h"
 #include "truss/common/check.h"
 
 namespace {

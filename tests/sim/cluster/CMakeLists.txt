@@ -1,7 +1,7 @@
 # The cluster simulator. scripts/simulate runs bin/simulate, and tests-sim_cluster runs the regression seeds.
 add_library(truss_simulator STATIC
-  ../../server/sim_wire.cc
-  ../../server/wire_queries.cc
+  ../../libs/node/server/sim_wire.cc
+  ../../libs/node/server/wire_queries.cc
   administrator.cc
   cluster.cc
   configuration.cc
@@ -24,7 +24,7 @@ add_library(truss_simulator STATIC
   stalling_executor.cc
   trace.cc
   workloads.cc
-  ../../mvcc/checkpoint_comparison.cc
+  ../../libs/store/mvcc/checkpoint_comparison.cc
   disk_queue.cc
   service_check.cc)
 truss_resolve(simulated common common_testing disk rejoin server snap schema mvcc wal waltool)

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "libs/tools/waltool/sim_names.h"
 #include "truss/waltool/repair.h"
-#include "walctl/sim_names.h"
 
 namespace truss::simulator {
 namespace {

@@ -2,11 +2,11 @@
 
 #include "durability_check.h"
 #include "history.h"
+#include "libs/node/server/sim_member.h"
 #include "membership_check.h"
 #include "promises.h"
 #include "raft_check.h"
 #include "resource_check.h"
-#include "server/sim_member.h"
 
 using namespace truss;
 using namespace truss::simulator;

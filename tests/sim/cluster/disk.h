@@ -7,7 +7,7 @@
 
 #include "dice.h"
 #include "disk_queue.h"
-#include "recovery/sim_volume.h"
+#include "libs/node/disk/sim_volume.h"
 #include "truss/common/testing/sim_file_system.h"
 
 namespace truss::simulator {

@@ -4,7 +4,7 @@
 
 #include "cluster.h"
 #include "durability_check.h"
-#include "mvcc/checkpoint_comparison.h"
+#include "libs/store/mvcc/checkpoint_comparison.h"
 #include "truss/wal/sync_record.h"
 
 namespace truss::simulator {

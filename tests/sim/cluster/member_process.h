@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
+#include "libs/node/server/wire_queries.h"
 #include "scheduler.h"
-#include "server/wire_queries.h"
 #include "truss/disk/reserving_files.h"
 #include "truss/server/server.h"
 

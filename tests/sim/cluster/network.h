@@ -8,10 +8,10 @@
 #include "configuration.h"
 #include "dice.h"
 #include "etcd_leader_check.h"
+#include "libs/node/server/sim_wire.h"
 #include "promises.h"
 #include "raft_check.h"
 #include "resource_check.h"
-#include "server/sim_wire.h"
 #include "trace.h"
 
 namespace truss::simulator {

@@ -1,0 +1,357 @@
+// Combines the databases, WALs and .snap files of different cluster histories at random.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <sstream>
+
+#include "../../libs/cli/shared_export.h"
+#include "../../libs/tools/waltool/sim_names.h"
+#include "commands.h"
+#include "truss/bolt/bolt.h"
+#include "truss/cluster/member_json.h"
+#include "truss/common/coding.h"
+#include "truss/common/random.h"
+#include "truss/common/testing/sim_file_system.h"
+#include "truss/raft/codec.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/membership.h"
+#include "truss/schema/records.h"
+#include "truss/schema/revision.h"
+#include "truss/test_support/soak.h"
+#include "truss/waltool/key_history.h"
+#include "truss/waltool/repair.h"
+
+using namespace truss;
+
+namespace {
+
+using Words = std::vector<std::string>;
+
+std::string nested(std::uint32_t field, const std::string& bytes) {
+  std::string out;
+  PbWriter(out).put_bytes(field, bytes);
+  return out;
+}
+std::string counted(std::uint32_t field, std::size_t number) {
+  std::string out;
+  PbWriter(out).put_varint(field, number);
+  return out;
+}
+
+/// A model of a two-member cluster: its entries and the revisions that they create.
+struct History {
+  struct Write {
+    std::string key, value;  ///< an empty value means a delete
+    std::size_t entry = 0;   ///< 0 if the write came from a backup
+    bool operator==(const Write& other) const { return key == other.key && value == other.value; }
+  };
+  std::uint64_t first_id = 1;
+  bool restored = false;
+  std::vector<std::string> requests = {"", ""};  ///< at index - 1; the first two add the members
+  std::vector<Write> writes{};                   ///< at revision - 2
+  /// For each entry that step() created, a test of whether it would change a cluster's keys.
+  std::map<std::size_t, std::function<bool(const History&)>> would_write{};
+
+  /// A foreign database is undetectable if none of the entries in (after, through] would change it.
+  bool leaves_alone(const History& db, std::size_t after, std::size_t through) const {
+    return std::ranges::none_of(would_write, [&](const auto& one) {
+      return one.first > after && one.first <= through && one.second(db);
+    });
+  }
+
+  std::size_t changed_at(const std::string& key) const {
+    for (std::size_t i = writes.size(); i-- > 0;)
+      if (writes[i].key == key) return writes[i].value.empty() ? 0 : i + 2;
+    return 0;
+  }
+  /// Appends a put, a delete or a conditional transaction; only transactions if `guarded` is set.
+  void step(Random& random, bool guarded) {
+    const std::string key = "k" + std::to_string(random.below(3)),
+                      value = std::to_string(random.next());
+    const std::string put = nested(1, key) + nested(2, value);
+    const std::uint64_t kind = guarded ? 2 + random.below(3) : random.below(5);
+    const std::string compare =
+        counted(2, 2) + nested(3, key) + counted(6, kind == 2 ? 1 : changed_at(key));
+    requests.push_back(kind == 0   ? nested(4, put)
+                       : kind == 1 ? nested(5, nested(1, key))
+                                   : nested(6, nested(1, compare) + nested(2, nested(2, put))));
+    would_write[requests.size()] = [kind, key, at = changed_at(key)](const History& on) {
+      return kind == 0 || (kind == 1 && on.changed_at(key) != 0) ||
+             (kind > 2 && on.changed_at(key) == at);
+    };
+    if (kind == 2 || (kind == 1 && changed_at(key) == 0)) return;
+    writes.push_back({key, kind == 1 ? "" : value, requests.size()});
+  }
+  History went_on(Random& random, int steps, bool guarded = false) const {
+    History out = *this;
+    for (int i = 0; i < steps; ++i) out.step(random, guarded);
+    return out;
+  }
+  std::vector<Write> state_at(std::size_t entry) const {
+    std::vector<Write> out = writes;
+    std::erase_if(out, [&](const Write& write) { return write.entry > entry; });
+    return out;
+  }
+  History restored_from(std::size_t entry) const {
+    History out{.first_id = first_id, .restored = true, .writes = state_at(entry)};
+    for (Write& write : out.writes) write.entry = 0;
+    return out;
+  }
+  snap::V2Membership membership() const {
+    snap::V2Membership out;
+    for (const std::uint64_t id : {first_id, first_id + 1})
+      out.members.push_back({raft::NodeId(id), {"http://m:" + std::to_string(id)}});
+    return out;
+  }
+  raft::Entry entry(std::size_t index) const {
+    const raft::ConfChange add{
+        0, raft::ConfChangeType::kAddNode, raft::NodeId(first_id + index - 1), {}};
+    return {raft::Term(1), raft::Index(index),
+            index <= 2 ? raft::EntryType::kConfChange : raft::EntryType::kNormal,
+            SharedBytes::copy(index <= 2 ? raft::encoded(add) : requests[index - 1])};
+  }
+};
+
+/// Creates data directories on a simulated disk and runs walctl on them.
+struct Site {
+  static waltool::DataDir place(const std::string& dir) {
+    return {dir + "/wal", dir + "/snap", dir + "/snap/db"};
+  }
+
+  /// \param purged  the number of entries that only a snapshot covers
+  std::unique_ptr<wal::Wal> write_log(const std::string& dir, const History& past,
+                                      std::uint64_t nth = 0, std::size_t purged = 0) {
+    REQUIRE(make_dirs(disk, place(dir).snap));
+    wal::Options options;
+    options.segment_bytes = 16 << 10;
+    auto log =
+        wal::Wal::create(disk, process, place(dir).wal,
+                         wal::encode_identity({raft::NodeId(past.first_id + nth), past.first_id}),
+                         options)
+            .value();
+    for (std::size_t i = 1; i <= past.requests.size(); ++i) {
+      if (i > purged) append(*log, past, i);
+      if (i != (purged > 0 ? purged : past.restored ? 2 : 0)) continue;
+      const raft::ConfState conf = write_snap(dir, past, i);
+      log->save_snapshot({raft::Index(i), raft::Term(1)}, &conf);
+    }
+    return log;
+  }
+  static void append(wal::Wal& log, const History& past, std::size_t index) {
+    log.save({raft::Term(1), raft::kNoNode, raft::Index(index)}, std::vector{past.entry(index)});
+  }
+  raft::ConfState write_snap(const std::string& dir, const History& past, std::size_t index) {
+    return waltool::save_snapshot(disk, names, place(dir), {raft::Index(index), raft::Term(1)},
+                                  past.membership())
+        .value();
+  }
+  void write_db(const std::string& dir, const History& past, std::size_t applied,
+                bool served = false) {
+    const auto db = bolt::DB::open(disk, place(dir).db,
+                                   {.page_size = 1024, .no_sync = true, .no_grow_sync = true})
+                        .value();
+    bolt::Tx tx = db->begin_write().value();
+    REQUIRE(schema::create_buckets(tx));
+    const auto put = [&](ByteView bucket, ByteView key, const std::string& value) {
+      REQUIRE((**tx.bucket(bucket)).put(key, value));
+    };
+    put("meta", schema::kConsistentIndexKey, schema::encode_u64(applied));
+    put("meta", schema::kTermKey, schema::encode_u64(1));
+    snap::V2Membership all = past.membership();
+    if (served) all.members[0].client_urls = {"http://m:2379"};
+    for (const auto& member : all.members)
+      put("members", schema::member_key(member.id), cluster::member_json(member));
+    std::int64_t revision = 1;
+    for (const History::Write& write : past.state_at(applied))
+      put("key", schema::RevisionKey({++revision, 0}, write.value.empty()).view(),
+          nested(1, write.key) + nested(5, write.value));
+    REQUIRE(tx.commit());
+  }
+  int type(const Words& words, bool with_locks = false) {
+    std::ostringstream text;
+    tool::Console console{text, text};
+    FileSystem& files = with_locks ? static_cast<FileSystem&>(disk) : nfs;
+    const int code =
+        tool::run_tool(walctl::Commands({files, names, nfs, process, {}}).root(), words, console);
+    said = text.str();
+    return code;
+  }
+  bool says(const std::string& part) const { return said.find(part) != std::string::npos; }
+
+  testing::SimFileSystem disk;
+  walctl_test::SimNames names{disk};
+  tool_test::SharedExport nfs{disk};
+  SystemProcess process;
+  std::string said;
+};
+
+/// One cluster, a fork of it, two restores of its backups, a restore of a restore, and an
+/// unrelated cluster.
+std::vector<History> related_pasts(Random& random) {
+  const bool guarded = random.below(2) == 0;
+  const History trunk = History().went_on(random, 8, guarded);
+  const History main = trunk.went_on(random, 12, guarded);
+  const History again = main.restored_from(12).went_on(random, 20, guarded);
+  return {main,
+          trunk.went_on(random, 12, guarded),
+          again,
+          main.restored_from(22).went_on(random, 20, guarded),
+          again.restored_from(15).went_on(random, 20, guarded),
+          History{.first_id = 11}.went_on(random, 20, guarded)};
+}
+
+}  // namespace
+
+TEST_CASE("fsck: files of one history are CLEAN, and detectably mixed histories are not") {
+  int caught = 0;
+  for (std::uint64_t seed = 0; seed < 20 + test_support::usual_share(400); ++seed) {
+    SeededRandom random(seed);
+    const std::vector<History> pasts = related_pasts(random);
+    const History& log = pasts[random.below(pasts.size())];
+    const History& db = random.below(3) == 0 ? log : pasts[random.below(pasts.size())];
+    const History& snap = random.below(2) == 0 ? log : pasts[random.below(pasts.size())];
+    const std::size_t purged = random.below(3) == 0 ? 4 : 0;
+    const std::size_t applied = purged == 0 && random.below(3) == 0 ? 2 : 14 + random.below(9);
+    Site site;
+    site.write_log("/m", log, 0, purged)->close();
+    site.write_db("/m", db, applied);
+    site.write_snap("/m", snap, purged == 0 ? 2 : purged);
+    const int code = site.type({"fsck", "/m"});
+    INFO("seed ", seed, ": ", site.said);
+    const bool one_cluster = db.first_id == log.first_id && snap.first_id == log.first_id;
+    // A WAL does not record which backup its cluster was restored from.
+    const bool undecidable = log.restored && applied == 2;
+    if (!undecidable && one_cluster && db.state_at(applied) == log.state_at(applied)) {
+      CHECK(code == 0);
+    } else if (code == 0 && one_cluster && applied > 2) {
+      CHECK(log.leaves_alone(db.restored_from(applied), purged, applied));
+      CHECK(site.says("may come from a different cluster history"));
+    } else {
+      ++caught;
+      CHECK(code != 0);
+    }
+  }
+  CHECK(caught > 0);
+}
+
+TEST_CASE("fsck: detects a restored database combined with the old WAL on a separate disk") {
+  SeededRandom random(1);
+  for (const History& old : related_pasts(random)) {
+    Site site;
+    site.write_log("/old", old)->close();
+    site.write_log("/m", old.restored_from(15))->close();
+    site.write_db("/m", old.restored_from(15), 2);
+    CHECK(site.type({"fsck", "--wal-dir", "/old/wal", "/m"}) == 13);
+    CHECK_MESSAGE(site.says("snapctl restore"), site.said);
+    CHECK(site.type({"repair", "--wal-dir", "/old/wal", "/m"}, true) == 5);
+    CHECK(site.type({"fsck", "/m"}) == 0);
+  }
+}
+
+TEST_CASE("survey: reports no loss only if the members were restored from the same backup") {
+  for (std::uint64_t seed = 0; seed < 10 + test_support::usual_share(100); ++seed) {
+    SeededRandom random(seed);
+    const std::vector<History> pasts = related_pasts(random);
+    const auto backup = [&] {
+      const History& of = pasts[random.below(2)];
+      return of.restored_from(10 + 6 * random.below(3));
+    };
+    std::vector<History> members = {backup(), backup()};
+    const bool same = members[0].writes == members[1].writes;
+    Site site;
+    for (std::size_t n = 0; n < 2; ++n) {
+      for (const char* value : {"x", "y", "z"}) {
+        members[n].requests.push_back(nested(4, nested(1, "new") + nested(2, value)));
+        members[n].writes.push_back({"new", value, members[n].requests.size()});
+      }
+      site.write_log("/m" + std::to_string(n), members[n], n)->close();
+      site.write_db("/m" + std::to_string(n), members[n], 2 + random.below(4), true);
+    }
+    REQUIRE(site.type({"survey", "/m0", "/m1"}) == 0);
+    CHECK_MESSAGE(site.says("no entry that is known to be committed") == same, "seed ", seed, ": ",
+                  site.said);
+  }
+}
+
+TEST_CASE("fsck: concurrent writes by a running member are not reported as corruption") {
+  for (std::uint64_t seed = 0; seed < 2 + test_support::usual_share(20); ++seed) {
+    SeededRandom random(seed);
+    History past = History().went_on(random, 10);
+    Site site;
+    const auto log = site.write_log("/m", past);
+    site.write_db("/m", past, 12);
+    site.nfs.meanwhile = [&] {
+      if (random.below(8) != 0) return;
+      past.step(random, false);
+      Site::append(*log, past, past.requests.size());
+      site.write_db("/m", past, past.requests.size());
+    };
+    CHECK_MESSAGE(site.type({"fsck", "/m"}) == 0, site.said);
+  }
+}
+
+TEST_CASE("history: each entry has the revision that it made") {
+  SeededRandom random(1);
+  for (const History& past :
+       {History().went_on(random, 150),
+        History().went_on(random, 20).restored_from(22).went_on(random, 100)}) {
+    Site site;
+    site.write_log("/m", past)->close();
+    site.write_db("/m", past, past.requests.size());
+    std::map<std::uint64_t, std::int64_t> made;
+    for (std::size_t i = 0; i < past.writes.size(); ++i)
+      made[past.writes[i].entry] = static_cast<std::int64_t>(i) + 2;
+    const auto of_key = [](const waltool::LogEntry& entry) {
+      return entry.data.find("k1") != ByteView::npos;
+    };
+    const auto events = waltool::key_history(site.disk, Site::place("/m"), "k1", of_key).value();
+    CHECK(events.size() > 10);
+    for (const auto& event : events) CHECK(event.revision == made[event.index.value()]);
+  }
+}
+
+TEST_CASE("stale members in the database are reported for each release and removed") {
+  for (const Words& mend :
+       {Words{"repair", "/m"}, Words{"migrate", "--target-version", "3.5", "/m"}}) {
+    SeededRandom random(1);
+    const History past = History().went_on(random, 10);
+    Site site;
+    site.write_log("/m", past, 0, 4)->close();
+    site.write_db("/m", History{.first_id = 2}, 2);
+    site.write_db("/m", past, 12);
+    for (const char* command : {"fsck", "info"}) {
+      site.type({command, "/m"});
+      CHECK_MESSAGE(
+          site.says(
+              "3.6   reads the wrong member list from the database, which still lists member 3"),
+          site.said);
+    }
+    CHECK_MESSAGE(site.type(mend, true) == 0, site.said);
+    CHECK(waltool::member_ids(waltool::read_db(site.disk, "/m/snap/db")->membership.members) ==
+          waltool::MemberIds{{1, false}, {2, false}});
+    CHECK(site.type({"fsck", "/m"}) == 0);
+    CHECK_FALSE(site.says("next:"));
+  }
+}
+
+TEST_CASE("fsck: unreadable files and another program's WAL are not reported as corrupt") {
+  Site site;
+  site.write_log("/m", History().restored_from(0))->close();
+  site.write_db("/m", History(), 2);
+  for (const char* closed : {"/m", "/m/wal", "/m/snap", "/m/snap/db",
+                             "/m/snap/0000000000000001-0000000000000002.snap"}) {
+    site.nfs.closed = closed;
+    CHECK(site.type({"fsck", "/m"}) == 3);
+    CHECK_MESSAGE(site.says("ermission"), site.said);
+  }
+  wal::Options options;
+  options.segment_bytes = 4096;
+  REQUIRE(make_dirs(site.disk, "/raft"));
+  wal::Wal::create(site.disk, site.process, "/raft/wal-v3-encrypted", nested(2, "a node"), options)
+      .value()
+      ->close();
+  CHECK(site.type({"fsck", "/raft"}) == 0);
+  CHECK(site.says("belongs to another program"));
+}

@@ -1,0 +1,60 @@
+#include "apply/applier.h"
+
+#include "../../store/mvcc/fixture.h"
+#include "apply/auth_records.h"
+#include "truss/auth/nop_tokens.h"
+#include "truss/server/errors.h"
+
+namespace truss::server {
+namespace {
+
+/// An Applier on a store, without a member.
+struct LoneApplier {
+  explicit LoneApplier(CompatLevel level, std::int64_t quota_bytes = 0)
+      : quota(*data.backend, quota_bytes),
+        applier({level, *data.store, lessor, users, alarms, quota, data.logger,
+                 [] { return "3.6.0"; }}) {
+    REQUIRE(alarms.load(*data.backend));
+    REQUIRE(users.recover());
+  }
+  template <class Request>
+  Applier::Answer apply(Request request) {
+    return applier.apply({.id = 1, .by = {}, .op = std::move(request)}, raft::Index{1});
+  }
+
+  mvcc::Fixture data;
+  lease::Lessor lessor{*data.backend, data.world.clock(), {}};
+  AuthRecords records{*data.backend};
+  auth::AuthStore users{records, auth::NopTokens::instance(), data.logger, {}};
+  Alarms alarms;
+  Quota quota;
+  Applier applier;
+};
+
+TEST_CASE("applier: a put over the quota is applied and reported; the alarm blocks only puts") {
+  LoneApplier lone(CompatLevel::k36, 1);
+  CHECK(lone.apply(mvcc::PutRequest{.key = "a"}).error() == errors::no_space());
+  CHECK(lone.data.store->current_revision() == 2);
+  REQUIRE(lone.apply(AlarmRequest{AlarmAction::kActivate, {raft::NodeId(1), AlarmType::kNoSpace}}));
+  CHECK(lone.apply(mvcc::PutRequest{.key = "b"}).error() == errors::no_space());
+  CHECK(lone.apply(mvcc::DeleteRangeRequest{.key = "a"}).value().revision == 3);
+}
+
+TEST_CASE(
+    "applier: a refused range stops its txn if it is nested, and at the top level from 3.7 on") {
+  const mvcc::RequestOp put{mvcc::PutRequest{.key = "a"}};
+  const mvcc::RequestOp future{mvcc::RangeRequest{.key = "a", .revision = 99}};
+  const mvcc::RequestOp nested{mvcc::TxnRequest{{}, {future}, {}}};
+  for (const auto level : {CompatLevel::k34, CompatLevel::k36, CompatLevel::k37}) {
+    LoneApplier lone(level);
+    CHECK(lone.apply(mvcc::TxnRequest{{}, {put, nested}, {}}).error().code == Code::kOutOfRange);
+    CHECK(lone.data.store->current_revision() == 1);
+    const bool writes = level < CompatLevel::k37;
+    CHECK(lone.apply(mvcc::TxnRequest{{}, {put, future}, {}}).error().code ==
+          (writes ? Code::kUnknown : Code::kOutOfRange));
+    CHECK(lone.data.store->current_revision() == (writes ? 2 : 1));
+  }
+}
+
+}  // namespace
+}  // namespace truss::server
