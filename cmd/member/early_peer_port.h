@@ -4,22 +4,22 @@
 #include <memory>
 #include <utility>
 
-#include "truss/cluster/repair.h"
+#include "truss/cluster/extension.h"
 #include "truss/net/server.h"
-#include "truss/peer/repair_route.h"
+#include "truss/peer/extension_route.h"
 
 namespace truss::member {
 
-/// Serves repair requests on the peer listeners before the server has started. The routes of
+/// Serves extension requests on the peer listeners before the server has started. The routes of
 /// started listeners cannot change, so close() replaces the listeners with new ones.
-class EarlyPeerPort final : public cluster::RepairPort {
+class EarlyPeerPort final : public cluster::ExtensionPort {
  public:
   /// `bind` creates `listeners` and binds them to the peer URLs.
   EarlyPeerPort(std::unique_ptr<net::Server>& listeners, std::function<Result<>()> bind)
       : listeners_(listeners), bind_(std::move(bind)) {}
 
-  Result<> open(cluster::RepairService service) override {
-    peer::install_only_repair_route(*listeners_, std::move(service));
+  Result<> open(cluster::ExtensionService service) override {
+    peer::install_only_extension_route(*listeners_, std::move(service));
     listeners_->start();
     return {};
   }

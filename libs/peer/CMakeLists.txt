@@ -17,7 +17,7 @@ truss_library(peer
     src/prober.cc
     src/queries.cc
     src/raft_routes.cc
-    src/repair_route.cc
+    src/extension_route.cc
     src/request_header.cc
     src/routes.cc
     src/snapshot_arrival.cc

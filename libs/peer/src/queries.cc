@@ -251,12 +251,12 @@ void Queries::stored_records(const std::string& url, ClusterId cluster,
       [](const net::HttpResponse& r) { return readable(parse_stored_records(r.body)); });
 }
 
-void Queries::repair(const std::string& url, const cluster::RepairRequest& request,
-                     Duration timeout, Callback<std::string> done) {
-  net::HttpCall call = post(url + "/members/repair/" + request.topic, request.body);
+void Queries::call_extension(const std::string& url, const cluster::ExtensionRequest& request,
+                             Duration timeout, Callback<std::string> done) {
+  net::HttpCall call = post(url + "/members/repair/" + request.name, request.body);
   call.headers.emplace_back("X-Etcd-Cluster-Id", id_text(request.cluster.value()));
   call.repeatable = true;
-  call.max_response_bytes = cluster::kMaxRepairResponseBytes;
+  call.max_response_bytes = cluster::kMaxExtensionResponseBytes;
   impl_->ask<std::string>(std::move(call), timeout, std::move(done),
                           [](const net::HttpResponse& r) { return Result<std::string>(r.body); });
 }

@@ -58,7 +58,7 @@ void install_routes(net::Server& server, const ImplPtr& impl) {
   install_snapshot_route(server, impl);
   install_snapshot_chunks_route(server, impl);
   install_member_routes(server, impl);
-  install_repair_route(server, impl);
+  install_extension_route(server, impl);
   server.add_http({.path = "/", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
                      refuse(std::move(reply), 404, "404 page not found");
                    }});

@@ -27,7 +27,7 @@ void install_raft_routes(net::Server& server, const ImplPtr& impl);
 void install_snapshot_route(net::Server& server, const ImplPtr& impl);
 void install_snapshot_chunks_route(net::Server& server, const ImplPtr& impl);
 void install_member_routes(net::Server& server, const ImplPtr& impl);
-void install_repair_route(net::Server& server, const ImplPtr& transport);
+void install_extension_route(net::Server& server, const ImplPtr& transport);
 
 /// Adds a route whose handler is only called while the transport serves; else 503.
 using ServedHandler = std::function<void(const ImplPtr&, net::HttpRequest, net::HttpReply)>;

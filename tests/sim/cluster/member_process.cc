@@ -157,7 +157,7 @@ Result<> MemberProcess::start_server(server::Config config) {
   server::Environment environment{*this, files_,     random_, host_.logger,
                                   *this, transport_, queries_};
   environment.reserve = &files_;
-  environment.repair_port = &transport_;
+  environment.extension_port = &transport_;
   // No simulated directory is moved or mounted, so a path identifies its file.
   environment.identify_file = [](const std::string& path) {
     return FileIdentity{.inode = crc32c(path)};

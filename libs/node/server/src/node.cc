@@ -175,7 +175,7 @@ Result<> Node::open() {
   opened.db_root.reset();
   (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
   const bool restored = has_restored_keys(opened, store_->current_revision());
-  repair_desk_.handle(kOriginTopic, [restored](const std::string&, RepairDesk::Reply reply) {
+  repair_desk_.handle(kOriginExtension, [restored](const std::string&, RepairDesk::Reply reply) {
     reply(std::string(restored ? kRestoredOrigin : ""));
   });
   if (config().initial_corrupt_check && !opened.fresh) {
@@ -300,10 +300,11 @@ Result<> Node::make_loops(Opened opened) {
   raft_->apply_to(*apply_);
   repair_desk_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
-  repair_desk_.handle(kLeaseTimesTopic, [this](const std::string& times, RepairDesk::Reply reply) {
-    raft_->take_over_leases(times, std::move(reply));
-  });
-  repair_desk_.handle(kLostEntriesTopic, [this](std::string request, RepairDesk::Reply reply) {
+  repair_desk_.handle(kLeaseTimesExtension,
+                      [this](const std::string& times, RepairDesk::Reply reply) {
+                        raft_->take_over_leases(times, std::move(reply));
+                      });
+  repair_desk_.handle(kLostEntriesExtension, [this](std::string request, RepairDesk::Reply reply) {
     raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
       reply(raft_->lost_data().respond(request));
     });

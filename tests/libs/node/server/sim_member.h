@@ -105,7 +105,7 @@ class SimServer {
     if (mounted) mounted(*mount_);
     Environment env{runtime_,          *mount_,   random_, logger_,
                     member_.process(), transport, queries, *tokens_};
-    env.repair_port = dynamic_cast<cluster::RepairPort*>(&transport);
+    env.extension_port = dynamic_cast<cluster::ExtensionPort*>(&transport);
     env.identify_file = std::move(identify);
     env.reserve = reserve;
     member_.call([&] {

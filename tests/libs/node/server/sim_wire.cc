@@ -16,7 +16,7 @@ void Wire::attach(const std::string& url, TransportSink* sink, WireTransport* tr
 
 void Wire::detach(const std::string& url) {
   endpoints_.erase(url);
-  repair_services_.erase(url);
+  extension_services_.erase(url);
   for (const auto& transfer : transfers_) {
     if (transfer->from == url || resolve(transfer->to) == url) end(*transfer, false);
   }
@@ -27,19 +27,20 @@ void Wire::serve(const std::string& url, Server* server) {
   if (it != endpoints_.end()) it->second.server = server;
 }
 
-void Wire::serve_repairs(const std::string& url, cluster::RepairService service) {
-  repair_services_[url] = std::move(service);
+void Wire::serve_extensions(const std::string& url, cluster::ExtensionService service) {
+  extension_services_[url] = std::move(service);
 }
 
-cluster::RepairService Wire::reach_repairs(const std::string& from, const std::string& to) const {
+cluster::ExtensionService Wire::reach_extensions(const std::string& from,
+                                                 const std::string& to) const {
   if (Server* server = reach(from, to)) {
-    return [server](cluster::RepairRequest request, cluster::RepairReply reply) {
-      server->for_peers().repair(std::move(request), std::move(reply));
+    return [server](cluster::ExtensionRequest request, cluster::ExtensionReply reply) {
+      server->for_peers().call_extension(std::move(request), std::move(reply));
     };
   }
-  const auto it = repair_services_.find(resolve(to));
+  const auto it = extension_services_.find(resolve(to));
   const bool cut = isolated_.contains(from) || isolated_.contains(to);
-  return it == repair_services_.end() || cut ? nullptr : it->second;
+  return it == extension_services_.end() || cut ? nullptr : it->second;
 }
 
 std::string Wire::resolve(const std::string& url) const {

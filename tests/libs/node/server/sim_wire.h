@@ -42,10 +42,10 @@ class Wire {
   void detach(const std::string& url);
   /// The member at the address, once it runs: it answers questions.
   void serve(const std::string& url, Server* server);
-  /// The member at the address cannot start, and answers only repair requests. Null ends that.
-  void serve_repairs(const std::string& url, cluster::RepairService service);
-  /// Null if nobody at `to` answers repair requests from `from`.
-  cluster::RepairService reach_repairs(const std::string& from, const std::string& to) const;
+  /// The member at the address cannot start, and answers only extension requests. Null ends that.
+  void serve_extensions(const std::string& url, cluster::ExtensionService service);
+  /// Null if nobody at `to` answers extension requests from `from`.
+  cluster::ExtensionService reach_extensions(const std::string& from, const std::string& to) const;
   void fake(const std::string& url, FakePeer peer) { fakes_[url] = std::move(peer); }
   /// An address that is another's second name (what DNS would do).
   void alias(const std::string& name, const std::string& url) { aliases_[name] = url; }
@@ -137,7 +137,7 @@ class Wire {
   SeededRandom random_;
   std::map<std::string, Endpoint> endpoints_;
   std::map<std::string, FakePeer> fakes_;
-  std::map<std::string, cluster::RepairService> repair_services_;
+  std::map<std::string, cluster::ExtensionService> extension_services_;
   std::map<std::string, std::string> aliases_;
   std::set<std::pair<std::string, std::string>> blocked_;
   std::set<std::string> isolated_;
@@ -152,7 +152,7 @@ class Wire {
 
 /// The transport of the member at `self`: knows its peers by what the server tells it, and can
 /// answer others (remotes) that sent it something.
-class WireTransport final : public Transport, public cluster::RepairPort {
+class WireTransport final : public Transport, public cluster::ExtensionPort {
  public:
   WireTransport(Wire& wire, std::string self) : wire_(wire), self_(std::move(self)) {}
   /// Where received databases go. Before start().
@@ -164,8 +164,8 @@ class WireTransport final : public Transport, public cluster::RepairPort {
 
   cluster::LocalMember& local() { return *local_; }
 
-  Result<> open(cluster::RepairService service) override {
-    wire_.serve_repairs(self_, std::move(service));
+  Result<> open(cluster::ExtensionService service) override {
+    wire_.serve_extensions(self_, std::move(service));
     return {};
   }
   Result<> close() override { return open(nullptr); }

@@ -129,8 +129,8 @@ void WireQueries::stored_records(const std::string& url, ClusterId, const Stored
   });
 }
 
-void WireQueries::repair(const std::string& url, const cluster::RepairRequest& request,
-                         Duration timeout, Callback<std::string> done) {
+void WireQueries::call_extension(const std::string& url, const cluster::ExtensionRequest& request,
+                                 Duration timeout, Callback<std::string> done) {
   if (stopped_) return done(fail(Code::kCanceled, "stopped"));
   auto open = std::make_shared<Open<std::string>>(Open<std::string>{std::move(done)});
   cancels_.push_back([open] { open->settle(fail(Code::kCanceled, "stopped")); });
@@ -139,7 +139,7 @@ void WireQueries::repair(const std::string& url, const cluster::RepairRequest& r
   wire_.after(delay, [&wire = wire_, delay, self = self_, url, open, request] {
     if (wire.connects && !wire.connects(self, url, false)) return;
     if (wire.reach_fake(self, url) != nullptr) return open->settle(fail(Code::kNotFound, "404"));
-    const cluster::RepairService service = wire.reach_repairs(self, url);
+    const cluster::ExtensionService service = wire.reach_extensions(self, url);
     if (!service) return open->settle(unreachable(url));
     service(request, [&wire, delay, open](Result<std::string> answer) {
       if (!answer) answer.error().code = Code::kInternal;

@@ -62,7 +62,7 @@ class LocalMember {
     static_cast<void>(request);
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
-  virtual void repair(RepairRequest, RepairReply done) {
+  virtual void call_extension(ExtensionRequest, ExtensionReply done) {
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
   /// Returns whether a downgrade is enabled, after a linearizable read.

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "truss/cluster/condition.h"
+#include "truss/cluster/extension.h"
 #include "truss/cluster/member.h"
-#include "truss/cluster/repair.h"
 #include "truss/cluster/slots.h"
 #include "truss/common/clock.h"
 #include "truss/common/error.h"
@@ -100,9 +100,9 @@ class PeerQueries {
   virtual void stored_records(const std::string& url, ClusterId cluster,
                               const StoredRecords& request, Duration timeout,
                               Callback<StoredRecords> done) = 0;
-  /// `POST /members/repair/<topic>`. kNotFound from etcd and from releases without repair.
-  virtual void repair(const std::string& url, const RepairRequest&, Duration,
-                      Callback<std::string> done) {
+  /// See extension.h. Errors: kNotFound from etcd and from releases without extensions.
+  virtual void call_extension(const std::string& url, const ExtensionRequest&, Duration,
+                              Callback<std::string> done) {
     done(fail(Code::kUnavailable, url + " is unreachable"));
   }
 

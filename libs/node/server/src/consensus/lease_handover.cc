@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t kLeaseTermBytes = 8;
 constexpr std::size_t kLeaseTimeBytes = 16;
 constexpr std::size_t kLeasesPerMessage =
-    (cluster::kMaxRepairRequestBytes - kLeaseTermBytes) / kLeaseTimeBytes;
+    (cluster::kMaxExtensionRequestBytes - kLeaseTermBytes) / kLeaseTimeBytes;
 
 }  // namespace
 
@@ -76,15 +76,15 @@ bool LeaseHandover::was_planned(raft::Term next_term) const {
 void LeaseHandover::send_page(const Member& successor, MonoTime deadline) {
   sending_ = true;
   const std::size_t count = std::min(unsent_.leases.size(), kLeasesPerMessage);
-  cluster::RepairRequest request{
-      member_.cluster, kLeaseTimesTopic,
+  cluster::ExtensionRequest request{
+      member_.cluster, kLeaseTimesExtension,
       encode_lease_times(unsent_.term, std::span(unsent_.leases).last(count))};
   unsent_.leases.resize(unsent_.leases.size() - count);
   PeerPoll<std::string>::begin(
       {successor},
       [this, request = std::move(request)](const std::string& url, auto reply) {
-        member_.env.queries.repair(url, request, member_.config.election_timeout / 2,
-                                   std::move(reply));
+        member_.env.queries.call_extension(url, request, member_.config.election_timeout / 2,
+                                           std::move(reply));
       },
       [this, successor, deadline](const std::vector<Result<std::string>>& responses) {
         executor_.post([this, successor, deadline, accepted = responses.front().has_value()] {

@@ -12,8 +12,8 @@
 
 namespace truss::server {
 
-/// The topic of the peer request that carries a LeaseTimes message.
-inline constexpr const char* kLeaseTimesTopic = "leases";
+/// The extension that carries a LeaseTimes message.
+inline constexpr const char* kLeaseTimesExtension = "leases";
 
 /// The time that some leases had left when the leader before `term` stopped renewing them.
 struct LeaseTimes {

@@ -11,8 +11,8 @@
 
 namespace truss::server {
 
-/// The topic of the repair requests for entries. Both messages are encoded as raft messages.
-inline constexpr const char* kLostEntriesTopic = "wal";
+/// The extension that fetches lost entries. Both messages are encoded as raft messages.
+inline constexpr const char* kLostEntriesExtension = "wal";
 
 struct EntryRequest {
   raft::Index after;         ///< the entry before the wanted ones

@@ -97,8 +97,8 @@ void ask_list_and_origin(const ThisMember& member, const std::string& url, Task 
       if (silent) known = Unexpected(origin.error());
       done(std::move(known));
     };
-    member.env.queries.repair(url, {member.cluster, kOriginTopic, ""}, member.poll_timeout(),
-                              std::move(on_origin));
+    member.env.queries.call_extension(url, {member.cluster, kOriginExtension, ""},
+                                      member.poll_timeout(), std::move(on_origin));
   };
   member.env.queries.members(url, member.poll_timeout(), std::move(on_list));
 }
@@ -502,8 +502,8 @@ void LostDataGuard::fetch_from(const Member& peer) {
   Poll::begin(
       {peer},
       [this, body = gap_->request().encode()](const std::string& url, Poll::Answer answer) {
-        member_.env.queries.repair(url, {member_.cluster, kLostEntriesTopic, body},
-                                   member_.poll_timeout(), std::move(answer));
+        member_.env.queries.call_extension(url, {member_.cluster, kLostEntriesExtension, body},
+                                           member_.poll_timeout(), std::move(answer));
       },
       [this, peer](std::vector<Result<std::string>> all) {
         loop_.run([this, peer, body = std::move(all.front())] { on_entries(peer, body); });

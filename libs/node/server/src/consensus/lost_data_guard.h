@@ -48,7 +48,7 @@ class LostDataGuard {
   }
   /// Call this when a peer reports that this member's ID has been removed.
   void on_removed() { handle(lost_data::Event::kRemoved, observe()); }
-  /// Responds to a peer's request of the topic kLostEntriesTopic. Errors: the body is malformed.
+  /// Responds to a peer's request to kLostEntriesExtension. Errors: the body is malformed.
   Result<std::string> respond(ByteView body) const;
 
  private:

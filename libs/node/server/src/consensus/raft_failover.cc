@@ -27,7 +27,7 @@ void RaftLoop::note_leader_heartbeat(const raft::Message& heartbeat) {
 
 /// The read completes when this member has applied an entry of its own term, which starts the time
 /// of the leases.
-void RaftLoop::take_over_leases(ByteView message, cluster::RepairReply reply) {
+void RaftLoop::take_over_leases(ByteView message, cluster::ExtensionReply reply) {
   auto times = decode_lease_times(message);
   if (!times) return reply(fail(Code::kInvalidArgument, "malformed times of leases"));
   read([this, all = *std::move(times), reply = std::move(reply)](const Result<>& current) mutable {

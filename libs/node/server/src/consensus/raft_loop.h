@@ -99,7 +99,7 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   /// Thread: any.
   void transfer_leader(raft::NodeId target, ReadIndexRounds::Callback done);
   /// Handles the previous leader's LeaseTimes message. Thread: any.
-  void take_over_leases(ByteView message, cluster::RepairReply reply);
+  void take_over_leases(ByteView message, cluster::ExtensionReply reply);
   /// Lets all but two ticks of an election time-out pass, unless there is a leader. Thread: any.
   void advance_election();
   /// Sends `peer` a snapshot that raft has not asked for, if this member leads. Thread: any.

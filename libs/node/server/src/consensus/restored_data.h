@@ -8,7 +8,7 @@
 namespace truss::server {
 
 /// The request is empty.
-inline constexpr const char* kOriginTopic = "origin";
+inline constexpr const char* kOriginExtension = "origin";
 /// The response of a member whose log starts at a restore. Other members send an empty response.
 inline constexpr std::string_view kRestoredOrigin = "restored";
 

@@ -31,7 +31,7 @@ DatabaseDonor::DatabaseDonor(RepairDesk& desk, const Environment& environment, s
       files_(environment.files),
       clock_(environment.runtime.clock()),
       path_(std::move(path)) {
-  desk.handle(kDatabaseTopic, [this](const std::string& body, RepairDesk::Reply reply) {
+  desk.handle(kDatabaseExtension, [this](const std::string& body, RepairDesk::Reply reply) {
     serve(body, std::move(reply));
   });
 }

@@ -13,7 +13,7 @@
 /// The messages with which a member reads verified records from the database of a peer.
 namespace truss::server {
 
-inline constexpr const char* kDatabaseTopic = "database";
+inline constexpr const char* kDatabaseExtension = "database";
 
 /// One committed state of a database.
 struct DatabaseState {

@@ -24,7 +24,7 @@ bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
                        Duration timeout) {
   do {
     const auto body = desk.ask(
-        peer, {ClusterId(log.identity->cluster_id), kLostEntriesTopic, gap.request().encode()},
+        peer, {ClusterId(log.identity->cluster_id), kLostEntriesExtension, gap.request().encode()},
         timeout);
     const auto response = body ? EntryResponse::decode(*body) : Unexpected(body.error());
     gap.note_response(peer.id, response);
@@ -44,8 +44,8 @@ Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
     Duration patience, const Config& config, Clock& clock, RepairDesk& desk) {
   // The handler outlives this call, so it has its own copy of the log.
-  desk.handle(kLostEntriesTopic, [own = std::make_shared<const wal::Salvage>(log)](
-                                     const std::string& body, RepairDesk::Reply reply) {
+  desk.handle(kLostEntriesExtension, [own = std::make_shared<const wal::Salvage>(log)](
+                                         const std::string& body, RepairDesk::Reply reply) {
     reply(respond_from(*own, body));
   });
   TRUSS_TRY(desk.open_early(ClusterId(log.identity->cluster_id)));

@@ -11,7 +11,7 @@ void ask_donor(const RepairPeers& peers, const Member& peer, DatabaseRequest req
                DatabaseReply done) {
   request.requester = peers.self.value();
   const bool reads = request.kind == DatabaseRequest::Kind::kRead;
-  peers.desk.ask(peer, {peers.cluster, kDatabaseTopic, encode(request)},
+  peers.desk.ask(peer, {peers.cluster, kDatabaseExtension, encode(request)},
                  reads ? peers.read_timeout : peers.pin_timeout,
                  [&executor = peers.desk.executor(),
                   done = std::move(done)](Result<std::string> body) mutable {

@@ -11,22 +11,22 @@ namespace truss::server {
 RepairDesk::RepairDesk(const Environment& environment)
     : env_(environment), executor_(environment.runtime.make_executor("repair")) {}
 
-void RepairDesk::handle(const std::string& topic, Handler handler) {
+void RepairDesk::handle(const std::string& name, Handler handler) {
   const std::lock_guard lock(mutex_);
-  handlers_[topic] = std::move(handler);
+  handlers_[name] = std::move(handler);
 }
 
-Result<RepairDesk::Handler> RepairDesk::handler_for(const RepairRequest& request) {
+Result<RepairDesk::Handler> RepairDesk::handler_for(const ExtensionRequest& request) {
   const std::lock_guard lock(mutex_);
   if (cluster_ != request.cluster) return fail(Code::kFailedPrecondition, "cluster ID mismatch");
-  const auto found = handlers_.find(request.topic);
+  const auto found = handlers_.find(request.name);
   if (found == handlers_.end()) {
-    return fail(Code::kUnavailable, "this member does not serve this kind of repair request");
+    return fail(Code::kUnavailable, "this member does not serve this kind of request");
   }
   return found->second;
 }
 
-void RepairDesk::answer(RepairRequest request, Reply reply) {
+void RepairDesk::answer(ExtensionRequest request, Reply reply) {
   executor_->post([this, request = std::move(request), reply = std::move(reply)]() mutable {
     const auto handler = handler_for(request);
     if (!handler) return reply(Unexpected(handler.error()));
@@ -39,9 +39,10 @@ Result<> RepairDesk::open_early(ClusterId cluster) {
     const std::lock_guard lock(mutex_);
     cluster_ = cluster;
   }
-  if (env_.repair_port == nullptr || std::exchange(port_open_, true)) return {};
-  return env_.repair_port->open(
-      [this](RepairRequest request, Reply reply) { answer(std::move(request), std::move(reply)); });
+  if (env_.extension_port == nullptr || std::exchange(port_open_, true)) return {};
+  return env_.extension_port->open([this](ExtensionRequest request, Reply reply) {
+    answer(std::move(request), std::move(reply));
+  });
 }
 
 Result<> RepairDesk::member_starts(ClusterId cluster) {
@@ -53,7 +54,7 @@ Result<> RepairDesk::member_starts(ClusterId cluster) {
 }
 
 Result<> RepairDesk::close_port() {
-  return std::exchange(port_open_, false) ? env_.repair_port->close() : Result<>();
+  return std::exchange(port_open_, false) ? env_.extension_port->close() : Result<>();
 }
 
 void RepairDesk::stop() {
@@ -61,11 +62,11 @@ void RepairDesk::stop() {
   executor_->stop();
 }
 
-void RepairDesk::ask(const Member& peer, RepairRequest request, Duration timeout, Reply done) {
+void RepairDesk::ask(const Member& peer, ExtensionRequest request, Duration timeout, Reply done) {
   PeerPoll<std::string>::begin(
       {peer},
       [this, request = std::move(request), timeout](const std::string& url, auto reply) {
-        env_.queries.repair(url, request, timeout, std::move(reply));
+        env_.queries.call_extension(url, request, timeout, std::move(reply));
       },
       [this, done = std::move(done)](std::vector<Result<std::string>> answers) mutable {
         if (answers.front()) counts_.fetched_bytes += answers.front()->size();
@@ -73,7 +74,8 @@ void RepairDesk::ask(const Member& peer, RepairRequest request, Duration timeout
       });
 }
 
-Result<std::string> RepairDesk::ask(const Member& peer, RepairRequest request, Duration timeout) {
+Result<std::string> RepairDesk::ask(const Member& peer, ExtensionRequest request,
+                                    Duration timeout) {
   std::promise<Result<std::string>> promise;
   auto future = promise.get_future();
   ask(peer, std::move(request), timeout,

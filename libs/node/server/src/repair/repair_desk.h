@@ -8,12 +8,12 @@
 #include <optional>
 #include <string>
 
-#include "truss/cluster/repair.h"
+#include "truss/cluster/extension.h"
 #include "truss/server/server.h"
 
 namespace truss::server {
 
-using cluster::RepairRequest;
+using cluster::ExtensionRequest;
 
 /// What this process has repaired since it started. Thread: any.
 struct RepairCounts {
@@ -29,7 +29,7 @@ struct RepairCounts {
 /// Thread: any, unless stated otherwise.
 class RepairDesk {
  public:
-  using Reply = cluster::RepairReply;
+  using Reply = cluster::ExtensionReply;
   /// Runs on executor(), and may block on the disk.
   using Handler = std::function<void(std::string body, Reply reply)>;
 
@@ -39,9 +39,9 @@ class RepairDesk {
   Executor& executor() const { return *executor_; }
   RepairCounts& counts() { return counts_; }
 
-  /// Sets or replaces the handler of a topic.
-  void handle(const std::string& topic, Handler handler);
-  void answer(RepairRequest request, Reply reply);
+  /// Sets or replaces the handler of an extension.
+  void handle(const std::string& name, Handler handler);
+  void answer(ExtensionRequest request, Reply reply);
 
   /// Serves requests on the peer port although the member has not started. Idempotent.
   /// Thread: the one that starts the server.
@@ -55,14 +55,14 @@ class RepairDesk {
   /// Tries the peer's URLs in order. `done` runs on any thread and must only post.
   /// Errors: kNotFound from etcd and from releases without repair; kUnavailable if the peer is
   /// unreachable; kInternal with the text of the peer's error.
-  void ask(const Member& peer, RepairRequest request, Duration timeout, Reply done);
+  void ask(const Member& peer, ExtensionRequest request, Duration timeout, Reply done);
   /// The same, blocking. Thread: the one that starts the server.
-  Result<std::string> ask(const Member& peer, RepairRequest request, Duration timeout);
+  Result<std::string> ask(const Member& peer, ExtensionRequest request, Duration timeout);
   /// Thread: the one that starts the server.
   void sleep(Duration time);
 
  private:
-  Result<Handler> handler_for(const RepairRequest& request);
+  Result<Handler> handler_for(const ExtensionRequest& request);
   Result<> close_port();
 
   const Environment env_;

@@ -156,7 +156,7 @@ void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
   });
 }
 
-void LeaseRequests::renew_batch_for_peer(ByteView request, cluster::RepairReply reply) {
+void LeaseRequests::renew_batch_for_peer(ByteView request, cluster::ExtensionReply reply) {
   auto ids = decode_renewal_batch(request);
   if (!ids || ids->empty()) return reply(fail(Code::kInvalidArgument, "malformed lease renewals"));
   OnceCallback<RenewalBatch> respond([reply = std::move(reply)](Result<RenewalBatch> ttls) mutable {

@@ -33,7 +33,7 @@ class LeaseRequests final : public Leases {
   /// Serve a request that a peer forwarded to this member as the leader. It is never forwarded
   /// again.
   void renew_for_peer(std::int64_t id, TtlCallback done);
-  void renew_batch_for_peer(ByteView request, cluster::RepairReply reply);
+  void renew_batch_for_peer(ByteView request, cluster::ExtensionReply reply);
   void time_to_live_for_peer(std::int64_t id, bool keys, LeaseCallback done);
 
   /// Revokes an expired lease, acting as root if authentication is enabled. The revocation is

@@ -41,9 +41,9 @@ class PeerRequests final : public cluster::LocalMember {
   void stored_records(StoredRecords request, Done<StoredRecords> done) override {
     p_.slots.records(std::move(request), std::move(done));
   }
-  void repair(RepairRequest request, RepairDesk::Reply done) override {
+  void call_extension(ExtensionRequest request, RepairDesk::Reply done) override {
     // Renewals must not wait for the repair executor, which may block on the disk.
-    if (request.topic == kRenewalsTopic && request.cluster == p_.member.cluster) {
+    if (request.name == kRenewalsExtension && request.cluster == p_.member.cluster) {
       return p_.leases.renew_batch_for_peer(request.body, std::move(done));
     }
     p_.repairs.answer(std::move(request), std::move(done));

@@ -14,7 +14,7 @@
 /// seconds for each, or 0 if the lease does not exist. An empty response asks for another attempt.
 namespace truss::server {
 
-inline constexpr const char* kRenewalsTopic = "lease-renewals";
+inline constexpr const char* kRenewalsExtension = "lease-renewals";
 inline constexpr std::size_t kMaxRenewalsPerBatch = 4096;
 /// In place of a TTL: this renewal is still waiting, and the follower should repeat it by itself.
 inline constexpr std::int64_t kRenewalUndecided = -1;

@@ -103,8 +103,8 @@ void RenewalForwarder::send_batch() {
   Ask::Question question;
   question.here = [this, ids](Ask::Callback respond) { p_.renew_here(ids, std::move(respond)); };
   question.there = [this, ids](const std::string& url, Duration timeout, Ask::Callback respond) {
-    member_.env.queries.repair(
-        url, {member_.cluster, kRenewalsTopic, encode_renewal_batch(ids)}, timeout,
+    member_.env.queries.call_extension(
+        url, {member_.cluster, kRenewalsExtension, encode_renewal_batch(ids)}, timeout,
         [count = ids.size(),
          respond = std::move(respond)](const Result<std::string>& body) mutable {
           respond(read_batch_response(body, count));

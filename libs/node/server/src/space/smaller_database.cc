@@ -10,7 +10,7 @@ namespace {
 
 /// A request holds the member's ID and the size of the largest snapshot that it can receive. The
 /// response holds the size of the leader's database, and 1 if the leader sends a snapshot.
-constexpr const char* kSpaceTopic = "space";
+constexpr const char* kSpaceExtension = "space";
 using NumberPair = std::pair<std::uint64_t, std::uint64_t>;
 
 constexpr Duration kBetweenRequests = std::chrono::seconds(1);
@@ -32,7 +32,7 @@ Result<NumberPair> decode_pair(const std::string& bytes) {
 }  // namespace
 
 SmallerDatabase::SmallerDatabase(Parts parts) : p_(parts), member_(parts.member) {
-  p_.desk.handle(kSpaceTopic, [this](const std::string& request, RepairDesk::Reply reply) {
+  p_.desk.handle(kSpaceExtension, [this](const std::string& request, RepairDesk::Reply reply) {
     respond(request, std::move(reply));
   });
 }
@@ -73,7 +73,7 @@ void SmallerDatabase::ask(const SpacePlan& plan, const Member& leader) {
   const std::uint64_t beside = disk.over_quota || disk.lacks_inodes ? 0 : disk.free_bytes / 8 * 7;
   const std::uint64_t most = std::min(beside, plan.largest_replacement(p_.backend.size_bytes()));
   next_request_ = MonoTime::max();
-  p_.desk.ask(leader, {member_.cluster, kSpaceTopic, encode_pair({member_.id.value(), most})},
+  p_.desk.ask(leader, {member_.cluster, kSpaceExtension, encode_pair({member_.id.value(), most})},
               member_.poll_timeout(), [this, plan](Result<std::string> response) {
                 p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
                   next_request_ = member_.clock().now() + kBetweenRequests;

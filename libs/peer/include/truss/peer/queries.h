@@ -43,8 +43,8 @@ class Queries final : public cluster::PeerQueries {
                  Duration timeout, Callback<SlotKeys> done) override;
   void stored_records(const std::string& url, ClusterId cluster, const StoredRecords& request,
                       Duration timeout, Callback<StoredRecords> done) override;
-  void repair(const std::string& url, const cluster::RepairRequest& request, Duration timeout,
-              Callback<std::string> done) override;
+  void call_extension(const std::string& url, const cluster::ExtensionRequest& request,
+                      Duration timeout, Callback<std::string> done) override;
   void resolve(const std::string& url, Duration timeout, Callback<std::string> done) override;
 
   void stop() override;

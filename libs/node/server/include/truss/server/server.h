@@ -38,7 +38,8 @@ struct Environment {
   DiskReserve* reserve = nullptr;  ///< what `files` draw on; null: a full disk ends the member
   /// On the disk of a directory, if that is known. May be null.
   std::optional<std::uint64_t> (*free_bytes)(const std::string& dir) = nullptr;
-  cluster::RepairPort* repair_port = nullptr;  ///< null: peers are served only after the start
+  cluster::ExtensionPort* extension_port =
+      nullptr;  ///< null: peers are served only after the start
   /// Saves a snapshot from the client API of another member to `path`, blocking. May be null.
   std::function<Result<>(const std::string& client_url, ClusterId cluster, const std::string& path)>
       download_database{};
