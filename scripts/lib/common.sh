@@ -7,10 +7,6 @@ export DEBIAN_FRONTEND=noninteractive
 export CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 export CCACHE_BASEDIR=$TRUSS_ROOT CCACHE_NOHASHDIR=1
 
-# Every source as it is at this commit has passed the linter, every header compiled alone. What has not changed since is left out by
-# scripts/check and looked at by `scripts/soak lint`. Move it on to a commit at which either has passed.
-TRUSS_LINTED=1ddbb572
-
 say() { printf '%s\n' "truss: $*" >&2; }
 
 # help_if_asked ARGUMENTS...: for -h and --help, prints the comment at the head of the script and ends it

@@ -1,0 +1,42 @@
+"""The lint script, on a shallow clone of a small project."""
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from harness.programs import SOURCE
+
+FAULT = "#pragma once\ninline void spin_%s() { int i = 0; while (i < 1) {} }\n"
+COPIED = ["scripts/lib/check-lint", "scripts/lib/changed-files", ".clang-tidy"]
+FILES = {
+    ".gitignore": "build\n",
+    "CMakeLists.txt": "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_library(p old.cc)\n",
+    "scripts/lint-exempt": "\n".join([*COPIED, "old.cc", "old.h"]),
+    "old.cc": '#include "old.h"\n#include "new.h"\n',
+    "old.h": FAULT % "old",
+    "new.h": FAULT % "new" + '#include "old.h"\n',
+}
+
+
+def test_lint_of_a_shallow_clone_covers_new_headers_and_spares_exempt_ones(tmp_path):
+    if not shutil.which("clang-tidy"):
+        pytest.skip("clang-tidy is not installed")
+    origin, clone = tmp_path / "origin", tmp_path / "clone"
+    (origin / "scripts/lib").mkdir(parents=True)
+    for name in COPIED:
+        shutil.copy(SOURCE / name, origin / name)
+    for name, text in FILES.items():
+        (origin / name).write_text(text)
+    commit = "git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test"
+    subprocess.run(f'git init -qb main && git add . && {commit} && {commit} && git clone -q --depth 1 "file://$PWD" ../clone && cd ../clone && '
+                   "cmake -GNinja -B build/release -DCMAKE_EXPORT_COMPILE_COMMANDS=ON && ninja -C build/release", shell=True, cwd=origin, check=True)
+
+    def lint(base):
+        return subprocess.run([clone / COPIED[0]], env=os.environ | {"TRUSS_BASE": base}, capture_output=True, text=True)
+
+    for base in "origin/main", "HEAD^":
+        done = lint(base)
+        assert done.returncode == 1 and "new.h:2" in done.stdout and "old.h:2" not in done.stdout, done
+    (clone / "old.cc").write_text(FILES["old.cc"] + "// Only an exempt file has changed.\n")
+    assert lint("origin/main").returncode == 0
