@@ -13,7 +13,7 @@ run_tests() {
   local preset=$1
   shift
   local dir=build/$preset log=build/$preset/Testing/Temporary/LastTest.log
-  say "testing preset $preset"
+  say "testing preset $preset${TRUSS_SWEEP_ROTATION:+ with TRUSS_SWEEP_ROTATION=$TRUSS_SWEEP_ROTATION}"
   TRUSS_ORACLE=$TRUSS_ROOT/build/oracle/root/usr/bin \
     ctest --test-dir "$dir" ${TESTS_WHICH:--LE long} -j$(($(nproc) * 3)) --output-on-failure "$@" 2>&1 |
     tee "$dir/ctest.log" | grep --line-buffered -E "${TESTS_SHOWN:-^ *[0-9]+/[0-9]+ Test|\*\*\*}" || true

@@ -35,7 +35,7 @@ TEST_CASE("a disk that keeps the meta page of a bolt commit and loses its data c
   std::uint64_t crashes = 0;
   const std::uint64_t seeds = test_support::usual_share(4);
   const std::uint64_t stride = test_support::usual_short_stride();
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(seeds)) {
     ServerWorkload workload{
         .seed = seed, .operations = kOperations, .copies_per_point = 2, .stride = stride};
     workload.injector = skip_bolt_data_sync(kDb, 4096);

@@ -10,7 +10,7 @@ TEST_CASE("a follower survives a crash at every point of receiving a snapshot") 
   const std::uint64_t seeds = test_support::usual_share(2);
   const std::uint64_t stride = test_support::usual_short_stride();
   SweepResult total;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed)
+  for (std::uint64_t seed : test_support::rotated_seeds(seeds))
     total += sweep_snapshot({.seed = seed, .stride = stride});
   CHECK_MESSAGE(total.failures == 0, total.report);
   CHECK(total.crashes > 100 * seeds / stride);

@@ -40,7 +40,7 @@ SimInjector skip_first(OpKind kind, std::string path) {
 TEST_CASE("a log survives a crash at every write and sync point") {
   SweepResult total;
   const std::uint64_t seeds = test_support::usual_share(16);
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) total += sweep_wal({.seed = seed});
+  for (std::uint64_t seed : test_support::rotated_seeds(seeds)) total += sweep_wal({.seed = seed});
   CHECK_MESSAGE(total.failures == 0, total.report);
   CHECK(total.crashes > 250 * seeds);
 }

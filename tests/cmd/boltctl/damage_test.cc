@@ -69,7 +69,8 @@ TEST_CASE("boltctl damage: single bits flipped") {
   for (const bool unsynced : {true, false}) {
     const std::string image = small_image(unsynced);
     const Truth truth(image);
-    for (std::size_t bit = 0; bit < image.size() * 8; bit += bit_stride()) {
+    for (std::size_t bit = test_support::rotated_offset(); bit < image.size() * 8;
+         bit += bit_stride()) {
       const std::string wrong = judge_flip(image, truth, bit, unsynced);
       CHECK_MESSAGE(wrong == "", "byte " << bit / 8 << " bit " << bit % 8 << ": " << wrong);
     }
@@ -186,7 +187,7 @@ TEST_CASE("boltctl damage: whole pages destroyed, by zeros, noise or an older pa
 }
 
 TEST_CASE("boltctl damage: random fields of several pages") {
-  SeededRandom random(5);
+  SeededRandom random(5 + test_support::rotation());
   const std::string image = small_image(false);
   for (std::uint64_t round = 0; round < test_support::usual_share(600); ++round) {
     std::string damaged = image;

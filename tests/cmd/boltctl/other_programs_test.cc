@@ -187,7 +187,7 @@ TEST_CASE(
                                        {"scan", "/db"},
                                        {"freelist", "show", "/db"}};
   int made = 0, refused = 0;
-  for (std::uint64_t seed = 0; seed < 3 + test_support::usual_share(9); ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(3 + test_support::usual_share(9), 0)) {
     Accounts accounts(seed, seed % 2 == 0);
     tool_test::SharedExport nfs(accounts.fs);
     std::set<Pairs> states;

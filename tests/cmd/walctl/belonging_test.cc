@@ -206,7 +206,7 @@ std::vector<History> related_pasts(Random& random) {
 
 TEST_CASE("fsck: files of one history are CLEAN, and detectably mixed histories are not") {
   int caught = 0;
-  for (std::uint64_t seed = 0; seed < 20 + test_support::usual_share(400); ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(20 + test_support::usual_share(400), 0)) {
     SeededRandom random(seed);
     const std::vector<History> pasts = related_pasts(random);
     const History& log = pasts[random.below(pasts.size())];
@@ -251,7 +251,7 @@ TEST_CASE("fsck: detects a restored database combined with the old WAL on a sepa
 }
 
 TEST_CASE("survey: reports no loss only if the members were restored from the same backup") {
-  for (std::uint64_t seed = 0; seed < 10 + test_support::usual_share(100); ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(10 + test_support::usual_share(100), 0)) {
     SeededRandom random(seed);
     const std::vector<History> pasts = related_pasts(random);
     const auto backup = [&] {
@@ -276,7 +276,7 @@ TEST_CASE("survey: reports no loss only if the members were restored from the sa
 }
 
 TEST_CASE("fsck: concurrent writes by a running member are not reported as corruption") {
-  for (std::uint64_t seed = 0; seed < 2 + test_support::usual_share(20); ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(2 + test_support::usual_share(20), 0)) {
     SeededRandom random(seed);
     History past = History().went_on(random, 10);
     Site site;

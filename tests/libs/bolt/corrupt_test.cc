@@ -40,7 +40,8 @@ TEST_CASE("bolt corrupt: each byte of a file changed in turn") {
   for (const bool unsynced : {true, false}) {
     const std::string image = small_image(unsynced);
     REQUIRE(exercise(image) == "");
-    for (std::size_t i = 0; i < image.size(); i += truss::test_support::usual_stride()) {
+    for (std::size_t i = truss::test_support::rotated_offset(); i < image.size();
+         i += truss::test_support::usual_stride()) {
       if (i % 1024 >= 400 && i % 16 != 0) continue;  // mostly keys and values, or unused
       const int flip = i % 2 == 0 ? 0x01 << (i / 2 % 8) : 0xFF;
       std::string damaged = image;
@@ -53,7 +54,7 @@ TEST_CASE("bolt corrupt: each byte of a file changed in turn") {
 
 TEST_CASE("bolt corrupt: fields overwritten at random, many at once") {
   const std::string image = small_image(false);
-  SeededRandom random(11);
+  SeededRandom random(11 + truss::test_support::rotation());
   for (std::uint64_t round = 0; round < truss::test_support::usual_share(4000); ++round) {
     std::string damaged = image;
     for (std::uint64_t n = 1 + random.below(6); n > 0; --n) {

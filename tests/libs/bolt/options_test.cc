@@ -115,7 +115,7 @@ TEST_CASE("bolt freelist form: rewritten in the other form at once") {
 }
 
 TEST_CASE("bolt builder: random trees of every shape are sound and hold what was put") {
-  SeededRandom random(1);
+  SeededRandom random(1 + truss::test_support::rotation());
   for (std::uint64_t round = 0; round < truss::test_support::usual_share(60); ++round) {
     CAPTURE(round);
     SimFileSystem fs;

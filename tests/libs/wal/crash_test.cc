@@ -251,7 +251,7 @@ Swept sweep(std::uint64_t seed, int steps, const std::function<bool(const SimOp&
 TEST_CASE("a crash at any point loses nothing synced and invents nothing") {
   std::uint64_t crashes = 0;
   const std::uint64_t seeds = test_support::usual_share(32);
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(seeds)) {
     const Swept swept = sweep(seed, 60);
     CHECK_MESSAGE(swept.failures == 0, "seed " << seed << ": " << swept.report);
     crashes += swept.crashes;

@@ -95,7 +95,7 @@ TEST_CASE("library and reference agree on each flipped bit, and none is silently
   std::size_t refused = 0;
   std::size_t repaired = 0;
   std::size_t unharmed = 0;
-  for (std::size_t bit = 0; bit < bytes.size() * 8; bit += stride) {
+  for (std::size_t bit = test_support::rotated_offset(); bit < bytes.size() * 8; bit += stride) {
     std::string flipped = bytes;
     flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << bit % 8));
     const std::string verdict = judge.compare(flipped);
@@ -141,7 +141,7 @@ TEST_CASE("library and reference agree on each zeroed sector, word and byte") {
 TEST_CASE("library and reference agree on random rubbish, with and without a good start") {
   const std::string bytes = small_log();
   Judge judge;
-  SeededRandom random(11);
+  SeededRandom random(11 + test_support::rotation());
   for (std::uint64_t round = 0; round < test_support::usual_share(3000); ++round) {
     std::string damaged = bytes.substr(0, random.below(3) == 0 ? 0 : random.below(bytes.size()));
     for (std::uint64_t left = random.below(300); left > 0; --left) {

@@ -42,7 +42,8 @@ struct SmallLog : TestLog {
 
 TEST_CASE("each truncation of a log recovers the records before it") {
   const SmallLog original;
-  for (std::size_t size = 1; size <= original.bytes.size(); size += test_support::usual_stride()) {
+  for (std::size_t size = 1 + test_support::rotated_offset(); size <= original.bytes.size();
+       size += test_support::usual_stride()) {
     CAPTURE(size);
     SmallLog log;
     log.shorten(size);

@@ -44,7 +44,7 @@ std::uint64_t times_reached(const Statistics& statistics, std::string_view state
 
 TEST_CASE("the regression seeds pass with the faults of the fault model") {
   const std::uint64_t seeds = test_support::usual_share(kRegressionSeeds);
-  const Statistics total = check_seeds("default", 1, seeds);
+  const Statistics total = check_seeds("default", 1 + test_support::rotation() * seeds, seeds);
   CHECK(total.responses > 50 * seeds);
   CHECK(total.total_faults() > 3 * seeds);
   if (seeds < 100) return;
@@ -58,7 +58,8 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
 
 TEST_CASE("without faults, no request fails, no lease is lost and no member stops serving") {
   const std::uint64_t seeds = test_support::usual_share(kRegressionSeeds / 20);
-  CHECK(times_reached(check_seeds("none", 1, seeds), "load served without faults") == seeds);
+  CHECK(times_reached(check_seeds("none", 1 + test_support::rotation() * seeds, seeds),
+                      "load served without faults") == seeds);
 }
 
 // These seeds found their bugs with nearby peers and unlimited disks.

@@ -234,7 +234,7 @@ class Scenario {
 
 TEST_CASE("a lock or an election has one holder") {
   int grants = 0;
-  for (std::uint64_t seed = 1; seed <= test_support::usual_share(1600); ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(test_support::usual_share(1600))) {
     CAPTURE(seed);
     grants += Scenario(seed).run();
   }

@@ -222,7 +222,7 @@ class Scenario {
 
 TEST_CASE("the proxy gives the same results as a member") {
   std::size_t events = 0;
-  for (std::uint64_t seed = 1; seed <= test_support::usual_share(400); ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(test_support::usual_share(400))) {
     CAPTURE(seed);
     Scenario scenario(seed);
     REQUIRE(scenario.run() == "");

@@ -19,7 +19,7 @@ TEST_CASE("a snapshot cut off anywhere is refused") {
 
 TEST_CASE("a flipped bit is found by the SHA-256, be it in image or trailer") {
   DamageSweep sweep;
-  for (std::size_t bit = 0; bit < sweep.whole().size() * 8;
+  for (std::size_t bit = truss::test_support::rotated_offset(); bit < sweep.whole().size() * 8;
        bit += 11 * truss::test_support::usual_stride()) {
     CAPTURE(bit);
     CHECK(sweep.refused(flipped(sweep.whole(), bit)));
@@ -28,8 +28,8 @@ TEST_CASE("a flipped bit is found by the SHA-256, be it in image or trailer") {
 
 TEST_CASE("without the check of the hash, damaged files are walked to an end") {
   DamageSweep sweep;
-  for (std::size_t bit = 0; bit < sweep.without_trailer().size() * 8;
-       bit += 9 * truss::test_support::usual_stride()) {
+  for (std::size_t bit = truss::test_support::rotated_offset();
+       bit < sweep.without_trailer().size() * 8; bit += 9 * truss::test_support::usual_stride()) {
     sweep.walk(flipped(sweep.without_trailer(), bit));
   }
   for (std::size_t size = 0; size < sweep.whole().size(); size += 31) {

@@ -69,7 +69,8 @@ TEST_CASE("exhaustive: every bit of a small log, flipped") {
       const std::string& name = log.names[segment];
       const std::uint64_t bytes =
           std::min<std::uint64_t>(log.used_bytes(segment) + 16, log.files.at(name).size());
-      for (std::uint64_t bit = 0; bit < 8 * bytes; bit += test_support::usual_stride()) {
+      for (std::uint64_t bit = test_support::rotated_offset(); bit < 8 * bytes;
+           bit += test_support::usual_stride()) {
         Files files = log.files;
         char& byte = files[name][bit / 8];
         byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1U << bit % 8));
@@ -84,7 +85,7 @@ TEST_CASE("exhaustive: every length that a segment may be cut to") {
   const ModelLog& log = small_log();
   for (const Beside& beside : {Beside{true, log.commit, log.commit / 2}, Beside{false, 0, 0}}) {
     for (const std::string& name : log.names) {
-      for (std::size_t size = 0; size < log.files.at(name).size();
+      for (std::size_t size = test_support::rotated_offset(); size < log.files.at(name).size();
            size += test_support::usual_stride()) {
         Files files = log.files;
         files[name].resize(size);

@@ -59,7 +59,7 @@ std::pair<std::uint64_t, std::uint64_t> extent(const ModelLog& log, std::uint64_
 TEST_CASE("hole rule: no sectors that a crash may lose of an unsynced save look like damage") {
   std::uint64_t crashes = 0;
   const std::uint64_t seeds = test_support::usual_share(240);
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  for (std::uint64_t seed : test_support::rotated_seeds(seeds)) {
     const ModelLog log = some_log(seed);
     std::mt19937_64 random(seed);
     const std::uint64_t batches = log.records.back().batch;

@@ -121,7 +121,7 @@ TEST_CASE("repair: a crash at any point of cutting a torn tail leaves the log be
 }
 
 TEST_CASE("repair: a crash at any point of rebuilding a log leaves the old log or the new one") {
-  for (std::uint64_t seed = 1; seed <= test_support::usual_share(8); ++seed)
+  for (std::uint64_t seed : test_support::rotated_seeds(test_support::usual_share(8)))
     CHECK(sweep_repair(covered(), waltool::Verdict::kCovered, seed) > 20);
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
+#include <numeric>
+#include <vector>
 
 namespace truss::test_support {
 
@@ -34,5 +36,22 @@ inline std::uint64_t usual_stride() {
 
 /// Likewise for what is slow and has few points: each third.
 inline std::uint64_t usual_short_stride() { return std::min<std::uint64_t>(3, usual_stride()); }
+
+/// Selects the sample of cases that a sweep runs (TRUSS_SWEEP_ROTATION). The default is 0, so that
+/// a commit always gets the same result. The nightly run uses another number every day.
+inline std::uint64_t rotation() {
+  const char* number = std::getenv("TRUSS_SWEEP_ROTATION");
+  return number == nullptr ? 0 : std::strtoull(number, nullptr, 10);
+}
+
+/// Returns `count` consecutive seeds, which no other rotation uses.
+inline std::vector<std::uint64_t> rotated_seeds(std::uint64_t count, std::uint64_t first = 1) {
+  std::vector<std::uint64_t> seeds(count);
+  std::iota(seeds.begin(), seeds.end(), first + rotation() * count);
+  return seeds;
+}
+
+/// Returns where a sweep begins that advances by `usual_stride()` or by a multiple of it.
+inline std::uint64_t rotated_offset() { return rotation() % usual_stride(); }
 
 }  // namespace truss::test_support
