@@ -46,6 +46,7 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   add_freelist(root, session);
   add_bench(root, session);
   add_plot(root, session);
+  root.use_shared_names();
 }
 
 Commands::~Commands() = default;

@@ -35,6 +35,7 @@ Commands::Commands(Environment environment)
   add_doctor(root, session);
   add_compare(root, session);
   add_top(root, session);
+  root.use_shared_names();
 }
 
 Commands::~Commands() = default;

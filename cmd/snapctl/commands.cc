@@ -6,22 +6,6 @@
 #include "session.h"
 
 namespace truss::snapctl {
-namespace {
-
-/// Adds the name that etcdctl and etcdutl use for `-o`, so that their scripts keep working.
-void add_write_out(tool::Command& root, tool::OutputOptions& options) {
-  const auto parse = [&options](const std::string& text) -> Result<> {
-    if (text != "simple" && text != "json" && text != "table")
-      return fail(Code::kInvalidArgument,
-                  "invalid format \"" + text + "\"; expected simple, json or table");
-    options.format_name = text == "simple" ? "text" : text;
-    return {};
-  };
-  root.parsed("-w,--write-out", "FORMAT",
-              "output format, as in etcdctl: simple, json or table; an alias of --output", parse);
-}
-
-}  // namespace
 
 struct Commands::Impl {
   explicit Impl(Environment environment)
@@ -49,12 +33,12 @@ struct Commands::Impl {
     root.example("Keep a backup that is at most five seconds behind:",
                  "snapctl archive --to /mnt/backup/etcd");
     tool::add_output_options(root, session.output);
-    add_write_out(root, session.output);
     holders = {add_transfer_commands(root, session), add_inspect_commands(root, session),
                add_restore_command(root, session),   add_compare_commands(root, session),
                add_undelete_command(root, session),  add_history_command(root, session),
                add_archive_commands(root, session),  add_drill_command(root, session),
                add_retention_commands(root, session)};
+    root.use_shared_names();
     if (environment.variables) session.member.take(environment.variables);
   }
   Session session;

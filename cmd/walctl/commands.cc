@@ -34,6 +34,7 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   add_survey(root, impl_->session);
   add_remember(root, impl_->session);
   add_migrate(root, impl_->session);
+  root.use_shared_names();
 }
 
 Commands::~Commands() = default;

@@ -24,6 +24,9 @@ truss_library(tool
     src/unfinished.cc
     src/unlocked_files.cc
     src/values.cc
+    src/ignored_options.cc
+    src/shared_names.cc
+    src/table_layout.cc
   PUBLIC common
-  PRIVATE CLI11::CLI11)
+  PRIVATE CLI11::CLI11 absl::strings)
 target_compile_definitions(truss_tool PRIVATE TRUSS_VERSION="${PROJECT_VERSION}")

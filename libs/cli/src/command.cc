@@ -1,5 +1,7 @@
 #include "truss/tool/command.h"
 
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -36,6 +38,10 @@ struct DefaultText {
 
 std::string Option::long_name() const { return part_of(names, true); }
 std::string Option::short_name() const { return part_of(names, false); }
+
+std::vector<std::string> Option::long_names() const {
+  return absl::StrSplit(names, ',', [](absl::string_view name) { return name.size() > 2; });
+}
 
 Command::Command(std::string name, std::string summary)
     : name_(std::move(name)), summary_(std::move(summary)) {}

@@ -1,5 +1,6 @@
 #include "truss/tool/console.h"
 
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -18,6 +19,13 @@ namespace {
 volatile std::sig_atomic_t g_interrupts = 0;
 bool g_flag_lives = false;
 
+std::size_t terminal_columns() {
+  constexpr std::size_t kIfUnknown = 80;
+  winsize size{};
+  const bool known = ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0;
+  return known ? size.ws_col : kIfUnknown;
+}
+
 }  // namespace
 
 Console system_console() {
@@ -26,8 +34,12 @@ Console system_console() {
   std::signal(SIGXFSZ, SIG_IGN);  // a write beyond the limit fails, and is told as any other
   const bool tty = ::isatty(STDOUT_FILENO) == 1;
   const char* no_color = std::getenv("NO_COLOR");
-  return {std::cout, std::cerr, tty, ::isatty(STDERR_FILENO) == 1,
-          tty && (no_color == nullptr || *no_color == '\0')};
+  return {std::cout,
+          std::cerr,
+          tty,
+          ::isatty(STDERR_FILENO) == 1,
+          tty && (no_color == nullptr || *no_color == '\0'),
+          tty ? terminal_columns() : 0};
 }
 
 int report_error(Console& console, std::string_view program, const Error& error) {

@@ -1,5 +1,7 @@
 #include "truss/tool/documents.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 
 #include "help.h"
@@ -39,6 +41,8 @@ std::string option_remarks(const Option& option) {
   std::string out;
   for (const std::string& word : option.choices) out += (out.empty() ? " (" : ", ") + word;
   if (!out.empty()) out += ")";
+  if (const auto names = option.long_names(); names.size() > 1)
+    out += " (also " + absl::StrJoin(names.begin() + 1, names.end(), ", ") + ")";
   return option.default_text.empty() ? out : out + " (default " + option.default_text + ")";
 }
 

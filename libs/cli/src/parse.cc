@@ -118,7 +118,29 @@ class Parser {
     return out;
   }
 
+  /// Returns the value for Typed::given. A flag that restates its default is not included.
+  std::map<std::string, std::string> given(const std::vector<std::string>& words) const {
+    std::map<std::string, std::string> out;
+    for (const auto& node : nodes_) {
+      for (const Option& option : node->what.command->options()) {
+        if (node->app->count("--" + option.long_name()) == 0) continue;
+        const auto* flag = std::get_if<bool*>(&option.to);
+        if (flag != nullptr && **flag == (option.default_text == "true")) continue;
+        for (const std::string& name : option.long_names()) out[name] = spelling(option, words);
+      }
+    }
+    return out;
+  }
+
  private:
+  static std::string spelling(const Option& option, const std::vector<std::string>& words) {
+    for (const std::string& word : words) {
+      std::string name = word.substr(0, word.find('='));
+      if (std::ranges::count(option.long_names(), name) > 0) return name;
+    }
+    return "--" + option.long_name();
+  }
+
   struct Node {
     CLI::App* app;
     HelpWanted what;
@@ -128,7 +150,8 @@ class Parser {
   bool takes_value(const std::string& word) const {
     for (const auto& node : nodes_) {
       for (const Option& option : node->what.command->options())
-        if (word == "--" + option.long_name()) return !std::holds_alternative<bool*>(option.to);
+        if (std::ranges::count(option.long_names(), word) > 0)
+          return !std::holds_alternative<bool*>(option.to);
     }
     return false;
   }
@@ -286,9 +309,14 @@ int run_tool(const Command& root, const std::vector<std::string>& words, Console
   const HelpWanted& chosen = parser.chosen();
   typed() = {{root.name()},
              parser.known_flags(),
-             Located{chosen.command, chosen.path}.words() + " --help"};
+             Located{chosen.command, chosen.path}.words() + " --help",
+             parser.given(words)};
   typed().words.insert(typed().words.end(), words.begin(), words.end());
+  for (const IgnoredOptions& rule : chosen.command->ignored())
+    if (!rule.applies || rule.applies()) warn_of_ignored(console, rule.names, rule.reason);
+  typed().console = &console;
   const int result = chosen.command->body()(console);
+  typed().console = nullptr;
   console.out.flush();
   if (!console.out && !pipe_is_closed()) {
     console.err << root.name() << ": write to standard output failed\n";

@@ -3,26 +3,12 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "table_layout.h"
 #include "truss/common/check.h"
+#include "typed.h"
 
 namespace truss::tool {
 namespace {
-
-// Characters on a terminal: UTF-8 sequences count once.
-std::size_t width_of(const std::string& text) {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      text, [](char c) { return (static_cast<unsigned char>(c) & 0xC0) != 0x80; }));
-}
-
-void append_padded(std::string& out, const std::string& text, std::size_t width, bool right) {
-  const std::string blanks(width - std::min(width, width_of(text)), ' ');
-  out += right ? blanks + text : text + blanks;
-}
-
-void append_rule(std::string& out, const std::vector<std::size_t>& widths) {
-  for (const std::size_t width : widths) out += "+" + std::string(width + 2, '-');
-  out += "+\n";
-}
 
 std::string double_text(double value) {
   char text[32];
@@ -69,56 +55,22 @@ bool Table::numeric(std::size_t column) const {
   });
 }
 
-std::vector<std::vector<std::string>> Table::texts() const {
-  std::vector<std::vector<std::string>> out(1);
-  for (const Column& column : columns_) out.front().push_back(column.title);
+std::string Table::laid_out(bool boxed) const {
+  TableText table{.rows = {}, .right_aligned = {}, .boxed = boxed};
+  table.rows.emplace_back();
+  for (std::size_t i = 0; i < columns_.size(); ++i) {
+    table.rows.front().push_back(columns_[i].title);
+    table.right_aligned.push_back(numeric(i));
+  }
   for (const auto& row : rows_) {
-    auto& line = out.emplace_back();
+    auto& line = table.rows.emplace_back();
     for (const Cell& cell : row) line.push_back(cell_text(cell));
   }
-  return out;
+  return lay_out(table, typed().console != nullptr ? typed().console->columns : 0);
 }
 
-std::vector<std::size_t> Table::widths(const std::vector<std::vector<std::string>>& texts) const {
-  std::vector<std::size_t> out(columns_.size());
-  for (const auto& line : texts) {
-    for (std::size_t i = 0; i < line.size(); ++i) out[i] = std::max(out[i], width_of(line[i]));
-  }
-  return out;
-}
-
-std::string Table::text() const {
-  const auto lines = texts();
-  const auto width = widths(lines);
-  std::string out;
-  for (const auto& line : lines) {
-    for (std::size_t i = 0; i < line.size(); ++i) {
-      if (i > 0) out += "  ";
-      append_padded(out, line[i], width[i], numeric(i));
-    }
-    out.erase(out.find_last_not_of(' ') + 1);
-    out += '\n';
-  }
-  return out;
-}
-
-std::string Table::box() const {
-  const auto lines = texts();
-  const auto width = widths(lines);
-  std::string out;
-  append_rule(out, width);
-  for (std::size_t n = 0; n < lines.size(); ++n) {
-    for (std::size_t i = 0; i < width.size(); ++i) {
-      out += "| ";
-      append_padded(out, lines[n][i], width[i], numeric(i));
-      out += ' ';
-    }
-    out += "|\n";
-    if (n == 0) append_rule(out, width);
-  }
-  append_rule(out, width);
-  return out;
-}
+std::string Table::text() const { return laid_out(false); }
+std::string Table::box() const { return laid_out(true); }
 
 void Table::write_json(JsonWriter& json) const {
   json.begin_array();
@@ -155,7 +107,7 @@ std::string Record::text() const {
   std::string out;
   for (const Field& field : fields_) {
     if (field.name.title.empty()) continue;
-    append_padded(out, field.name.title + ":", width + 2, false);
+    out += field.name.title + ":" + std::string(width + 1 - width_of(field.name.title), ' ');
     out += cell_text(field.cell) + "\n";
   }
   return out;

@@ -44,6 +44,15 @@ struct Option {
   /// The long name without dashes; the short one, or "".
   std::string long_name() const;
   std::string short_name() const;
+  /// Returns every long name, with dashes. The first one is the name that --help lists.
+  std::vector<std::string> long_names() const;
+};
+
+/// Options that have no effect in some situation.
+struct IgnoredOptions {
+  std::string names;   ///< long names, separated by commas
+  std::string reason;  ///< completes "--NAME has no effect"
+  std::function<bool()> applies;
 };
 
 struct Example {
@@ -87,6 +96,16 @@ class Command {
                   std::function<Result<>(const std::string&)> parse, std::string default_text = "");
   /// One that was described elsewhere, as in a table.
   Command& add(Option option);
+  /// Before the command runs, warns about each of `names` (such as `--keep,--scratch`) that the
+  /// user gave, if `when` is null or returns true. `reason` completes "--NAME has no effect".
+  Command& ignores(std::string names, std::string reason, std::function<bool()> when = {});
+  /// Calls ignores() for options that have no effect if the option `other` is given.
+  Command& ignores_with(std::string names, const std::string& other);
+  /// Calls ignores() for options that have no effect unless the option `other` is given.
+  Command& ignores_without(std::string names, const std::string& other);
+  /// Gives each option of this command and its subcommands all the names that the tools use for
+  /// its concept. Call it after the last option is added. `src/shared_names.cc` lists the names.
+  void use_shared_names();
   /// Over the options that are added next.
   Command& heading(std::string title);
   Command& example(std::string what, std::string command);
@@ -107,6 +126,7 @@ class Command {
   const std::vector<Argument>& positionals() const { return arguments_; }
   const std::vector<Option>& options() const { return options_; }
   bool has_option(const std::string& long_name) const;
+  const std::vector<IgnoredOptions>& ignored() const { return ignored_; }
   const std::vector<Example>& examples() const { return examples_; }
   const std::vector<std::unique_ptr<Command>>& commands() const { return commands_; }
   const std::vector<std::pair<int, std::string>>& exit_codes() const { return exit_codes_; }
@@ -121,6 +141,7 @@ class Command {
   std::vector<std::string> paragraphs_;
   std::vector<Argument> arguments_;
   std::vector<Option> options_;
+  std::vector<IgnoredOptions> ignored_;
   std::string heading_;  ///< for the next option
   std::vector<Example> examples_;
   std::vector<std::unique_ptr<Command>> commands_;
@@ -137,5 +158,11 @@ std::string help_text(const Command& command, const std::string& path = "",
 /// Reads the words and runs the command they name. Understands `-h`, `--help` everywhere and
 /// `--version` at the root. Usage errors: two lines on stderr, exit code 2.
 int run_tool(const Command& root, const std::vector<std::string>& words, Console& console);
+
+/// Returns whether the running command line has the option `name`, in any of its spellings.
+bool was_given(const std::string& name);
+
+/// Warns like Command::ignores(), for a reason that is known only while the command runs.
+void warn_of_ignored(Console& console, const std::string& names, const std::string& reason);
 
 }  // namespace truss::tool

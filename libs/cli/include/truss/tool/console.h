@@ -14,7 +14,8 @@ struct Console {
   std::ostream& err;
   bool out_is_tty = false;
   bool err_is_tty = false;
-  bool color = false;  ///< escape sequences on `out` are welcome: a tty, and no NO_COLOR
+  bool color = false;       ///< escape sequences on `out` are welcome: a tty, and no NO_COLOR
+  std::size_t columns = 0;  ///< the width of the terminal, or 0 if `out` is not a terminal
 };
 
 /// Standard output and standard error.

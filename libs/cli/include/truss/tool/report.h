@@ -28,7 +28,8 @@ struct Column {
 };
 
 /// Rows of typed cells. As text: aligned columns without borders (numbers to the right); as table:
-/// a box as etcdctl draws it; as JSON: a list of objects. *Thread:* one.
+/// a box as etcdctl draws it; as JSON: a list of objects. On a terminal, text and boxes fit the
+/// width of the running command's console. *Thread:* one.
 class Table {
  public:
   explicit Table(std::vector<Column> columns);
@@ -45,8 +46,7 @@ class Table {
   std::string render(Format format) const;
 
  private:
-  std::vector<std::vector<std::string>> texts() const;
-  std::vector<std::size_t> widths(const std::vector<std::vector<std::string>>& texts) const;
+  std::string laid_out(bool boxed) const;
   bool numeric(std::size_t column) const;
 
   std::vector<Column> columns_;
