@@ -16,7 +16,7 @@ install(FILES ${packaging}/truss-member.default DESTINATION /etc/default RENAME 
   COMPONENT member EXCLUDE_FROM_ALL)
 # The alert rules link to alerts.md, which refers to the guides after it.
 install(FILES docs/guides/run-a-cluster.md docs/guides/alerts.md docs/guides/monitoring.md docs/guides/troubleshooting.md
-  docs/guides/disk-space.md docs/guides/hardware.md docs/guides/membership.md docs/guides/repair.md
+  docs/guides/disk-space.md docs/guides/hardware.md docs/guides/membership.md docs/guides/repair.md docs/guides/migrate-from-etcd.md
   docs/guides/kubeadm.md docs/guides/rotate-certificates.md docs/guides/snapshots.md docs/guides/tls.md docs/guides/tuning.md
   DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/guides
   COMPONENT member EXCLUDE_FROM_ALL)

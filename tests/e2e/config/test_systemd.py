@@ -57,3 +57,9 @@ def test_every_member_unit_lets_a_member_exit_and_repair_itself(name):
     """The member exits with code 1, and reports that it is ready only after the repair."""
     lines = set((SOURCE / "packaging" / name).read_text().splitlines())
     assert lines >= {"Restart=on-failure", "TimeoutStartSec=infinity", "RestartPreventExitStatus=2", "Environment=TRUSS_WRONG_SETTING_EXITS_2=true"}
+
+
+@pytest.mark.parametrize("name", ["truss-member.service", "etcd-by-truss.conf"])
+def test_every_member_unit_restarts_a_hung_member_and_never_gives_up(name):
+    lines = set((SOURCE / "packaging" / name).read_text().splitlines())
+    assert lines >= {"StartLimitIntervalSec=0", "Type=notify", "WatchdogSec=3min", "OOMScoreAdjust=-500"}

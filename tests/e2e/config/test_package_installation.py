@@ -1,0 +1,54 @@
+"""The package's installation script, in private mounts and with stand-ins for the commands that change the system."""
+import subprocess
+
+import pytest
+
+from harness import SOURCE
+
+STAND_IN = """#!/bin/sh
+echo "$*" >>/run/calls
+case "$*" in
+  *is-active*) exit 3 ;;
+  *is-enabled*) grep -q 'enable truss-member' /run/calls ;;
+  *list-unit*) cat /run/units ;;
+esac
+"""
+SIGNS_OF_ETCD = {
+    "unit": "echo 'etcd.service disabled enabled' >/run/units",
+    "unit before the first boot": "rmdir /run/systemd/system && echo 'etcd.service enabled enabled' >/run/units",
+    "static pod": "mkdir -p /etc/kubernetes/manifests && touch /etc/kubernetes/manifests/etcd.yaml",
+    "stopped static pod": "mkdir -p /etc/kubernetes/pki/etcd",
+    "Debian's data": "mkdir -p /var/lib/etcd/default/member",
+    "kubeadm's data": "mkdir -p /var/lib/etcd/member",
+    "data that was moved aside": "mkdir -p /var/lib/etcd/member.old-1",
+    "k3s": "mkdir -p /var/lib/rancher/k3s/server/db/etcd/member",
+}
+
+pytestmark = pytest.mark.isolated
+
+
+def installation_calls(directory, setup, previous_version=""):
+    for name in "systemctl", "deb-systemd-invoke", "adduser", "install":
+        (directory / name).write_text(STAND_IN)
+        (directory / name).chmod(0o755)
+    script = f"""for path in /run /var/lib /etc; do mount -n -t tmpfs tmpfs $path; done
+        mkdir -p /run/systemd/system && touch /run/calls /run/units
+        {setup}
+        sh -s configure '{previous_version}' >&2
+        cat /run/calls"""
+    return subprocess.check_output(["unshare", "--mount", "sh", "-ec", script], env={"PATH": f"{directory}:/usr/bin:/bin"}, text=True,
+                                   input=(SOURCE / "packaging/debian/postinst").read_text())
+
+
+@pytest.mark.parametrize("sign", SIGNS_OF_ETCD)
+def test_the_package_starts_nothing_beside_etcd(tmp_path, sign):
+    assert "truss-member" not in installation_calls(tmp_path, SIGNS_OF_ETCD[sign])
+
+
+def test_the_package_starts_a_member_on_a_machine_without_etcd(tmp_path):
+    assert "restart truss-member" in installation_calls(tmp_path, "")
+
+
+def test_an_upgrade_restarts_an_enabled_member_beside_old_etcd_data(tmp_path):
+    setup = "mkdir -p /var/lib/etcd/member && systemctl enable truss-member"
+    assert "restart truss-member" in installation_calls(tmp_path, setup, "0.5.0")
