@@ -1,6 +1,6 @@
 #include "apply/applier.h"
 
-#include "../../store/mvcc/fixture.h"
+#include "../mvcc/fixture.h"
 #include "apply/auth_records.h"
 #include "truss/auth/nop_tokens.h"
 #include "truss/server/errors.h"
